@@ -78,6 +78,7 @@ fn configure(words: &Words, driver: &mut Driver) {
     config.id_expiration_ms = words.number("expiration", config.id_expiration_ms);
     config.allows_two_phase_commit = words.number("2pc", config.allows_two_phase_commit);
     config.write_timeout_ms = words.number("write_timeout", config.write_timeout_ms);
+    config.busy_wait_ms = words.number("busy_wait", config.busy_wait_ms);
 }
 
 #[test]

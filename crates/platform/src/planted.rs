@@ -89,6 +89,24 @@ pub enum Planted {
     UnknownTransactionAppended,
     /// A transaction that was never begun stays open in a log.
     HangingTransactionKept,
+    /// A leader appends a transactional batch without asking whether the transaction has the partition.
+    PartitionNotVerified,
+    /// Consumers of committed records get records of open transactions.
+    OpenTransactionRead,
+    /// A fetch does not list aborted transactions that began before its offset.
+    AbortedListIncomplete,
+    /// A coordinator that loads its groups applies the offsets of aborted transactions.
+    AbortedOffsetsLoaded,
+    /// OffsetFetch returns an old offset as stable while a transaction has a newer one.
+    PendingOffsetsIgnored,
+    /// The transaction of a producer that is replaced or has timed out is committed.
+    FencedTransactionCommitted,
+    /// A transaction that was open when its coordinator moved never times out.
+    LoadedTransactionEndless,
+    /// A new coordinator completes a decided transaction without sending its markers.
+    MarkersNotResent,
+    /// A marker that did not reach its leader is not sent again.
+    UndeliveredMarkerDropped,
     /// A node answers that a topic is created before it knows the topic itself.
     TopicReportedBeforeKnown,
     /// A shard answers another shard from an older metadata image than that shard has.
@@ -174,7 +192,7 @@ impl Planted {
     ];
 
     /// The bugs that a cluster of several nodes can have.
-    pub const AMONG_NODES: [Planted; 54] = [
+    pub const AMONG_NODES: [Planted; 63] = [
         Planted::WakeLost,
         Planted::AckBeforeInSync,
         Planted::HighWatermarkAlone,
@@ -208,6 +226,15 @@ impl Planted {
         Planted::StoppedBrokerNotAssigned,
         Planted::WriteAwaitedForever,
         Planted::UnreachableFenced,
+        Planted::PartitionNotVerified,
+        Planted::OpenTransactionRead,
+        Planted::AbortedListIncomplete,
+        Planted::AbortedOffsetsLoaded,
+        Planted::PendingOffsetsIgnored,
+        Planted::FencedTransactionCommitted,
+        Planted::LoadedTransactionEndless,
+        Planted::MarkersNotResent,
+        Planted::UndeliveredMarkerDropped,
         Planted::TimeIndexIncomplete,
         Planted::LargestTimestampForgotten,
         Planted::AppendTimeLost,

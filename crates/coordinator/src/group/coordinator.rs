@@ -45,6 +45,7 @@ pub struct GroupCoordinator {
 struct WaitingFetch {
     caller: Caller,
     request: OffsetFetchRequest,
+    write: WriteId,
     /// In monotonic microseconds.
     deadline_us: u64,
 }
@@ -142,10 +143,12 @@ impl Coordinator for GroupCoordinator {
                 offsets::commit_transactional(group, caller, request, &mut turn);
                 None
             }
-            Command::OffsetFetch(request) if offsets::has_unstable_writes(request, turn.writes) => {
+            Command::OffsetFetch(request)
+                if let Some(write) = offsets::awaited_write(request, turn.writes) =>
+            {
                 let deadline_us = turn.after_ms(turn.config.write_timeout_ms);
                 let (caller, request) = (caller.clone(), request.clone());
-                self.waiting_fetches.push(WaitingFetch { caller, request, deadline_us });
+                self.waiting_fetches.push(WaitingFetch { caller, request, write, deadline_us });
                 None
             }
             Command::OffsetDelete(request) => {
@@ -360,7 +363,7 @@ impl GroupCoordinator {
         }
         let turn = &mut GroupTurn::new(context, effects, &mut self.writes);
         for fetch in std::mem::take(&mut self.waiting_fetches) {
-            if offsets::has_unstable_writes(&fetch.request, turn.writes) {
+            if turn.writes.has_any_up_to(fetch.write) {
                 self.waiting_fetches.push(fetch);
             } else {
                 let WaitingFetch { caller, request, .. } = fetch;

@@ -50,6 +50,16 @@ impl<Change, Completion: Default> PendingWrites<Change, Completion> {
         self.pending.iter().map(|(_, write)| write)
     }
 
+    /// The newest write that belongs to a transaction.
+    pub fn last_transactional(&self) -> Option<WriteId> {
+        self.pending.iter().rfind(|(_, write)| write.producer.is_some()).map(|(id, _)| *id)
+    }
+
+    /// Whether this write or an earlier one is still pending.
+    pub fn has_any_up_to(&self, id: WriteId) -> bool {
+        self.pending.front().is_some_and(|(first, _)| *first <= id)
+    }
+
     pub fn take_all(&mut self) -> Vec<PendingWrite<Change, Completion>> {
         self.overdue = 0;
         std::mem::take(&mut self.pending).into_iter().map(|(_, write)| write).collect()

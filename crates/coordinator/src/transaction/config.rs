@@ -20,6 +20,8 @@ pub struct TransactionConfig {
     /// How long a request waits for the replication of its record: `request.timeout.ms`. Kafka waits for the timeout of
     /// the transaction, but by then clients have long sent the request again.
     pub write_timeout_ms: i32,
+    /// How long a command waits for a busy transactional id before it gets CONCURRENT_TRANSACTIONS. Kafka does not wait.
+    pub busy_wait_ms: i32,
 }
 
 impl Default for TransactionConfig {
@@ -32,6 +34,7 @@ impl Default for TransactionConfig {
             expiry_check_interval_ms: 60 * 60 * 1000,
             allows_two_phase_commit: false,
             write_timeout_ms: 30_000,
+            busy_wait_ms: 0,
         }
     }
 }

@@ -3,10 +3,12 @@
 
 use std::collections::BTreeMap;
 
+use platform::{Planted, is_planted};
 use protocol::{ErrorCode, Str};
 use types::{Offset, ProducerEpoch, ProducerId};
 
 use super::add_partitions;
+use super::deferred::{Deferred, DeferredCommand};
 use super::expiry::Expiry;
 use super::init_producer_id;
 use super::inspect;
@@ -44,6 +46,7 @@ pub struct TransactionCoordinator {
     ids: BTreeMap<Str, TransactionalId>,
     writes: PendingWrites<Change, WaitingReply>,
     markers: Markers,
+    deferred: Deferred,
     timeouts: Timeouts,
     expiry: Expiry,
 }
@@ -80,13 +83,22 @@ impl Coordinator for TransactionCoordinator {
     fn on_loaded(&mut self, context: &mut Context<'_>, effects: &mut Effects) {
         let mut prepared = Vec::new();
         for (id, found) in &self.ids {
-            self.timeouts.update(id, None, found.latest.deadline_ms());
+            self.timeouts.update(
+                id,
+                None,
+                found.latest.deadline_ms().filter(|_| !is_planted(Planted::LoadedTransactionEndless)),
+            );
             if found.latest.state.is_prepared() {
                 prepared.push(id.clone());
             }
         }
         // The log does not say which partitions have their marker, so all of them get one.
-        prepared.iter().for_each(|id| self.send_markers(id, None, context, effects));
+        for id in &prepared {
+            match is_planted(Planted::MarkersNotResent) {
+                true => self.complete(id, context, effects),
+                false => self.send_markers(id, None, context, effects),
+            }
+        }
         self.schedule_checks(context);
     }
 
@@ -97,16 +109,8 @@ impl Coordinator for TransactionCoordinator {
         context: &mut Context<'_>,
         effects: &mut Effects,
     ) {
-        match self.decide(caller.version, command, context) {
-            Ok((_, Decision::Reply(response))) => effects.replies.push((caller.token, response)),
-            Ok((id, Decision::Write(next, response))) => {
-                self.write_state(&id, next, Some((caller.token, response)), context, effects);
-                self.schedule_checks(context);
-            }
-            Err(error) => {
-                effects.replies.push((caller.token, refusal::refuse(command, caller.version, error)));
-            }
-        }
+        let wait_us = u64::try_from(context.config.busy_wait_ms).unwrap_or(0) * 1000;
+        self.run(caller, command, context.now.monotonic_us.saturating_add(wait_us), (context, effects));
     }
 
     fn on_committed(
@@ -118,7 +122,11 @@ impl Coordinator for TransactionCoordinator {
     ) {
         let PendingWrite { changes, completion, .. } = self.writes.take_committed(write);
         effects.replies.extend(completion);
-        changes.into_iter().for_each(|change| self.apply(change, context, effects));
+        for change in changes {
+            let id = change.id.clone();
+            self.apply(change, context, effects);
+            self.run_deferred(&id, context, effects);
+        }
         self.schedule_checks(context);
     }
 
@@ -137,20 +145,25 @@ impl Coordinator for TransactionCoordinator {
             let Some(found) = self.ids.get_mut(&id) else { continue };
             if found.latest.state.is_prepared() {
                 // All markers are written, so only this record can follow.
-                self.markers.retry(Retry::Completion { id }, context.now.monotonic_us);
+                self.markers.retry(Retry::Completion { id: id.clone() }, context.now.monotonic_us);
             } else if found.latest.epoch == ProducerEpoch::NONE {
                 // The log has no record of this id.
                 self.ids.remove(&id);
             } else {
                 found.is_changing = false;
             }
+            self.run_deferred(&id, context, effects);
         }
         self.schedule_checks(context);
     }
 
     fn next_deadline(&self) -> Option<u64> {
         let checks = [self.timeouts.next_check_us(), self.expiry.next_at];
-        let waiting = [self.writes.next_deadline(), self.markers.next_retry_us()];
+        let waiting = [
+            self.writes.next_deadline(),
+            self.markers.next_retry_us(),
+            self.deferred.next().map(|(at, _)| *at),
+        ];
         checks.into_iter().chain(waiting).flatten().min()
     }
 
@@ -169,7 +182,11 @@ impl Coordinator for TransactionCoordinator {
             let fail = |(token, response)| (token, refusal::fail(response, ErrorCode::RequestTimedOut));
             effects.replies.extend(completion.map(fail));
         }
+        while let Some((_, id)) = self.deferred.next().filter(|(at, _)| *at <= now_us).cloned() {
+            self.run_deferred(&id, context, effects);
+        }
         if self.timeouts.begin_check(now_us) {
+            self.correct_start_times(context.now.wall_ms);
             self.abort_expired(context, effects);
         }
         if self.expiry.next_at.is_some_and(|at| at <= now_us) {
@@ -182,6 +199,11 @@ impl Coordinator for TransactionCoordinator {
         for write in self.writes.take_all() {
             let fail = |(token, response)| (token, refusal::fail(response, error));
             effects.replies.extend(write.completion.map(fail));
+        }
+        while let Some((_, id)) = self.deferred.next().cloned() {
+            for DeferredCommand { caller, command, .. } in self.deferred.take(&id) {
+                effects.replies.push((caller.token, refusal::refuse(&command, caller.version, error)));
+            }
         }
         *self = TransactionCoordinator::default();
     }
@@ -210,6 +232,45 @@ impl TransactionCoordinator {
         }
         if waiting.is_empty() {
             self.complete(&id, context, effects);
+        }
+    }
+
+    pub fn sizes(&self) -> inspect::Sizes {
+        let (marker_retries, completion_retries) = self.markers.retry_counts();
+        inspect::Sizes { ids: self.ids.len(), marker_retries, completion_retries }
+    }
+
+    /// Runs a command. If its id is busy, the command waits until `deadline_us`.
+    fn run(
+        &mut self,
+        caller: &Caller,
+        command: &Command,
+        deadline_us: u64,
+        (context, effects): (&mut Context<'_>, &mut Effects),
+    ) {
+        match self.decide(caller.version, command, context) {
+            Ok((_, Decision::Reply(response))) => effects.replies.push((caller.token, response)),
+            Ok((id, Decision::Write(next, response))) => {
+                self.write_state(&id, next, Some((caller.token, response)), context, effects);
+                self.schedule_checks(context);
+            }
+            Err(ErrorCode::ConcurrentTransactions) if context.now.monotonic_us < deadline_us => {
+                let id = command.transactional_id().expect("only a command with an id finds it busy");
+                self.deferred.push(
+                    id,
+                    DeferredCommand { caller: caller.clone(), command: command.clone(), deadline_us },
+                );
+            }
+            Err(error) => {
+                effects.replies.push((caller.token, refusal::refuse(command, caller.version, error)));
+            }
+        }
+    }
+
+    /// Runs the commands that wait for an id, in the order of their arrival.
+    fn run_deferred(&mut self, id: &Str, context: &mut Context<'_>, effects: &mut Effects) {
+        for DeferredCommand { caller, command, deadline_us } in self.deferred.take(id) {
+            self.run(&caller, &command, deadline_us, (context, effects));
         }
     }
 
@@ -323,6 +384,19 @@ impl TransactionCoordinator {
         let Some(found) = self.ids.get(id) else { return };
         let next = found.latest.completed(context.now.wall_ms);
         self.write_state(id, next, None, context, effects);
+    }
+
+    /// Lets open transactions begin now if their start is in the future. The clock was set back, or the clock of the previous
+    /// coordinator was ahead. Their consumers would otherwise wait for that time too.
+    fn correct_start_times(&mut self, now_ms: i64) {
+        let starts_later = |id: &&Str| self.ids.get(*id).is_some_and(|found| found.latest.start_ms > now_ms);
+        let ids: Vec<Str> = self.timeouts.expired(i64::MAX).filter(starts_later).cloned().collect();
+        for id in &ids {
+            let Some(found) = self.ids.get_mut(id) else { continue };
+            let before = found.latest.deadline_ms();
+            found.latest.start_ms = now_ms;
+            self.timeouts.update(id, before, found.latest.deadline_ms());
+        }
     }
 
     /// Aborts open transactions whose timeout has passed.

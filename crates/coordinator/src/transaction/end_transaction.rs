@@ -5,6 +5,7 @@
 //! those of `transaction.version` 2 (KIP-890) every end raises it, which also tells a repeated request from a new
 //! one.
 
+use platform::{Planted, is_planted};
 use protocol::ErrorCode;
 use protocol::messages::{EndTxnRequest, EndTxnResponse};
 use types::{ProducerEpoch, ProducerId};
@@ -118,7 +119,7 @@ fn prepare_with_new_epoch(
 /// cannot be written nothing has changed, and the next attempt uses the same epoch.
 pub(crate) fn fence(current: &Transaction, context: &mut Context<'_>) -> Result<Transaction, ErrorCode> {
     if context.config.transaction_version >= RAISES_EPOCH_SINCE {
-        return prepare_with_new_epoch(current, false, context);
+        return prepare_with_new_epoch(current, is_planted(Planted::FencedTransactionCommitted), context);
     }
     Ok(Transaction {
         epoch: ProducerEpoch(current.epoch.0.saturating_add(1)),

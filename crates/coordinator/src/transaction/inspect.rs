@@ -11,6 +11,16 @@ use regex::Regex;
 use super::state::State;
 use super::transactional_id::TransactionalId;
 
+/// What a coordinator holds, for metrics.
+#[derive(Clone, Copy, Debug)]
+pub struct Sizes {
+    pub ids: usize,
+    /// Messages with markers that will be sent again.
+    pub marker_retries: usize,
+    /// Transactions whose last record will be written again.
+    pub completion_retries: usize,
+}
+
 pub(crate) fn describe(
     ids: &BTreeMap<Str, TransactionalId>,
     request: &DescribeTransactionsRequest,
@@ -44,6 +54,11 @@ fn description(id: &Str, found: &TransactionalId) -> TransactionState {
         producer_epoch: transaction.epoch.0,
         topics: topics.collect(),
     }
+}
+
+/// Checks the filters of the request, and returns a response without transactions.
+pub fn empty_list(request: &ListTransactionsRequest) -> Result<ListTransactionsResponse, ErrorCode> {
+    list(&BTreeMap::new(), request, 0)
 }
 
 pub(crate) fn list(

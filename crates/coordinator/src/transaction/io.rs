@@ -1,5 +1,6 @@
 //! The commands of the transaction coordinator and their replies.
 
+use protocol::Str;
 use protocol::messages::*;
 
 use super::TransactionConfig;
@@ -35,6 +36,24 @@ pub enum Command {
     /// The caller joins the replies of all partitions. If one of them is an error, the client gets only that error. It
     /// removes ids from the reply that the client may not describe.
     ListTransactions(ListTransactionsRequest),
+}
+
+impl Command {
+    /// The transactional id that the command may change.
+    pub(crate) fn transactional_id(&self) -> Option<&Str> {
+        match self {
+            Command::InitProducerId(request) => request.transactional_id.as_ref(),
+            Command::AddPartitionsToTxn(request) => Some(
+                request
+                    .transactions
+                    .first()
+                    .map_or(&request.v3_and_below_transactional_id, |one| &one.transactional_id),
+            ),
+            Command::AddOffsetsToTxn { request, .. } => Some(&request.transactional_id),
+            Command::EndTxn(request) => Some(&request.transactional_id),
+            Command::DescribeTransactions(_) | Command::ListTransactions(_) => None,
+        }
+    }
 }
 
 /// The reply to the command of the same name.

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use platform::{Planted, is_planted};
 use protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use protocol::{ErrorCode, Str};
 use types::LeaderEpoch;
@@ -68,13 +69,18 @@ impl MarkerOutcome {
     fn next_step(self) -> NextStep {
         match self {
             MarkerOutcome::PartitionDeleted => NextStep::Done,
+            MarkerOutcome::Undelivered if is_planted(Planted::UndeliveredMarkerDropped) => NextStep::Done,
             MarkerOutcome::Undelivered => NextStep::Retry,
             MarkerOutcome::Answered(error) => match error {
                 // A partition whose format has no markers has no records of the transaction either.
                 ErrorCode::None | ErrorCode::UnsupportedForMessageFormat | ErrorCode::UnsupportedVersion => {
                     NextStep::Done
                 }
-                ErrorCode::InvalidProducerEpoch | ErrorCode::TransactionCoordinatorFenced => NextStep::Stop,
+                // The partition has already seen a later transaction of the producer. If another coordinator has taken over,
+                // this one cannot commit a record any more. Otherwise a power failure has removed records of this coordinator,
+                // and stopping, as Kafka does, would block the transactional id forever.
+                ErrorCode::InvalidProducerEpoch => NextStep::Done,
+                ErrorCode::TransactionCoordinatorFenced => NextStep::Stop,
                 // Kafka stops the broker after errors that it does not expect. A missing authorization, for example,
                 // can be granted later.
                 _ => NextStep::Retry,
@@ -174,6 +180,12 @@ impl Markers {
         let at = now_us.saturating_add(RETRY_BACKOFF_US + added_us);
         let last = self.retries.back().map_or(0, |(last, _)| *last);
         self.retries.push_back((at.max(last), retry));
+    }
+
+    /// The number of waiting retries: of markers, and of completions.
+    pub fn retry_counts(&self) -> (usize, usize) {
+        let markers = self.retries.iter().filter(|(_, retry)| matches!(retry, Retry::Markers { .. })).count();
+        (markers, self.retries.len() - markers)
     }
 
     pub fn next_retry_us(&self) -> Option<u64> {

@@ -7,6 +7,7 @@
 mod add_partitions;
 mod config;
 mod coordinator;
+mod deferred;
 mod end_transaction;
 mod expiry;
 #[cfg(test)]
@@ -24,5 +25,6 @@ mod transactional_id;
 
 pub use config::TransactionConfig;
 pub use coordinator::TransactionCoordinator;
+pub use inspect::{Sizes, empty_list};
 pub use io::{Command, Response};
 pub use markers::{MarkerOutcome, MarkerResult, MarkersId, TransactionMarkers};

@@ -9,17 +9,17 @@ use types::Uuid;
 use super::CommittedOffset;
 use crate::group::entry::Group;
 use crate::group::pending::PendingWrites;
-use crate::runtime::Topics;
+use crate::runtime::{Topics, WriteId};
 
 /// The first OffsetFetch version that names several groups.
 const GROUPS_SINCE: i16 = 8;
 /// The first OffsetFetch version that names topics only by id.
 const TOPIC_IDS_SINCE: i16 = 10;
 
-/// Whether the fetch must wait, because it asks for stable offsets while offsets of a transaction are not committed to
-/// the log yet.
-pub(crate) fn has_unstable_writes(request: &OffsetFetchRequest, writes: &PendingWrites) -> bool {
-    request.require_stable && writes.iter().any(|write| write.producer.is_some())
+/// The write that the fetch must wait for, if it asks for stable offsets: the last uncommitted one with offsets of a
+/// transaction. Later writes do not delay the fetch, because a busy partition may always have one.
+pub(crate) fn awaited_write(request: &OffsetFetchRequest, writes: &PendingWrites) -> Option<WriteId> {
+    if request.require_stable { writes.last_transactional() } else { None }
 }
 
 pub(crate) fn fetch<'a>(
@@ -148,7 +148,10 @@ fn fetch_one(
     stable: bool,
 ) -> OffsetFetchResponsePartitions {
     let Some(group) = group else { return without_offset(partition, ErrorCode::None) };
-    if stable && group.has_pending_transactional_offset(topic, partition) {
+    if stable
+        && !is_planted(Planted::PendingOffsetsIgnored)
+        && group.has_pending_transactional_offset(topic, partition)
+    {
         return without_offset(partition, ErrorCode::UnstableOffsetCommit);
     }
     match group.offsets.get(topic, partition).filter(|committed| belongs_to_topic(committed, topic_id)) {

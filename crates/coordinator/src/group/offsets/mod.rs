@@ -9,6 +9,6 @@ mod store;
 pub(crate) use commit::{commit, commit_transactional};
 pub(crate) use delete::{delete, tombstone, tombstones_of_deleted_topics};
 pub(crate) use expiry::Sweep;
-pub(crate) use fetch::{fetch, has_unstable_writes};
+pub(crate) use fetch::{awaited_write, fetch};
 pub use store::CommittedOffset;
 pub(crate) use store::Offsets;

@@ -1,0 +1,49 @@
+//! Commands that wait for a busy transactional id. An id is busy for a moment after each transaction, while its markers
+//! are written. Kafka answers CONCURRENT_TRANSACTIONS then, and the sender pauses before it asks again. Here the command
+//! waits instead, and runs as soon as the id is free.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use protocol::Str;
+
+use super::io::Command;
+use crate::runtime::Caller;
+
+#[derive(Debug)]
+pub(crate) struct DeferredCommand {
+    pub caller: Caller,
+    pub command: Command,
+    /// When the command is refused, in monotonic microseconds.
+    pub deadline_us: u64,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Deferred {
+    /// The commands of each id, oldest first.
+    by_id: BTreeMap<Str, Vec<DeferredCommand>>,
+    /// The deadline of the oldest command of each id.
+    deadlines: BTreeSet<(u64, Str)>,
+}
+
+impl Deferred {
+    pub fn push(&mut self, id: &Str, command: DeferredCommand) {
+        let commands = self.by_id.entry(id.clone()).or_default();
+        if commands.is_empty() {
+            self.deadlines.insert((command.deadline_us, id.clone()));
+        }
+        commands.push(command);
+    }
+
+    pub fn take(&mut self, id: &Str) -> Vec<DeferredCommand> {
+        let commands = self.by_id.remove(id).unwrap_or_default();
+        if let Some(oldest) = commands.first() {
+            self.deadlines.remove(&(oldest.deadline_us, id.clone()));
+        }
+        commands
+    }
+
+    /// The earliest deadline, and the id of its command.
+    pub fn next(&self) -> Option<&(u64, Str)> {
+        self.deadlines.first()
+    }
+}
