@@ -8,9 +8,9 @@ use bytes::Bytes;
 use metadata::image::{Delta, MetadataImage};
 use protocol::messages::describe_log_dirs_request::DescribeLogDirsRequest;
 use protocol::messages::produce_response::PartitionProduceResponse;
-use protocol::{Request, Response};
+use protocol::{Request, Response, Str};
 use storage::Marker;
-use types::{ProducerId, TopicIdPartition};
+use types::{ProducerEpoch, ProducerId, TopicIdPartition};
 
 use crate::event::{ConnectionId, DirectoryIndex, ListenerId};
 use crate::fetch_part::{FetchPart, PartitionFetchResult, ReplicaFetchPart};
@@ -34,7 +34,7 @@ pub struct RequestContext {
 }
 
 impl RequestContext {
-    /// The context of a request that this broker itself sends to the controller.
+    /// The context of a request that this broker itself sends to the controller or to a coordinator.
     pub fn for_own_request(api_version: i16) -> RequestContext {
         RequestContext {
             connection: ConnectionId::default(),
@@ -125,6 +125,12 @@ pub enum Part {
         context: RequestContext,
         request: Box<Request>,
     },
+    /// A request about transactional ids that belong to one partition of `__transaction_state`.
+    Transaction {
+        partition: TopicIdPartition,
+        context: RequestContext,
+        request: Box<Request>,
+    },
     /// Asks every shard for the sizes of its partitions.
     DescribeLogDirs(DescribeLogDirsRequest),
 }
@@ -144,7 +150,17 @@ pub struct ProducePart {
     pub acks: i16,
     pub timeout_ms: i32,
     pub api_version: i16,
+    /// The producer of the transactional batches, if the request has any.
+    pub producer: Option<TransactionalProducer>,
     pub items: Vec<ProduceItem>,
+}
+
+/// A producer that writes within a transaction.
+#[derive(Clone, Debug)]
+pub struct TransactionalProducer {
+    pub transactional_id: Str,
+    pub id: ProducerId,
+    pub epoch: ProducerEpoch,
 }
 
 #[derive(Debug)]

@@ -35,6 +35,34 @@ impl TopicCounts {
     }
 }
 
+/// Counts and sizes of transactions. `server/metrics/transactions` has the meaning of each.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct TransactionCounts {
+    pub verifications: u64,
+    pub verification_us: u64,
+    pub verification_failures: u64,
+    pub partitions_with_late_transactions: u64,
+    pub producer_ids: u64,
+    pub transactional_ids: u64,
+    pub marker_retries: u64,
+    pub completion_retries: u64,
+    pub load_ms_max: u64,
+}
+
+impl TransactionCounts {
+    fn add(&mut self, other: &TransactionCounts) {
+        self.verifications += other.verifications;
+        self.verification_us += other.verification_us;
+        self.verification_failures += other.verification_failures;
+        self.partitions_with_late_transactions += other.partitions_with_late_transactions;
+        self.producer_ids += other.producer_ids;
+        self.transactional_ids += other.transactional_ids;
+        self.marker_retries += other.marker_retries;
+        self.completion_retries += other.completion_retries;
+        self.load_ms_max = self.load_ms_max.max(other.load_ms_max);
+    }
+}
+
 /// One partition of which this node has a replica.
 #[derive(Clone, Debug)]
 pub struct PartitionRow {
@@ -113,6 +141,7 @@ pub struct QuorumRow {
 #[derive(Clone, Debug, Default)]
 pub struct Metrics {
     pub all_topics: TopicCounts,
+    pub transactions: TransactionCounts,
     pub bytes_received: u64,
     pub flushes: u64,
     /// Changes of the in-sync sets of partitions that this node leads: changes that removed replicas, and changes that
@@ -154,6 +183,7 @@ impl Metrics {
     /// Adds the counts of another actor and takes over its rows.
     pub fn add(&mut self, mut other: Metrics) {
         self.all_topics.add(&other.all_topics);
+        self.transactions.add(&other.transactions);
         self.bytes_received += other.bytes_received;
         self.flushes += other.flushes;
         self.isr_shrinks += other.isr_shrinks;

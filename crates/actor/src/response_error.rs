@@ -14,6 +14,7 @@ pub fn first_error(response: &Response) -> ErrorCode {
         | Response::FetchSnapshot(_)
         | Response::DescribeQuorum(_) => quorum(response),
         _ => group(response)
+            .or_else(|| transaction(response))
             .or_else(|| administration(response))
             .or_else(|| security(response))
             .or_else(|| node(response))
@@ -89,7 +90,32 @@ fn group(response: &Response) -> Option<i16> {
         Response::DescribeGroups(answer) => first(answer.groups.iter().map(|group| group.error_code)),
         Response::DeleteGroups(answer) => first(answer.results.iter().map(|group| group.error_code)),
         Response::OffsetDelete(answer) => answer.error_code,
+        _ => return None,
+    })
+}
+
+fn transaction(response: &Response) -> Option<i16> {
+    Some(match response {
         Response::InitProducerId(answer) => answer.error_code,
+        Response::AddPartitionsToTxn(answer) => {
+            let batched = answer.results_by_transaction.iter().flat_map(|result| &result.topic_results);
+            let topics = answer.results_by_topic_v3_and_below.iter().chain(batched);
+            let partitions = topics.flat_map(|topic| &topic.results_by_partition);
+            top_level_or_first(answer.error_code, partitions.map(|partition| partition.partition_error_code))
+        }
+        Response::AddOffsetsToTxn(answer) => answer.error_code,
+        Response::TxnOffsetCommit(answer) => first(
+            answer.topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.error_code),
+        ),
+        Response::EndTxn(answer) => answer.error_code,
+        Response::WriteTxnMarkers(answer) => {
+            let topics = answer.markers.iter().flat_map(|marker| &marker.topics);
+            first(topics.flat_map(|topic| &topic.partitions).map(|partition| partition.error_code))
+        }
+        Response::DescribeTransactions(answer) => {
+            first(answer.transaction_states.iter().map(|one| one.error_code))
+        }
+        Response::ListTransactions(answer) => answer.error_code,
         _ => return None,
     })
 }

@@ -88,6 +88,9 @@ impl Shard {
         let appended = self.append(turn, slot, &Bytes::new(), -1, AppendOrigin::Marker(marker));
         let appended = appended.map_err(|refused| refused.error)?;
         self.coordinators.groups.on_marker_appended(slot, marker, &appended);
+        if let Some(partition) = self.partitions.at(slot) {
+            self.transactions.admission.on_marker_appended(&partition.id, &marker);
+        }
         Ok(appended)
     }
 

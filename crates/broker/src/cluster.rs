@@ -243,10 +243,23 @@ impl Cluster {
     /// `producer.id.expiration.ms`, which can be set dynamically.
     pub fn producer_id_expiration_ms(&self) -> i64 {
         const NAME: &str = "producer.id.expiration.ms";
-        let layers = self.layers();
-        let text = layers.broker.get(NAME).or_else(|| layers.cluster.get(NAME));
+        let text = self.dynamic_value(NAME);
         let chosen = text.and_then(|text| lookup(Scope::Broker, NAME)?.parse(text).ok()?.as_i64());
         chosen.unwrap_or(i64::from(self.node.settings.producer_id_expiration_ms))
+    }
+
+    /// `transaction.partition.verification.enable`, which can be set dynamically.
+    pub fn verifies_transactions(&self) -> bool {
+        let text = self.dynamic_value("transaction.partition.verification.enable");
+        text.map_or(self.node.settings.transaction_partition_verification_enable, |text| {
+            !text.trim().eq_ignore_ascii_case("false")
+        })
+    }
+
+    /// The value that is set for this broker or, failing that, for all brokers.
+    fn dynamic_value(&self, name: &str) -> Option<&String> {
+        let layers = self.layers();
+        layers.broker.get(name).or_else(|| layers.cluster.get(name))
     }
 
     /// Finalized levels by feature name. `None` if the feature is not finalized.

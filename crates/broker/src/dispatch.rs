@@ -31,7 +31,11 @@ pub(crate) const SERVED: ServedApis = ServedApis::new(
         ApiKey::DeleteRecords,
         ApiKey::InitProducerId,
         ApiKey::OffsetForLeaderEpoch,
+        ApiKey::AddPartitionsToTxn,
+        ApiKey::AddOffsetsToTxn,
+        ApiKey::EndTxn,
         ApiKey::WriteTxnMarkers,
+        ApiKey::TxnOffsetCommit,
         ApiKey::DescribeAcls,
         ApiKey::CreateAcls,
         ApiKey::DeleteAcls,
@@ -104,9 +108,15 @@ pub(crate) fn dispatch(shard: &mut Shard, turn: &mut Turn, call: Call, request: 
         Request::DescribeLogDirs(request) => handlers::describe_log_dirs::handle(shard, turn, call, request),
         Request::DescribeClientQuotas(_) => handlers::empty::describe_client_quotas(shard, &call),
         Request::DescribeUserScramCredentials(request) => handlers::scram::handle(shard, &call, &request),
-        Request::ListTransactions(request) => handlers::empty::list_transactions(request),
+        Request::AddPartitionsToTxn(request) => {
+            handlers::add_partitions_to_txn::handle(shard, turn, call, request)
+        }
+        Request::AddOffsetsToTxn(request) => handlers::transactions::add_offsets(shard, turn, call, request),
+        Request::TxnOffsetCommit(request) => handlers::txn_offset_commit::handle(shard, turn, call, request),
+        Request::EndTxn(request) => handlers::transactions::end(shard, turn, call, request),
+        Request::ListTransactions(request) => handlers::transactions::list(shard, turn, call, request),
         Request::DescribeTransactions(request) => {
-            handlers::empty::describe_transactions(shard, &call, request)
+            handlers::transactions::describe(shard, turn, call, request)
         }
         Request::DescribeAcls(_) => handlers::empty::describe_acls(shard, &call),
         Request::FindCoordinator(request) => handlers::find_coordinator::handle(shard, turn, call, request),

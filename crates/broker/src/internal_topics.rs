@@ -12,19 +12,30 @@ use crate::cluster::Cluster;
 pub(crate) enum InternalTopic {
     /// Groups and their committed offsets, by group id.
     ConsumerOffsets,
+    /// Transactions, by transactional id.
+    TransactionState,
 }
 
 impl InternalTopic {
-    const ALL: [InternalTopic; 1] = [InternalTopic::ConsumerOffsets];
+    const ALL: [InternalTopic; 2] = [InternalTopic::ConsumerOffsets, InternalTopic::TransactionState];
 
     pub fn name(self) -> &'static str {
         match self {
             InternalTopic::ConsumerOffsets => "__consumer_offsets",
+            InternalTopic::TransactionState => "__transaction_state",
         }
     }
 
     pub fn from_name(name: &str) -> Option<InternalTopic> {
         InternalTopic::ALL.into_iter().find(|topic| topic.name() == name)
+    }
+
+    /// The broker config that sets the topic's replication factor.
+    pub fn replication_factor_config(self) -> &'static str {
+        match self {
+            InternalTopic::ConsumerOffsets => "offsets.topic.replication.factor",
+            InternalTopic::TransactionState => "transaction.state.log.replication.factor",
+        }
     }
 
     /// The topic as this broker asks the controller to create it.
@@ -37,6 +48,17 @@ impl InternalTopic {
                     config("cleanup.policy", "compact"),
                     config("compression.type", "producer"),
                     config("segment.bytes", settings.offsets_topic_segment_bytes.to_string()),
+                ],
+            ),
+            InternalTopic::TransactionState => (
+                settings.transaction_state_log_num_partitions,
+                settings.transaction_state_log_replication_factor,
+                vec![
+                    config("cleanup.policy", "compact"),
+                    config("compression.type", "uncompressed"),
+                    config("min.insync.replicas", settings.transaction_state_log_min_isr.to_string()),
+                    config("segment.bytes", settings.transaction_state_log_segment_bytes.to_string()),
+                    config("unclean.leader.election.enable", "false"),
                 ],
             ),
         };

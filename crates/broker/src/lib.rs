@@ -19,6 +19,7 @@ mod purgatory;
 mod replica_sessions;
 mod routing;
 pub mod shard;
+mod transactions;
 mod watch;
 
 // The unit tests use the node of the integration tests, which refers to this crate as `broker`.

@@ -209,12 +209,15 @@ impl ReplicaLog {
         self.stored.epochs().epoch_of(offset).map_or(-1, |epoch| epoch.0)
     }
 
+    /// The aborted transactions in the `size` bytes that `read` has returned for `from` and `upper_bound`.
     pub fn aborted_transactions(
-        &self,
+        &mut self,
         from: Offset,
-        to: Offset,
+        size: u64,
+        upper_bound: Offset,
     ) -> Result<Vec<AbortedTransaction>, ErrorCode> {
-        let aborted = self.stored.aborted_transactions(from, to).map_err(|_| ErrorCode::KafkaStorageError)?;
+        let aborted =
+            self.stored.aborted_in_read(from, size, upper_bound).map_err(|_| ErrorCode::KafkaStorageError)?;
         let one = |one: storage::AbortedTransaction| AbortedTransaction {
             producer_id: one.producer_id.0,
             first_offset: one.first_offset.0,

@@ -192,8 +192,8 @@ impl Partition {
         let upper_bound = match (conditions.is_from_replica(), conditions.read_committed) {
             (true, _) => self.log.log_end_offset(),
             _ if is_planted(Planted::FetchPastHighWatermark) => self.log.log_end_offset(),
-            (false, true) => self.last_stable_offset(),
-            (false, false) => self.replica.high_watermark(),
+            (false, true) if !is_planted(Planted::OpenTransactionRead) => self.last_stable_offset(),
+            (false, _) => self.replica.high_watermark(),
         };
         if offset < self.log.log_start_offset() || offset > self.log.log_end_offset() {
             return Err(ErrorCode::OffsetOutOfRange);
@@ -220,7 +220,7 @@ impl Partition {
         (outcome.records, outcome.size) = read.map_err(|error| ErrorCode::from(error.error_code()))?;
         outcome.has_more = outcome.size > 0 && self.log.is_in_older_segment(offset);
         if conditions.read_committed && !conditions.is_from_replica() && outcome.size > 0 {
-            outcome.aborted = self.log.aborted_transactions(offset, upper_bound)?;
+            outcome.aborted = self.log.aborted_transactions(offset, outcome.size, upper_bound)?;
         }
         Ok(outcome)
     }

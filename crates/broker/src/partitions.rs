@@ -120,6 +120,10 @@ impl Partitions {
         changed
     }
 
+    pub fn has_changed(&self) -> bool {
+        !self.changed.is_empty()
+    }
+
     /// Counts the files that the partition in use has opened. Closes files if the shard has too many.
     fn count_files(&mut self) {
         let Some(slot) = self.in_use.take() else { return };

@@ -1,244 +1,216 @@
-//! Transactions without a coordinator: transactional batches are refused, and those that earlier releases
-//! accepted do not block consumers of committed records. Coordinators on other brokers can write their
-//! markers.
+//! Transactions between a coordinator and the leader of a partition, on one node and on several.
 
 mod cluster;
 mod support;
 
-use std::io::IoSlice;
-
 use actor::event::ConnectionId;
-use bytes::Bytes;
+use actor::response_error::first_error;
 use cluster::Cluster;
-use platform::{FileSystem, OpenMode};
+use cluster::committed::read;
+use protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use protocol::messages::*;
+use protocol::records::metadata::{MetadataRecord, RemoveTopicRecord};
 use protocol::{ErrorCode, Response};
-use records::{BatchBuilder, BatchOptions, Batches};
-use support::{batch, values};
+use records::{BatchBuilder, BatchOptions};
 use types::{ProducerEpoch, ProducerId};
 
-const READ_COMMITTED: i8 = 1;
-
-fn transactional(producer: i64, options: BatchOptions) -> Bytes {
-    let mut batch = BatchBuilder::new(BatchOptions {
-        producer_id: ProducerId(producer),
-        producer_epoch: ProducerEpoch(if producer < 0 { -1 } else { 0 }),
-        base_sequence: if producer < 0 { -1 } else { 0 },
-        transactional: true,
-        ..options
-    });
-    batch.append(1_600_000_000_000, None, Some(b"stray"), &[]).unwrap();
-    batch.build().unwrap()
+/// A producer with the transactional id `id`, and its cluster. Node 1 leads the topic `t`.
+struct Producer {
+    cluster: Cluster,
+    coordinator: ConnectionId,
+    leader: ConnectionId,
+    id: i64,
+    epoch: i16,
 }
 
-fn produce(
-    cluster: &mut Cluster,
-    client: ConnectionId,
-    id: Option<&str>,
-    acks: i16,
-    records: &[Bytes],
-) -> Vec<i16> {
-    let data = |(index, records): (usize, &Bytes)| PartitionProduceData {
-        index: index as i32,
-        records: Some(records.clone()),
-    };
-    let partition_data = records.iter().enumerate().map(data).collect();
-    let request = ProduceRequest {
-        transactional_id: id.map(|id| id.to_owned().into()),
-        acks,
-        timeout_ms: 30_000,
-        topic_data: vec![TopicProduceData { name: "t".into(), partition_data, ..Default::default() }],
-    };
-    let Response::Produce(response) = cluster.call(client, 10, request) else { panic!() };
-    response.responses[0].partition_responses.iter().map(|answer| answer.error_code).collect()
-}
-
-/// Reads `t-0` with isolation level read_committed: last stable offset, values, and first offsets of aborted
-/// transactions.
-fn read(cluster: &mut Cluster, client: ConnectionId) -> (i64, String, Vec<i64>) {
-    let partition = fetch_request::FetchPartition {
-        current_leader_epoch: -1,
-        partition_max_bytes: 1 << 20,
-        ..Default::default()
-    };
-    let topics = vec![fetch_request::FetchTopic {
-        topic: "t".into(),
-        partitions: vec![partition],
-        ..Default::default()
-    }];
-    let request = FetchRequest {
-        isolation_level: READ_COMMITTED,
-        max_bytes: 1 << 20,
-        session_epoch: -1,
-        topics,
-        ..Default::default()
-    };
-    let Response::Fetch(response) = cluster.call(client, 12, request) else { panic!() };
-    let data = &response.responses[0].partitions[0];
-    let bytes = data.records.bytes().unwrap_or_default();
-    let batches = Batches::new(&bytes).flatten().filter(|batch| !batch.is_control());
-    let values = values(&batches.flat_map(|batch| batch.bytes().to_vec()).collect::<Vec<_>>());
-    let texts = values.into_iter().map(|(_, value)| value).collect::<Vec<_>>().join(" ");
-    let aborted = data.aborted_transactions.iter().flatten().map(|aborted| aborted.first_offset).collect();
-    (data.last_stable_offset, texts, aborted)
-}
-
-/// Appends a transactional batch to the logs of these stopped nodes, as an earlier release would have done.
-fn put_into_logs(cluster: &Cluster, nodes: &[i32], producer: i64) {
-    for node in nodes {
-        let files = &cluster.nodes[node].files;
-        let path = std::path::Path::new("/data/t-0/00000000000000000000.log");
-        let content = files.read(path).unwrap();
-        let last = Batches::new(&content).flatten().last().unwrap();
-        let (base_offset, leader_epoch) = (last.next_offset(), last.leader_epoch());
-        let bytes = transactional(producer, BatchOptions { base_offset, leader_epoch, ..Default::default() });
-        let file = files.open(path, OpenMode::CreateOrOpen).unwrap();
-        file.write_at(&mut [IoSlice::new(&bytes)], content.len() as u64).unwrap();
-        file.sync().unwrap();
-    }
-}
-
-#[test]
-fn transactional_batches_are_refused_entirely() {
-    let mut cluster = Cluster::new(1, 1);
-    cluster.create_topic("t", &[1], &[]);
-    let client = cluster.connect(1, 0);
-    let stray = |producer| transactional(producer, BatchOptions::default());
-    let refused = ErrorCode::TransactionalIdAuthorizationFailed.code();
-    // The same responses as Kafka 4.3.1, except for the fourth, where Kafka would ask the coordinator.
-    for (id, acks, records, expected) in [
-        (None, -1, vec![stray(5)], vec![refused]),
-        (None, -1, vec![stray(-1)], vec![refused]),
-        (None, 1, vec![batch(&["a"]), stray(5)], vec![refused, refused]),
-        (Some("id"), -1, vec![stray(5)], vec![refused]),
-        (None, 7, vec![stray(5)], vec![refused]),
-        (None, 7, vec![batch(&["b"])], vec![21]),
-        (Some("id"), -1, vec![batch(&["c"])], vec![0]),
-        (Some("id"), -1, vec![stray(-1)], vec![0]),
-    ] {
-        assert_eq!(produce(&mut cluster, client, id, acks, &records), expected, "{id:?} {acks}");
-    }
-    assert_eq!(read(&mut cluster, client), (2, "c stray".into(), vec![]));
-}
-
-#[test]
-fn a_transaction_without_a_coordinator_is_aborted_by_the_leader() {
-    for shards in [1, 2] {
+impl Producer {
+    fn new(shards: u16, coordinators: &[i32]) -> Producer {
         let mut cluster = Cluster::new(3, shards);
-        let topic = cluster.create_topic("t", &[1, 2, 3], &[]);
-        let client = cluster.connect(1, 0);
-        assert_eq!(produce(&mut cluster, client, None, -1, &[batch(&["a"])]), [0]);
+        cluster.create_topic("t", &[1], &[]);
+        cluster.create_topic("__transaction_state", coordinators, &[]);
         cluster.pass(1000);
-        (1..=3).for_each(|node| cluster.kill(node, false));
-        put_into_logs(&cluster, &[1, 2, 3], 5);
-        (1..=3).for_each(|node| cluster.start(node));
-        let client = cluster.connect(1, 0);
-        cluster.pass(1000);
-        assert_eq!(produce(&mut cluster, client, None, -1, &[batch(&["b"])]), [0]);
-        assert_eq!(read(&mut cluster, client), (1, "a".into(), vec![]));
-        cluster.pass(21_000);
-        let expected = (4, "a stray b".into(), vec![1]);
-        assert_eq!(read(&mut cluster, client), expected, "{:?}", cluster.log);
-        let logged = cluster.log.iter().filter(|(_, text)| text.contains("is aborted at 3")).count();
-        assert_eq!(logged, 1);
+        let (coordinator, leader) = (cluster.connect(coordinators[0], 0), cluster.connect(1, 0));
+        let request = InitProducerIdRequest {
+            transactional_id: Some("id".into()),
+            transaction_timeout_ms: 60_000,
+            ..Default::default()
+        };
+        let Response::InitProducerId(response) = cluster.call(coordinator, 5, request) else { panic!() };
+        assert_eq!(response.error_code, 0);
+        Producer { cluster, coordinator, leader, id: response.producer_id, epoch: response.producer_epoch }
+    }
 
-        // The next leader already has the marker and adds no other.
-        cluster.elect(topic, 2, &[1, 2, 3]);
-        cluster.pass(21_000);
-        let client = cluster.connect(2, 0);
-        assert_eq!(read(&mut cluster, client), expected);
+    fn send(&mut self, version: i16, base_sequence: i32, value: &str) {
+        let mut batch = BatchBuilder::new(BatchOptions {
+            producer_id: ProducerId(self.id),
+            producer_epoch: ProducerEpoch(self.epoch),
+            base_sequence,
+            transactional: true,
+            ..Default::default()
+        });
+        batch.append(self.cluster.now.wall_ms, None, Some(value.as_bytes()), &[]).unwrap();
+        let partition_data = vec![PartitionProduceData { index: 0, records: batch.build().ok() }];
+        let topic_data = vec![TopicProduceData { name: "t".into(), partition_data, ..Default::default() }];
+        let request =
+            ProduceRequest { transactional_id: Some("id".into()), acks: -1, timeout_ms: 30_000, topic_data };
+        self.cluster.send(self.leader, version, request);
+    }
 
-        // After a restart, consumers can read past the aborted transaction although nothing new is appended.
-        cluster.kill(2, false);
-        cluster.start(2);
-        let client = cluster.connect(2, 0);
-        assert_eq!(read(&mut cluster, client), expected);
+    fn reply(&mut self) -> Option<ErrorCode> {
+        self.cluster.take_reply(self.leader).as_ref().map(first_error)
+    }
+
+    fn produce(&mut self, version: i16, sequence: i32, value: &str) -> ErrorCode {
+        self.send(version, sequence, value);
+        self.reply().expect("an answer")
+    }
+
+    fn add(&mut self, topics: &[&str]) -> Vec<i16> {
+        let topic = |name: &&str| AddPartitionsToTxnTopic { name: (*name).into(), partitions: vec![0] };
+        let request = AddPartitionsToTxnRequest {
+            v3_and_below_transactional_id: "id".into(),
+            v3_and_below_producer_id: self.id,
+            v3_and_below_producer_epoch: self.epoch,
+            v3_and_below_topics: topics.iter().map(topic).collect(),
+            ..Default::default()
+        };
+        let Response::AddPartitionsToTxn(response) = self.cluster.call(self.coordinator, 3, request) else {
+            panic!()
+        };
+        response
+            .results_by_topic_v3_and_below
+            .iter()
+            .map(|topic| topic.results_by_partition[0].partition_error_code)
+            .collect()
+    }
+
+    fn end(&mut self, version: i16, committed: bool) {
+        let request = EndTxnRequest {
+            transactional_id: "id".into(),
+            producer_id: self.id,
+            producer_epoch: self.epoch,
+            committed,
+        };
+        let Response::EndTxn(response) = self.cluster.call(self.coordinator, version, request) else {
+            panic!()
+        };
+        assert_eq!(response.error_code, 0);
+        self.epoch = self.epoch.max(response.producer_epoch);
+    }
+
+    fn read(&mut self) -> (i64, String, Vec<i64>) {
+        let client = self.cluster.connect(1, 0);
+        read(&mut self.cluster, client)
+    }
+
+    fn elect_coordinator(&mut self, leader: i32, in_sync: &[i32]) {
+        self.cluster.elect(self.cluster.topic_id("__transaction_state"), leader, in_sync);
+        self.cluster.pass(1000);
     }
 }
 
-fn end(cluster: &mut Cluster, client: ConnectionId, producer: (i64, i16), version: i8, commit: bool) -> i16 {
-    let marker = WritableTxnMarker {
-        producer_id: producer.0,
-        producer_epoch: producer.1,
-        transaction_result: commit,
-        topics: vec![WritableTxnMarkerTopic { name: "t".into(), partition_indexes: vec![7, 0] }],
-        coordinator_epoch: 3,
-        transaction_version: version,
-    };
-    let request = WriteTxnMarkersRequest { markers: vec![marker] };
-    let Response::WriteTxnMarkers(response) = cluster.call(client, 2, request) else { panic!() };
-    let partitions = &response.markers[0].topics[0].partitions;
-    assert_eq!((partitions[0].partition_index, partitions[0].error_code), (7, 3));
-    partitions[1].error_code
-}
-
 #[test]
-fn leader_leaves_transactions_to_existing_coordinators() {
-    for (commit, aborted) in [(true, vec![]), (false, vec![1])] {
-        let mut cluster = Cluster::new(2, 2);
-        cluster.create_topic("__transaction_state", &[2], &[]);
-        cluster.create_topic("t", &[1, 2], &[]);
-        let client = cluster.connect(1, 0);
-        assert_eq!(produce(&mut cluster, client, None, -1, &[batch(&["a"])]), [0]);
-        cluster.pass(1000);
-        (1..=2).for_each(|node| cluster.kill(node, false));
-        put_into_logs(&cluster, &[1, 2], 5);
-        (1..=2).for_each(|node| cluster.start(node));
-        let client = cluster.connect(1, 0);
-        cluster.pass(60_000);
-        assert_eq!(read(&mut cluster, client), (1, "a".into(), vec![]));
-        // The log names the transaction once, with the command that aborts it. The transaction already counts as old,
-        // because the timestamp of its batch is long past.
-        let logged: Vec<_> =
-            cluster.log.iter().filter(|(_, text)| text.contains("kafka-transactions")).collect();
-        assert_eq!(logged.len(), 1, "{logged:?}");
-
-        assert_eq!(end(&mut cluster, client, (5, -1), 1, commit), ErrorCode::InvalidProducerEpoch.code());
-        assert_eq!(end(&mut cluster, client, (5, 0), 2, commit), ErrorCode::InvalidProducerEpoch.code());
-        assert_eq!(end(&mut cluster, client, (5, 1), 2, commit), 0);
-        assert_eq!(read(&mut cluster, client), (3, "a stray".into(), aborted));
-        let follower = cluster.connect(2, 0);
-        assert_eq!(end(&mut cluster, follower, (5, 1), 2, commit), ErrorCode::NotLeaderOrFollower.code());
+fn records_are_visible_when_their_transaction_has_ended() {
+    for (shards, coordinators) in [(1, &[1][..]), (3, &[1]), (1, &[2, 3]), (3, &[2, 1])] {
+        let mut producer = Producer::new(shards, coordinators);
+        assert_eq!(producer.produce(12, 1, "x"), ErrorCode::OutOfOrderSequenceNumber);
+        assert_eq!(producer.produce(12, 0, "a"), ErrorCode::None);
+        assert_eq!(producer.read(), (0, String::new(), vec![]));
+        producer.end(5, true);
+        assert_eq!(producer.produce(12, 0, "b"), ErrorCode::None);
+        assert_eq!(producer.read(), (2, "a".into(), vec![]));
+        producer.end(5, false);
+        assert_eq!(producer.read(), (4, "a b".into(), vec![2]));
+        producer.epoch -= 1;
+        assert_eq!(producer.produce(12, 1, "late"), ErrorCode::InvalidProducerEpoch);
     }
 }
 
-/// The request of `kafka-transactions.sh find-hanging` to each broker.
 #[test]
-fn transaction_apis_report_no_transactions() {
-    let mut cluster = Cluster::new(1, 1);
-    let client = cluster.connect(1, 0);
-    let request = ListTransactionsRequest {
-        state_filters: vec!["Ongoing".into(), "Sleeping".into()],
-        ..Default::default()
-    };
-    let Response::ListTransactions(response) = cluster.call(client, 1, request) else { panic!() };
-    assert_eq!((response.error_code, response.transaction_states.len()), (0, 0));
-    let unknown: Vec<&str> = response.unknown_state_filters.iter().map(|state| state.as_str()).collect();
-    assert_eq!(unknown, ["Sleeping"]);
-    let request = DescribeTransactionsRequest { transactional_ids: vec!["id".into()] };
-    let Response::DescribeTransactions(response) = cluster.call(client, 0, request) else { panic!() };
-    assert_eq!(response.transaction_states[0].error_code, ErrorCode::NotCoordinator.code());
+fn older_clients_must_add_their_partitions() {
+    let mut producer = Producer::new(2, &[2]);
+    assert_eq!(producer.add(&["t", "missing", "__transaction_state"]), [55, 3, 29]);
+    assert_eq!(producer.produce(10, 0, "a"), ErrorCode::InvalidTxnState);
+    assert_eq!(producer.produce(11, 0, "a"), ErrorCode::TransactionAbortable);
+    assert_eq!(producer.add(&["t"]), [0]);
+    assert_eq!(producer.produce(11, 1, "b"), ErrorCode::OutOfOrderSequenceNumber);
+    assert_eq!(producer.produce(11, 0, "a"), ErrorCode::None);
+    producer.end(4, true);
+    assert_eq!(producer.produce(11, 1, "late"), ErrorCode::TransactionAbortable);
+    assert_eq!(producer.read(), (2, "a".into(), vec![]));
 }
 
-/// A marker is written only after a second check in the same leader epoch.
 #[test]
-fn leader_aborts_a_hanging_transaction_after_the_second_check() {
-    let mut cluster = Cluster::new(2, 1);
-    let topic = cluster.create_topic("t", &[1, 2], &[]);
-    let client = cluster.connect(1, 0);
-    assert_eq!(produce(&mut cluster, client, None, -1, &[batch(&["a"])]), [0]);
-    cluster.pass(1000);
-    (1..=2).for_each(|node| cluster.kill(node, false));
-    put_into_logs(&cluster, &[1, 2], 5);
-    (1..=2).for_each(|node| cluster.start(node));
-    for leader in [2, 1, 2, 1, 2] {
-        cluster.pass(9000);
-        cluster.elect(topic, leader, &[1, 2]);
+fn batches_wait_for_the_coordinator_in_their_order() {
+    for is_aborted_meanwhile in [false, true] {
+        let mut producer = Producer::new(2, &[2, 3]);
+        producer.cluster.kill(3, false);
+        producer.send(12, 0, "a");
+        producer.send(12, 1, "b");
+        assert_eq!(producer.reply(), None);
+        if is_aborted_meanwhile {
+            let topics = vec![WritableTxnMarkerTopic { name: "t".into(), partition_indexes: vec![0] }];
+            let markers = vec![WritableTxnMarker {
+                producer_id: producer.id,
+                producer_epoch: 1,
+                topics,
+                ..Default::default()
+            }];
+            let other = producer.cluster.connect(1, 0);
+            producer.cluster.call(other, 1, WriteTxnMarkersRequest { markers });
+        }
+        producer.cluster.start(3);
+        producer.cluster.pass(2000);
+        let expected = if is_aborted_meanwhile { ErrorCode::InvalidProducerEpoch } else { ErrorCode::None };
+        assert_eq!([producer.reply(), producer.reply()], [Some(expected); 2]);
     }
-    cluster.pass(9000);
-    assert!(!cluster.log.iter().any(|(_, text)| text.contains("is aborted")), "{:?}", cluster.log);
-    cluster.pass(12_000);
-    assert!(cluster.log.iter().any(|(node, text)| *node == 2 && text.contains("is aborted")));
+}
+
+#[test]
+fn the_next_coordinator_completes_a_decided_transaction() {
+    let mut producer = Producer::new(2, &[2, 3]);
+    assert_eq!(producer.produce(12, 0, "a"), ErrorCode::None);
+    producer.cluster.kill(1, false);
+    producer.end(5, true);
+    producer.cluster.kill(2, false);
+    producer.cluster.start(1);
+    assert_eq!(producer.read().0, 0);
+    producer.elect_coordinator(3, &[3]);
+    assert_eq!(producer.read(), (2, "a".into(), vec![]));
+}
+
+#[test]
+fn a_transaction_times_out_even_if_the_clock_is_set_back() {
+    let mut producer = Producer::new(1, &[2, 3]);
+    assert_eq!(producer.produce(12, 0, "a"), ErrorCode::None);
+    producer.cluster.now.wall_ms -= 3_600_000;
+    producer.elect_coordinator(3, &[2, 3]);
+    producer.cluster.pass(55_000);
+    assert_eq!(producer.read().0, 0);
+    producer.cluster.pass(30_000);
+    assert_eq!(producer.read(), (2, "a".into(), vec![0]));
+    assert_eq!(producer.produce(12, 1, "late"), ErrorCode::InvalidProducerEpoch);
+}
+
+#[test]
+fn a_deleted_topic_does_not_block_the_transactional_id() {
+    let mut producer = Producer::new(2, &[2]);
+    let topic_id = producer.cluster.create_topic("deleted", &[3], &[]);
+    assert_eq!(producer.add(&["t", "deleted"]), [0, 0]);
+    producer.cluster.commit(vec![MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id })]);
+    producer.end(4, true);
+    assert_eq!(producer.add(&["t"]), [0]);
+}
+
+#[test]
+fn a_small_fetch_lists_only_its_own_aborted_transactions() {
+    let mut producer = Producer::new(1, &[1]);
+    for _ in 0..5 {
+        assert_eq!(producer.produce(12, 0, &"x".repeat(400_000)), ErrorCode::None);
+        producer.end(5, false);
+    }
+    // The response of 1 MiB ends within the third transaction.
+    assert_eq!(producer.read().2, [0, 2, 4]);
 }

@@ -140,6 +140,7 @@ const WHILE_RUNNING: &[&str] = &[
     "max.connections.per.ip.overrides",
     "producer.id.expiration.ms",
     "replica.alter.log.dirs.io.max.bytes.per.second",
+    "transaction.partition.verification.enable",
 ];
 
 #[test]

@@ -151,6 +151,17 @@ fn settings(config: &StaticConfig) -> Settings {
         producer_id_expiration_ms: config.i32("producer.id.expiration.ms"),
         producer_id_expiration_check_interval_ms: config.i32("producer.id.expiration.check.interval.ms"),
         transaction_max_timeout_ms: config.i32("transaction.max.timeout.ms"),
+        transaction_remove_expired_transaction_cleanup_interval_ms: config
+            .i32("transaction.remove.expired.transaction.cleanup.interval.ms"),
+        transaction_partition_verification_enable: config.bool("transaction.partition.verification.enable"),
+        transaction_state_log_num_partitions: config.i32("transaction.state.log.num.partitions"),
+        transaction_state_log_replication_factor: config.i32("transaction.state.log.replication.factor")
+            as i16,
+        transaction_state_log_min_isr: config.i32("transaction.state.log.min.isr"),
+        transaction_state_log_segment_bytes: config.i32("transaction.state.log.segment.bytes"),
+        transactional_id_expiration_ms: config.i32("transactional.id.expiration.ms"),
+        add_partitions_to_txn_retry_backoff_ms: config.i32("add.partitions.to.txn.retry.backoff.ms"),
+        add_partitions_to_txn_retry_backoff_max_ms: config.i32("add.partitions.to.txn.retry.backoff.max.ms"),
         transaction_abort_timed_out_transaction_cleanup_interval_ms: config
             .i32("transaction.abort.timed.out.transaction.cleanup.interval.ms"),
         log_levels: crate::logging::initial_levels(),

@@ -94,7 +94,8 @@ impl Folder {
                  listeners=PLAINTEXT://localhost:{client},CONTROLLER://localhost:{controller}\n\
                  controller.listener.names=CONTROLLER\ninter.broker.listener.name=PLAINTEXT\n\
                  log.dirs={}\n\
-                 default.replication.factor={replicas}\noffsets.topic.replication.factor={replicas}\n",
+                 default.replication.factor={replicas}\noffsets.topic.replication.factor={replicas}\n\
+                 transaction.state.log.replication.factor={replicas}\n",
                 folder.data(id).display()
             );
             fs::write(self.properties(id), text)?;

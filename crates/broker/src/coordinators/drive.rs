@@ -4,7 +4,7 @@ use actor::message::RequestContext;
 use coordinator::runtime::{Caller, Context, Effects, Write};
 use platform::{Planted, is_planted};
 use protocol::{ErrorCode, Str};
-use records::{BatchBuilder, BatchOptions, Compression};
+use records::{BatchBuilder, BatchOptions, Compression, NO_SEQUENCE};
 use types::{LeaderEpoch, ProducerEpoch, ProducerId, TopicIdPartition};
 
 use super::HostedCoordinator;
@@ -209,6 +209,8 @@ fn batch_of(write: &Write, compression: Compression) -> Result<bytes::Bytes, Err
         compression,
         producer_id,
         producer_epoch,
+        // The log checks no sequence numbers of a coordinator. Kafka writes 0.
+        base_sequence: if write.producer.is_some() { 0 } else { NO_SEQUENCE },
         transactional: write.producer.is_some(),
         ..Default::default()
     };

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use actor::authorizer::{Operation, Resource, authorized_operations};
 use actor::config::Settings;
-use actor::message::RequestContext;
+use actor::message::{RequestContext, TransactionalProducer};
 use coordinator::group::{Command, GroupConfig, GroupCoordinator, Response as GroupResponse};
 use coordinator::runtime::Coordinator;
 use protocol::messages::OffsetFetchResponse;
@@ -15,13 +15,14 @@ use protocol::messages::offset_fetch_response::{
 };
 use protocol::{ErrorCode, Request, Response, Str};
 use records::{Codec, Compression};
-use types::{TopicIdPartition, Uuid};
+use types::{ProducerEpoch, ProducerId, TopicIdPartition, Uuid};
 
 use super::partition::CoordinatorSet;
 use super::{Coordinators, HostedCoordinator};
 use crate::authorizer::{authorize, is_configured};
 use crate::partitions::Slot;
 use crate::shard::{Origin, Shard, Turn};
+use crate::transactions::{Payload, TransactionalWrite};
 
 pub(super) fn config(settings: &Settings) -> GroupConfig {
     GroupConfig {
@@ -76,6 +77,10 @@ impl GroupReplyOptions {
 impl HostedCoordinator for GroupCoordinator {
     type ReplyOptions = GroupReplyOptions;
 
+    const SUBJECT: &'static str = "consumer groups";
+    // No replica has a better copy of the records, and consumers can continue with their offsets.
+    const MAY_LOAD_UNCOMMITTED: bool = true;
+
     fn set(coordinators: &mut Coordinators) -> &mut CoordinatorSet<GroupCoordinator> {
         &mut coordinators.groups
     }
@@ -104,8 +109,29 @@ impl HostedCoordinator for GroupCoordinator {
 }
 
 impl Shard {
-    /// Runs a request about groups of one partition of this shard.
+    /// Runs a request about groups of one partition of this shard. Offsets of a transaction must be admitted first.
     pub(crate) fn run_group_request(
+        &mut self,
+        turn: &mut Turn,
+        origin: Origin,
+        partition: TopicIdPartition,
+        context: RequestContext,
+        request: Request,
+    ) {
+        let Request::TxnOffsetCommit(request) = request else {
+            return self.run_group_command(turn, origin, &partition, &context, request);
+        };
+        let producer = TransactionalProducer {
+            transactional_id: request.transactional_id.clone(),
+            id: ProducerId(request.producer_id),
+            epoch: ProducerEpoch(request.producer_epoch),
+        };
+        let content = Payload::Offsets { partition, context, request: Box::new(request) };
+        self.admit(turn, TransactionalWrite { origin, producer, content });
+    }
+
+    /// Passes a request to the group coordinator of one partition of this shard.
+    pub(crate) fn run_group_command(
         &mut self,
         turn: &mut Turn,
         origin: Origin,
@@ -179,6 +205,7 @@ fn command(request: Request) -> Option<Command> {
         Request::Heartbeat(request) => Command::Heartbeat(request),
         Request::LeaveGroup(request) => Command::LeaveGroup(request),
         Request::OffsetCommit(request) => Command::OffsetCommit(request),
+        Request::TxnOffsetCommit(request) => Command::TxnOffsetCommit(request),
         Request::OffsetFetch(request) => Command::OffsetFetch(request),
         Request::OffsetDelete(request) => Command::OffsetDelete(request),
         Request::ListGroups(request) => Command::ListGroups(request),

@@ -22,13 +22,14 @@ const BATCH_BYTES_MAX: usize = 100 << 20;
 
 impl Shard {
     /// Starts to load the coordinator of a partition, which this shard leads from now on.
-    pub(super) fn begin_coordinator<C: HostedCoordinator>(&mut self, slot: Slot) {
+    pub(super) fn begin_coordinator<C: HostedCoordinator>(&mut self, turn: &Turn, slot: Slot) {
         let Some(start) = self.partitions.at(slot).map(|partition| partition.log.log_start_offset()) else {
             return;
         };
         let partition = CoordinatorPartition {
             coordinator: C::default(),
             loading: Loading::Replaying(start),
+            began_us: turn.now.monotonic_us,
             writes: Default::default(),
         };
         let set = C::set(&mut self.coordinators);
@@ -64,8 +65,9 @@ impl Shard {
             Ok((next, skipped)) => {
                 if skipped > 0 {
                     let text = format!(
-                        "{}: {skipped} records of groups or offsets cannot be read and are skipped",
-                        partition.name()
+                        "{}: {skipped} records of {} cannot be read and are skipped",
+                        partition.name(),
+                        C::SUBJECT
                     );
                     turn.log(Level::Warning, text);
                 }
@@ -79,30 +81,29 @@ impl Shard {
             // The partition gets no coordinator, as in Kafka: a coordinator that knows only a part of the records would
             // give clients wrong answers.
             Err(error) => {
-                turn.log(
-                    Level::Error,
-                    format!("{}: the consumer groups of this partition are unavailable, because their records cannot be \
-                         read: {error}", partition.name()),
+                let (name, subject) = (partition.name(), C::SUBJECT);
+                let text = format!(
+                    "{name}: the {subject} of this partition are unavailable, because their records cannot be read: {error}"
                 );
+                turn.log(Level::Error, text);
                 set.partitions.remove(&slot);
                 set.is_changed = true;
             }
         }
     }
 
-    /// Ends the loading once the replayed records are committed. If too few replicas are in sync to commit them, the
-    /// coordinator serves requests nevertheless, because there is no better copy of the records.
+    /// Ends the loading once the replayed records are committed.
     pub(super) fn finish_loading<C: HostedCoordinator>(&mut self, turn: &mut Turn, slot: Slot) {
+        let set = C::set(&mut self.coordinators);
+        let waiting = set.partitions.get_mut(&slot).filter(|at| at.loading == Loading::AwaitingCommit);
+        let Some(partition) = waiting else { return };
         let Some(replica) = self.partitions.at(slot).map(|partition| &partition.replica) else { return };
-        if !replica.has_reached_epoch_start() && replica.has_enough_in_sync() {
+        let must_wait = replica.has_enough_in_sync() || !C::MAY_LOAD_UNCOMMITTED;
+        if !replica.has_reached_epoch_start() && must_wait {
             return;
         }
-        match C::set(&mut self.coordinators).partitions.get_mut(&slot) {
-            Some(partition) if partition.loading == Loading::AwaitingCommit => {
-                partition.loading = Loading::Loaded;
-            }
-            _ => return,
-        }
+        partition.loading = Loading::Loaded;
+        set.load_us_max = set.load_us_max.max(turn.now.monotonic_us.saturating_sub(partition.began_us));
         self.drive::<C>(turn, slot, |coordinator, context, effects| coordinator.on_loaded(context, effects));
     }
 }
@@ -145,7 +146,9 @@ fn replay_batch(
         if batch.is_control() {
             match ControlType::from_key(&key) {
                 Ok(ControlType::Commit) => coordinator.on_marker(batch.producer_id(), true),
-                Ok(ControlType::Abort) => coordinator.on_marker(batch.producer_id(), false),
+                Ok(ControlType::Abort) => {
+                    coordinator.on_marker(batch.producer_id(), is_planted(Planted::AbortedOffsetsLoaded))
+                }
                 _ => {}
             }
             continue;

@@ -6,13 +6,18 @@ mod drive;
 mod groups;
 mod load;
 mod partition;
+mod transactions;
 
 pub(crate) use groups::refuse_group_request;
+pub(crate) use transactions::refuse_transaction_request;
 
 use actor::config::NodeConfig;
 use coordinator::group::GroupCoordinator;
 use coordinator::runtime::{Coordinator, Topics};
+use coordinator::transaction::TransactionCoordinator;
+use metadata::features::TRANSACTION_VERSION;
 use protocol::{Response, Str};
+use records::Compression;
 use types::Uuid;
 
 use crate::cluster::Cluster;
@@ -24,17 +29,26 @@ use partition::CoordinatorSet;
 /// All coordinators of a shard, by kind.
 pub(crate) struct Coordinators {
     pub groups: CoordinatorSet<GroupCoordinator>,
+    pub transactions: CoordinatorSet<TransactionCoordinator>,
 }
 
 impl Coordinators {
     pub fn new(node: &NodeConfig) -> Coordinators {
         let settings = &node.settings;
-        Coordinators { groups: CoordinatorSet::new(groups::config(settings), groups::compression(settings)) }
+        Coordinators {
+            groups: CoordinatorSet::new(groups::config(settings), groups::compression(settings)),
+            transactions: CoordinatorSet::new(transactions::config(settings), Compression::NONE),
+        }
+    }
+
+    /// Applies the feature levels of a new metadata image.
+    pub fn on_image(&mut self, cluster: &Cluster) {
+        self.transactions.config.transaction_version = cluster.image.feature_level(TRANSACTION_VERSION);
     }
 
     /// When to call `run_coordinator_timers`, in monotonic microseconds; 0 while a log is being replayed.
     pub fn next_deadline(&mut self) -> Option<u64> {
-        self.groups.next_deadline()
+        self.groups.next_deadline().into_iter().chain(self.transactions.next_deadline()).min()
     }
 }
 
@@ -42,6 +56,11 @@ impl Coordinators {
 pub(crate) trait HostedCoordinator: Coordinator<Config: 'static> {
     /// What is remembered of a request in order to complete the coordinator's reply.
     type ReplyOptions;
+
+    /// What the coordinator keeps, for log messages.
+    const SUBJECT: &'static str;
+    /// Whether the coordinator may start while too few replicas are in sync to commit the records that it has loaded.
+    const MAY_LOAD_UNCOMMITTED: bool;
 
     fn set(coordinators: &mut Coordinators) -> &mut CoordinatorSet<Self>;
 
@@ -62,7 +81,11 @@ impl Shard {
         }
         let Some(partition) = self.partitions.at(slot).filter(|_| begins) else { return };
         match InternalTopic::from_name(&partition.topic) {
-            Some(InternalTopic::ConsumerOffsets) => self.begin_coordinator::<GroupCoordinator>(slot),
+            Some(InternalTopic::ConsumerOffsets) => self.begin_coordinator::<GroupCoordinator>(turn, slot),
+            Some(InternalTopic::TransactionState) => {
+                self.producer_ids.prefetch();
+                self.begin_coordinator::<TransactionCoordinator>(turn, slot);
+            }
             None => {}
         }
     }
@@ -70,17 +93,21 @@ impl Shard {
     /// Drops the coordinator of a partition that this node no longer leads or can no longer write to.
     pub(crate) fn abandon_coordinator(&mut self, turn: &mut Turn, slot: Slot) {
         self.abandon::<GroupCoordinator>(turn, slot);
+        self.abandon::<TransactionCoordinator>(turn, slot);
     }
 
     /// Called when the high watermark of a partition may have moved, and writes of its coordinator may be committed.
     pub(crate) fn commit_coordinator_writes(&mut self, turn: &mut Turn, slot: Slot) {
         self.commit::<GroupCoordinator>(turn, slot);
+        self.commit::<TransactionCoordinator>(turn, slot);
     }
 
     /// Continues to load coordinators and runs the timers that are due.
     pub(crate) fn run_coordinator_timers(&mut self, turn: &mut Turn) {
         self.load::<GroupCoordinator>(turn);
+        self.load::<TransactionCoordinator>(turn);
         self.run_timers_of::<GroupCoordinator>(turn);
+        self.run_timers_of::<TransactionCoordinator>(turn);
     }
 }
 

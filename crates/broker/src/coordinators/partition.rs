@@ -53,6 +53,8 @@ pub(crate) enum WriteContent {
 pub(crate) struct CoordinatorPartition<C> {
     pub coordinator: C,
     pub loading: Loading,
+    /// When the loading began, in monotonic microseconds.
+    pub began_us: u64,
     /// The uncommitted writes, in the order of their offsets.
     pub writes: VecDeque<UncommittedWrite>,
 }
@@ -71,6 +73,8 @@ pub(crate) struct CoordinatorSet<C: HostedCoordinator> {
     pub partitions: BTreeMap<Slot, CoordinatorPartition<C>>,
     pub waiting: BTreeMap<Token, Waiting<C::ReplyOptions>>,
     last_token: u64,
+    /// The longest time that a coordinator took to load.
+    pub load_us_max: u64,
     /// Whether `deadline` may be out of date.
     pub is_changed: bool,
     deadline: Option<u64>,
@@ -84,6 +88,7 @@ impl<C: HostedCoordinator> CoordinatorSet<C> {
             partitions: BTreeMap::new(),
             waiting: BTreeMap::new(),
             last_token: 0,
+            load_us_max: 0,
             is_changed: false,
             deadline: None,
         }

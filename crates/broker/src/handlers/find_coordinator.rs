@@ -1,5 +1,5 @@
-//! FindCoordinator: returns the broker that coordinates a group. The internal topic of the coordinators is created at
-//! the first request.
+//! FindCoordinator: returns the broker that coordinates a group or a transactional id. The internal topic of the
+//! coordinators is created at the first request.
 
 use actor::authorizer::{Operation, Resource};
 use actor::call::Call;
@@ -51,12 +51,11 @@ fn authorize(shard: &Shard, call: &Call, key_type: i8, key: &str) -> Result<(), 
 }
 
 /// The internal topic that holds the state of keys of this type: 0 for group ids, 1 for transactional ids, 2 for keys
-/// of share groups. This broker coordinates only groups. It answers the other types with errors after which clients
-/// do not retry.
+/// of share groups. This broker has no share groups, and answers with an error after which clients do not retry.
 fn topic_of_keys(key_type: i8) -> Result<InternalTopic, ErrorCode> {
     match key_type {
         0 => Ok(InternalTopic::ConsumerOffsets),
-        1 => Err(ErrorCode::TransactionalIdAuthorizationFailed),
+        1 => Ok(InternalTopic::TransactionState),
         _ => Err(ErrorCode::InvalidRequest),
     }
 }

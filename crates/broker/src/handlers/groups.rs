@@ -3,7 +3,6 @@
 
 use actor::authorizer::{Operation, Resource};
 use actor::call::Call;
-use actor::message::{Part, PartReply};
 use protocol::messages::delete_groups_request::DeleteGroupsRequest;
 use protocol::messages::describe_groups_request::DescribeGroupsRequest;
 use protocol::messages::list_groups_request::ListGroupsRequest;
@@ -14,8 +13,8 @@ use protocol::messages::offset_delete_response::{
 use protocol::messages::offset_fetch_request::OffsetFetchRequest;
 use protocol::messages::{JoinGroupResponse, ListGroupsResponse, OffsetCommitRequest, SyncGroupResponse};
 use protocol::{ErrorCode, Request, Response, Str};
-use types::TopicIdPartition;
 
+use super::coordinated::CoordinatorRequests;
 use crate::authorizer::is_configured;
 use crate::coordinators::refuse_group_request;
 use crate::internal_topics::InternalTopic;
@@ -190,15 +189,9 @@ pub(crate) fn offset_fetch(
 /// Lists the groups of all partitions of `__consumer_offsets` that this node leads.
 pub(crate) fn list(shard: &mut Shard, turn: &mut Turn, call: Call, request: ListGroupsRequest) -> Answer {
     let empty = Response::ListGroups(Default::default());
-    let Some(topic) = shard.cluster.topic_by_name(InternalTopic::ConsumerOffsets.name()) else {
-        return Answer::Response(empty);
-    };
-    let led_here =
-        |&(_, state): &(i32, &crate::cluster::PartitionState)| state.leader == shard.node.node_id.0;
-    let partitions: Vec<_> =
-        topic.partitions().filter(led_here).map(|(index, _)| topic.partition(index)).collect();
-    let requests = partitions.into_iter().map(|id| (id, Request::ListGroups(request.clone()))).collect();
-    send(shard, turn, call, empty, requests)
+    let mut parts = CoordinatorRequests::new(InternalTopic::ConsumerOffsets, empty);
+    parts.push_for_all(shard, &request.into());
+    parts.send(shard, turn, call)
 }
 
 /// The operation that the client must be authorized for on the group.
@@ -212,54 +205,24 @@ const fn operation(request: &Request) -> Operation {
 
 /// Sends each request to the shard of its group. Refuses groups that this node does not coordinate, and groups that the
 /// client may not use.
-fn split(
-    shard: &mut Shard,
-    turn: &mut Turn,
-    call: Call,
-    mut response: Response,
-    requests: Vec<(Str, Request)>,
-) -> Answer {
-    let mut parts = Vec::with_capacity(requests.len());
-    for (group, request) in requests {
-        let authorized = shard.authorize(&call, operation(&request), Resource::Group(&group));
-        match authorized.and_then(|()| coordinated_partition(shard, &group)) {
-            Ok(id) => parts.push((id, request)),
-            Err(error) => {
-                if let Some(refused) = refuse_group_request(request, call.api_version, error) {
-                    crate::handlers::fill(&mut response, PartReply::Response(Box::new(refused)));
-                }
-            }
-        }
-    }
-    send(shard, turn, call, response, parts)
-}
-
-/// The partition of the group, if this node coordinates it.
-fn coordinated_partition(shard: &Shard, group: &str) -> Result<TopicIdPartition, ErrorCode> {
-    let partition = InternalTopic::ConsumerOffsets.partition_of(&shard.cluster, group);
-    let led_here = |id: &TopicIdPartition| {
-        shard.cluster.leader_of(id).is_some_and(|(leader, _)| leader == shard.node.node_id)
-    };
-    partition.filter(led_here).ok_or(ErrorCode::NotCoordinator)
-}
-
-/// Sends each request to the shard of its partition, and gathers the responses into `response`.
-fn send(
+pub(super) fn split(
     shard: &mut Shard,
     turn: &mut Turn,
     call: Call,
     response: Response,
-    parts: Vec<(TopicIdPartition, Request)>,
+    requests: Vec<(Str, Request)>,
 ) -> Answer {
-    let Some(context) = shard.context(&call) else { return Answer::Close };
-    if parts.is_empty() {
-        return crate::handlers::finished(shard, &call, 1, response);
+    let mut parts = CoordinatorRequests::new(InternalTopic::ConsumerOffsets, response);
+    for (group, request) in requests {
+        let authorized = shard.authorize(&call, operation(&request), Resource::Group(&group));
+        match authorized.and_then(|()| parts.partition_of(shard, &group)) {
+            Ok(id) => parts.push(id, request),
+            Err(error) => {
+                if let Some(refused) = refuse_group_request(request, call.api_version, error) {
+                    super::merge(&mut parts.response, refused);
+                }
+            }
+        }
     }
-    let id = shard.begin_gather(call, response, parts.len());
-    for (partition, request) in parts {
-        let owner = crate::routing::shard_of(&partition, shard.node.shards);
-        let part = Part::Group { partition, context: context.clone(), request: Box::new(request) };
-        shard.send_part(turn, owner, id, part);
-    }
-    Answer::Later
+    parts.send(shard, turn, call)
 }

@@ -1,11 +1,10 @@
 //! InitProducerId: returns a new id for an idempotent producer. Each shard takes the ids from a block that the
-//! controller has allocated to it.
+//! controller has allocated to it. A request with a transactional id goes to the coordinator of that id.
 
 use std::collections::VecDeque;
 
 use actor::authorizer::{Operation, Resource};
 use actor::call::Call;
-use actor::event::Level;
 use actor::message::{Message, ProducerIdBlock};
 use coordinator::runtime::ProducerIds as _;
 use protocol::messages::init_producer_id_request::InitProducerIdRequest;
@@ -21,19 +20,35 @@ pub(crate) struct ProducerIds {
     next: i64,
     /// The number of ids that are left in the block.
     left: i64,
+    /// True if a block must be requested at the end of the turn.
+    is_block_needed: bool,
     is_block_requested: bool,
     waiting: VecDeque<Call>,
 }
 
+impl ProducerIds {
+    /// Makes the shard request a block if no id is left. A coordinator cannot wait for an id, so blocks are requested early.
+    pub fn prefetch(&mut self) {
+        self.is_block_needed = self.left == 0;
+    }
+
+    pub fn request_block_if_needed(&mut self, turn: &mut Turn) {
+        if std::mem::take(&mut self.is_block_needed) && self.left == 0 && !self.is_block_requested {
+            self.is_block_requested = true;
+            turn.send_quorum(Message::AllocateProducerIds);
+        }
+    }
+}
+
 impl coordinator::runtime::ProducerIds for ProducerIds {
     fn take(&mut self) -> Option<ProducerId> {
-        if self.left == 0 {
-            return None;
+        let id = (self.left > 0).then_some(ProducerId(self.next));
+        if id.is_some() {
+            self.next += 1;
+            self.left -= 1;
         }
-        let id = self.next;
-        self.next += 1;
-        self.left -= 1;
-        Some(ProducerId(id))
+        self.prefetch();
+        id
     }
 }
 
@@ -49,24 +64,13 @@ pub(crate) fn handle(
     if (request.producer_id == -1) != (request.producer_epoch == -1) {
         return refuse(ErrorCode::InvalidRequest);
     }
-    if request.transactional_id.as_deref() == Some("") {
-        return refuse(ErrorCode::InvalidRequest);
-    }
-    if request.transactional_id.is_some() {
-        // Transactions are not supported. The answer is TRANSACTIONAL_ID_AUTHORIZATION_FAILED, because clients do not
-        // retry after it, and the message that they show names the transactional id.
-        let text = "a producer with a transactional.id was refused: Barnabas does not support transactions yet. \
-                    Without transactional.id the producer can write";
-        turn.log(Level::Warning, text.to_owned());
-        return refuse(ErrorCode::TransactionalIdAuthorizationFailed);
+    if let Some(id) = request.transactional_id.clone() {
+        return super::transactions::one(shard, turn, call, Ok(id), request.into());
     }
     if let Some(id) = shard.producer_ids.take() {
         return Answer::Response(grant(id));
     }
     shard.producer_ids.waiting.push_back(call);
-    if !std::mem::replace(&mut shard.producer_ids.is_block_requested, true) {
-        turn.send_quorum(Message::AllocateProducerIds);
-    }
     Answer::Later
 }
 
@@ -105,15 +109,11 @@ pub(crate) fn on_block(shard: &mut Shard, turn: &mut Turn, block: Option<Produce
     }
     let failed = block.is_none();
     while let Some(call) = shard.producer_ids.waiting.pop_front() {
-        match shard.producer_ids.take() {
+        let id = if failed { None } else { shard.producer_ids.take() };
+        match id {
             Some(id) => shard.answer(turn, call, Answer::Response(grant(id))),
             None if failed => shard.answer(turn, call, refuse(ErrorCode::CoordinatorLoadInProgress)),
-            None => {
-                shard.producer_ids.waiting.push_front(call);
-                shard.producer_ids.is_block_requested = true;
-                turn.send_quorum(Message::AllocateProducerIds);
-                return;
-            }
+            None => return shard.producer_ids.waiting.push_front(call),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! The handlers of requests, one file for each API. A handler returns the response, or starts work that sends
 //! it later. Handlers keep no state.
 
+pub(crate) mod add_partitions_to_txn;
 pub(crate) mod alter_configs;
 pub(crate) mod alter_replica_log_dirs;
 pub(crate) mod api_versions;
@@ -24,8 +25,11 @@ pub(crate) mod produce;
 pub(crate) mod replica_fetch;
 pub(crate) mod scram;
 pub(crate) mod topic_creation;
+pub(crate) mod transactions;
+pub(crate) mod txn_offset_commit;
 pub(crate) mod write_txn_markers;
 
+mod coordinated;
 mod parts;
 
-pub(crate) use parts::{fill, finished, operate, push_operation};
+pub(crate) use parts::{fill, finished, merge, operate, push_operation};

@@ -83,7 +83,7 @@ fn put<T>(places: Option<&mut Vec<T>>, index: usize, value: T) {
 }
 
 /// Merges the response of one shard into the response for the client.
-fn merge(response: &mut Response, part: Response) {
+pub(crate) fn merge(response: &mut Response, part: Response) {
     match (response, part) {
         (Response::ListGroups(all), Response::ListGroups(part)) => {
             all.groups.extend(part.groups);
@@ -104,6 +104,17 @@ fn merge(response: &mut Response, part: Response) {
         (Response::DescribeLogDirs(all), Response::DescribeLogDirs(part)) => {
             handlers::describe_log_dirs::merge(all, part);
         }
+        (Response::TxnOffsetCommit(all), Response::TxnOffsetCommit(part)) => all.topics.extend(part.topics),
+        (Response::AddPartitionsToTxn(all), Response::AddPartitionsToTxn(part)) => {
+            all.results_by_transaction.extend(part.results_by_transaction);
+        }
+        (Response::DescribeTransactions(all), Response::DescribeTransactions(part)) => {
+            all.transaction_states.extend(part.transaction_states);
+        }
+        (Response::ListTransactions(all), Response::ListTransactions(part)) => {
+            all.transaction_states.extend(part.transaction_states);
+            keep_first_error(&mut all.error_code, part.error_code);
+        }
         (whole, part) => *whole = part,
     }
 }
@@ -123,6 +134,15 @@ pub(crate) fn finished(shard: &mut Shard, call: &Call, acks: i16, response: Resp
         }
         Response::ListGroups(response) => {
             Answer::Response(handlers::groups::finish_list(shard, call, response))
+        }
+        Response::TxnOffsetCommit(response) => {
+            handlers::txn_offset_commit::finish(call.api_version, response).into()
+        }
+        Response::DescribeTransactions(response) => {
+            handlers::transactions::finish_describe(shard, call, response).into()
+        }
+        Response::ListTransactions(response) => {
+            handlers::transactions::finish_list(shard, call, response).into()
         }
         response => Answer::Response(response),
     }

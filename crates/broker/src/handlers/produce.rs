@@ -1,11 +1,12 @@
 //! Produce: appends the batches of the request to the partitions that this broker leads. With acks=all the
 //! response waits until every in-sync replica has the records, and with `flush.messages=1` until they are on
-//! disk. With acks=0 there is no response; after an error the connection closes instead.
+//! disk. With acks=0 there is no response; after an error the connection closes instead. The first batch of a
+//! transaction in a partition waits for `transactions::admission`.
 
-use actor::authorizer::Operation;
+use actor::authorizer::{Operation, Resource};
 use actor::call::Call;
 use actor::event::ShardId;
-use actor::message::{Part, PartReply, PartitionPlace, ProduceItem, ProducePart};
+use actor::message::{Part, PartReply, PartitionPlace, ProduceItem, ProducePart, TransactionalProducer};
 use actor::metrics::TopicCounts;
 use platform::{Planted, is_planted};
 use protocol::messages::produce_request::ProduceRequest;
@@ -14,9 +15,11 @@ use protocol::{ErrorCode, Response};
 use records::Header;
 use types::{Offset, TopicIdPartition};
 
+use crate::log::AppendRefused;
 use crate::partition::AckNeed;
 use crate::partitions::Slot;
 use crate::shard::{Answer, Origin, Shard, Turn};
+use crate::transactions::{Payload, TransactionalWrite};
 
 /// An append that has to wait for replicas or for the disk.
 pub(crate) struct Pending {
@@ -39,16 +42,23 @@ struct ProduceState {
     timeout_ms: i32,
     /// Whether the client may write to internal topics. Only Kafka's own admin client may.
     may_write_internal: bool,
+    /// The producer of the transactional batches, if the request has any.
+    producer: Option<TransactionalProducer>,
     pending: Vec<Pending>,
+    /// The batches that are not appended at once, by the shard of their partition.
     elsewhere: Vec<(ShardId, Vec<ProduceItem>)>,
 }
 
-pub(crate) fn handle(shard: &mut Shard, turn: &mut Turn, call: Call, request: ProduceRequest) -> Answer {
-    let checked = check_request(&request);
+pub(crate) fn handle(shard: &mut Shard, turn: &mut Turn, call: Call, mut request: ProduceRequest) -> Answer {
+    let (checked, producer) = match check_request(shard, &call, &mut request) {
+        Ok(producer) => (Ok(()), producer),
+        Err(error) => (Err(error), None),
+    };
     let mut progress = ProduceState {
         options: AppendOptions { acks: request.acks, api_version: call.api_version },
         timeout_ms: request.timeout_ms,
         may_write_internal: shard.client_id(&call).is_some_and(|id| **id == *"__admin_client"),
+        producer,
         pending: Vec::new(),
         elsewhere: Vec::new(),
     };
@@ -87,7 +97,8 @@ pub(crate) fn handle(shard: &mut Shard, turn: &mut Turn, call: Call, request: Pr
 }
 
 impl ProduceState {
-    /// Appends to a partition of this shard. Returns `None` if another shard has to append.
+    /// Appends to a partition of this shard. Returns `None` if another shard has to append, or if the batch must be
+    /// admitted to its transaction first.
     fn append_or_pass_on(
         &mut self,
         shard: &mut Shard,
@@ -100,6 +111,12 @@ impl ProduceState {
         if let Some(partition) = shard.partitions.get(&id) {
             if partition.is_internal && !self.may_write_internal {
                 return Err(ErrorCode::InvalidTopicException);
+            }
+            if let Some(producer) = &self.producer
+                && !shard.transactions.admission.continues_transaction(producer, partition)
+            {
+                push(&mut self.elsewhere, shard.id, item);
+                return Ok(None);
             }
             return Ok(Some(append(shard, turn, self.options, item, &mut self.pending)));
         }
@@ -117,7 +134,12 @@ impl ProduceState {
 
     fn finish(self, shard: &mut Shard, turn: &mut Turn, call: Call, mut response: ProduceResponse) -> Answer {
         let ProduceState {
-            options: AppendOptions { acks, api_version }, timeout_ms, pending, elsewhere, ..
+            options: AppendOptions { acks, api_version },
+            timeout_ms,
+            pending,
+            elsewhere,
+            producer,
+            ..
         } = self;
         if elsewhere.is_empty() && pending.is_empty() {
             return finish(shard, &call, acks, response);
@@ -131,7 +153,11 @@ impl ProduceState {
             gather.acks = acks;
         }
         for (owner, items) in elsewhere {
-            let part = ProducePart { acks, timeout_ms, api_version, items };
+            let producer = producer.as_ref().map(|producer| TransactionalProducer {
+                transactional_id: producer.transactional_id.detached(),
+                ..*producer
+            });
+            let part = ProducePart { acks, timeout_ms, api_version, producer, items };
             shard.send_part(turn, owner, id, Part::Produce(part));
         }
         if !pending.is_empty() {
@@ -141,26 +167,50 @@ impl ProduceState {
     }
 }
 
-/// Returns the error if the whole request is refused.
-fn check_request(request: &ProduceRequest) -> Result<(), ErrorCode> {
-    if writes_in_transaction(request) && !is_planted(Planted::UnknownTransactionAppended) {
-        return Err(ErrorCode::TransactionalIdAuthorizationFailed);
+/// Returns the producer of the transactional batches, or the error if the whole request is refused.
+fn check_request(
+    shard: &Shard,
+    call: &Call,
+    request: &mut ProduceRequest,
+) -> Result<Option<TransactionalProducer>, ErrorCode> {
+    let producer = transactional_producer(request)?;
+    if let Some(producer) = &producer {
+        shard.authorize(call, Operation::Write, Resource::TransactionalId(&producer.transactional_id))?;
     }
     match request.acks {
-        -1..=1 => Ok(()),
+        -1..=1 => Ok(producer),
         _ => Err(ErrorCode::InvalidRequiredAcks),
     }
 }
 
-/// Whether a batch is marked as part of a transaction. This broker has no transaction coordinator that would end the
-/// transaction, so consumers of committed records would never get past the batch. As in Kafka, a marked batch without a
-/// producer id does not count if the request has a transactional id.
-fn writes_in_transaction(request: &ProduceRequest) -> bool {
-    let partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
-    let mut batches = partitions.filter_map(|data| Header::parse(data.records.as_ref()?).ok()?);
-    batches.any(|batch| {
-        batch.is_transactional() && (request.transactional_id.is_none() || batch.has_producer_id())
-    })
+/// Takes the transactional id out of the request. All transactional batches must have the same producer.
+fn transactional_producer(request: &mut ProduceRequest) -> Result<Option<TransactionalProducer>, ErrorCode> {
+    let mut found = None;
+    for data in request.topic_data.iter().flat_map(|topic| &topic.partition_data) {
+        let Some(batch) = data.records.as_deref().and_then(header).filter(Header::is_transactional) else {
+            continue;
+        };
+        // No coordinator would end this transaction, and consumers of committed records would never get past it.
+        if request.transactional_id.is_none() && !is_planted(Planted::UnknownTransactionAppended) {
+            return Err(ErrorCode::TransactionalIdAuthorizationFailed);
+        }
+        let producer = (batch.producer_id(), batch.producer_epoch());
+        if batch.has_producer_id() && *found.get_or_insert(producer) != producer {
+            return Err(ErrorCode::InvalidProducerIdMapping);
+        }
+    }
+    Ok(found.and_then(|(id, epoch)| {
+        Some(TransactionalProducer { transactional_id: request.transactional_id.take()?, id, epoch })
+    }))
+}
+
+fn header(records: &[u8]) -> Option<Header<'_>> {
+    Header::parse(records).ok()?
+}
+
+/// The header of a batch that belongs to a transaction. As in Kafka, a batch without a producer id belongs to none.
+pub(crate) fn transactional_header(records: &[u8]) -> Option<Header<'_>> {
+    header(records).filter(|batch| batch.is_transactional() && batch.has_producer_id())
 }
 
 fn push(parts: &mut Vec<(ShardId, Vec<ProduceItem>)>, owner: ShardId, item: ProduceItem) {
@@ -170,15 +220,35 @@ fn push(parts: &mut Vec<(ShardId, Vec<ProduceItem>)>, owner: ShardId, item: Prod
     }
 }
 
-/// Appends to partitions of this shard for a request of another shard.
-pub(crate) fn run_part(shard: &mut Shard, turn: &mut Turn, origin: Origin, part: ProducePart) {
-    let ProducePart { acks, timeout_ms, api_version, items } = part;
+/// Handles the batches that `handle` has passed on to this shard.
+pub(crate) fn run_part(shard: &mut Shard, turn: &mut Turn, origin: Origin, mut part: ProducePart) {
+    match part.producer.take() {
+        Some(producer) => {
+            shard.admit(turn, TransactionalWrite { origin, producer, content: Payload::Records(part) })
+        }
+        None => append_part(shard, turn, origin, part, |_| None),
+    }
+}
+
+/// Appends the batches of a part, except to partitions that have a `refusal`, and replies.
+pub(crate) fn append_part(
+    shard: &mut Shard,
+    turn: &mut Turn,
+    origin: Origin,
+    part: ProducePart,
+    refusal: impl Fn(&TopicIdPartition) -> Option<AppendRefused>,
+) {
+    let ProducePart { acks, timeout_ms, api_version, items, .. } = part;
     let options = AppendOptions { acks, api_version };
     let mut pending = Vec::new();
     let mut results = Vec::with_capacity(items.len());
     for item in items {
         let place = item.place;
-        results.push((place, append(shard, turn, options, item, &mut pending)));
+        let result = match refusal(&item.partition) {
+            Some(refusal) => refuse(shard, item.partition.partition, refusal),
+            None => append(shard, turn, options, item, &mut pending),
+        };
+        results.push((place, result));
     }
     if pending.is_empty() {
         shard.reply_part(turn, origin, PartReply::Produce(results));
@@ -198,11 +268,7 @@ fn append(
     let AppendOptions { acks, api_version } = options;
     let mut answer = empty_answer(id.partition);
     let Some(slot) = shard.partitions.slot(&id) else {
-        let all = &mut shard.metrics.all_topics;
-        all.produce_requests += 1;
-        all.failed_produce_requests += 1;
-        fail(&mut answer, shard.cluster.missing_partition_error(&id));
-        return answer;
+        return refuse(shard, id.partition, shard.cluster.missing_partition_error(&id).into());
     };
     let bytes = records.len() as u64;
     let mut counts = TopicCounts { produce_requests: 1, ..TopicCounts::default() };
@@ -229,6 +295,16 @@ fn append(
     if let Some(partition) = shard.partitions.at_mut(slot) {
         partition.counts.add(&counts);
     }
+    answer
+}
+
+/// Counts and answers a batch that does not reach its log.
+fn refuse(shard: &mut Shard, index: i32, refusal: AppendRefused) -> PartitionProduceResponse {
+    let all = &mut shard.metrics.all_topics;
+    all.produce_requests += 1;
+    all.failed_produce_requests += 1;
+    let mut answer = empty_answer(index);
+    refusal.describe(&mut answer);
     answer
 }
 

@@ -49,10 +49,13 @@ pub(crate) fn on_reply(shard: &mut Shard, turn: &mut Turn, names: &[Str], respon
     for topic in &created.topics {
         let error = ErrorCode::from(topic.error_code);
         if !matches!(error, ErrorCode::None | ErrorCode::TopicAlreadyExists) {
-            turn.log(
-                Level::Warning,
-                format!("topic {} could not be created automatically: {error}", topic.name),
-            );
+            let mut text = format!("topic {} could not be created automatically: {error}", topic.name);
+            if let (ErrorCode::InvalidReplicationFactor, Some(internal)) =
+                (error, InternalTopic::from_name(&topic.name))
+            {
+                text += &format!("; start more brokers, or lower {}", internal.replication_factor_config());
+            }
+            turn.log(Level::Warning, text);
         }
     }
 }

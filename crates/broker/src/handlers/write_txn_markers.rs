@@ -68,7 +68,7 @@ pub(crate) fn handle(
     Answer::Later
 }
 
-fn marker(wanted: &WritableTxnMarker) -> Marker {
+pub(crate) fn marker(wanted: &WritableTxnMarker) -> Marker {
     Marker {
         producer_id: ProducerId(wanted.producer_id),
         producer_epoch: ProducerEpoch(wanted.producer_epoch),

@@ -15,9 +15,8 @@ use storage::Marker;
 use types::{LeaderEpoch, Offset, ProducerId, TopicIdPartition};
 
 use super::{Shard, Turn};
+use crate::internal_topics::InternalTopic;
 use crate::partition::Partition;
-
-const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 
 /// An open transaction and the leader epoch in which it was found.
 type OpenTransaction = (TopicIdPartition, LeaderEpoch, ProducerId, Offset);
@@ -27,6 +26,13 @@ pub(crate) struct HangingTransactions {
     /// The open transactions that the last check has found.
     open: BTreeSet<OpenTransaction>,
     logged: BTreeSet<OpenTransaction>,
+}
+
+impl HangingTransactions {
+    /// The number of partitions with an open transaction that was logged as hanging.
+    pub fn partition_count(&self) -> usize {
+        self.logged.intersection(&self.open).map(|(id, ..)| id).collect::<BTreeSet<_>>().len()
+    }
 }
 
 impl Shard {
@@ -44,7 +50,7 @@ impl Shard {
         self.hanging_transactions.logged.retain(|transaction| previous.contains(transaction));
         let still_open: Vec<OpenTransaction> =
             previous.intersection(&self.hanging_transactions.open).copied().collect();
-        let has_coordinators = self.cluster.topic_by_name(TRANSACTIONS_TOPIC).is_some();
+        let has_coordinators = self.cluster.topic_by_name(InternalTopic::TransactionState.name()).is_some();
         for transaction in still_open {
             match has_coordinators {
                 true => self.warn_of_hanging_transaction(turn, transaction),

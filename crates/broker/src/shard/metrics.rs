@@ -2,7 +2,7 @@
 
 use actor::call::Call;
 use actor::event::Effect;
-use actor::metrics::{GroupRow, PartitionRow};
+use actor::metrics::{GroupRow, PartitionRow, TransactionCounts};
 use protocol::Response;
 
 use super::{Shard, Turn};
@@ -33,7 +33,21 @@ impl Shard {
         metrics.fetch_session_evictions = self.requests.sessions.evictions;
         metrics.partitions = self.partitions.iter().map(partition_row).collect();
         metrics.groups = self.group_rows();
+        self.add_transaction_gauges(&mut metrics.transactions);
         turn.effects.push(Effect::Metrics(Box::new(metrics)));
+    }
+
+    fn add_transaction_gauges(&self, counts: &mut TransactionCounts) {
+        let coordinators = &self.coordinators.transactions;
+        for sizes in coordinators.loaded().map(|coordinator| coordinator.sizes()) {
+            counts.transactional_ids += sizes.ids as u64;
+            counts.marker_retries += sizes.marker_retries as u64;
+            counts.completion_retries += sizes.completion_retries as u64;
+        }
+        counts.load_ms_max = coordinators.load_us_max / 1000;
+        counts.partitions_with_late_transactions = self.hanging_transactions.partition_count() as u64;
+        counts.producer_ids =
+            self.partitions.iter().map(|at| at.log.stored.producers().entries().len() as u64).sum();
     }
 
     fn group_rows(&self) -> Vec<GroupRow> {

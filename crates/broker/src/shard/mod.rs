@@ -67,6 +67,7 @@ pub struct Shard {
     pub(crate) logs: logs::Logs,
     pub(crate) coordinators: crate::coordinators::Coordinators,
     pub(crate) producer_ids: crate::handlers::init_producer_id::ProducerIds,
+    pub(crate) transactions: crate::transactions::Transactions,
     image: image::ImageState,
     hanging_transactions: hanging_transactions::HangingTransactions,
     timers: timers::Timers,
@@ -92,6 +93,7 @@ impl Shard {
             logs: logs::Logs::new(&node, logs),
             coordinators: crate::coordinators::Coordinators::new(&node),
             producer_ids: Default::default(),
+            transactions: crate::transactions::Transactions::new(&node, &random),
             image: Default::default(),
             hanging_transactions: Default::default(),
             timers: Default::default(),
@@ -108,6 +110,7 @@ impl Shard {
     pub fn step(&mut self, now: Time, event: Event, effects: &mut Vec<Effect>) {
         let mut turn = Turn { now, effects };
         let Some(event) = self.on_peer_event(&mut turn, event) else { return };
+        let Some(event) = self.transactions.on_event(&mut turn, event) else { return };
         match event {
             Event::ConnectionOpened { connection, listener, peer, .. } => {
                 self.on_connection_opened(&mut turn, connection, listener, peer);
@@ -137,6 +140,11 @@ impl Shard {
         // Completed requests may have started queued frames, which may have changed partitions again.
         self.complete_waiting_requests(&mut turn);
         self.pump(&mut turn);
+        while self.run_transactions(&mut turn) {
+            self.complete_waiting_requests(&mut turn);
+            self.pump(&mut turn);
+        }
+        self.producer_ids.request_block_if_needed(&mut turn);
         self.run_fetchers(&mut turn);
         self.run_moves(&mut turn);
         self.send_alterations(&mut turn);

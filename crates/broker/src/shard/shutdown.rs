@@ -21,6 +21,7 @@ impl Shard {
             return;
         }
         self.stop_fetchers(turn);
+        self.transactions.on_shutdown(turn);
         let mut not_closed = self.close_logs(turn);
         not_closed.extend(self.sync_names_before_stop(turn));
         not_closed.extend(self.unrecovered_directories());

@@ -42,6 +42,7 @@ impl Shard {
         }
         self.tick_fetchers(turn);
         self.run_coordinator_timers(turn);
+        self.run_transaction_timers(turn);
         self.run_timers(turn);
         self.wake_at = u64::MAX;
     }
@@ -53,6 +54,9 @@ impl Shard {
             self.requests.fetches.next_deadline(),
             self.replication.replica_fetches.next_deadline(),
             self.coordinators.next_deadline(),
+            self.transactions.next_deadline(),
+            // The last requests of a turn may have changed partitions again.
+            self.partitions.has_changed().then_some(0),
             self.timers.next(),
             self.replication.following.next_deadline(turn.now),
             self.replication.alterations.next_deadline(),

@@ -3,6 +3,8 @@
 //! is handled immediately, in order. A stopped node neither runs nor can be reached.
 #![allow(dead_code, reason = "each test file uses a part")]
 
+pub mod committed;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::PathBuf;
 use std::sync::Arc;

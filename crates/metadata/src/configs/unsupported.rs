@@ -28,17 +28,8 @@ const BROKER: &[(&str, &[&str])] = &[
             "num.replica.fetchers",
         ],
     ),
-    (
-        "transactions are not supported yet",
-        &[
-            "add.partitions.to.txn.*",
-            "transaction.partition.verification.enable",
-            "transaction.remove.*",
-            "transaction.state.*",
-            "transaction.two.*",
-            "transactional.id.expiration.ms",
-        ],
-    ),
+    ("two-phase commit is not supported", &["transaction.two.phase.commit.enable"]),
+    ("transactions are loaded in pieces of 1 MiB", &["transaction.state.log.load.buffer.size"]),
     (
         "only classic groups are supported yet",
         &[

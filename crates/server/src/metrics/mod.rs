@@ -8,6 +8,7 @@ mod tests;
 mod text;
 mod topics;
 mod traffic;
+mod transactions;
 
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -33,6 +34,7 @@ impl Scrape {
     pub fn write(&self, out: &mut dyn Write) -> io::Result<()> {
         let out = &mut Exposition::new(out);
         names::write(self, out)?;
+        transactions::write(self, out)?;
         topics::write(self, out)?;
         cluster::write(self, out)?;
         process::write(out)

@@ -1,10 +1,11 @@
 //! What consumers of committed records need: where the first open transaction begins, and which transactions were
 //! aborted.
 
+use platform::{Planted, is_planted};
 use types::{Offset, ProducerId};
 
 use super::Log;
-use crate::error::Result;
+use crate::error::{ReadError, Result};
 use crate::segment::AbortedTransaction;
 
 impl Log {
@@ -31,6 +32,34 @@ impl Log {
         self.producers.on_high_watermark(high_watermark);
     }
 
+    /// The aborted transactions in the `size` bytes that `read` has returned for `from` and `upper_bound`. A consumer far
+    /// behind the end of the log does not get those of the whole log with each fetch.
+    pub fn aborted_in_read(
+        &mut self,
+        from: Offset,
+        size: u64,
+        upper_bound: Offset,
+    ) -> std::result::Result<Vec<AbortedTransaction>, ReadError> {
+        let first = self.segment_of(from);
+        if self.segments.iter().skip(first).all(|segment| segment.transaction_index.is_empty()) {
+            return Ok(Vec::new());
+        }
+        let next_base = self.segments.get(first + 1).map_or(upper_bound, |next| next.base);
+        let (segment, folder) = self.segment(first)?;
+        let Some(start) = segment.find_batch(folder, from)? else {
+            // The read began in a later segment.
+            return Ok(self.aborted_transactions(from, upper_bound)?);
+        };
+        let mut aborted = self.aborted_transactions(from, upper_bound.min(next_base))?;
+        let (segment, folder) = self.segment(first)?;
+        let end_position = u64::from(start.position) + size;
+        let count = aborted.partition_point(|one| {
+// A transaction stays in the list unless it is certain to begin after the read.
+one.first_offset <= from || !matches!(segment.find_batch(folder, one.first_offset), Ok(Some(at)) if u64::from(at.position) >= end_position) });
+        aborted.truncate(count);
+        Ok(aborted)
+    }
+
     /// The aborted transactions that overlap `from..upper_bound`, sorted by first offset.
     pub fn aborted_transactions(&self, from: Offset, upper_bound: Offset) -> Result<Vec<AbortedTransaction>> {
         let mut touching = Vec::new();
@@ -39,7 +68,12 @@ impl Log {
                 continue;
             }
             for aborted in segment.transaction_index.entries(&self.folder, segment.base)? {
-                if aborted.last_offset >= from && aborted.first_offset < upper_bound {
+                let end = if is_planted(Planted::AbortedListIncomplete) {
+                    aborted.first_offset
+                } else {
+                    aborted.last_offset
+                };
+                if end >= from && aborted.first_offset < upper_bound {
                     touching.push(aborted);
                 }
                 // All transactions with a later marker began at or after `aborted.last_stable_offset`, so none of them

@@ -56,6 +56,8 @@ impl Shard {
         let old = self.cluster.replace(image, offset);
         self.image.topic_configs = None;
         self.update_peer_addresses(turn);
+        self.transactions.on_image(turn, &self.cluster);
+        self.coordinators.on_image(&self.cluster);
         self.update_active_brokers(turn);
         self.recheck_deletions();
         self.update_throttles();

@@ -81,7 +81,10 @@ impl Shard {
                 self.reply_part(turn, origin, PartReply::Partitions(outcomes));
             }
             Part::Group { partition, context, request } => {
-                self.run_group_request(turn, origin, &partition, &context, *request);
+                self.run_group_request(turn, origin, partition, context, *request);
+            }
+            Part::Transaction { partition, context, request } => {
+                self.run_transaction_request(turn, origin, &partition, &context, *request);
             }
             Part::DescribeLogDirs(request) => {
                 let response = handlers::describe_log_dirs::describe(self, &request);
@@ -106,7 +109,10 @@ impl Shard {
             }
             other => other,
         };
-        let Some(gather) = self.requests.gathers.get_mut(id) else { return };
+        let Some(gather) = self.requests.gathers.get_mut(id) else {
+            // No client waits for this reply: the shard has sent the part for a transaction.
+            return self.transactions.on_part_reply(id, reply);
+        };
         handlers::fill(&mut gather.response, reply);
         gather.missing = gather.missing.saturating_sub(1);
         if gather.missing > 0 {

@@ -1,0 +1,112 @@
+//! What a shard does for transaction coordinators only: it translates requests and replies, and passes markers and their
+//! results between the coordinators and `transactions::markers`.
+
+use actor::config::Settings;
+use actor::message::RequestContext;
+use coordinator::runtime::Coordinator;
+use coordinator::transaction::{
+    Command, MarkerResult, MarkersId, Response as TransactionResponse, TransactionConfig,
+    TransactionCoordinator, TransactionMarkers,
+};
+use protocol::{ErrorCode, Request, Response};
+use types::TopicIdPartition;
+
+use super::partition::CoordinatorSet;
+use super::{Coordinators, HostedCoordinator};
+use crate::internal_topics::InternalTopic;
+use crate::partitions::Slot;
+use crate::shard::{Origin, Shard, Turn};
+
+pub(super) fn config(settings: &Settings) -> TransactionConfig {
+    TransactionConfig {
+        // Each metadata image sets the level.
+        transaction_version: 0,
+        max_timeout_ms: settings.transaction_max_timeout_ms,
+        id_expiration_ms: settings.transactional_id_expiration_ms,
+        timeout_check_interval_ms: settings.transaction_abort_timed_out_transaction_cleanup_interval_ms,
+        expiry_check_interval_ms: settings.transaction_remove_expired_transaction_cleanup_interval_ms,
+        // Only an unstable version of InitProducerId can ask for it, and that version is not served.
+        allows_two_phase_commit: false,
+        write_timeout_ms: settings.request_timeout_ms,
+        busy_wait_ms: settings.add_partitions_to_txn_retry_backoff_ms,
+    }
+}
+
+impl HostedCoordinator for TransactionCoordinator {
+    type ReplyOptions = ();
+
+    const SUBJECT: &'static str = "transactions";
+    // Markers for an uncommitted decision would commit a transaction that the next coordinator aborts.
+    const MAY_LOAD_UNCOMMITTED: bool = false;
+
+    fn set(coordinators: &mut Coordinators) -> &mut CoordinatorSet<TransactionCoordinator> {
+        &mut coordinators.transactions
+    }
+
+    fn response(reply: TransactionResponse, (): ()) -> Response {
+        match reply {
+            TransactionResponse::InitProducerId(reply) => Response::InitProducerId(reply),
+            TransactionResponse::AddPartitionsToTxn(reply) => Response::AddPartitionsToTxn(reply),
+            TransactionResponse::AddOffsetsToTxn(reply) => Response::AddOffsetsToTxn(reply),
+            TransactionResponse::EndTxn(reply) => Response::EndTxn(reply),
+            TransactionResponse::DescribeTransactions(reply) => Response::DescribeTransactions(reply),
+            TransactionResponse::ListTransactions(reply) => Response::ListTransactions(reply),
+        }
+    }
+
+    fn send(shard: &mut Shard, _turn: &mut Turn, slot: Slot, markers: TransactionMarkers) {
+        let partition = shard.partitions.at(slot).expect("a coordinator has a partition");
+        shard.transactions.markers.push(partition.id, markers);
+    }
+}
+
+impl Shard {
+    /// Runs a request about transactional ids of one partition of this shard.
+    pub(crate) fn run_transaction_request(
+        &mut self,
+        turn: &mut Turn,
+        origin: Origin,
+        partition: &TopicIdPartition,
+        context: &RequestContext,
+        request: Request,
+    ) {
+        let partition_of = |group: &str| InternalTopic::ConsumerOffsets.partition_of(&self.cluster, group);
+        let command = command(request, |group| partition_of(group).map_or(-1, |id| id.partition));
+        self.run_command::<TransactionCoordinator>(turn, (origin, ()), partition, context, &command);
+    }
+
+    /// Tells the coordinator of `partition` the results of its markers, if this shard still has that coordinator.
+    pub(crate) fn report_marker_results(
+        &mut self,
+        turn: &mut Turn,
+        partition: &TopicIdPartition,
+        id: MarkersId,
+        results: &[MarkerResult],
+    ) {
+        let Some(slot) = self.partitions.slot(partition) else { return };
+        self.drive::<TransactionCoordinator>(turn, slot, |coordinator, context, effects| {
+            coordinator.on_marker_results(id, results, context, effects);
+        });
+    }
+}
+
+/// The reply to a request about transactions that is refused with this error.
+pub(crate) fn refuse_transaction_request(request: Request, api_version: i16, error: ErrorCode) -> Response {
+    let refusal = TransactionCoordinator::refuse(&command(request, |_| -1), api_version, error);
+    TransactionCoordinator::response(refusal, ())
+}
+
+/// `offsets_partition` returns a group's partition of `__consumer_offsets`.
+fn command(request: Request, offsets_partition: impl Fn(&str) -> i32) -> Command {
+    match request {
+        Request::InitProducerId(request) => Command::InitProducerId(request),
+        Request::AddPartitionsToTxn(request) => Command::AddPartitionsToTxn(request),
+        Request::AddOffsetsToTxn(request) => {
+            Command::AddOffsetsToTxn { offsets_partition: offsets_partition(&request.group_id), request }
+        }
+        Request::EndTxn(request) => Command::EndTxn(request),
+        Request::DescribeTransactions(request) => Command::DescribeTransactions(request),
+        Request::ListTransactions(request) => Command::ListTransactions(request),
+        other => unreachable!("{} is not a request to a transaction coordinator", other.api_key()),
+    }
+}

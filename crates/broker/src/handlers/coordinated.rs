@@ -1,0 +1,61 @@
+//! Passes requests to the coordinators of this node. A request goes to the shard that owns the coordinator's partition
+//! of an internal topic.
+
+use actor::call::Call;
+use actor::message::Part;
+use protocol::{ErrorCode, Request, Response};
+use types::TopicIdPartition;
+
+use crate::internal_topics::InternalTopic;
+use crate::routing::shard_of;
+use crate::shard::{Answer, Shard, Turn};
+
+/// The requests that one call is split into, and the response that their replies are merged into.
+pub(crate) struct CoordinatorRequests {
+    topic: InternalTopic,
+    pub response: Response,
+    parts: Vec<(TopicIdPartition, Request)>,
+}
+
+impl CoordinatorRequests {
+    pub fn new(topic: InternalTopic, response: Response) -> CoordinatorRequests {
+        CoordinatorRequests { topic, response, parts: Vec::new() }
+    }
+
+    /// The partition of a group id or transactional id, if this node is its coordinator.
+    pub fn partition_of(&self, shard: &Shard, key: &str) -> Result<TopicIdPartition, ErrorCode> {
+        let is_led_here = |id: &TopicIdPartition| {
+            shard.cluster.leader_of(id).is_some_and(|(leader, _)| leader == shard.node.node_id)
+        };
+        self.topic.partition_of(&shard.cluster, key).filter(is_led_here).ok_or(ErrorCode::NotCoordinator)
+    }
+
+    pub fn push(&mut self, partition: TopicIdPartition, request: Request) {
+        self.parts.push((partition, request));
+    }
+
+    /// Adds the request for every coordinator of this node.
+    pub fn push_for_all(&mut self, shard: &Shard, request: &Request) {
+        let Some(topic) = shard.cluster.topic_by_name(self.topic.name()) else { return };
+        let led = topic.partitions().filter(|(_, state)| state.leader == shard.node.node_id.0);
+        self.parts.extend(led.map(|(index, _)| (topic.partition(index), request.clone())));
+    }
+
+    /// Sends the requests. The call is answered when all of them have a reply.
+    pub fn send(self, shard: &mut Shard, turn: &mut Turn, call: Call) -> Answer {
+        let Some(context) = shard.context(&call) else { return Answer::Close };
+        if self.parts.is_empty() {
+            return super::finished(shard, &call, 1, self.response);
+        }
+        let id = shard.begin_gather(call, self.response, self.parts.len());
+        for (partition, request) in self.parts {
+            let (context, request) = (context.clone(), Box::new(request));
+            let part = match self.topic {
+                InternalTopic::ConsumerOffsets => Part::Group { partition, context, request },
+                InternalTopic::TransactionState => Part::Transaction { partition, context, request },
+            };
+            shard.send_part(turn, shard_of(&partition, shard.node.shards), id, part);
+        }
+        Answer::Later
+    }
+}

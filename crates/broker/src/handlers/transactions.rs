@@ -1,0 +1,138 @@
+//! The APIs of transaction coordinators. This module authorizes a request and passes it to the coordinator of its
+//! transactional id. A request that names several ids is split into one request for each id.
+
+use actor::authorizer::{Operation, Resource};
+use actor::call::Call;
+use coordinator::transaction::empty_list;
+use protocol::messages::{
+    AddOffsetsToTxnRequest, DescribeTransactionsRequest, DescribeTransactionsResponse, EndTxnRequest,
+    ListTransactionsRequest, ListTransactionsResponse,
+};
+use protocol::{ErrorCode, Request, Response, Str};
+
+use super::coordinated::CoordinatorRequests;
+use crate::coordinators::refuse_transaction_request;
+use crate::internal_topics::InternalTopic;
+use crate::shard::{Answer, Shard, Turn};
+
+/// Returns the transactional id if the client may do the operation on it.
+pub(super) fn authorized_id(
+    shard: &Shard,
+    call: &Call,
+    operation: Operation,
+    id: &Str,
+) -> Result<Str, ErrorCode> {
+    shard.authorize(call, operation, Resource::TransactionalId(id)).map(|()| id.clone())
+}
+
+/// Adds a request for the coordinator of `id`. If `id` is an error, or if another node is the coordinator, the response
+/// gets the refusal instead.
+pub(super) fn route(
+    requests: &mut CoordinatorRequests,
+    shard: &Shard,
+    call: &Call,
+    id: Result<Str, ErrorCode>,
+    request: Request,
+) {
+    let id = id.and_then(|id| if id.is_empty() { Err(ErrorCode::InvalidRequest) } else { Ok(id) });
+    match id.and_then(|id| requests.partition_of(shard, &id)) {
+        Ok(partition) => requests.push(partition, request),
+        Err(error) => {
+            super::merge(&mut requests.response, refuse_transaction_request(request, call.api_version, error))
+        }
+    }
+}
+
+/// Handles a request about one transactional id.
+pub(super) fn one(
+    shard: &mut Shard,
+    turn: &mut Turn,
+    call: Call,
+    id: Result<Str, ErrorCode>,
+    request: Request,
+) -> Answer {
+    // The only reply replaces this response.
+    let placeholder = Response::EndTxn(Default::default());
+    let mut requests = CoordinatorRequests::new(InternalTopic::TransactionState, placeholder);
+    route(&mut requests, shard, &call, id, request);
+    requests.send(shard, turn, call)
+}
+
+pub(crate) fn end(shard: &mut Shard, turn: &mut Turn, call: Call, request: EndTxnRequest) -> Answer {
+    let id = authorized_id(shard, &call, Operation::Write, &request.transactional_id);
+    one(shard, turn, call, id, request.into())
+}
+
+pub(crate) fn add_offsets(
+    shard: &mut Shard,
+    turn: &mut Turn,
+    call: Call,
+    request: AddOffsetsToTxnRequest,
+) -> Answer {
+    let id = authorized_id(shard, &call, Operation::Write, &request.transactional_id).and_then(|id| {
+        shard.authorize(&call, Operation::Read, Resource::Group(&request.group_id))?;
+        let offsets = InternalTopic::ConsumerOffsets.name();
+        if shard.cluster.topic_by_name(offsets).is_some() {
+            return Ok(id);
+        }
+        // Only a partition that exists may join a transaction: an unknown one counts as deleted and gets no marker.
+        super::topic_creation::create(shard, turn, &call, &[Str::from_static(offsets)]);
+        Err(ErrorCode::CoordinatorLoadInProgress)
+    });
+    one(shard, turn, call, id, request.into())
+}
+
+pub(crate) fn describe(
+    shard: &mut Shard,
+    turn: &mut Turn,
+    call: Call,
+    request: DescribeTransactionsRequest,
+) -> Answer {
+    let empty = Response::DescribeTransactions(Default::default());
+    let mut requests = CoordinatorRequests::new(InternalTopic::TransactionState, empty);
+    for id in request.transactional_ids {
+        let authorized = authorized_id(shard, &call, Operation::Describe, &id);
+        let request = DescribeTransactionsRequest { transactional_ids: vec![id] };
+        route(&mut requests, shard, &call, authorized, request.into());
+    }
+    requests.send(shard, turn, call)
+}
+
+/// Removes the topics that the client may not describe.
+pub(super) fn finish_describe(
+    shard: &Shard,
+    call: &Call,
+    mut response: DescribeTransactionsResponse,
+) -> Response {
+    for state in &mut response.transaction_states {
+        state
+            .topics
+            .retain(|one| shard.authorize(call, Operation::Describe, Resource::Topic(&one.topic)).is_ok());
+    }
+    Response::DescribeTransactions(response)
+}
+
+/// Lists the transactional ids of all coordinators of this node.
+pub(crate) fn list(
+    shard: &mut Shard,
+    turn: &mut Turn,
+    call: Call,
+    request: ListTransactionsRequest,
+) -> Answer {
+    let empty = match empty_list(&request) {
+        Ok(empty) => Response::ListTransactions(empty),
+        Err(error) => return refuse_transaction_request(request.into(), call.api_version, error).into(),
+    };
+    let mut requests = CoordinatorRequests::new(InternalTopic::TransactionState, empty);
+    requests.push_for_all(shard, &request.into());
+    requests.send(shard, turn, call)
+}
+
+/// Removes the ids that the client may not describe. If a coordinator has failed, the client gets only its error.
+pub(super) fn finish_list(shard: &Shard, call: &Call, mut response: ListTransactionsResponse) -> Response {
+    let may_describe = |id| authorized_id(shard, call, Operation::Describe, &id).is_ok();
+    response
+        .transaction_states
+        .retain(|state| response.error_code == 0 && may_describe(state.transactional_id.clone()));
+    Response::ListTransactions(response)
+}

@@ -1,0 +1,209 @@
+//! Decides whether a transactional write may be appended. Invariant: a transaction opens in a partition only if its
+//! coordinator knows the partition, so that a marker will end it. The first batch of a transaction in a partition
+//! therefore waits for the coordinator. Later writes of the same producer wait behind it, which keeps their order.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use actor::message::TransactionalProducer;
+use platform::{Planted, is_planted};
+use protocol::ErrorCode;
+use storage::Marker;
+use types::{LeaderEpoch, ProducerEpoch, ProducerId, TopicIdPartition};
+
+use super::TransactionalWrite;
+use super::verification::{Verdicts, Verification};
+use crate::partition::Partition;
+use crate::shard::{Shard, Turn};
+
+/// The writes of one producer that wait. The coordinator is asked about the first one.
+#[derive(Default)]
+struct Queue {
+    /// Each write with the time of its arrival, in monotonic microseconds.
+    writes: VecDeque<(u64, TransactionalWrite)>,
+    /// The partitions of the unanswered question, each with its leader epoch at that time. A marker removes its
+    /// partition, because the answer may be about the transaction that the marker has ended.
+    asked: BTreeMap<TopicIdPartition, LeaderEpoch>,
+    asked_at_us: u64,
+}
+
+/// The first batch of a producer in a partition, which was refused. The log accepts any sequence number from an unknown
+/// producer, so without this entry a later batch would overtake the retry of the first one.
+struct RefusedBatch {
+    epoch: ProducerEpoch,
+    sequence: i32,
+    expires_us: u64,
+}
+
+/// The transactional writes of a shard that wait for their coordinators.
+#[derive(Default)]
+pub(crate) struct Admission {
+    queues: BTreeMap<ProducerId, Queue>,
+    /// When to ask again after CONCURRENT_TRANSACTIONS, in monotonic microseconds.
+    retries: BTreeSet<(u64, ProducerId)>,
+    refused_batches: BTreeMap<(ProducerId, TopicIdPartition), RefusedBatch>,
+}
+
+impl Admission {
+    /// Whether a batch may be appended at once: its transaction is open in the partition, and no earlier write waits.
+    pub fn continues_transaction(&self, producer: &TransactionalProducer, partition: &Partition) -> bool {
+        has_open_transaction(partition, producer) && !self.queues.contains_key(&producer.id)
+    }
+
+    pub fn on_marker_appended(&mut self, partition: &TopicIdPartition, marker: &Marker) {
+        let Some(queue) = self.queues.get_mut(&marker.producer_id) else { return };
+        // With `raises_epoch`, the marker of one transaction has the epoch of the next one.
+        let epoch = queue.writes.front().map(|(_, write)| write.producer.epoch);
+        let ends_earlier_transaction = marker.raises_epoch && epoch == Some(marker.producer_epoch);
+        if !ends_earlier_transaction {
+            queue.asked.remove(partition);
+        }
+    }
+
+    pub fn expire_refused_batches(&mut self, now_us: u64) {
+        self.refused_batches.retain(|_, batch| batch.expires_us > now_us);
+    }
+
+    pub(super) fn next_retry_us(&self) -> Option<u64> {
+        self.retries.first().map(|(at, _)| *at)
+    }
+}
+
+fn has_open_transaction(partition: &Partition, producer: &TransactionalProducer) -> bool {
+    let entry = partition.log.stored.producers().get(producer.id);
+    entry.is_some_and(|entry| {
+        entry.epoch == producer.epoch && entry.current_transaction_first_offset.is_some()
+    })
+}
+
+impl Shard {
+    /// Appends or refuses the write, now or when its coordinator has answered.
+    pub(crate) fn admit(&mut self, turn: &mut Turn, write: TransactionalWrite) {
+        let id = write.producer.id;
+        let queue = self.transactions.admission.queues.entry(id).or_default();
+        queue.writes.push_back((turn.now.monotonic_us, write));
+        if queue.writes.len() == 1 {
+            self.advance_queue(turn, id, Verdicts::new());
+        }
+    }
+
+    /// Handles the coordinator's answer about the producer's first write.
+    pub(super) fn on_verdicts(&mut self, turn: &mut Turn, id: ProducerId, mut verdicts: Verdicts) {
+        let (settings, admission) = (&self.node.settings, &mut self.transactions.admission);
+        let queue = admission.queues.get(&id).expect("a queue waits for its answer");
+        let (arrived_us, write) = queue.writes.front().expect("a queue has a write");
+        let counts = &mut self.metrics.transactions;
+        counts.verifications += 1;
+        counts.verification_us += turn.now.monotonic_us.saturating_sub(queue.asked_at_us);
+        counts.verification_failures += verdicts.values().filter(|error| error.is_error()).count() as u64;
+        // The markers of the producer's previous transaction are still being written.
+        let is_busy = verdicts.values().any(|error| *error == ErrorCode::ConcurrentTransactions);
+        let may_retry = !has_waited(turn, *arrived_us, settings.add_partitions_to_txn_retry_backoff_max_ms);
+        if is_busy && may_retry && write.adds_partitions() {
+            let backoff_ms = settings.add_partitions_to_txn_retry_backoff_ms;
+            admission.retries.insert((turn.after_ms(backoff_ms.into()), id));
+            return;
+        }
+        // If the leader epoch has changed, another leader may have appended a marker.
+        let is_current = |id: &TopicIdPartition| {
+            self.partitions.get(id).is_some_and(|at| queue.asked.get(id) == Some(&at.replica.leader_epoch))
+        };
+        verdicts.retain(|id, verdict| verdict.is_error() || is_current(id));
+        self.advance_queue(turn, id, verdicts);
+    }
+
+    pub(super) fn retry_admissions(&mut self, turn: &mut Turn) {
+        while self.transactions.admission.next_retry_us().is_some_and(|at| at <= turn.now.monotonic_us)
+            && let Some((_, id)) = self.transactions.admission.retries.pop_first()
+        {
+            self.advance_queue(turn, id, Verdicts::new());
+        }
+    }
+
+    /// Runs the producer's writes until one needs the coordinator. `verdicts` is the answer about the first write.
+    fn advance_queue(&mut self, turn: &mut Turn, id: ProducerId, mut verdicts: Verdicts) {
+        let mut queue = self.transactions.admission.queues.remove(&id).expect("the producer has a queue");
+        while let Some((arrived_us, write)) = queue.writes.pop_front() {
+            let unconfirmed = self.check_batches(&write, &mut verdicts);
+            if unconfirmed.keys().any(|id| !verdicts.contains_key(id)) {
+                if !has_waited(turn, arrived_us, self.node.settings.request_timeout_ms) {
+                    self.verify(turn, self.question(&write, unconfirmed.keys()));
+                    queue.writes.push_front((arrived_us, write));
+                    (queue.asked, queue.asked_at_us) = (unconfirmed, turn.now.monotonic_us);
+                    self.transactions.admission.queues.insert(id, queue);
+                    return;
+                }
+                verdicts.extend(unconfirmed.into_keys().map(|id| (id, ErrorCode::CoordinatorNotAvailable)));
+            }
+            self.check_first_sequences(turn, &write, &mut verdicts);
+            write.run(self, turn, &std::mem::take(&mut verdicts));
+        }
+    }
+
+    /// Refuses batches of an old epoch. Returns the partitions that need the coordinator's confirmation.
+    fn check_batches(
+        &self,
+        write: &TransactionalWrite,
+        verdicts: &mut Verdicts,
+    ) -> BTreeMap<TopicIdPartition, LeaderEpoch> {
+        let verifies = self.cluster.verifies_transactions() && !is_planted(Planted::PartitionNotVerified);
+        let mut unconfirmed = BTreeMap::new();
+        for (id, _) in write.batches() {
+            // If this node does not lead the partition, the append fails with the right error.
+            let Some(partition) = self.partitions.get(&id).filter(|at| at.check_leader(-1).is_ok()) else {
+                continue;
+            };
+            let known = partition.log.stored.producers().get(write.producer.id);
+            if known.is_some_and(|entry| entry.epoch > write.producer.epoch) {
+                verdicts.insert(id, ErrorCode::InvalidProducerEpoch);
+            } else if (verifies || write.adds_partitions())
+                && !has_open_transaction(partition, &write.producer)
+            {
+                unconfirmed.insert(id, partition.replica.leader_epoch);
+            }
+        }
+        unconfirmed
+    }
+
+    fn question<'a>(
+        &self,
+        write: &TransactionalWrite,
+        ids: impl Iterator<Item = &'a TopicIdPartition>,
+    ) -> Verification {
+        let partitions = ids.filter_map(|id| Some((self.partitions.get(id)?.topic.clone(), *id))).collect();
+        Verification {
+            producer: write.producer.clone(),
+            adds_partitions: write.adds_partitions(),
+            partitions,
+        }
+    }
+
+    /// Refuses batches that would overtake the first batch of their producer in a partition. The log itself checks the
+    /// sequence numbers only from the second batch on.
+    fn check_first_sequences(&mut self, turn: &Turn, write: &TransactionalWrite, verdicts: &mut Verdicts) {
+        let TransactionalProducer { id: producer_id, epoch, .. } = write.producer;
+        let refused = &mut self.transactions.admission.refused_batches;
+        for (id, sequence) in write.batches() {
+            let Some(verdict) = verdicts.get_mut(&id) else { continue };
+            if self.partitions.get(&id).is_none_or(|at| at.log.stored.producers().get(producer_id).is_some())
+            {
+                continue;
+            }
+            let earlier = refused.get(&(producer_id, id)).filter(|batch| batch.epoch == epoch);
+            let lowest = earlier.map_or(sequence, |batch| batch.sequence.min(sequence));
+            // With `transaction.version` 2 each transaction has a new epoch, which begins with sequence 0.
+            let expected = if write.adds_partitions() { 0 } else { lowest };
+            if verdict.is_error() {
+                let expires_us = turn.after_ms(self.node.settings.transaction_max_timeout_ms.into());
+                refused.insert((producer_id, id), RefusedBatch { epoch, sequence: lowest, expires_us });
+            } else if sequence == expected {
+                refused.remove(&(producer_id, id));
+            } else {
+                *verdict = ErrorCode::OutOfOrderSequenceNumber;
+            }
+        }
+    }
+}
+
+fn has_waited(turn: &Turn, since_us: u64, ms: i32) -> bool {
+    turn.now.monotonic_us.saturating_sub(since_us) / 1000 >= u64::try_from(ms).unwrap_or(0)
+}

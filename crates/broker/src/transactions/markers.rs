@@ -1,0 +1,202 @@
+//! Delivers the markers of this shard's coordinators to the leaders of their partitions: to other brokers with
+//! WriteTxnMarkers, and to shards of this node as messages. Each partition gets one attempt and one result. The
+//! coordinator decides about retries.
+
+use std::collections::BTreeMap;
+
+use actor::config::NodeConfig;
+use actor::event::ShardId;
+use actor::message::{MarkerPart, Part, PartitionPlace, WorkId};
+use coordinator::transaction::{MarkerOutcome, MarkerResult, MarkersId, TransactionMarkers};
+use platform::Random;
+use protocol::messages::WriteTxnMarkersRequest;
+use protocol::messages::produce_response::PartitionProduceResponse;
+use protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
+use protocol::{ErrorCode, Request, Response, Str};
+use types::{NodeId, TopicIdPartition};
+
+use super::channel::{Channel, Item};
+use crate::handlers::write_txn_markers::marker;
+use crate::shard::{Shard, Turn};
+
+/// Distinguishes the connections for markers from other connections that the shard opens.
+const LANE: u8 = 2;
+
+/// Where the marker of a partition goes.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Destination {
+    Shard(ShardId),
+    Broker(NodeId),
+    /// The partition is deleted. It cannot be merely unknown: the metadata had it when it joined the transaction, and
+    /// a later coordinator was elected by later metadata.
+    Deleted,
+}
+
+/// The marker of one transaction for the partitions of one destination.
+pub(super) struct Delivery {
+    /// The coordinator's partition of `__transaction_state`.
+    coordinator: TopicIdPartition,
+    id: MarkersId,
+    marker: WritableTxnMarker,
+}
+
+impl Item for Delivery {
+    type Key = i64;
+
+    fn key(&self) -> i64 {
+        self.marker.producer_id
+    }
+
+    fn request(items: &[Delivery]) -> Request {
+        WriteTxnMarkersRequest { markers: items.iter().map(|item| item.marker.clone()).collect() }.into()
+    }
+}
+
+impl Delivery {
+    fn add(&mut self, name: &Str, partition: i32) {
+        let topics = &mut self.marker.topics;
+        match topics.last_mut().filter(|topic| topic.name == *name) {
+            Some(topic) => topic.partition_indexes.push(partition),
+            None => {
+                topics.push(WritableTxnMarkerTopic { name: name.clone(), partition_indexes: vec![partition] })
+            }
+        }
+    }
+
+    fn partitions(&self) -> impl Iterator<Item = (&Str, i32)> {
+        let topics = self.marker.topics.iter();
+        topics.flat_map(|topic| topic.partition_indexes.iter().map(|partition| (&topic.name, *partition)))
+    }
+}
+
+/// The markers that have no result yet, and the results that their coordinators do not know yet.
+pub(crate) struct MarkerSender {
+    pub(super) channel: Channel<Delivery>,
+    unsent: Vec<Delivery>,
+    /// The markers that shards of this node are writing.
+    local: BTreeMap<WorkId, Delivery>,
+    results: Vec<(TopicIdPartition, MarkersId, Vec<MarkerResult>)>,
+}
+
+impl MarkerSender {
+    pub fn new(node: &NodeConfig, random: Random) -> MarkerSender {
+        let channel = Channel::new(node, "txn-marker-sender", LANE, random);
+        MarkerSender { channel, unsent: Vec::new(), local: BTreeMap::new(), results: Vec::new() }
+    }
+
+    /// Takes the markers of a coordinator. They leave at the end of the turn.
+    pub fn push(
+        &mut self,
+        coordinator: TopicIdPartition,
+        TransactionMarkers { id, marker }: TransactionMarkers,
+    ) {
+        self.unsent.push(Delivery { coordinator, id, marker });
+    }
+
+    pub fn has_work(&self) -> bool {
+        !self.unsent.is_empty() || !self.results.is_empty()
+    }
+
+    /// `results` has the order of the delivery's partitions.
+    pub fn on_local_reply(&mut self, id: WorkId, results: &[(PartitionPlace, PartitionProduceResponse)]) {
+        let Some(delivery) = self.local.remove(&id) else { return };
+        let mut codes = results.iter().map(|(_, result)| result.error_code);
+        self.finish(&delivery, |_, _| outcome(codes.next()));
+    }
+
+    fn on_response(&mut self, deliveries: &[Delivery], response: Option<&Response>) {
+        let mut codes = BTreeMap::new();
+        if let Some(Response::WriteTxnMarkers(response)) = response {
+            for marker in &response.markers {
+                for topic in &marker.topics {
+                    let key = |partition| (marker.producer_id, topic.name.clone(), partition);
+                    codes.extend(
+                        topic.partitions.iter().map(|one| (key(one.partition_index), one.error_code)),
+                    );
+                }
+            }
+        }
+        for delivery in deliveries {
+            self.finish(delivery, |topic, partition| {
+                outcome(codes.get(&(delivery.key(), topic.clone(), partition)).copied())
+            });
+        }
+    }
+
+    fn finish(&mut self, delivery: &Delivery, mut outcome: impl FnMut(&Str, i32) -> MarkerOutcome) {
+        let results = delivery.partitions().map(|(topic, partition)| MarkerResult {
+            topic: topic.clone(),
+            partition,
+            outcome: outcome(topic, partition),
+        });
+        self.results.push((delivery.coordinator, delivery.id, results.collect()));
+    }
+}
+
+fn outcome(code: Option<i16>) -> MarkerOutcome {
+    code.map_or(MarkerOutcome::Undelivered, |code| MarkerOutcome::Answered(ErrorCode::from(code)))
+}
+
+impl Shard {
+    /// Sends new markers, and reports results to the coordinators. Returns true if it has done either.
+    pub(super) fn run_markers(&mut self, turn: &mut Turn) -> bool {
+        let had_work = self.transactions.markers.has_work();
+        if !had_work && self.transactions.markers.channel.is_idle() {
+            return false;
+        }
+        for whole in std::mem::take(&mut self.transactions.markers.unsent) {
+            for (destination, delivery) in self.split_by_leader(&whole) {
+                self.deliver(turn, destination, delivery);
+            }
+        }
+        let sender = &mut self.transactions.markers;
+        for (deliveries, response) in sender.channel.poll(turn, &self.cluster) {
+            sender.on_response(&deliveries, response.as_ref());
+        }
+        let finished = std::mem::take(&mut sender.results);
+        for (coordinator, id, results) in &finished {
+            self.report_marker_results(turn, coordinator, *id, results);
+        }
+        had_work || !finished.is_empty()
+    }
+
+    fn split_by_leader(&self, whole: &Delivery) -> BTreeMap<Destination, Delivery> {
+        let empty =
+            || Delivery { marker: WritableTxnMarker { topics: Vec::new(), ..whole.marker }, ..*whole };
+        let mut parts = BTreeMap::new();
+        for (topic, partition) in whole.partitions() {
+            parts.entry(self.destination(topic, partition)).or_insert_with(empty).add(topic, partition);
+        }
+        parts
+    }
+
+    fn destination(&self, topic: &str, partition: i32) -> Destination {
+        let Ok((id, shard)) = self.cluster.shard_for_name(topic, partition) else {
+            return Destination::Deleted;
+        };
+        match self.cluster.leader_of(&id).map_or(NodeId::NONE, |(leader, _)| leader) {
+            leader if leader == self.node.node_id => Destination::Shard(shard),
+            // A request to `NodeId::NONE` fails like a request to a broker that cannot be reached.
+            leader => Destination::Broker(leader),
+        }
+    }
+
+    fn deliver(&mut self, turn: &mut Turn, destination: Destination, delivery: Delivery) {
+        let sender = &mut self.transactions.markers;
+        match destination {
+            Destination::Deleted => sender.finish(&delivery, |_, _| MarkerOutcome::PartitionDeleted),
+            Destination::Broker(leader) => sender.channel.push(leader, delivery),
+            Destination::Shard(shard) => {
+                let items = delivery.partitions().zip(0..).map(|((topic, partition), place)| {
+                    let topic = self.cluster.topic_by_name(topic).expect("`destination` has found the topic");
+                    ((0, place), topic.partition(partition), marker(&delivery.marker))
+                });
+                let part =
+                    MarkerPart { timeout_ms: self.node.settings.request_timeout_ms, items: items.collect() };
+                let id = self.new_work();
+                self.transactions.markers.local.insert(id, delivery);
+                self.send_part(turn, shard, id, Part::Markers(part));
+            }
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! What transactions need between coordinators and the leaders of partitions, which may be on any shard of any broker.
+//! A leader asks the coordinator before it appends the first batch of a transaction (`admission`, `verification`). A
+//! coordinator sends the markers that end a transaction to the leaders (`markers`).
+//!
+//! Results are handled at the end of the turn, also those from this shard. So no coordinator is called while it runs.
+
+mod admission;
+mod channel;
+mod markers;
+mod verification;
+mod write;
+
+pub(crate) use write::{Payload, TransactionalWrite};
+
+use actor::config::NodeConfig;
+use actor::event::Event;
+use actor::message::{PartReply, WorkId};
+use platform::Random;
+
+use crate::cluster::Cluster;
+use crate::shard::{Shard, Turn};
+
+/// The requests of one shard to coordinators and leaders, and the writes that wait for them.
+pub(crate) struct Transactions {
+    pub admission: admission::Admission,
+    pub markers: markers::MarkerSender,
+    verifier: verification::Verifier,
+}
+
+impl Transactions {
+    pub fn new(node: &NodeConfig, random: &Random) -> Transactions {
+        Transactions {
+            admission: Default::default(),
+            markers: markers::MarkerSender::new(node, random.clone()),
+            verifier: verification::Verifier::new(node, random.clone()),
+        }
+    }
+
+    /// Handles events of the connections to other brokers. Returns all other events.
+    pub fn on_event(&mut self, turn: &mut Turn, event: Event) -> Option<Event> {
+        let event = self.markers.channel.on_event(turn, event)?;
+        self.verifier.channel.on_event(turn, event)
+    }
+
+    /// Takes the reply of a shard of this node.
+    pub fn on_part_reply(&mut self, id: WorkId, reply: PartReply) {
+        match reply {
+            PartReply::Produce(results) => self.markers.on_local_reply(id, &results),
+            PartReply::Response(response) => self.verifier.on_local_reply(id, &response),
+            _ => {}
+        }
+    }
+
+    /// Fails the requests to fenced brokers, so that they go to the new leaders without waiting for a timeout.
+    pub fn on_image(&mut self, turn: &mut Turn, cluster: &Cluster) {
+        self.markers.channel.disconnect(turn, |node| !cluster.is_alive(node.0));
+        self.verifier.channel.disconnect(turn, |node| !cluster.is_alive(node.0));
+    }
+
+    pub fn on_shutdown(&mut self, turn: &mut Turn) {
+        self.markers.channel.close(turn);
+        self.verifier.channel.close(turn);
+    }
+
+    /// When to call `run_transaction_timers`, in monotonic microseconds.
+    pub fn next_deadline(&self) -> Option<u64> {
+        if self.markers.has_work() {
+            return Some(0);
+        }
+        let channels = [self.markers.channel.deadline(), self.verifier.channel.deadline()];
+        channels.into_iter().chain([self.admission.next_retry_us()]).flatten().min()
+    }
+}
+
+impl Shard {
+    /// Sends requests and handles results. Returns true if it has handled a result: partitions may have changed, and
+    /// further requests may be due.
+    pub(crate) fn run_transactions(&mut self, turn: &mut Turn) -> bool {
+        self.run_markers(turn) | self.run_verifications(turn)
+    }
+
+    pub(crate) fn run_transaction_timers(&mut self, turn: &mut Turn) {
+        self.transactions.markers.channel.on_tick(turn);
+        self.transactions.verifier.channel.on_tick(turn);
+        self.retry_admissions(turn);
+    }
+}

@@ -1,0 +1,154 @@
+//! Asks a coordinator whether partitions belong to a producer's transaction, with the brokers' form of
+//! AddPartitionsToTxn (KIP-890). For clients that follow `transaction.version` 2, the same request adds the partitions.
+//! Each question gets exactly one result.
+
+use std::collections::BTreeMap;
+
+use actor::config::NodeConfig;
+use actor::message::{Part, RequestContext, TransactionalProducer, WorkId};
+use actor::served_apis::served_versions;
+use platform::Random;
+use protocol::messages::AddPartitionsToTxnRequest;
+use protocol::messages::add_partitions_to_txn_request::{
+    AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
+};
+use protocol::{ApiKey, ErrorCode, Request, Response, Str};
+use types::{ProducerId, TopicIdPartition};
+
+use super::channel::{Channel, Item};
+use crate::internal_topics::InternalTopic;
+use crate::routing::shard_of;
+use crate::shard::{Shard, Turn};
+
+/// Verifications have their own connections. A coordinator may delay its answer until markers are written, so markers
+/// must not wait behind a verification.
+const LANE: u8 = 3;
+
+/// The coordinator's answer for each partition. `ErrorCode::None` means that the transaction has the partition.
+pub(super) type Verdicts = BTreeMap<TopicIdPartition, ErrorCode>;
+
+/// One question to a coordinator.
+pub(super) struct Verification {
+    pub producer: TransactionalProducer,
+    /// True if the coordinator adds the partitions that the transaction does not have yet.
+    pub adds_partitions: bool,
+    /// Each partition with the name of its topic. The partitions of a topic follow each other.
+    pub partitions: Vec<(Str, TopicIdPartition)>,
+}
+
+impl Item for Verification {
+    type Key = Str;
+
+    fn key(&self) -> Str {
+        self.producer.transactional_id.clone()
+    }
+
+    fn request(items: &[Verification]) -> Request {
+        let transactions = items.iter().map(Verification::transaction).collect();
+        AddPartitionsToTxnRequest { transactions, ..Default::default() }.into()
+    }
+}
+
+impl Verification {
+    fn transaction(&self) -> AddPartitionsToTxnTransaction {
+        let topics = self.partitions.chunk_by(|a, b| a.0 == b.0).map(|topic| AddPartitionsToTxnTopic {
+            name: topic[0].0.clone(),
+            partitions: topic.iter().map(|(_, id)| id.partition).collect(),
+        });
+        AddPartitionsToTxnTransaction {
+            transactional_id: self.key(),
+            producer_id: self.producer.id.0,
+            producer_epoch: self.producer.epoch.0,
+            verify_only: !self.adds_partitions,
+            topics: topics.collect(),
+        }
+    }
+}
+
+/// The questions that have no answer yet, and the answers that are not handled yet.
+pub(super) struct Verifier {
+    pub channel: Channel<Verification>,
+    /// The questions to coordinators on this node.
+    local: BTreeMap<WorkId, Verification>,
+    results: Vec<(ProducerId, Verdicts)>,
+}
+
+impl Verifier {
+    pub fn new(node: &NodeConfig, random: Random) -> Verifier {
+        let channel = Channel::new(node, "txn-verifier", LANE, random);
+        Verifier { channel, local: BTreeMap::new(), results: Vec::new() }
+    }
+
+    pub fn on_local_reply(&mut self, id: WorkId, response: &Response) {
+        if let Some(asked) = self.local.remove(&id) {
+            self.on_response(&asked, Some(response));
+        }
+    }
+
+    fn on_response(&mut self, asked: &Verification, response: Option<&Response>) {
+        let Some(Response::AddPartitionsToTxn(response)) = response else {
+            return self.finish(asked, |_, _| ErrorCode::NetworkException);
+        };
+        let mut codes = BTreeMap::new();
+        let mut results = response.results_by_transaction.iter();
+        let result = results.find(|result| result.transactional_id == asked.producer.transactional_id);
+        for topic in result.into_iter().flat_map(|result| &result.topic_results) {
+            for one in &topic.results_by_partition {
+                codes.insert((topic.name.as_str(), one.partition_index), one.partition_error_code);
+            }
+        }
+        let otherwise = match ErrorCode::from(response.error_code) {
+            ErrorCode::None => ErrorCode::NetworkException,
+            // This broker lacks the authorization, and the client must not take the error for its own.
+            ErrorCode::ClusterAuthorizationFailed => ErrorCode::InvalidTxnState,
+            error => error,
+        };
+        self.finish(asked, |topic, partition| {
+            codes.get(&(topic, partition)).map_or(otherwise, |code| ErrorCode::from(*code))
+        });
+    }
+
+    fn finish(&mut self, asked: &Verification, verdict: impl Fn(&str, i32) -> ErrorCode) {
+        let verdicts = asked.partitions.iter().map(|(topic, id)| (*id, verdict(topic, id.partition)));
+        self.results.push((asked.producer.id, verdicts.collect()));
+    }
+}
+
+impl Shard {
+    /// Asks the producer's coordinator. `on_verdicts` follows at the end of this turn or of a later one.
+    pub(super) fn verify(&mut self, turn: &mut Turn, asked: Verification) {
+        let partition = InternalTopic::TransactionState.partition_of(&self.cluster, &asked.key());
+        let leader = partition.and_then(|id| self.cluster.leader_of(&id)).map(|(leader, _)| leader);
+        match partition.zip(leader) {
+            Some((partition, leader)) if leader == self.node.node_id => {
+                let context =
+                    RequestContext::for_own_request(served_versions(ApiKey::AddPartitionsToTxn).max);
+                let request = Box::new(Verification::request(std::slice::from_ref(&asked)));
+                let (id, owner) = (self.new_work(), shard_of(&partition, self.node.shards));
+                self.transactions.verifier.local.insert(id, asked);
+                self.send_part(turn, owner, id, Part::Transaction { partition, context, request });
+            }
+            Some((_, leader)) if self.cluster.is_alive(leader.0) => {
+                self.transactions.verifier.channel.push(leader, asked);
+            }
+            _ => self.transactions.verifier.finish(&asked, |_, _| ErrorCode::CoordinatorNotAvailable),
+        }
+    }
+
+    /// Sends questions and handles answers. Returns true if there was an answer.
+    pub(super) fn run_verifications(&mut self, turn: &mut Turn) -> bool {
+        let verifier = &mut self.transactions.verifier;
+        if !verifier.channel.is_idle() {
+            for (asked, response) in verifier.channel.poll(turn, &self.cluster) {
+                asked.iter().for_each(|asked| verifier.on_response(asked, response.as_ref()));
+            }
+        }
+        if verifier.results.is_empty() {
+            return false;
+        }
+        for (producer, verdicts) in std::mem::take(&mut verifier.results) {
+            self.on_verdicts(turn, producer, verdicts);
+        }
+        true
+    }
+}

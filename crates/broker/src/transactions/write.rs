@@ -1,0 +1,123 @@
+//! The two kinds of writes that a transaction can contain: records and the offsets of a group. This module knows what
+//! differs between them: their partitions, the meaning of their versions, and the errors that their clients understand.
+
+use actor::message::{ProducePart, RequestContext, TransactionalProducer};
+use protocol::messages::TxnOffsetCommitRequest;
+use protocol::{ErrorCode, Request};
+use types::TopicIdPartition;
+
+use super::verification::Verdicts;
+use crate::coordinators::refuse_group_request;
+use crate::handlers::produce;
+use crate::log::AppendRefused;
+use crate::shard::{Origin, Shard, Turn};
+
+/// The first versions whose clients leave it to the broker to add partitions to the transaction.
+const PRODUCE_ADDS_SINCE: i16 = 12;
+const OFFSET_COMMIT_ADDS_SINCE: i16 = 5;
+/// The first versions whose clients know TRANSACTION_ABORTABLE.
+const PRODUCE_ABORTABLE_SINCE: i16 = 11;
+const OFFSET_COMMIT_ABORTABLE_SINCE: i16 = 4;
+
+/// The part of a transactional request that concerns the partitions of one shard.
+pub(crate) struct TransactionalWrite {
+    pub origin: Origin,
+    pub producer: TransactionalProducer,
+    pub content: Payload,
+}
+
+pub(crate) enum Payload {
+    Records(ProducePart),
+    /// `partition` is the group's partition of `__consumer_offsets`.
+    Offsets {
+        partition: TopicIdPartition,
+        context: RequestContext,
+        request: Box<TxnOffsetCommitRequest>,
+    },
+}
+
+impl TransactionalWrite {
+    /// The partitions that get a transactional batch, each with the first sequence number of its batch.
+    pub(super) fn batches(&self) -> Vec<(TopicIdPartition, i32)> {
+        match &self.content {
+            Payload::Offsets { partition, .. } => vec![(*partition, 0)],
+            Payload::Records(part) => {
+                let headers =
+                    part.items.iter().map(|item| (item, produce::transactional_header(&item.records)));
+                headers.filter_map(|(item, header)| Some((item.partition, header?.base_sequence()))).collect()
+            }
+        }
+    }
+
+    /// Whether the client follows `transaction.version` 2, and so has not added the partitions to its transaction.
+    pub(super) fn adds_partitions(&self) -> bool {
+        match &self.content {
+            Payload::Records(part) => part.api_version >= PRODUCE_ADDS_SINCE,
+            Payload::Offsets { context, .. } => context.api_version >= OFFSET_COMMIT_ADDS_SINCE,
+        }
+    }
+
+    /// Appends to all partitions except those whose verdict is an error, and answers the request.
+    pub(super) fn run(self, shard: &mut Shard, turn: &mut Turn, verdicts: &Verdicts) {
+        let error_of = |id: &TopicIdPartition| verdicts.get(id).copied().filter(|error| error.is_error());
+        match self.content {
+            Payload::Records(part) => {
+                let version = part.api_version;
+                let refusal =
+                    |id: &TopicIdPartition| error_of(id).map(|error| produce_refusal(error, version));
+                produce::append_part(shard, turn, self.origin, part, refusal);
+            }
+            Payload::Offsets { partition, context, request } => {
+                let (request, version) = (Request::TxnOffsetCommit(*request), context.api_version);
+                let Some(error) = error_of(&partition) else {
+                    return shard.run_group_command(turn, self.origin, &partition, &context, request);
+                };
+                let refusal = refuse_group_request(request, version, offset_commit_error(error, version));
+                shard.answer_origin(turn, self.origin, refusal.expect("it is a request about a group"));
+            }
+        }
+    }
+}
+
+/// Whether the error only means that the coordinator could not decide now. It may not know a new partition yet.
+fn is_undecided(error: ErrorCode) -> bool {
+    matches!(
+        error,
+        ErrorCode::NetworkException
+            | ErrorCode::CoordinatorLoadInProgress
+            | ErrorCode::CoordinatorNotAvailable
+            | ErrorCode::NotCoordinator
+            | ErrorCode::UnknownTopicOrPartition
+            | ErrorCode::OperationNotAttempted
+    )
+}
+
+fn produce_refusal(error: ErrorCode, version: i16) -> AppendRefused {
+    let with_text = |error: ErrorCode, text: String| AppendRefused { message: Some(text), ..error.into() };
+    let is_unknown_to_client = error == ErrorCode::ConcurrentTransactions && version < PRODUCE_ADDS_SINCE;
+    match error {
+        // PRODUCER_FENCED would end the producer, although its transaction may only have timed out.
+        ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch.into(),
+        ErrorCode::TransactionAbortable if version < PRODUCE_ABORTABLE_SINCE => {
+            with_text(ErrorCode::InvalidTxnState, "Partition was not added to the transaction".to_owned())
+        }
+        // All producers retry after NOT_ENOUGH_REPLICAS, but not after the errors of coordinators.
+        _ if is_undecided(error) || is_unknown_to_client => {
+            let text = "Unable to verify the partition has been added to the transaction. Underlying error";
+            with_text(ErrorCode::NotEnoughReplicas, format!("{text}: {}", error.name()))
+        }
+        _ => error.into(),
+    }
+}
+
+fn offset_commit_error(error: ErrorCode, version: i16) -> ErrorCode {
+    match error {
+        ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
+        ErrorCode::TransactionAbortable if version < OFFSET_COMMIT_ABORTABLE_SINCE => {
+            ErrorCode::InvalidTxnState
+        }
+        ErrorCode::CoordinatorNotAvailable | ErrorCode::NotCoordinator => error,
+        _ if is_undecided(error) => ErrorCode::CoordinatorLoadInProgress,
+        _ => error,
+    }
+}
