@@ -1,6 +1,8 @@
 //! Administration of a cluster: topics, configs and offsets. For everything without a method here, use `call`
 //! with a request of the protocol.
 
+mod transactions;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

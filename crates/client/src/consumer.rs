@@ -15,6 +15,7 @@ mod sticky;
 mod subscription;
 #[cfg(test)]
 mod tests;
+mod transactions;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -31,10 +32,11 @@ pub use config::{ConsumerConfig, IsolationLevel, OffsetReset};
 pub use offsets::{Committed, EARLIEST, LATEST, ListedOffset, list as list_offsets};
 pub use rebalances::Rebalance;
 pub use subscription::Pattern;
+pub use transactions::GroupMetadata;
 
-use crate::{Cluster, ConsumerRecord, Error};
+use crate::{Cluster, ConsumerRecord, Error, retry};
 use fetcher::{Fetcher, PartitionError};
-use group::{Group, Joined};
+use group::{Group, Identity, Joined};
 use positions::{Lookup, LookupResult, Position, reset_of};
 use rebalances::Rebalances;
 use subscription::Subscription;
@@ -61,6 +63,8 @@ pub struct Consumer {
     runtime: Option<Handle>,
     /// Whether the consumer is a member of the group's current generation and has its partitions.
     joined: bool,
+    /// The identity with which the consumer got its latest assignment.
+    assigned_as: Option<Identity>,
     /// Heartbeats, and the group leader's check for new topics. They end with the generation.
     member_tasks: JoinSet<()>,
     fetcher: Fetcher,
@@ -100,6 +104,7 @@ impl Consumer {
             joining: None,
             runtime: None,
             joined: false,
+            assigned_as: None,
             member_tasks: JoinSet::new(),
             rest: VecDeque::new(),
             revoked: BTreeMap::new(),
@@ -393,13 +398,15 @@ impl Consumer {
         }
     }
 
-    /// The committed offsets of the group.
+    /// The committed offsets of the group. If an open transaction has offsets for one of the partitions, waits for its
+    /// end, for `request.timeout.ms` at most.
     pub async fn committed(
         &self,
         partitions: &[TopicPartition],
     ) -> Result<BTreeMap<TopicPartition, Committed>, Error> {
         let group = self.group()?;
-        offsets::committed(&group, partitions).await
+        let config = self.cluster.config();
+        retry::within(config, config.request_timeout, || offsets::committed(&group, partitions)).await
     }
 
     fn auto_commit(&mut self) {

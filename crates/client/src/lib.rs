@@ -6,6 +6,7 @@ mod cluster;
 mod config;
 mod connection;
 mod consumer;
+mod coordinator;
 mod error;
 #[cfg(test)]
 mod fuzz;
@@ -18,6 +19,7 @@ mod producer;
 mod properties;
 mod random;
 mod record;
+mod retry;
 mod tables;
 #[cfg(test)]
 mod test_broker;
@@ -27,14 +29,15 @@ pub use cluster::{Cluster, CoordinatorKind};
 pub use config::ClientConfig;
 pub use connection::Connection;
 pub use consumer::{
-    Assignor, Committed, Consumer, ConsumerConfig, EARLIEST, IsolationLevel, LATEST, ListedOffset,
-    OffsetReset, Pattern, Rebalance, list_offsets,
+    Assignor, Committed, Consumer, ConsumerConfig, EARLIEST, GroupMetadata, IsolationLevel, LATEST,
+    ListedOffset, OffsetReset, Pattern, Rebalance, list_offsets,
 };
 pub use error::Error;
 pub use keys::{ClientKind, check_properties};
 pub use metadata::{Broker, Metadata, PartitionMetadata, TopicMetadata};
 pub use producer::{
-    Acks, Completion, Delivery, Partitioning, Producer, ProducerConfig, murmur2, partition_of_key,
+    AbortableError, Acks, Completion, Delivery, FatalError, Partitioning, Producer, ProducerConfig,
+    Transaction, TransactionError, TransactionalConfig, TransactionalProducer, murmur2, partition_of_key,
 };
 pub use properties::{Properties, parse_properties};
 pub use record::{ConsumerRecord, Header, ProducerRecord, RecordMetadata};

@@ -9,6 +9,7 @@ mod sender;
 mod shutdown;
 #[cfg(test)]
 mod tests;
+mod transactional;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
@@ -27,6 +28,9 @@ pub use config::{Acks, Partitioning, ProducerConfig};
 pub use partitioner::{murmur2, partition_of_key};
 use sender::Node;
 use shutdown::Handle;
+pub use transactional::{
+    AbortableError, FatalError, Transaction, TransactionError, TransactionalConfig, TransactionalProducer,
+};
 
 use crate::random::Random;
 use crate::{Cluster, Error, ProducerRecord, RecordMetadata, TopicMetadata};
@@ -64,6 +68,11 @@ struct Inner {
 pub struct Delivery(oneshot::Receiver<Result<RecordMetadata, Error>>);
 
 impl Delivery {
+    fn channel() -> (Completion, Delivery) {
+        let (sender, receiver) = oneshot::channel();
+        (Box::new(move |outcome| drop(sender.send(outcome))), Delivery(receiver))
+    }
+
     pub async fn wait(self) -> Result<RecordMetadata, Error> {
         self.0.await.unwrap_or_else(|_| Err(Error::Disconnected("the producer is closed".to_owned())))
     }
@@ -86,10 +95,8 @@ impl Producer {
     /// Queues the record. Waits for missing metadata or memory, for `max.block.ms` at most. `Delivery::wait`
     /// returns whether the record was acknowledged.
     pub async fn send(&self, record: ProducerRecord) -> Result<Delivery, Error> {
-        let (sender, receiver) = oneshot::channel();
-        let completion: Completion = Box::new(move |outcome| drop(sender.send(outcome)));
-        self.send_with(record, completion).await?;
-        Ok(Delivery(receiver))
+        let (completion, delivery) = Delivery::channel();
+        self.send_with(record, completion).await.map(|()| delivery)
     }
 
     /// Like `send`, but calls `completion` with the outcome of the record. If `send_with` returns an error,
@@ -126,15 +133,7 @@ impl Producer {
         let inner = self.inner();
         let _skip_linger = inner.skip_linger();
         let until = inner.state().next_number();
-        loop {
-            let completed = inner.idle.notified();
-            tokio::pin!(completed);
-            completed.as_mut().enable();
-            if inner.state().is_done_before(until) {
-                break;
-            }
-            completed.await;
-        }
+        inner.wait_until(|state| state.is_done_before(until)).await;
     }
 
     /// Refuses further records from every clone, sends the queued ones and waits for their outcomes.
@@ -183,6 +182,19 @@ impl Inner {
         self.state().skip_linger += 1;
         self.wake.notify_one();
         SkipLinger(self)
+    }
+
+    /// Checks the condition whenever a batch has an outcome, until it holds.
+    async fn wait_until(&self, condition: impl Fn(&Accumulator) -> bool) {
+        loop {
+            let completed = self.idle.notified();
+            tokio::pin!(completed);
+            completed.as_mut().enable();
+            if condition(&self.state()) {
+                break;
+            }
+            completed.await;
+        }
     }
 
     fn state(&self) -> MutexGuard<'_, Accumulator> {

@@ -129,6 +129,7 @@ pub static PRODUCER: &[Definition] = &[
     class("partitioner.class", NULL),
     boolean("partitioner.ignore.keys", Text("false")),
     int("retries", Text("2147483647")).between(0, 2147483647),
+    int("transaction.timeout.ms", Text("60000")),
     string("transactional.id", NULL).non_empty(),
 ];
 
@@ -141,7 +142,6 @@ pub static PRODUCER_IDLE: &[Definition] = &[
     boolean("partitioner.adaptive.partitioning.enable", Text("true")),
     long("partitioner.availability.timeout.ms", Text("0")).at_least(0),
     int("receive.buffer.bytes", Text("32768")).at_least(-1),
-    int("transaction.timeout.ms", Text("60000")),
     boolean("transaction.two.phase.commit.enable", Text("false")),
     class("value.serializer", REQUIRED),
 ];

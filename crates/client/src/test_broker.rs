@@ -2,7 +2,7 @@
 //! member. It runs in its own thread, so that it continues when a client's runtime ends, and it counts
 //! requests.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -19,7 +19,9 @@ use crate::{ClientConfig, Cluster};
 
 /// The supported APIs with their highest versions. They are so low that requests contain the names of topics and not
 /// their ids.
-const SERVED: [(ApiKey, i16); 14] = [
+const SERVED: [(ApiKey, i16); 16] = [
+    (ApiKey::AddPartitionsToTxn, 3),
+    (ApiKey::EndTxn, 4),
     (ApiKey::Produce, 9),
     (ApiKey::Fetch, 12),
     (ApiKey::ListOffsets, 6),
@@ -53,6 +55,10 @@ pub struct State {
     sequences: BTreeMap<i64, (i16, Vec<(i32, i32)>)>,
     /// The requests of the group's member, in order.
     pub group: Vec<String>,
+    /// The requests to the transaction coordinator, in order.
+    pub transaction: Vec<&'static str>,
+    /// The errors for the next EndTxn requests.
+    pub refuses_ends: VecDeque<ErrorCode>,
     generation: i32,
     /// The responses to heartbeats ask the member to join again.
     pub rebalances: bool,
@@ -277,6 +283,15 @@ impl State {
                 self.producers += 1;
                 let producer_id = self.producers;
                 Response::InitProducerId(InitProducerIdResponse { producer_id, ..Default::default() })
+            }
+            Request::AddPartitionsToTxn(_) => {
+                self.transaction.push("add");
+                Response::AddPartitionsToTxn(AddPartitionsToTxnResponse::default())
+            }
+            Request::EndTxn(request) => {
+                self.transaction.push(if request.committed { "commit" } else { "abort" });
+                let error_code = self.refuses_ends.pop_front().map_or(0, |code| code.code());
+                Response::EndTxn(EndTxnResponse { error_code, ..Default::default() })
             }
             Request::Produce(request) => {
                 let base_offset = self.end();

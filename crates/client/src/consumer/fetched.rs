@@ -57,7 +57,8 @@ impl Fetched {
             batch.verify_crc().map_err(|error| self.corrupt(position, &error.to_string()))?;
         }
         let next = batch.next_offset().0.max(position);
-        if self.is_hidden(&batch) {
+        // Compaction leaves empty batches, which keep a producer's sequence. They have nothing to decompress.
+        if self.is_hidden(&batch) || batch.record_count() == 0 {
             return Ok(Some((Vec::new(), next)));
         }
         let records = self.decode(&buffer, &batch, position)?;

@@ -34,6 +34,7 @@ pub struct Identity {
 /// The result of a join.
 #[derive(Clone, Debug)]
 pub struct Joined {
+    pub identity: Identity,
     pub partitions: Vec<TopicPartition>,
     /// Only for the leader: the topics of all members with their partition counts.
     pub leading: Option<BTreeMap<String, i32>>,
@@ -233,8 +234,8 @@ impl Group {
             self.state().identity.member_id = answer.member_id.detached();
         }
         Error::check(answer.error_code, None)?;
-        self.state().identity =
-            Identity { member_id: answer.member_id.detached(), generation: answer.generation_id };
+        let identity = Identity { member_id: answer.member_id.detached(), generation: answer.generation_id };
+        self.state().identity = identity.clone();
         let (assignments, leading) = self.assign_partitions(&answer).await?;
         let request = SyncGroupRequest {
             group_id: self.id.clone(),
@@ -248,7 +249,7 @@ impl Group {
         let version = connection.version(ApiKey::SyncGroup)?;
         let answer = connection.call_within(&request, version, time_limit).await?;
         Error::check(answer.error_code, None)?;
-        Ok(Joined { partitions: assignor::assigned(answer.assignment)?, leading })
+        Ok(Joined { identity, partitions: assignor::assigned(answer.assignment)?, leading })
     }
 
     /// If this member leads the group, assigns the partitions of all members. Returns the assignments for SyncGroup,

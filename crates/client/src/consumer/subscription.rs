@@ -175,7 +175,8 @@ impl Consumer {
             // The old partitions come from a membership that ended during the join.
             self.revoke_all(true);
         }
-        let Joined { partitions, leading } = joined;
+        let Joined { identity, partitions, leading } = joined;
+        self.assigned_as = Some(identity);
         let taken: Vec<TopicPartition> =
             self.positions.keys().filter(|partition| !partitions.contains(partition)).cloned().collect();
         if !taken.is_empty() {

@@ -10,12 +10,13 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use records::Compression;
+use records::{BatchOptions, Compression};
 use tokio::time::Instant;
 use types::ProducerEpoch;
 
 use super::batch::{Identity, NUMBERS, PendingBatch};
 use super::partitioner::Sticky;
+use super::transactional::Ongoing;
 
 #[derive(Default)]
 pub struct Accumulator {
@@ -28,6 +29,8 @@ pub struct Accumulator {
     /// While this is not 0, no batch waits for `linger.ms`.
     pub skip_linger: usize,
     pub closed: bool,
+    /// The latest transaction of a transactional producer. All batches belong to it.
+    pub transaction: Option<Arc<Ongoing>>,
 }
 
 #[derive(Default)]
@@ -47,6 +50,8 @@ pub struct Queue {
     next_sequence: i32,
     /// A batch that had a sequence was given up. A new epoch must start before new batches are sent.
     pub is_broken: bool,
+    /// The producer has added the partition to its open transaction.
+    pub is_in_transaction: bool,
     /// The user was warned that the partition has no leader.
     has_warned: bool,
 }
@@ -84,7 +89,10 @@ impl Accumulator {
             self.next_number += NUMBERS;
             self.incomplete.insert(number);
             let capacity = rules.batch_bytes.max(size).min(64 << 10);
-            queue.batches.push_back(PendingBatch::new(number, now, rules.compression, capacity));
+            let transactional = self.transaction.is_some();
+            let options =
+                BatchOptions { compression: rules.compression, transactional, ..Default::default() };
+            queue.batches.push_back(PendingBatch::new(number, now, options, capacity));
         }
         queue.batches.back_mut().map(|batch| (batch, !has_room))
     }

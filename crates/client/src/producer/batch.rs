@@ -43,8 +43,7 @@ pub struct PendingBatch {
 }
 
 impl PendingBatch {
-    pub fn new(number: u64, created: Instant, compression: Compression, capacity: usize) -> PendingBatch {
-        let options = BatchOptions { compression, ..BatchOptions::default() };
+    pub fn new(number: u64, created: Instant, options: BatchOptions, capacity: usize) -> PendingBatch {
         PendingBatch {
             number,
             numbers: NUMBERS,
@@ -183,6 +182,7 @@ fn halves(built: &Bytes, compression: Compression) -> Option<(Bytes, Bytes)> {
     let count = batch.record_count();
     let options = |skipped: i32| BatchOptions {
         compression,
+        transactional: batch.is_transactional(),
         producer_id: batch.producer_id(),
         producer_epoch: batch.producer_epoch(),
         base_sequence: match batch.base_sequence() {
@@ -229,7 +229,8 @@ mod tests {
     use super::*;
 
     fn batch(compression: Compression) -> PendingBatch {
-        let mut batch = PendingBatch::new(0, Instant::now(), compression, 0);
+        let mut batch =
+            PendingBatch::new(0, Instant::now(), BatchOptions { compression, ..Default::default() }, 0);
         for value in ["a", "b"] {
             let record = ProducerRecord { value: Some(Bytes::from(value)), ..Default::default() };
             batch.append(&record, 5, 10, Box::new(|_| ()));
@@ -294,7 +295,7 @@ mod tests {
 
     #[test]
     fn first_record_always_fits() {
-        let empty = PendingBatch::new(0, Instant::now(), Compression::NONE, 0);
+        let empty = PendingBatch::new(0, Instant::now(), BatchOptions::default(), 0);
         assert!(empty.has_room(1 << 20, 100));
         let mut filled = batch(Compression::NONE);
         assert!(!filled.has_room(100, 100));

@@ -79,6 +79,16 @@ const ACKS: &[(&str, Acks)] =
 
 impl ProducerConfig {
     pub fn from_properties(properties: &Properties) -> Result<ProducerConfig, Error> {
+        let config = ProducerConfig::read(properties)?;
+        if properties.contains_key("transactional.id") {
+            let text = "This producer does not use transactions: remove transactional.id. In a Rust program, use TransactionalConfig and TransactionalProducer.";
+            return Err(Error::Config(text.to_owned()));
+        }
+        Ok(config)
+    }
+
+    /// Reads the properties that producers with and without transactions share.
+    pub(super) fn read(properties: &Properties) -> Result<ProducerConfig, Error> {
         let (properties, mut warnings) = resolved_with_warnings(properties)?;
         let properties = &*properties;
         warnings.extend(check(&[ClientKind::Producer], properties)?);
@@ -107,9 +117,6 @@ impl ProducerConfig {
             Some(class) => {
                 return Err(invalid("partitioner.class", class, Some("Class could not be found.")));
             }
-        }
-        if properties.contains_key("transactional.id") {
-            return Err(Error::Config("transactions are not supported yet".to_owned()));
         }
         config.check_idempotence(properties)?;
         config.check_time(properties)?;

@@ -18,7 +18,7 @@ use super::accumulator::{Accumulator, Ready};
 use super::batch::{Identity, PendingBatch};
 use super::config::Acks;
 use super::shutdown::InFlight;
-use crate::{Connection, Error};
+use crate::{Connection, Error, retry};
 
 /// A batch on its way to a broker, with its partition.
 pub(super) struct Sent {
@@ -63,6 +63,7 @@ impl Inner {
     fn send_ready(self: &Arc<Self>) -> Option<Instant> {
         let now = Instant::now();
         self.expire(now);
+        self.fail_all(|state| state.transaction.as_ref()?.failure().cloned());
         if !self.has_identity() {
             return self.next_expiry(now);
         }
@@ -103,10 +104,13 @@ impl Inner {
         let skip_linger = state.skip_linger > 0 || state.closed;
         let rules = self.rules();
         let mut sizes: BTreeMap<NodeId, usize> = BTreeMap::new();
-        let Accumulator { topics, identity, .. } = &mut *state;
+        let Accumulator { topics, identity, transaction, .. } = &mut *state;
         for (name, topic) in topics {
             let known = self.cluster.known_topic(name);
             for (partition, queue) in &mut topic.queues {
+                if transaction.as_ref().is_some_and(|transaction| !transaction.admits(queue)) {
+                    continue;
+                }
                 if rules.idempotence && queue.needs_epoch() {
                     queue.start_epoch(identity, rules.compression);
                     if identity.is_none() {
@@ -165,10 +169,14 @@ impl Inner {
         let without_id = sent.iter().any(|sent| sent.topic_id.is_zero());
         let version = connection.version(ApiKey::Produce).map(|v| if without_id { v.min(12) } else { v });
         let request = self.request(&mut sent);
-        let (version, request) = match (version, request) {
+        let (mut version, mut request) = match (version, request) {
             (Ok(version), Ok(request)) => (version, request),
             (Err(error), _) | (_, Err(error)) => return self.failed(sent, &error),
         };
+        if let Some(transaction) = &self.state().transaction {
+            request.transactional_id = Some(transaction.transactional_id.clone());
+            version = version.min(transaction.protocol.produce_version_max());
+        }
         match self.config.acks {
             // With acks=0 there is no response. The batches count as written once the operating system has the request.
             Acks::None => match connection.start_unanswered(&request, version) {
@@ -316,7 +324,7 @@ impl Inner {
 
     fn retry_or_fail(&self, mut sent: Sent, error: &Error, of_record: impl Fn(usize) -> Error) {
         let now = Instant::now();
-        if error.is_retriable() {
+        if error.is_retriable() && error.code() != Some(ErrorCode::ConcurrentTransactions) {
             // The leader is looked up again before the next attempt, because it may have changed. The topic may also
             // have been deleted.
             self.cluster.forget(&sent.topic);
@@ -324,6 +332,8 @@ impl Inner {
         // The lock is kept until the batch is back in its queue or given up. In between, no other task may send a
         // younger batch or handle a response, because both depend on what happens to this batch.
         let mut state = self.state();
+        // A transaction cannot change its epoch. It fails instead.
+        let can_start_epoch = state.transaction.is_none();
         let topic = state.topics.entry(Arc::clone(&sent.topic)).or_default();
         let queue = topic.queues.entry(sent.partition).or_default();
         let number = sent.batch.number;
@@ -339,12 +349,13 @@ impl Inner {
             _ => lacks_older && !queue.has_older(number),
         };
         let will_retry = (error.is_retriable() || needs_epoch || lacks_older)
+            && (can_start_epoch || !needs_epoch)
             && sent.batch.tries < self.config.retries
             && now < sent.batch.created + self.config.delivery_timeout;
         queue.is_broken |= needs_epoch || (!will_retry && is_numbered);
         if will_retry {
             sent.batch.in_doubt = is_numbered && !needs_epoch && !lacks_older;
-            sent.batch.not_before = Some(now + self.cluster.config().backoff(sent.batch.tries));
+            sent.batch.not_before = Some(now + retry::pause(self.cluster.config(), error, sent.batch.tries));
             sent.batch.tries += 1;
             return queue.put_back(sent.batch);
         }
@@ -442,13 +453,17 @@ impl Inner {
         match identity.await {
             Ok(identity) => self.state().identity = Some(identity),
             Err(error) if error.is_retriable() => sleep(self.cluster.config().retry_backoff).await,
-            Err(error) => self.fail_all(&error),
+            Err(error) => self.fail_all(|_| Some(error)),
         }
     }
 
-    /// Fails all waiting batches, because no producer id can be obtained.
-    fn fail_all(&self, error: &Error) {
-        let batches = self.state().expired(Instant::now(), std::time::Duration::ZERO);
+    /// Fails all waiting batches if `reason` finds an error. Both happen under one lock, so that the error of one
+    /// transaction cannot hit the batches of the next.
+    fn fail_all(&self, reason: impl FnOnce(&Accumulator) -> Option<Error>) {
+        let mut state = self.state();
+        let Some(error) = reason(&state) else { return };
+        let batches = state.expired(Instant::now(), std::time::Duration::ZERO);
+        drop(state);
         for (_, _, batch) in batches {
             self.memory.add_permits(batch.reserved);
             batch.fail(|_| error.clone());

@@ -1,0 +1,260 @@
+//! The transactional producer: records in several partitions and a group's offsets take effect together or not at all.
+//!
+//! init -> Ready -> begin -> (first record or offsets) Started -> commit or abort -> Ready; any state -> Failed.
+
+mod config;
+mod error;
+mod ongoing;
+mod queues;
+mod requests;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use protocol::ErrorCode;
+use tokio::task::JoinSet;
+use types::TopicPartition;
+
+pub use config::TransactionalConfig;
+pub use error::{AbortableError, FatalError, TransactionError};
+pub(super) use ongoing::Ongoing;
+use ongoing::Protocol;
+use requests::Registration;
+
+use crate::coordinator::Coordinator;
+use crate::{
+    ClientConfig, Cluster, Committed, Completion, CoordinatorKind, Delivery, Error, GroupMetadata, Producer,
+    ProducerRecord,
+};
+
+/// Writes records in transactions, one transaction at a time.
+///
+/// ```no_run
+/// # use client::*;
+/// # async fn example(debit: ProducerRecord, credit: ProducerRecord) -> Result<(), TransactionError> {
+/// let config = TransactionalConfig::new("payments-1");
+/// let mut producer = TransactionalProducer::init(ClientConfig::default(), config).await?;
+/// let mut transaction = producer.begin().await?;
+/// transaction.send(debit).await?;
+/// transaction.send(credit).await?;
+/// transaction.commit().await
+/// # }
+/// ```
+pub struct TransactionalProducer {
+    producer: Producer,
+    registration: Registration,
+    state: State,
+    /// The coordinator of the group whose offsets were sent last.
+    group_coordinator: Option<Coordinator>,
+    /// The task of `Inner::add_partitions`.
+    adding: JoinSet<()>,
+}
+
+enum State {
+    Ready,
+    /// The coordinator may have an open transaction.
+    Started,
+    Failed(FatalError),
+}
+
+/// An open transaction. If it is dropped, its unsent records fail, and the producer's next `begin` or `close` aborts
+/// it. Without either, it holds up consumers of committed records until `transaction.timeout.ms` is over.
+#[must_use = "a transaction takes effect only with `commit`"]
+pub struct Transaction<'a> {
+    owner: &'a mut TransactionalProducer,
+    ongoing: Arc<Ongoing>,
+    /// Number of records that `send` has accepted.
+    records: u64,
+    /// Number of calls of `send_offsets` whose future was dropped or still runs.
+    offsets_in_doubt: u32,
+}
+
+impl TransactionalProducer {
+    /// Fences earlier producers with the same transactional id, and completes their last transaction. The producer
+    /// opens its own connections, so that a commit never waits behind a consumer's fetch or join.
+    pub async fn init(
+        client: ClientConfig,
+        config: TransactionalConfig,
+    ) -> Result<TransactionalProducer, FatalError> {
+        config.check().map_err(FatalError)?;
+        let cluster = Cluster::new(client);
+        let (id, time_limit) = (&config.transactional_id, config.producer.max_block);
+        let coordinator = Coordinator::new(&cluster, CoordinatorKind::Transaction, id, time_limit);
+        Ok(TransactionalProducer {
+            registration: Registration::init(coordinator, config.transaction_timeout)
+                .await
+                .map_err(FatalError)?,
+            producer: Producer::new(cluster, config.producer),
+            state: State::Ready,
+            group_coordinator: None,
+            adding: JoinSet::new(),
+        })
+    }
+
+    /// Begins a transaction. Sends no request, unless it first has to abort a transaction that was dropped.
+    pub async fn begin(&mut self) -> Result<Transaction<'_>, FatalError> {
+        self.abort_started().await?;
+        let Registration { coordinator, identity, protocol, .. } = &self.registration;
+        let ongoing = Arc::new(Ongoing::new(coordinator.key.clone(), *protocol));
+        let inner = self.producer.inner();
+        inner.begin_transaction(&ongoing, *identity);
+        if *protocol == Protocol::Explicit {
+            self.adding
+                .spawn(Arc::clone(inner).add_partitions(Arc::clone(&ongoing), self.registration.clone()));
+        }
+        Ok(Transaction { owner: self, ongoing, records: 0, offsets_in_doubt: 0 })
+    }
+
+    /// Ends the producer. Aborts the last transaction if it was dropped.
+    pub async fn close(mut self) -> Result<(), FatalError> {
+        self.abort_started().await
+    }
+
+    /// Brings the producer to `State::Ready`.
+    async fn abort_started(&mut self) -> Result<(), FatalError> {
+        self.adding.shutdown().await;
+        match &self.state {
+            State::Ready => return Ok(()),
+            State::Failed(error) => return Err(error.clone()),
+            State::Started => self.producer.inner().drain().await,
+        }
+        let outcome = match (self.registration.end(false).await, self.registration.protocol) {
+            // INVALID_TXN_STATE says that no partition was added. The new epoch closes the gaps that failed batches
+            // have left in the sequences, and keeps late requests out of the next transaction.
+            (Ok(()) | Err(Error::Broker(ErrorCode::InvalidTxnState, _)), Protocol::Explicit) => {
+                self.fail(interrupted("abort"));
+                self.registration.bump_epoch().await
+            }
+            (outcome, _) => outcome,
+        };
+        self.state = State::Ready;
+        outcome.map_err(|error| self.fail(error))
+    }
+
+    fn fail(&mut self, error: Error) -> FatalError {
+        self.state = State::Failed(FatalError(error.clone()));
+        FatalError(error)
+    }
+}
+
+impl Transaction<'_> {
+    /// Queues a record, as `Producer::send` does. The program need not wait for the `Delivery`: if any record fails,
+    /// `commit` fails.
+    pub async fn send(&mut self, record: ProducerRecord) -> Result<Delivery, TransactionError> {
+        let (completion, delivery) = Delivery::channel();
+        self.send_with(record, completion).await.map(|()| delivery)
+    }
+
+    /// Like `send`, with a completion as in `Producer::send_with`.
+    pub async fn send_with(
+        &mut self,
+        record: ProducerRecord,
+        completion: Completion,
+    ) -> Result<(), TransactionError> {
+        self.check()?;
+        let outcome = self.owner.producer.send_with(record, self.ongoing.observe(completion)).await;
+        outcome.map_err(|error| self.fail(error))?;
+        self.records += 1;
+        self.owner.state = State::Started;
+        Ok(())
+    }
+
+    /// Adds offsets of a group to the transaction, usually `Consumer::positions` with `Consumer::group_metadata`. The
+    /// error is abortable if the group has rebalanced since the consumer got its partitions.
+    pub async fn send_offsets(
+        &mut self,
+        offsets: &BTreeMap<TopicPartition, Committed>,
+        group: &GroupMetadata,
+    ) -> Result<(), TransactionError> {
+        self.check()?;
+        if offsets.is_empty() {
+            return Ok(());
+        }
+        let TransactionalProducer { producer, registration, state, group_coordinator, .. } = &mut *self.owner;
+        group_coordinator.take_if(|known| known.key != group.group_id);
+        let coordinator = group_coordinator.get_or_insert_with(|| {
+            let inner = producer.inner();
+            Coordinator::new(&inner.cluster, CoordinatorKind::Group, &group.group_id, inner.config.max_block)
+        });
+        *state = State::Started;
+        self.offsets_in_doubt += 1;
+        let outcome = registration.send_offsets(coordinator, offsets, group).await;
+        self.offsets_in_doubt -= 1;
+        outcome.map_err(|error| self.fail(error))
+    }
+
+    /// Sends all queued records, and waits until they are acknowledged or one has failed.
+    pub async fn flush(&mut self) -> Result<(), TransactionError> {
+        let skip_linger = self.owner.producer.inner().skip_linger();
+        self.ongoing.wait_for(self.records).await;
+        drop(skip_linger);
+        self.check()
+    }
+
+    /// Flushes and commits. With an abortable error, the transaction is already aborted. If the coordinator does not
+    /// answer within `max.block.ms`, or this future is dropped meanwhile, the outcome is unknown, and that is fatal.
+    pub async fn commit(mut self) -> Result<(), TransactionError> {
+        if let Err(error) = self.flush().await {
+            self.abort().await?;
+            return Err(error);
+        }
+        let owner = &mut *self.owner;
+        if matches!(owner.state, State::Ready) {
+            return Ok(());
+        }
+        owner.fail(interrupted("commit"));
+        match owner.registration.end(true).await {
+            Ok(()) => {
+                owner.state = State::Ready;
+                Ok(())
+            }
+            Err(error @ Error::Broker(ErrorCode::InvalidTxnState | ErrorCode::TransactionAbortable, _)) => {
+                // Only an accepted abort proves that no earlier attempt has committed.
+                owner.registration.end(false).await.map_err(|error| owner.fail(error))?;
+                owner.state = State::Ready;
+                Err(AbortableError(error).into())
+            }
+            Err(error) => Err(owner.fail(error).into()),
+        }
+    }
+
+    /// Aborts. Records that were not sent yet fail.
+    pub async fn abort(self) -> Result<(), FatalError> {
+        self.fail_unsent();
+        self.owner.abort_started().await
+    }
+
+    fn check(&mut self) -> Result<(), TransactionError> {
+        match self.ongoing.failure().cloned() {
+            Some(error) => Err(self.fail(error)),
+            None if self.offsets_in_doubt > 0 => Err(self.fail(interrupted("send_offsets"))),
+            None => Ok(()),
+        }
+    }
+
+    fn fail(&mut self, error: Error) -> TransactionError {
+        self.owner.producer.inner().fail_transaction(&self.ongoing, &error);
+        match (&self.owner.state, TransactionError::of(error)) {
+            (State::Failed(earlier), _) => earlier.clone().into(),
+            (_, TransactionError::Fatal(FatalError(error))) => self.owner.fail(error).into(),
+            (_, abortable) => abortable,
+        }
+    }
+
+    fn fail_unsent(&self) {
+        let error = Error::Unwritable("Failing batch since transaction was aborted".to_owned());
+        self.owner.producer.inner().fail_transaction(&self.ongoing, &error);
+    }
+}
+
+impl Drop for Transaction<'_> {
+    fn drop(&mut self) {
+        self.fail_unsent();
+    }
+}
+
+fn interrupted(call: &str) -> Error {
+    Error::TimedOut(format!("the outcome of `{call}` is unknown, because its future was dropped"))
+}

@@ -1,0 +1,84 @@
+//! The state of one transaction, which the program's calls share with the sending task. The first failure of a
+//! transaction is final: from then on no batch is sent.
+
+use std::sync::{Arc, OnceLock};
+
+use protocol::Str;
+use tokio::sync::{Notify, watch};
+
+use crate::{Completion, Error};
+
+/// The rules of `transaction.version`. Brokers recognize them by the versions of requests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Protocol {
+    /// Levels 0 and 1: the producer adds each partition to the transaction before it writes there.
+    Explicit,
+    /// Level 2 (KIP-890): brokers add the partitions, and each transaction has its own epoch.
+    Implicit,
+}
+
+impl Protocol {
+    pub fn produce_version_max(self) -> i16 {
+        match self {
+            Protocol::Explicit => 11,
+            Protocol::Implicit => i16::MAX,
+        }
+    }
+
+    /// The highest version of EndTxn and TxnOffsetCommit.
+    pub fn commit_version_max(self) -> i16 {
+        match self {
+            Protocol::Explicit => 4,
+            Protocol::Implicit => 5,
+        }
+    }
+}
+
+pub struct Ongoing {
+    pub transactional_id: Str,
+    pub protocol: Protocol,
+    /// Notified when batches wait for a partition that is not in the transaction yet.
+    pub lacks_partitions: Notify,
+    failure: OnceLock<Error>,
+    /// Number of acknowledged records. Its receivers are also notified of the failure.
+    acknowledged: watch::Sender<u64>,
+}
+
+impl Ongoing {
+    pub fn new(transactional_id: Str, protocol: Protocol) -> Ongoing {
+        Ongoing {
+            transactional_id,
+            protocol,
+            lacks_partitions: Notify::new(),
+            failure: OnceLock::new(),
+            acknowledged: watch::Sender::new(0),
+        }
+    }
+
+    pub fn failure(&self) -> Option<&Error> {
+        self.failure.get()
+    }
+
+    pub fn fail(&self, error: &Error) {
+        self.failure.get_or_init(|| error.clone());
+        self.acknowledged.send_modify(|_| ());
+    }
+
+    /// Wraps the completion of a record, so that the transaction learns the outcome first.
+    pub fn observe(self: &Arc<Self>, completion: Completion) -> Completion {
+        let ongoing = Arc::clone(self);
+        Box::new(move |outcome| {
+            match &outcome {
+                Ok(_) => ongoing.acknowledged.send_modify(|count| *count += 1),
+                Err(error) => ongoing.fail(error),
+            }
+            completion(outcome);
+        })
+    }
+
+    /// Waits until this many records are acknowledged, or the transaction has failed.
+    pub async fn wait_for(&self, records: u64) {
+        let mut acknowledged = self.acknowledged.subscribe();
+        drop(acknowledged.wait_for(|count| *count == records || self.failure().is_some()).await);
+    }
+}

@@ -1,0 +1,47 @@
+//! Repeats a request after errors that may be temporary.
+
+use std::time::Duration;
+
+use protocol::ErrorCode;
+use tokio::time::{Instant, sleep, timeout_at};
+
+use crate::{ClientConfig, Error};
+
+/// The pause after `tries` earlier pauses. CONCURRENT_TRANSACTIONS is the usual answer while a coordinator writes the
+/// markers of the previous transaction. That takes milliseconds, so these pauses start at one millisecond.
+pub fn pause(config: &ClientConfig, error: &Error, tries: u32) -> Duration {
+    match error.code() {
+        Some(ErrorCode::ConcurrentTransactions) => {
+            Duration::from_millis(2u64.saturating_pow(tries)).min(config.retry_backoff)
+        }
+        _ => config.backoff(tries),
+    }
+}
+
+/// Calls `attempt` until it succeeds, its error is not retriable, or `time_limit` is over.
+pub async fn within<T, F: Future<Output = Result<T, Error>>>(
+    config: &ClientConfig,
+    time_limit: Duration,
+    attempt: impl Fn() -> F,
+) -> Result<T, Error> {
+    let deadline = Instant::now() + time_limit;
+    let mut reason = String::new();
+    let attempts = async {
+        let mut tries = 0u32;
+        loop {
+            match attempt().await {
+                Err(error) if error.is_retriable() => {
+                    reason = format!(": {error}");
+                    sleep(pause(config, &error, tries)).await;
+                }
+                outcome => return outcome,
+            }
+            tries = tries.saturating_add(1);
+        }
+    };
+    let outcome = timeout_at(deadline, attempts).await;
+    let ms = time_limit.as_millis();
+    outcome.unwrap_or_else(|_| {
+        Err(Error::TimedOut(format!("The request did not succeed within {ms} ms{reason}")))
+    })
+}
