@@ -34,6 +34,7 @@ CLASSES = {
     'replica-verification': 'org.apache.kafka.tools.ReplicaVerificationTool',
     'storage': 'kafka.tools.StorageTool',
     'topics': 'org.apache.kafka.tools.TopicCommand',
+    'transactions': 'org.apache.kafka.tools.TransactionsCommand',
 }
 # the lines of a Java stack trace, and the line with the exception's class, which repeats the message
 NOISE = re.compile(r'^\s+at |^Caused by:|^\s+\.\.\. \d+ more|^[a-z]+(\.[\w$]+)+(Exception|Error)\b|^WARNING: .*[Ss]ecurity|^joptsimple')
@@ -83,6 +84,7 @@ def settled(text, names, said=False):
     text = re.sub(r'(?m)^(\d+ +\tID\t)\d+', r'\1N', text)
     text = re.sub(r'\d+ ms ago', 'N ms ago', text)
     text = re.sub(r'\b1[6-9]\d{11}\b', 'TIME', text)
+    text = re.sub(r'\.+ Enable debug logging for additional detail\.', '.', text)
     lines = []
     for line in text.split('\n'):
         if HELP.match(line) and lines or line.startswith('usage:'):

@@ -1,12 +1,17 @@
 //! kafka-producer-perf-test: measures how many records per second a producer sends, and the latency of each
 //! record.
 
+mod transactions;
+
 use std::process::ExitCode;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use client::{ClientKind, Cluster, Error, Producer, ProducerRecord, Properties};
+use client::{
+    ClientKind, Cluster, Completion, Error, Producer, ProducerRecord, Properties, TransactionalConfig,
+    TransactionalProducer,
+};
 
 use crate::argparse::{self, Argument, ArgumentLine, Arguments, switch, value};
 use crate::latencies::{Latencies, rates};
@@ -35,8 +40,16 @@ const ARGUMENTS: &[Argument] = &[
     value("--producer.config", "CONFIG-FILE", "Deprecated: use --command-config."),
     value("--command-config", "CONFIG-FILE", "A properties file. --command-property overrides it."),
     switch("--print-metrics", "Print the producer's metrics at the end."),
-    value("--transactional-id", "TRANSACTIONAL-ID", "Not supported yet."),
-    value("--transaction-duration-ms", "TRANSACTION-DURATION", "Not supported yet."),
+    value(
+        "--transactional-id",
+        "TRANSACTIONAL-ID",
+        "Sends in transactions with this id. Overrides transactional.id.",
+    ),
+    value(
+        "--transaction-duration-ms",
+        "TRANSACTION-DURATION",
+        "Sends in transactions of this duration. Default with a transactional id: 3000.",
+    ),
     value(
         "--warmup-records",
         "WARMUP-RECORDS",
@@ -77,6 +90,7 @@ struct Settings {
     warmup: u64,
     interval_ms: i64,
     print_metrics: bool,
+    transaction_duration: Option<Duration>,
 }
 
 fn run(arguments: &Arguments) -> Result<(), ToolExit> {
@@ -104,14 +118,10 @@ fn run(arguments: &Arguments) -> Result<(), ToolExit> {
     if interval_ms <= 0 {
         return Err(ToolExit::usage("--reporting-interval should be greater than zero."));
     }
-    if arguments.has("--transactional-id") || arguments.has("--transaction-duration-ms") {
-        return Err(ToolExit::error("transactions are not supported yet"));
-    }
-    let properties = properties(arguments)?;
+    let mut properties = properties(arguments)?;
+    let transaction_duration = transactions::configure(arguments, &mut properties)?;
     let payloads = Payloads::new(arguments, record_size)?;
     let thrown = |error: Error| ToolExit::error(main_thread_exception(&java::thrown(&error)));
-    let client = connecting::client_config(&properties).map_err(thrown)?;
-    let config = connecting::producer_config(&properties).map_err(thrown)?;
     let settings = Settings {
         topic: arguments.value("--topic").unwrap_or_default().into(),
         records: records.unsigned_abs(),
@@ -119,8 +129,12 @@ fn run(arguments: &Arguments) -> Result<(), ToolExit> {
         warmup: warmup.max(0).unsigned_abs(),
         interval_ms,
         print_metrics: arguments.has("--print-metrics"),
+        transaction_duration,
     };
-    connecting::block_on(send_all(move || Producer::new(Cluster::new(client), config), payloads, settings))
+    connecting::block_on(async {
+        send_all(&properties, payloads, settings).await.map_err(thrown)?.print_results();
+        Ok(())
+    })
 }
 
 fn main_thread_exception(exception: &str) -> String {
@@ -193,7 +207,12 @@ impl Payloads {
         }
         let Some(path) = arguments.value("--payload-file") else { return Ok(Payloads::Increasing) };
         say!("Reading payloads from: {}", path);
-        let text = std::fs::read_to_string(path).unwrap_or_default();
+        let unreadable = |reason: String| ToolExit::error(format!("Unable to read file {path}: {reason}"));
+        let text = match std::fs::read(path) {
+            Ok(bytes) => text::decode(&bytes).map_err(|fault| unreadable(fault.to_string()))?,
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => String::new(),
+            Err(error) => return Err(unreadable(error.to_string())),
+        };
         if text.is_empty() {
             let text = "java.lang.IllegalArgumentException: File does not exist or empty file provided.";
             return Err(ToolExit::error(main_thread_exception(text)));
@@ -302,46 +321,80 @@ fn total(kind: &str, latencies: &Latencies, start: Instant) {
     );
 }
 
-async fn send_all(
-    producer: impl FnOnce() -> Producer,
-    mut payloads: Payloads,
+/// The records of a test, and their statistics.
+struct Load {
     settings: Settings,
-) -> Result<(), ToolExit> {
-    let producer = producer();
-    if settings.warmup > 0 {
-        say!(
-            "Warmup first {} records. Steady state results will print after the complete test summary.",
-            settings.warmup
-        );
+    payloads: Payloads,
+    progress: Arc<Mutex<SendStatistics>>,
+    throttle: Throttle,
+    sent: u64,
+}
+
+impl Load {
+    fn start(payloads: Payloads, settings: Settings) -> Load {
+        if settings.warmup > 0 {
+            say!(
+                "Warmup first {} records. Steady state results will print after the complete test summary.",
+                settings.warmup
+            );
+        }
+        let progress = Arc::new(Mutex::new(SendStatistics::new(&settings)));
+        Load { throttle: Throttle::new(settings.throughput), settings, payloads, progress, sent: 0 }
     }
-    let progress = Arc::new(Mutex::new(SendStatistics::new(&settings)));
-    let throttle = Throttle::new(settings.throughput);
-    for number in 0..settings.records {
-        let payload = payloads.next(number);
-        let bytes = payload.len();
-        let record =
-            ProducerRecord { topic: Arc::clone(&settings.topic), value: Some(payload), ..Default::default() };
-        let (progress, sent) = (Arc::clone(&progress), Instant::now());
+
+    /// Waits until the next record is due. None after the last one.
+    async fn next(&mut self) -> Option<(ProducerRecord, Completion)> {
+        // Nothing else in the sending loop waits, so this call gives the runtime time to process responses.
+        if self.sent % 256 == 255 {
+            tokio::task::yield_now().await;
+        }
+        if self.sent > 0 {
+            self.throttle.wait(self.sent).await;
+        }
+        if self.sent == self.settings.records {
+            return None;
+        }
+        let payload = self.payloads.next(self.sent);
+        self.sent += 1;
+        let (progress, sent, bytes) = (Arc::clone(&self.progress), Instant::now(), payload.len());
         let done = move |outcome: Result<_, Error>| match outcome {
             Ok(_) => progress.lock().unwrap_or_else(PoisonError::into_inner).record(sent, bytes),
             Err(error) => eprintln!("{}", java::thrown(&error)),
         };
-        if let Err(error) = producer.send_with(record, Box::new(done)).await {
+        let topic = Arc::clone(&self.settings.topic);
+        Some((ProducerRecord { topic, value: Some(payload), ..Default::default() }, Box::new(done)))
+    }
+
+    fn print_results(&self) {
+        let progress = self.progress.lock().unwrap_or_else(PoisonError::into_inner);
+        progress.print_total();
+        if self.settings.print_metrics {
+            print_metrics(&progress.all, self.settings.records);
+        }
+    }
+}
+
+async fn send_all(properties: &Properties, payloads: Payloads, settings: Settings) -> Result<Load, Error> {
+    let client = connecting::client_config(properties)?;
+    if let Some(duration) = settings.transaction_duration {
+        let mut config = TransactionalConfig::from_properties(properties)?;
+        // The tool has already printed these warnings.
+        config.producer.warnings.clear();
+        let mut producer = TransactionalProducer::init(client, config).await.map_err(|error| error.0)?;
+        let mut load = Load::start(payloads, settings);
+        let outcome = transactions::send_all(&mut producer, &mut load, duration).await;
+        producer.close().await.map_err(|error| error.0)?;
+        return outcome.map(|()| load).map_err(|error| error.reason().clone());
+    }
+    let producer = Producer::new(Cluster::new(client), connecting::producer_config(properties)?);
+    let mut load = Load::start(payloads, settings);
+    while let Some((record, completion)) = load.next().await {
+        if let Err(error) = producer.send_with(record, completion).await {
             eprintln!("{}", java::thrown(&error));
         }
-        // Nothing else in this loop waits, so this call gives the runtime time to process responses.
-        if number % 256 == 255 {
-            tokio::task::yield_now().await;
-        }
-        throttle.wait(number + 1).await;
     }
     producer.close().await;
-    let progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
-    progress.print_total();
-    if settings.print_metrics {
-        print_metrics(&progress.all, settings.records);
-    }
-    Ok(())
+    Ok(load)
 }
 
 fn print_metrics(all: &Latencies, requested: u64) {

@@ -128,14 +128,24 @@ fn transaction_value(record_type: i16, bytes: Bytes) -> Option<(i16, Value)> {
         });
         shown.collect::<Vec<_>>()
     });
-    let data = json!({
+    let mut data = json!({
         "producerId": value.producer_id,
+        "previousProducerId": value.previous_producer_id,
+        "nextProducerId": value.next_producer_id,
         "producerEpoch": value.producer_epoch,
+        "nextProducerEpoch": value.next_producer_epoch,
         "transactionTimeoutMs": value.transaction_timeout_ms,
         "transactionStatus": value.transaction_status,
         "transactionPartitions": partitions,
         "transactionLastUpdateTimestampMs": value.transaction_last_update_timestamp_ms,
         "transactionStartTimestampMs": value.transaction_start_timestamp_ms,
+        "clientTransactionVersion": value.client_transaction_version,
+    });
+    // Kafka leaves out tagged fields that have their default.
+    data.as_object_mut()?.retain(|name, value| match name.as_str() {
+        "previousProducerId" | "nextProducerId" | "nextProducerEpoch" => *value != -1,
+        "clientTransactionVersion" => *value != 0,
+        _ => true,
     });
     Some((version, data))
 }

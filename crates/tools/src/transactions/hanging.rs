@@ -1,0 +1,118 @@
+//! `find-hanging`: transactions that are open in a partition, but that no coordinator will end there.
+
+use client::Error;
+use protocol::ErrorCode;
+use protocol::messages::ListTransactionsRequest;
+use types::TopicPartition;
+
+use super::partitions::producers;
+use super::{failed, print_table, with_admin};
+use crate::ToolExit;
+use crate::admin::Admin;
+use crate::argparse::Arguments;
+
+const MINUTE_MS: i64 = 60_000;
+const HEAD: [&str; 8] = [
+    "Topic",
+    "Partition",
+    "ProducerId",
+    "ProducerEpoch",
+    "CoordinatorEpoch",
+    "StartOffset",
+    "LastTimestamp",
+    "Duration(min)",
+];
+
+pub fn find(arguments: &Arguments) -> Result<(), ToolExit> {
+    let (broker, topic) = (arguments.integer("--broker-id")?, arguments.value("--topic"));
+    let partition = arguments.integer("--partition")?;
+    let age_min = i64::from(arguments.integer("--max-transaction-timeout")?.unwrap_or(15)) * MINUTE_MS;
+    if broker.is_none() && topic.is_none() {
+        return Err(ToolExit::error(
+            "The `find-hanging` command requires either --topic or --broker-id to limit the scope of the search",
+        ));
+    }
+    if partition.is_some() && topic.is_none() {
+        return Err(ToolExit::error("The --partition argument requires --topic to be provided"));
+    }
+    with_admin(arguments, "findHanging", async |admin| {
+        let partitions = match topic.zip(partition) {
+            Some((topic, partition)) => vec![TopicPartition { topic: topic.into(), partition }],
+            None => partitions(admin, topic, broker).await.map_err(|error| {
+                failed(if topic.is_some() { "describe 1 topics" } else { "list topics" }, error)
+            })?,
+        };
+        let mut rows = Vec::new();
+        for partition in &partitions {
+            let found = hanging(admin, broker, partition, age_min).await;
+            rows.extend(found.map_err(|error| failed(&format!("search partition {partition}"), error))?);
+        }
+        print_table(HEAD, rows);
+        Ok(())
+    })
+}
+
+/// The partitions of one topic or of all, that have a replica on `broker`, or else a leader.
+async fn partitions(
+    admin: &Admin,
+    topic: Option<&str>,
+    broker: Option<i32>,
+) -> Result<Vec<TopicPartition>, Error> {
+    let mut found = Vec::new();
+    for topic in admin.metadata(topic.as_ref().map(std::slice::from_ref)).await?.topics {
+        Error::check(topic.error_code, None)?;
+        let name = topic.name.as_deref().unwrap_or_default();
+        for one in &topic.partitions {
+            if broker.map_or(one.leader_id >= 0, |broker| one.replica_nodes.contains(&broker)) {
+                found.push(TopicPartition { topic: name.into(), partition: one.partition_index });
+            }
+        }
+    }
+    Ok(found)
+}
+
+async fn hanging(
+    admin: &Admin,
+    broker: Option<i32>,
+    partition: &TopicPartition,
+    age_min: i64,
+) -> Result<Vec<[String; 8]>, Error> {
+    let mut rows = Vec::new();
+    for one in producers(admin, broker, partition).await? {
+        let age = crate::dates::now_ms().saturating_sub(one.last_timestamp);
+        if one.current_txn_start_offset >= 0
+            && age > age_min
+            && !has_coordinator(admin, one.producer_id, partition).await?
+        {
+            rows.push([
+                partition.topic.to_string(),
+                partition.partition.to_string(),
+                one.producer_id.to_string(),
+                one.producer_epoch.to_string(),
+                one.coordinator_epoch.to_string(),
+                one.current_txn_start_offset.to_string(),
+                one.last_timestamp.to_string(),
+                (age / MINUTE_MS).to_string(),
+            ]);
+        }
+    }
+    Ok(rows)
+}
+
+/// Whether a coordinator has a transaction of this producer that includes the partition.
+async fn has_coordinator(admin: &Admin, producer_id: i64, partition: &TopicPartition) -> Result<bool, Error> {
+    let filters = ListTransactionsRequest { producer_id_filters: vec![producer_id], ..Default::default() };
+    for (_, listed) in admin.list_transactions(&filters).await? {
+        let topics = match admin.describe_transaction(&listed.transactional_id).await {
+            Err(Error::Broker(ErrorCode::TransactionalIdNotFound, _)) => continue,
+            described => described?.1.topics,
+        };
+        if topics
+            .iter()
+            .any(|one| one.topic == *partition.topic && one.partitions.contains(&partition.partition))
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
