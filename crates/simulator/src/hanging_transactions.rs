@@ -7,7 +7,7 @@ use records::{BatchOptions, Batches};
 use types::{ProducerEpoch, ProducerId};
 
 use crate::audit::segments;
-use crate::clients::transactions;
+use crate::clients::stray_batches;
 use crate::world::{MachineIndex, World};
 
 impl World {
@@ -15,11 +15,12 @@ impl World {
     /// starts.
     pub fn leave_hanging_transaction(&mut self, machine: MachineIndex) {
         let mut random = Random::new(self.now ^ 0x57a7_5eed_0000_0000);
-        if !random.one_in(2) {
+        // A leader ends such a transaction only in a cluster without coordinators.
+        if !random.one_in(2) || self.model.exactly_once.is_used {
             return;
         }
         let files = self.files(machine);
-        let name = format!("{}-0", transactions::TOPIC);
+        let name = format!("{}-0", stray_batches::TOPIC);
         let mut logs = self.machines[machine].directories.iter().map(|directory| directory.join(&name));
         let Some(segment) = logs.find_map(|path| segments(files, &path)?.pop()) else { return };
         let Ok(content) = files.read(&segment.path) else { return };
@@ -27,7 +28,7 @@ impl World {
         let whole: usize = batches.iter().map(|batch| batch.bytes().len()).sum();
         // if the log ends with a torn batch, nothing is appended, and recovery truncates that batch
         let Some(last) = batches.last().filter(|_| whole == content.len()) else { return };
-        let bytes = transactions::batch(BatchOptions {
+        let bytes = stray_batches::batch(BatchOptions {
             base_offset: last.next_offset(),
             leader_epoch: last.leader_epoch(),
             producer_id: ProducerId(1000 + random.below(3) as i64),

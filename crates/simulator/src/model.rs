@@ -13,6 +13,7 @@ use crate::invariants::added_broker::{AddedBroker, Registrations};
 use crate::invariants::commits::Commits;
 use crate::invariants::confirmed_topics::ConfirmedTopics;
 use crate::invariants::deliveries::Deliveries;
+use crate::invariants::exactly_once::ExactlyOnce;
 use crate::invariants::fencing::Fencing;
 use crate::invariants::flush_times::FlushTimes;
 use crate::invariants::generations::Generations;
@@ -122,6 +123,7 @@ pub struct Model {
     pub logs: BTreeMap<TopicIdPartition, Log>,
     pub commits: Commits,
     pub deliveries: Deliveries,
+    pub exactly_once: ExactlyOnce,
     pub ownership: Ownership,
     pub generations: Generations,
     pub sessions: Sessions,
@@ -262,14 +264,18 @@ impl Model {
 
     /// The partition of `__consumer_offsets` that stores a group.
     pub fn partition_of_group(&self, group: &str) -> Option<TopicIdPartition> {
-        let (topic_id, partitions) = self.offsets_topic?;
-        // the hash of `String.hashCode()` in Java, for ASCII names
-        let hash = group.bytes().fold(0i32, |hash, byte| hash.wrapping_mul(31).wrapping_add(i32::from(byte)));
-        let partition = hash.checked_abs().unwrap_or(0).checked_rem(partitions)?;
-        Some(TopicIdPartition { topic_id, partition })
+        partition_of_key(self.offsets_topic?, group)
     }
 
     pub fn log(&mut self, id: TopicIdPartition) -> &mut Log {
         self.logs.entry(id).or_default()
     }
+}
+
+/// The partition of an internal topic that stores a group or a transactional id.
+pub fn partition_of_key((topic_id, partitions): (Uuid, i32), key: &str) -> Option<TopicIdPartition> {
+    // the hash of `String.hashCode()` in Java, for ASCII names
+    let hash = key.bytes().fold(0i32, |hash, byte| hash.wrapping_mul(31).wrapping_add(i32::from(byte)));
+    let partition = hash.checked_abs().unwrap_or(0).checked_rem(partitions)?;
+    Some(TopicIdPartition { topic_id, partition })
 }

@@ -90,6 +90,7 @@ impl World {
             serves && fault_periods.is_healthy(machine, since)
         });
         self.model.violations.extend(found.err());
+        self.model.exactly_once.update_topics(image);
         let offsets = image.topics.by_name("__consumer_offsets");
         self.model.offsets_topic = offsets.map(|topic| (topic.id, topic.partitions.len() as i32));
         let found = self.model.registrations.check_image(

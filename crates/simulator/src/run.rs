@@ -10,7 +10,7 @@ use platform::memory::MemoryFileSystem;
 use crate::clients::{
     Admin, AllTopicsClient, BrokerOperator, CLIENTS, CONTROLLERS, Fetcher, GroupMonitor, LogDirMover,
     LogInspector, Member, NewTopicClient, Observer, Producer, Program, QuorumAdmin, Reassigner,
-    StandaloneConsumer, TransactionClient,
+    StandaloneConsumer, StrayBatchClient,
 };
 use crate::coverage::Coverage;
 use crate::faults;
@@ -146,6 +146,7 @@ pub fn run(options: Options) -> Report {
         1 => add_clients(&mut world, &mut random),
         _ => add_clients_of_cluster(&mut world, &mut random),
     }
+    crate::clients::copying::add_clients(&mut world, options.seed);
     world.run();
     Report {
         events: world.events,
@@ -255,7 +256,7 @@ fn add_clients(world: &mut World, random: &mut Random) {
     if world.model.directories > 1 {
         programs.push(Box::new(LogDirMover::new()));
     }
-    programs.push(Box::new(TransactionClient::new()));
+    programs.push(Box::new(StrayBatchClient::new()));
     programs.push(Box::new(NewTopicClient::new()));
     programs.push(Box::new(LogInspector::new()));
     programs.push(Box::new(AllTopicsClient::new()));
@@ -300,7 +301,7 @@ fn add_clients_of_cluster(world: &mut World, random: &mut Random) {
     if world.model.added_broker.is_some() {
         programs.push(Box::new(BrokerOperator::new()));
     }
-    programs.push(Box::new(TransactionClient::new()));
+    programs.push(Box::new(StrayBatchClient::new()));
     programs.push(Box::new(NewTopicClient::new()));
     programs.push(Box::new(LogInspector::new()));
     programs.push(Box::new(AllTopicsClient::new()));

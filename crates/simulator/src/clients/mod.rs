@@ -6,6 +6,7 @@ mod all_topics_client;
 mod broker_operator;
 mod consuming;
 mod coordinator;
+pub mod copying;
 mod exchange;
 mod fetch_checks;
 mod fetcher;
@@ -20,7 +21,7 @@ mod producer;
 mod quorum_admin;
 mod reassigner;
 mod standalone_consumer;
-pub mod transactions;
+pub mod stray_batches;
 
 use crate::commands::{ClientContext, Reply};
 use crate::invariants::liveness::Progress;
@@ -39,7 +40,7 @@ pub use producer::Producer;
 pub use quorum_admin::QuorumAdmin;
 pub use reassigner::Reassigner;
 pub use standalone_consumer::StandaloneConsumer;
-pub use transactions::TransactionClient;
+pub use stray_batches::StrayBatchClient;
 
 /// The listener for clients.
 pub const CLIENTS: u16 = 0;

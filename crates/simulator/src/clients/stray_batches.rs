@@ -34,7 +34,7 @@ enum AwaitedReply {
 }
 
 #[derive(Default)]
-pub struct TransactionClient {
+pub struct StrayBatchClient {
     exchange: Exchange<AwaitedReply>,
     is_there: bool,
     position: i64,
@@ -52,9 +52,31 @@ pub fn batch(options: BatchOptions) -> Bytes {
     batch.build().expect("a batch with a record")
 }
 
-impl TransactionClient {
-    pub fn new() -> TransactionClient {
-        TransactionClient::default()
+/// A request for the committed records of one partition, which does not wait.
+pub fn committed_fetch(
+    topic: &'static str,
+    partition: i32,
+    fetch_offset: i64,
+    max_bytes: i32,
+) -> FetchRequest {
+    let partition =
+        FetchPartition { partition, fetch_offset, partition_max_bytes: max_bytes, ..Default::default() };
+    let topic =
+        FetchTopic { topic: Str::from_static(topic), partitions: vec![partition], ..Default::default() };
+    FetchRequest {
+        replica_id: -1,
+        min_bytes: 1,
+        max_bytes,
+        isolation_level: READ_COMMITTED,
+        session_epoch: -1,
+        topics: vec![topic],
+        ..Default::default()
+    }
+}
+
+impl StrayBatchClient {
+    pub fn new() -> StrayBatchClient {
+        StrayBatchClient::default()
     }
 
     fn create(&mut self, api: &mut ClientContext<'_>) {
@@ -104,26 +126,8 @@ impl TransactionClient {
 
     fn read(&mut self, api: &mut ClientContext<'_>) {
         let version = api.version(ApiKey::Fetch, 5, 12);
-        let partition = FetchPartition {
-            fetch_offset: self.position,
-            current_leader_epoch: -1,
-            last_fetched_epoch: -1,
-            log_start_offset: -1,
-            partition_max_bytes: 1 << 20,
-            ..Default::default()
-        };
-        let topic =
-            FetchTopic { topic: Str::from_static(TOPIC), partitions: vec![partition], ..Default::default() };
-        let request = FetchRequest {
-            replica_id: -1,
-            max_wait_ms: [0, 300][api.random.below(2) as usize],
-            min_bytes: 1,
-            max_bytes: 1 << 20,
-            isolation_level: READ_COMMITTED,
-            session_epoch: -1,
-            topics: vec![topic],
-            ..Default::default()
-        };
+        let max_wait_ms = [0, 300][api.random.below(2) as usize];
+        let request = FetchRequest { max_wait_ms, ..committed_fetch(TOPIC, 0, self.position, 1 << 20) };
         self.exchange.send(api, version, request, AwaitedReply::Read);
     }
 
@@ -177,7 +181,7 @@ impl TransactionClient {
     }
 }
 
-impl Program for TransactionClient {
+impl Program for StrayBatchClient {
     fn wake(&mut self, api: &mut ClientContext<'_>) {
         if self.exchange.begin_connection() {
             api.connect();
@@ -194,7 +198,9 @@ impl Program for TransactionClient {
     }
 
     fn on_reply(&mut self, api: &mut ClientContext<'_>, reply: Reply) {
-        let Some(pending) = self.exchange.answered(api, &reply, "the transaction client") else { return };
+        let Some(pending) = self.exchange.answered(api, &reply, "the client with stray batches") else {
+            return;
+        };
         let asks_wrong_node = match (&reply.response, pending) {
             (Response::CreateTopics(response), AwaitedReply::Create) => {
                 let code = response.topics.first().map_or(-1, |topic| topic.error_code);
@@ -209,8 +215,9 @@ impl Program for TransactionClient {
             }
             (Response::Fetch(response), AwaitedReply::Read) => self.on_read(api, response),
             _ => {
-                api.model
-                    .violation("the transaction client got a response to a request that it did not send");
+                api.model.violation(
+                    "the client with stray batches got a response to a request that it did not send",
+                );
                 false
             }
         };
@@ -240,11 +247,11 @@ impl Program for TransactionClient {
             0 if self.is_there && position != end => {
                 Progress::Stuck(format!("the consumer has reached offset {position} of {end}"))
             }
-            _ => self.exchange.progress("the transaction client"),
+            _ => self.exchange.progress("the client with stray batches"),
         }
     }
 
     fn name(&self) -> &'static str {
-        "transaction client"
+        "client with stray batches"
     }
 }

@@ -1,0 +1,303 @@
+//! A transactional producer that copies the numbers of its job. It aborts some transactions, sleeps in others until they
+//! time out, and starts again when it is fenced. Each start draws the rules of `transaction.version` 1 or 2.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+
+use actor::response_error::first_error;
+use protocol::{ErrorCode, Response};
+
+use super::requests::{Identity, OffsetQuestion};
+use super::router::{REQUEST_TIMEOUT, Router, Target};
+use crate::clients::Program;
+use crate::commands::{ClientContext, Reply};
+use crate::faults::Fault;
+use crate::invariants::exactly_once::{self, CopiedNumber, PARTITIONS};
+use crate::invariants::liveness::Progress;
+use crate::model::Model;
+use crate::world::SECOND;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Step {
+    Init,
+    FetchOffset,
+    AddPartition(i64),
+    /// Sends all batches of the transaction for this partition, without waiting for answers in between.
+    Produce(i64),
+    /// Sends batches to a partition that was not added to the transaction. The leader must refuse them.
+    ProduceUnadded(i64),
+    AddOffsets,
+    CommitOffset,
+    Commit,
+    Abort,
+}
+
+pub struct Copier {
+    identity: Identity,
+    router: Router,
+    dies_at: Option<u64>,
+    /// The first step is repeated until it succeeds.
+    steps: VecDeque<Step>,
+    /// The number of unanswered requests of the first step, and the first error of the answered ones.
+    unanswered: usize,
+    error: ErrorCode,
+    offset_question: OffsetQuestion,
+    transaction: i64,
+    /// The numbers of the current transaction.
+    numbers: Range<i64>,
+    /// The next sequence number of each partition.
+    sequences: [i32; PARTITIONS as usize],
+}
+
+impl Copier {
+    pub fn new(job: i64, dies_at: Option<u64>) -> Copier {
+        Copier {
+            identity: Identity { job, producer_id: -1, epoch: -1, raises_epochs: true },
+            router: Router::default(),
+            dies_at,
+            steps: [Step::Init, Step::FetchOffset].into(),
+            unanswered: 0,
+            error: ErrorCode::None,
+            offset_question: OffsetQuestion::default(),
+            transaction: 0,
+            numbers: 0..0,
+            sequences: Default::default(),
+        }
+    }
+
+    fn numbers_of(&self, partition: i64) -> impl Iterator<Item = i64> + use<> {
+        self.numbers.clone().filter(move |number| number % PARTITIONS == partition)
+    }
+
+    fn plan_transaction(&mut self, api: &mut ClientContext<'_>) {
+        api.model.exactly_once.last_transaction += 1;
+        self.transaction = api.model.exactly_once.last_transaction;
+        self.numbers.end = self.numbers.start + 1 + api.random.below(7) as i64;
+        let adds = !self.identity.raises_epochs;
+        // In a later transaction of the epoch, a deposed coordinator could confirm the partition from old state.
+        if adds
+            && self.sequences.iter().all(|next| *next == 0)
+            && !api.model.faults_ended
+            && api.random.one_in(4)
+        {
+            return self.steps.push_back(Step::ProduceUnadded(self.numbers.start % PARTITIONS));
+        }
+        for partition in self.numbers.clone().take(PARTITIONS as usize).map(|number| number % PARTITIONS) {
+            self.steps.extend(adds.then_some(Step::AddPartition(partition)));
+            self.steps.push_back(Step::Produce(partition));
+        }
+        self.steps.extend(adds.then_some(Step::AddOffsets));
+        self.steps
+            .extend([Step::CommitOffset, if api.random.one_in(4) { Step::Abort } else { Step::Commit }]);
+    }
+
+    fn target(&self) -> Target {
+        match self.steps[0] {
+            Step::Produce(partition) | Step::ProduceUnadded(partition) => Target::Leader(partition),
+            Step::FetchOffset | Step::CommitOffset => Target::Group(self.identity.job),
+            _ => Target::Transaction(self.identity.job),
+        }
+    }
+
+    fn send(&mut self, api: &mut ClientContext<'_>) {
+        let (identity, transaction) = (self.identity, self.transaction);
+        self.router.connect(api, self.target());
+        (self.unanswered, self.error) = (1, ErrorCode::None);
+        match self.steps[0] {
+            Step::Init => identity.init(api),
+            Step::FetchOffset => self.offset_question = OffsetQuestion::send(api, identity.job),
+            Step::AddPartition(partition) => identity.add_partition(api, partition),
+            Step::Produce(partition) | Step::ProduceUnadded(partition) => {
+                self.unanswered = self.numbers_of(partition).count();
+                for (number, sequence) in self.numbers_of(partition).zip(self.sequences[partition as usize]..)
+                {
+                    identity.produce(api, CopiedNumber { job: identity.job, number, transaction }, sequence);
+                }
+            }
+            Step::AddOffsets => identity.add_offsets(api),
+            Step::CommitOffset => identity.commit_offset(api, self.numbers.end),
+            Step::Commit => {
+                api.model.exactly_once.asked_to_commit.insert(transaction);
+                identity.end(api, true);
+            }
+            Step::Abort => identity.end(api, false),
+        }
+        api.wake_in(REQUEST_TIMEOUT);
+    }
+
+    fn on_success(&mut self, api: &mut ClientContext<'_>, response: &Response) {
+        match (self.steps[0], response) {
+            (_, Response::InitProducerId(response)) => {
+                self.begin_epoch(response.producer_id, response.producer_epoch);
+                self.identity.raises_epochs = !api.random.one_in(3);
+            }
+            (_, Response::OffsetFetch(response)) => match self.offset_question.check(api, response) {
+                Some(offset) => self.numbers.start = offset,
+                None => return self.retry(api),
+            },
+            (Step::Produce(partition), _) => {
+                self.sequences[partition as usize] += self.numbers_of(partition).count() as i32;
+            }
+            (Step::ProduceUnadded(_), _) => {
+                exactly_once::violation(
+                    api.model,
+                    "a batch was appended outside of its transaction".to_owned(),
+                );
+                return self.restart(api);
+            }
+            (step, Response::EndTxn(response)) => {
+                if self.identity.raises_epochs {
+                    self.begin_epoch(response.producer_id, response.producer_epoch);
+                }
+                self.on_ended(api, step == Step::Commit);
+            }
+            _ => {}
+        }
+        self.steps.pop_front();
+        let oversleeps = !api.model.faults_ended && api.random.one_in(300);
+        let rests = self.steps.is_empty() && !api.random.one_in(3);
+        api.wake_in_about(if oversleeps {
+            2 * SECOND
+        } else if rests {
+            200_000
+        } else {
+            100
+        });
+    }
+
+    fn begin_epoch(&mut self, producer_id: i64, epoch: i16) {
+        self.identity = Identity { producer_id, epoch, ..self.identity };
+        self.sequences = Default::default();
+    }
+
+    fn on_ended(&mut self, api: &mut ClientContext<'_>, is_committed: bool) {
+        api.coverage
+            .count("transition", if is_committed { "transaction committed" } else { "transaction aborted" });
+        if is_committed {
+            self.numbers.start = self.numbers.end;
+            api.model.exactly_once.on_committed(self.identity.job, self.numbers.end);
+            api.model.exactly_once.recovered_jobs.extend(api.model.faults_ended.then_some(self.identity.job));
+        }
+        // The markers are on their way now.
+        if api.random.one_in(4) {
+            self.steps.push_back(Step::FetchOffset);
+        }
+        if (3 * SECOND..5 * SECOND).contains(&api.now) && api.random.one_in(20) {
+            api.fault_in(1, Fault::Kill);
+        }
+    }
+
+    fn on_error(&mut self, api: &mut ClientContext<'_>) {
+        match (self.steps[0], self.error) {
+            (
+                _,
+                ErrorCode::ProducerFenced
+                | ErrorCode::InvalidProducerEpoch
+                | ErrorCode::InvalidProducerIdMapping,
+            ) => {
+                api.coverage.count("transition", "transactional producer fenced");
+                self.begin_epoch(-1, -1);
+                self.restart(api);
+            }
+            // A commit is refused if the transaction has timed out.
+            (Step::ProduceUnadded(_), _) | (Step::Commit | Step::Abort, ErrorCode::InvalidTxnState) => {
+                self.restart(api)
+            }
+            // A deposed coordinator does not know the partitions that were added later.
+            (_, ErrorCode::InvalidTxnState | ErrorCode::TransactionAbortable) if api.model.is_cluster => {
+                self.restart(api)
+            }
+            (_, error) if error.is_retriable() => self.retry(api),
+            (step, error) => {
+                exactly_once::violation(
+                    api.model,
+                    format!("{step:?} of {:?} failed: {error}", self.identity),
+                );
+                self.restart(api);
+            }
+        }
+    }
+
+    /// By the older rules, a late request could become a part of the next transaction (KIP-890). A new epoch prevents it.
+    fn on_lost_answer(&mut self, api: &mut ClientContext<'_>) {
+        self.unanswered = 0;
+        self.retry(api);
+        if !self.identity.raises_epochs && !matches!(self.steps[0], Step::Produce(_) | Step::Init) {
+            self.restart(api);
+        }
+    }
+
+    fn retry(&mut self, api: &mut ClientContext<'_>) {
+        self.router.forget(self.target());
+        api.wake_in_about(30_000);
+    }
+
+    /// Gets a new epoch, which aborts the open transaction, and continues at the committed offset.
+    fn restart(&mut self, api: &mut ClientContext<'_>) {
+        self.router.forget(self.target());
+        self.steps = [Step::Init, Step::FetchOffset].into();
+        api.wake_in_about(if self.identity.producer_id < 0 { 400_000 } else { 10_000 });
+    }
+}
+
+impl Program for Copier {
+    fn wake(&mut self, api: &mut ClientContext<'_>) {
+        if !api.model.exactly_once.is_ready {
+            return api.wake_in_about(100_000);
+        }
+        if self.unanswered > 0 {
+            self.router.close(api);
+            return self.on_lost_answer(api);
+        }
+        let is_dead =
+            self.steps.front() == Some(&Step::Commit) && self.dies_at.is_some_and(|at| at < api.now);
+        if is_dead || api.model.producing_ended {
+            return self.router.close(api);
+        }
+        if self.steps.is_empty() {
+            self.plan_transaction(api);
+        }
+        self.send(api);
+    }
+
+    fn on_reply(&mut self, api: &mut ClientContext<'_>, reply: Reply) {
+        let error = first_error(&reply.response);
+        api.count_error(reply.response.api_key(), error.code());
+        api.log_line(|| {
+            format!("{:?} of transaction {} {:?}: {error}", self.steps[0], self.transaction, self.identity)
+        });
+        if !self.error.is_error() && error != ErrorCode::DuplicateSequenceNumber {
+            self.error = error;
+        }
+        self.unanswered -= 1;
+        match self.unanswered {
+            0 if self.error.is_error() => self.on_error(api),
+            0 => self.on_success(api, &reply.response),
+            _ => {}
+        }
+    }
+
+    fn on_closed(&mut self, api: &mut ClientContext<'_>) {
+        self.router.on_closed();
+        if self.unanswered > 0 {
+            self.on_lost_answer(api);
+        }
+    }
+
+    fn progress(&self, model: &Model) -> Progress {
+        let job = self.identity.job;
+        match model.exactly_once.is_checked
+            && self.dies_at.is_none()
+            && !model.exactly_once.recovered_jobs.contains(&job)
+        {
+            true => {
+                Progress::Stuck(format!("job {job} has no commit since the faults ended: {:?}", self.steps))
+            }
+            false => Progress::Good,
+        }
+    }
+
+    fn name(&self) -> &'static str {
+        "copier"
+    }
+}

@@ -1,0 +1,36 @@
+//! The clients that copy numbers with transactions, and the reader that checks the result (`invariants/exactly_once`).
+
+mod copier;
+mod reader;
+mod requests;
+mod router;
+
+use platform::Random;
+
+use super::Program;
+use crate::world::{Client, SECOND, World, WorldEvent};
+use copier::Copier;
+
+/// Adds the clients to half of the runs whose disks lose nothing, and to a quarter of the others. Two copiers of job 0
+/// fence each other. The copier of job 2 dies in a transaction, which only a timeout can end.
+pub fn add_clients(world: &mut World, seed: u64) {
+    let mut random = Random::new(seed ^ 0x7a05_5eed_0000_0000);
+    if !random.one_in(if world.model.is_lossless { 2 } else { 4 }) {
+        return;
+    }
+    world.model.exactly_once.is_used = true;
+    let dies_at = 2 * SECOND + random.below(6 * SECOND);
+    let mut programs: Vec<Box<dyn Program>> = vec![Box::new(reader::CommittedReader::default())];
+    for (job, dies_at) in [(0, None), (0, None), (1, None), (2, Some(dies_at))] {
+        programs.push(Box::new(Copier::new(job, dies_at)));
+    }
+    for program in programs {
+        world.schedule(1, WorldEvent::Wake { client: world.clients.len(), token: 0 });
+        world.clients.push(Client { program, link: None, random: random.fork(), token: 0 });
+    }
+}
+
+/// The transactional id of a job, which is also the name of its group.
+fn job_name(job: i64) -> String {
+    format!("job-{job}")
+}

@@ -1,0 +1,198 @@
+//! The requests of copiers and of their reader.
+
+use protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
+use protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
+use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use protocol::messages::txn_offset_commit_request::{
+    TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
+};
+use protocol::messages::*;
+use protocol::{ApiKey, Str};
+use records::{BatchBuilder, BatchOptions};
+use types::{ProducerEpoch, ProducerId};
+
+use super::job_name;
+use crate::clients::coordinator;
+use crate::commands::ClientContext;
+use crate::invariants::exactly_once::{self, CopiedNumber, PARTITIONS, TOPIC};
+
+pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
+const TRANSACTION_TIMEOUT_MS: i32 = 1500;
+
+/// A transactional producer. Each function sends one request.
+#[derive(Clone, Copy, Debug)]
+pub struct Identity {
+    pub job: i64,
+    pub producer_id: i64,
+    pub epoch: i16,
+    /// True if the producer follows `transaction.version` 2.
+    pub raises_epochs: bool,
+}
+
+impl Identity {
+    fn name(&self) -> Str {
+        job_name(self.job).into()
+    }
+
+    /// Draws a version from `first_new` on if the producer raises epochs, and otherwise an earlier one.
+    fn version(&self, api: &mut ClientContext<'_>, api_key: ApiKey, first_new: i16) -> i16 {
+        if self.raises_epochs { first_new } else { api.version(api_key, 0, first_new - 1) }
+    }
+
+    pub fn init(&self, api: &mut ClientContext<'_>) {
+        let version = api.version(ApiKey::InitProducerId, if self.producer_id < 0 { 0 } else { 3 }, 5);
+        let request = InitProducerIdRequest {
+            transactional_id: Some(self.name()),
+            transaction_timeout_ms: TRANSACTION_TIMEOUT_MS,
+            producer_id: self.producer_id,
+            producer_epoch: self.epoch,
+            ..Default::default()
+        };
+        api.send(version, request);
+    }
+
+    pub fn add_partition(&self, api: &mut ClientContext<'_>, partition: i64) {
+        let version = api.version(ApiKey::AddPartitionsToTxn, 0, 3);
+        let request = AddPartitionsToTxnRequest {
+            v3_and_below_transactional_id: self.name(),
+            v3_and_below_producer_id: self.producer_id,
+            v3_and_below_producer_epoch: self.epoch,
+            v3_and_below_topics: vec![AddPartitionsToTxnTopic {
+                name: TOPIC.into(),
+                partitions: vec![partition as i32],
+            }],
+            ..Default::default()
+        };
+        api.send(version, request);
+    }
+
+    pub fn produce(&self, api: &mut ClientContext<'_>, copy: CopiedNumber, base_sequence: i32) {
+        let mut batch = BatchBuilder::new(BatchOptions {
+            producer_id: ProducerId(self.producer_id),
+            producer_epoch: ProducerEpoch(self.epoch),
+            base_sequence,
+            transactional: true,
+            ..Default::default()
+        });
+        // An aborted copy has the key of the committed one, and the cleaner must not take it for a newer value.
+        let key = format!("{}/{}", copy.job, copy.number);
+        batch.append(api.wall_ms, Some(key.as_bytes()), Some(&copy.encode()), &[]).expect("a small record");
+        let index = (copy.number % PARTITIONS) as i32;
+        let partition_data = vec![PartitionProduceData { index, records: batch.build().ok() }];
+        let topic_data = vec![TopicProduceData { name: TOPIC.into(), partition_data, ..Default::default() }];
+        let version = self.version(api, ApiKey::Produce, 12);
+        api.send(
+            version,
+            ProduceRequest { transactional_id: Some(self.name()), acks: -1, timeout_ms: 800, topic_data },
+        );
+    }
+
+    pub fn add_offsets(&self, api: &mut ClientContext<'_>) {
+        let version = api.version(ApiKey::AddOffsetsToTxn, 0, 4);
+        let request = AddOffsetsToTxnRequest {
+            transactional_id: self.name(),
+            producer_id: self.producer_id,
+            producer_epoch: self.epoch,
+            group_id: self.name(),
+        };
+        api.send(version, request);
+    }
+
+    pub fn commit_offset(&self, api: &mut ClientContext<'_>, committed_offset: i64) {
+        let partitions = vec![TxnOffsetCommitRequestPartition { committed_offset, ..Default::default() }];
+        let request = TxnOffsetCommitRequest {
+            transactional_id: self.name(),
+            group_id: self.name(),
+            producer_id: self.producer_id,
+            producer_epoch: self.epoch,
+            topics: vec![TxnOffsetCommitRequestTopic {
+                name: TOPIC.into(),
+                partitions,
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
+        let version = self.version(api, ApiKey::TxnOffsetCommit, 5);
+        api.send(version, request);
+    }
+
+    pub fn end(&self, api: &mut ClientContext<'_>, committed: bool) {
+        let (producer_id, producer_epoch) = (self.producer_id, self.epoch);
+        let version = self.version(api, ApiKey::EndTxn, 5);
+        api.send(
+            version,
+            EndTxnRequest { transactional_id: self.name(), producer_id, producer_epoch, committed },
+        );
+    }
+}
+
+/// A request for the stable offset of a job, and what was known when it was sent.
+#[derive(Clone, Copy, Default)]
+pub struct OffsetQuestion {
+    job: i64,
+    floor: i64,
+    coordinator_epoch: Option<i32>,
+}
+
+impl OffsetQuestion {
+    pub fn send(api: &mut ClientContext<'_>, job: i64) -> OffsetQuestion {
+        let group = job_name(job);
+        let coordinator_epoch = coordinator::epoch(api, &group);
+        let topics = Some(vec![OffsetFetchRequestTopic { name: TOPIC.into(), partition_indexes: vec![0] }]);
+        api.send(
+            7,
+            OffsetFetchRequest { group_id: group.into(), topics, require_stable: true, ..Default::default() },
+        );
+        OffsetQuestion { job, floor: api.model.exactly_once.committed_end(job), coordinator_epoch }
+    }
+
+    /// Checks the answer, and returns the offset. A deposed coordinator may answer from old state, as in Kafka, so its
+    /// answer counts as an error. A real consumer cannot complete its join with such a coordinator.
+    pub fn check(self, api: &mut ClientContext<'_>, response: &OffsetFetchResponse) -> Option<i64> {
+        let answer = response.topics.first()?.partitions.first()?;
+        api.count_error(ApiKey::OffsetFetch, answer.error_code);
+        let is_current = self.coordinator_epoch? == coordinator::epoch(api, &job_name(self.job))?;
+        if response.error_code != 0 || answer.error_code != 0 || !is_current {
+            return None;
+        }
+        let offset = answer.committed_offset.max(0);
+        exactly_once::check_offset(api.model, self.job, offset, self.floor);
+        Some(offset)
+    }
+}
+
+/// Creates the output and the internal topics. Where disks lose what is not synced, all three flush before they
+/// acknowledge.
+pub fn create_topics(api: &mut ClientContext<'_>) {
+    let replicas = api.model.nodes.min(3);
+    let mut topic = |name: &str, partitions: i64, may_be_uncleaned: bool| {
+        let policy = if may_be_uncleaned && api.random.one_in(2) { "delete" } else { "compact" };
+        let mut configs = vec![
+            ("cleanup.policy", policy),
+            ("retention.ms", "-1"),
+            ("message.timestamp.after.max.ms", "86400000"),
+            ("internal.segment.bytes", if api.random.one_in(3) { "1000000" } else { "8000" }),
+        ];
+        configs
+            .extend((name != OFFSETS_TOPIC && api.random.one_in(2)).then_some(("min.insync.replicas", "2")));
+        configs.extend((!api.model.is_lossless).then_some(("flush.messages", "1")));
+        let config = |(name, value): (&str, &str)| CreatableTopicConfig {
+            name: name.into(),
+            value: Some(value.into()),
+        };
+        CreatableTopic {
+            name: name.into(),
+            num_partitions: partitions as i32,
+            replication_factor: replicas as i16,
+            configs: configs.into_iter().map(config).collect(),
+            ..Default::default()
+        }
+    };
+    let topics = vec![
+        topic(TOPIC, PARTITIONS, true),
+        topic("__transaction_state", 2, false),
+        topic(OFFSETS_TOPIC, 3, false),
+    ];
+    api.send(7, CreateTopicsRequest { topics, timeout_ms: 5000, validate_only: false });
+}
