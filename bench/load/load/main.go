@@ -43,6 +43,8 @@ var loads = map[string]func(settings) (result, error){
 	"endtoend":   endToEnd,
 	"first":      firstAck,
 	"members":    members,
+	"commit":     transactions,
+	"ids":        transactionalIDs,
 	"commits":    commits,
 	"commitall":  commitsOfAll,
 	"reload":     reload,

@@ -8,6 +8,7 @@ use anyhow::{Context, Result};
 use super::MeasuredSystem;
 use super::floor::Floor;
 use super::run::{Bench, Figure, less, measured, more};
+use super::transactions;
 use crate::subject::{Settings, Subject};
 
 pub struct Load {
@@ -57,6 +58,17 @@ pub const LOADS: &[Load] = &[
     Load { name: "end-to-end", about: "3,000 records a second through one partition", run: end_to_end },
     Load { name: "start", about: "start to the first acknowledged record; idle memory", run: start },
     Load { name: "recovery", about: "kill -9, then start to the first acknowledged record", run: recovery },
+    Load {
+        name: "transactions-one",
+        about: "8 producers, transactions of 100 records on one partition",
+        run: |b, p| transactions::commit(b, p, 100, 1),
+    },
+    Load {
+        name: "transactions-ten",
+        about: "the same, 10 records on 10 partitions",
+        run: |b, p| transactions::commit(b, p, 10, 10),
+    },
+    Load { name: "transactions-ids", about: "100,000 transactional ids", run: transactions::many_ids },
     Load { name: "members", about: "1,000 members join one group", run: members },
     Load { name: "commits", about: "1,000,000 offset commits", run: commits },
     Load { name: "reload", about: "a start that reads 10,000,000 offset commits of one group", run: reload },
@@ -65,7 +77,7 @@ pub const LOADS: &[Load] = &[
 const GIB: f64 = (1 << 30) as f64;
 
 /// Starts a broker, and creates the topic.
-fn broker(bench: &Bench, settings: &Settings, partitions: u64) -> Result<Subject> {
+pub fn broker(bench: &Bench, settings: &Settings, partitions: u64) -> Result<Subject> {
     let subject = settings.start()?;
     bench
         .load(&settings.bootstrap(), "create", &[("partitions", partitions.to_string())])

@@ -7,6 +7,7 @@ mod loads;
 mod memory;
 mod report;
 mod run;
+mod transactions;
 
 use std::fs;
 use std::path::{Path, PathBuf};
