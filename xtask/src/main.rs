@@ -23,6 +23,7 @@ mod storage_referee;
 mod subject;
 mod tidy;
 mod torture;
+mod upgrade;
 
 #[derive(Parser)]
 #[command(name = "xtask", about = "Development tasks of Barnabas")]
@@ -63,6 +64,8 @@ enum Command {
     Tidy,
     /// Kill a broker again and again, send it random frames, fill its disk, and check that its clients lose nothing
     Torture(torture::Torture),
+    /// Upgrade a cluster of the last release node by node under load, and go back
+    Upgrade(upgrade::Upgrade),
 }
 
 fn main() -> Result<()> {
@@ -82,5 +85,6 @@ fn main() -> Result<()> {
         Command::Test => ci::test(),
         Command::Tidy => tidy::run(),
         Command::Torture(torture) => torture.run(),
+        Command::Upgrade(upgrade) => upgrade.run(),
     }
 }

@@ -51,6 +51,8 @@ pub struct Settings {
     pub processors: Option<String>,
     /// Whether Barnabas logs at level info, which `node_log` needs.
     pub logs_info: bool,
+    /// A binary of Barnabas that runs instead of the current one.
+    pub program: Option<PathBuf>,
 }
 
 /// The options in Kafka's start script.
@@ -79,6 +81,7 @@ impl Settings {
             java,
             processors: None,
             logs_info: false,
+            program: None,
         })
     }
 
@@ -135,7 +138,8 @@ impl Settings {
         let properties = self.prepare()?;
         let mut command = match self.kind {
             Kind::Barnabas => {
-                let mut command = self.pinned(binary()?.to_string_lossy().as_ref());
+                let program = self.program.clone().map_or_else(binary, Ok)?;
+                let mut command = self.pinned(program.to_string_lossy().as_ref());
                 command.arg("server").arg(&properties);
                 if self.logs_info {
                     command.env("BARNABAS_LOG", "info");

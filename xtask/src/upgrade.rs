@@ -1,0 +1,205 @@
+//! `cargo xtask upgrade`: replaces the nodes of the last release one by one while a producer writes, uses the new
+//! features, and goes back the same way. A group reads after each step, and must get every record once and in order.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use clap::Args;
+
+use crate::install::quietly;
+use crate::process::Process;
+use crate::quorum_nodes::{Nodes, Voters, tool};
+use crate::shell::{cargo, root};
+use crate::subject::{self, Kind, binary};
+
+/// The commit of the last release.
+const RELEASE: &str = "6e75d88";
+const PROPERTIES: &[(&str, &str)] = &[
+    ("default.replication.factor", "3"),
+    ("min.insync.replicas", "2"),
+    ("offsets.topic.replication.factor", "3"),
+    ("transaction.state.log.replication.factor", "3"),
+    ("group.initial.rebalance.delay.ms", "0"),
+    ("log.cleaner.backoff.ms", "500"),
+];
+/// The keys of the compacted topic. Number `n` has the key `n % KEYS`.
+const KEYS: u64 = 20;
+const READ_PER_STEP: u64 = 50;
+const TRANSACTIONAL_RECORDS: usize = 300;
+
+#[derive(Args)]
+pub struct Upgrade {
+    /// The binary of the last release [default: built from its commit]
+    #[arg(long)]
+    old: Option<PathBuf>,
+}
+
+impl Upgrade {
+    pub fn run(self) -> Result<()> {
+        subject::build(Kind::Barnabas)?;
+        let old = self.old.map_or_else(build_release, Ok)?;
+        let folder = root().join("target/upgrade");
+        if folder.exists() {
+            fs::remove_dir_all(&folder)?;
+        }
+        let mut nodes = Nodes::format(&folder, &[Kind::Barnabas; 3], Voters::Initial, PROPERTIES)?;
+        for node in &mut nodes.0 {
+            node.settings.program = Some(old.clone());
+            node.start()?;
+        }
+        let servers = nodes.bootstrap(None);
+        nodes.until("three brokers", |nodes| Ok((nodes.brokers(&servers)? == 3).then_some(())))?;
+        for topic in ["numbers", "committed", "table --config cleanup.policy=compact --config segment.ms=500"]
+        {
+            call(&servers, &format!("kafka-topics --create --topic {topic}"))?;
+        }
+        let is_done = AtomicBool::new(false);
+        let (read, written) = thread::scope(|scope| {
+            let producer = scope.spawn(|| produce(&servers, &is_done));
+            let read = there_and_back(&mut nodes, &old);
+            is_done.store(true, Ordering::Relaxed);
+            anyhow::Ok((read?, producer.join().expect("the producer does not panic")?))
+        })?;
+        read_numbers(&servers, read, written - read)?;
+        check_topics(&servers, written)?;
+        println!(
+            "upgrade: {written} records, transactions and a cleaned log survived the upgrade and the way back"
+        );
+        Ok(())
+    }
+}
+
+fn build_release() -> Result<PathBuf> {
+    let folder = root().join("target").join(format!("release-{RELEASE}"));
+    fs::create_dir_all(&folder)?;
+    let archive = folder.join("source.tar");
+    quietly(Command::new("git").args(["archive", RELEASE, "--output"]).arg(&archive).current_dir(root()))?;
+    quietly(Command::new("tar").arg("xf").arg(&archive).current_dir(&folder))?;
+    let (manifest, target) = (folder.join("Cargo.toml"), folder.join("target"));
+    cargo(&[
+        "build",
+        "--quiet",
+        "--manifest-path",
+        &manifest.to_string_lossy(),
+        "--target-dir",
+        &target.to_string_lossy(),
+    ])?;
+    Ok(target.join("debug/barnabas"))
+}
+
+/// Runs a tool against the cluster.
+fn call(servers: &str, line: &str) -> Result<String> {
+    tool(&line.split_whitespace().chain(["--bootstrap-server", servers]).collect::<Vec<_>>())
+}
+
+/// Returns how many numbers the group has read.
+fn there_and_back(nodes: &mut Nodes, old: &Path) -> Result<u64> {
+    let (servers, mut read) = (nodes.bootstrap(None), 0);
+    roll(nodes, &binary()?, &mut read)?;
+    let transactions = format!(
+        "kafka-producer-perf-test --topic committed --num-records {TRANSACTIONAL_RECORDS} --record-size 10 --throughput 200 \
+         --transactional-id upgrade --transaction-duration-ms 100"
+    );
+    call(&servers, &transactions)?;
+    nodes.until("a cleaned log", |_| {
+        let first = call(&servers, "kafka-console-consumer --topic table --from-beginning --max-messages 1")?;
+        Ok((first.trim() != "0").then_some(()))
+    })?;
+    roll(nodes, old, &mut read)?;
+    Ok(read)
+}
+
+/// Restarts each node with `program`. One node is killed instead of stopped, so that `program` recovers its logs.
+fn roll(nodes: &mut Nodes, program: &Path, read: &mut u64) -> Result<()> {
+    let servers = nodes.bootstrap(None);
+    for id in 1..=3 {
+        read_numbers(&servers, *read, READ_PER_STEP)?;
+        *read += READ_PER_STEP;
+        println!("==> node {id} runs {}", program.display());
+        let node = nodes.node(id)?;
+        if id == 2 {
+            node.kill()
+        } else {
+            node.stop()?
+        }
+        node.settings.program = Some(program.to_owned());
+        node.start()?;
+        let own = node.settings.bootstrap();
+        nodes.until("all replicas in sync", |_| {
+            Ok(call(&own, "kafka-topics --describe --under-replicated-partitions")?
+                .trim()
+                .is_empty()
+                .then_some(()))
+        })?;
+    }
+    Ok(())
+}
+
+/// Writes numbers to `numbers` and `table` until `is_done` is set. Returns how many.
+fn produce(servers: &str, is_done: &AtomicBool) -> Result<u64> {
+    let start = |topic| {
+        let mut command = Command::new(binary()?);
+        command.args(["kafka-console-producer", "--bootstrap-server", servers, "--topic", topic]);
+        command.args([
+            "--reader-property",
+            "parse.key=true",
+            "--timeout",
+            "5",
+            "--message-send-max-retries",
+            "1000",
+        ]);
+        let mut process = Process::spawn(topic, command.stdin(Stdio::piped()).stdout(Stdio::null()))?;
+        anyhow::Ok((process.take_stdin().context("the producer has no input")?, process))
+    };
+    let (mut producers, mut count) = ([start("numbers")?, start("table")?], 0);
+    while !is_done.load(Ordering::Relaxed) {
+        producers.iter_mut().try_for_each(|(input, _)| writeln!(input, "{}\t{count}", count % KEYS))?;
+        count += 1;
+        thread::sleep(Duration::from_millis(2));
+    }
+    for (input, mut process) in producers {
+        drop(input);
+        ensure!(process.wait(Duration::from_secs(60))?.success(), "the producer of {} failed", process.name);
+    }
+    Ok(count)
+}
+
+/// Checks that the group continues with the numbers from `first` on.
+fn read_numbers(servers: &str, first: u64, count: u64) -> Result<()> {
+    let line = format!(
+        "kafka-console-consumer --topic numbers --group upgrade --from-beginning --max-messages {count}"
+    );
+    let numbers: Vec<u64> = call(servers, &line)?.lines().map(str::parse).collect::<Result<_, _>>()?;
+    ensure!(
+        numbers.iter().copied().eq(first..first + count),
+        "expected {count} numbers from {first} on, read {numbers:?}"
+    );
+    Ok(())
+}
+
+/// Checks that the old release serves what the new one has committed and cleaned.
+fn check_topics(servers: &str, written: u64) -> Result<()> {
+    let options = "--from-beginning --isolation-level read_committed --timeout-ms 5000";
+    let read = |topic: &str| call(servers, &format!("kafka-console-consumer --topic {topic} {options}"));
+    let committed = read("committed")?.lines().count();
+    ensure!(
+        committed == TRANSACTIONAL_RECORDS,
+        "read {committed} of {TRANSACTIONAL_RECORDS} committed records"
+    );
+    let newest = |numbers: Vec<u64>| {
+        numbers.into_iter().map(|number| (number % KEYS, number)).collect::<BTreeMap<_, _>>()
+    };
+    let table = newest(read("table")?.lines().map(str::parse).collect::<Result<_, _>>()?);
+    ensure!(
+        table == newest((0..written).collect()),
+        "after {written} records the compacted topic has {table:?}"
+    );
+    Ok(())
+}
