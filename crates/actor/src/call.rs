@@ -16,7 +16,7 @@ pub struct Call {
     pub api_version: i16,
 }
 
-/// What the actor has to do for the next frame of a connection.
+/// The actor's action for the next frame of a connection.
 #[derive(Debug)]
 #[allow(clippy::large_enum_variant, reason = "a box would cost an allocation for each request")]
 pub enum NextCall {

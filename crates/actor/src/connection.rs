@@ -61,7 +61,7 @@ struct StartedCall {
     outcome: Outcome,
 }
 
-/// What the actor has to do for the oldest call, which now has an outcome.
+/// The outcome of a connection's oldest call: the actor replies, sends nothing, or closes the connection.
 #[derive(Debug)]
 pub enum Departure {
     Reply(Vec<Chunk>),

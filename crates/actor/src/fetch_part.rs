@@ -14,7 +14,7 @@ pub struct TopicKey {
     pub name: Str,
 }
 
-/// What a fetch asks of one partition.
+/// The parameters of a fetch for one partition.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PartitionFetch {
     pub topic: TopicKey,

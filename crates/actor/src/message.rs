@@ -54,7 +54,7 @@ pub struct ProducerIdBlock {
     pub count: i32,
 }
 
-/// The place of a partition in a request: the topic's index, then the partition's index.
+/// The position of a partition in a request: the topic's index, then the partition's index.
 pub type PartitionPlace = (u32, u32);
 
 /// A message from one actor to another.
@@ -168,7 +168,7 @@ pub struct ProduceItem {
     pub records: Bytes,
 }
 
-/// An operation on one partition whose result is known at once.
+/// An operation on one partition. The partition's shard answers it without waiting.
 #[derive(Debug)]
 pub enum PartitionOperation {
     ListOffset(OffsetLookup),
@@ -223,7 +223,7 @@ pub enum CheckpointKind {
     HighWatermark,
 }
 
-/// What ListOffsets asks of one partition.
+/// The parameters of ListOffsets for one partition.
 #[derive(Clone, Copy, Debug)]
 pub struct OffsetLookup {
     pub timestamp: i64,

@@ -1,4 +1,4 @@
-//! The cluster as this node knows it: the newest metadata image, and functions that look up something in it.
+//! The cluster as this node knows it: the newest metadata image, and lookups in it.
 
 use std::sync::Arc;
 

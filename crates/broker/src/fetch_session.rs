@@ -16,7 +16,7 @@ use protocol::ErrorCode;
 /// A session that was idle for longer than this may be replaced by any new one.
 const EVICTION_MS: u64 = 120_000;
 
-/// What was read from a partition, as far as it decides whether the response must contain the partition.
+/// The fields of a partition's fetch result that decide whether the response must contain the partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Answered {
     pub error: ErrorCode,

@@ -1,5 +1,4 @@
-//! What a client knows about a cluster: its brokers, and the leaders of partitions in the topics that it
-//! asked about.
+//! A client's view of the cluster: the brokers, and the leaders of partitions in the topics that it asked about.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

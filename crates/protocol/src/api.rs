@@ -1,4 +1,4 @@
-//! What each API has: its version ranges, its header versions and its listeners.
+//! The version ranges, header versions and listeners of each API.
 
 use std::fmt;
 

@@ -232,8 +232,8 @@ impl Reader {
         }
     }
 
-    /// Reads the elements of an array. Each takes at least one byte and `count` is at most the remaining bytes, so
-    /// the loop is bounded. The memory is allocated once, after a check against what the frame may still use.
+    /// Reads the elements of an array. Each takes at least one byte and `count` is at most the remaining bytes, so the
+    /// loop is bounded. The memory is allocated once, after a check against the frame's remaining memory budget.
     fn elements<T: Part>(&mut self, count: usize, version: i16) -> Vec<T> {
         match count.checked_mul(size_of::<T>()).and_then(|size| self.memory.checked_sub(size)) {
             Some(left) => self.memory = left,

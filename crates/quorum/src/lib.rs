@@ -215,8 +215,7 @@ impl Quorum {
         turn.effects.push(Effect::Fatal { reason });
     }
 
-    /// Carries out everything that follows from the event, until nothing changes any more. Then asks for the
-    /// next wake-up.
+    /// Runs the work that the event has caused, until the state stops changing. Then asks for the next wake-up.
     fn run_until_idle(&mut self, turn: &mut Turn<'_>) {
         while !self.has_ended {
             let mut outputs = std::mem::take(&mut self.outputs).into_iter().peekable();

@@ -29,7 +29,7 @@ pub(super) struct ReachableEndpoint {
     pub connect_us: u64,
 }
 
-/// What this controller knows about the endpoints of one broker.
+/// The endpoints of one broker, and the state of this controller's checks of them.
 #[derive(Debug, Default)]
 struct BrokerEndpoints {
     /// The address of the inter-broker listener comes first.

@@ -1,6 +1,6 @@
-//! Registration and heartbeats of this node while another node is the active controller, and what follows
-//! from the answers. One request of each kind is in flight at a time. A failed request is built again from
-//! the state at the time of the retry.
+//! Registers this node and sends its heartbeats while another node is the active controller, and handles the answers.
+//! One request of each kind is in flight at a time. A failed request is built again from the state at the time of the
+//! retry.
 
 use actor::event::Level;
 use metadata::configs::StaticConfig;

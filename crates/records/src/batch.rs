@@ -62,7 +62,7 @@ impl<'a> Batch<'a> {
         }
     }
 
-    /// Iterates over the records. The argument must be what the method `data` has returned for this batch.
+    /// Iterates over the records. The argument must be the result of the method `data` for this batch.
     pub fn records<'d>(&self, data: &'d [u8]) -> Records<'d> {
         Records::new(self.header, data)
     }

@@ -54,7 +54,7 @@ pub struct RecordRefusal {
     pub fault: RecordFault,
 }
 
-/// What is wrong with one record.
+/// The reason why one record is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RecordFault {
     /// Records of compacted topics need a key.

@@ -1,5 +1,5 @@
-//! Validates what a client has produced to one partition. This is what Kafka 4's request check, log and LogValidator
-//! do together.
+//! Validates the records that a client has produced to one partition. Kafka 4 spreads the same checks over its request
+//! validation, its log and LogValidator.
 //!
 //! What is read, and why:
 //! - The checksum is always verified: one pass with the processor's instructions.
@@ -28,7 +28,7 @@ use crate::{BatchError, PatchedHeader, RecordError};
 /// The first version of the Produce request that can contain zstd.
 const ZSTD_FROM: i16 = 7;
 
-/// What a topic and a request require of produced records.
+/// The rules for produced records. They come from the topic's configs and from the request.
 #[derive(Clone, Copy, Debug)]
 pub struct Rules {
     /// The version of the produce request.

@@ -280,7 +280,7 @@ fn record_size<S: RecordSource>(source: &mut S) -> Result<u64, RecordError> {
     u64::try_from(size).map_err(|_| RecordError::Truncated { expected: size.into() })
 }
 
-/// Reads what follows a record's size.
+/// Reads the fields of a record after its size.
 #[inline]
 fn walk_body<S: RecordSource>(source: &mut S) -> Result<RecordSummary, RecordError> {
     source.byte()?; // attributes, unused

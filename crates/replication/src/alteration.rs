@@ -46,7 +46,7 @@ pub struct Altered {
     pub in_sync_replicas: Vec<NodeId>,
 }
 
-/// What the leader does after the controller's answer.
+/// The state of a proposed change after the controller's answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AlterationOutcome {
     /// The change has ended, with the new set or with the old one. The high watermark may be able to advance now.
@@ -58,7 +58,7 @@ pub enum AlterationOutcome {
     Nothing,
 }
 
-/// What the leader does with a change that the controller has answered with an error.
+/// The leader's reaction when the controller answers a change with an error.
 pub(crate) enum Verdict {
     Withdraw,
     AwaitImage,

@@ -6,7 +6,7 @@
 
 use types::{NodeId, Offset};
 
-/// What a fetch says about the follower's log.
+/// The state of a follower, as its fetch request reports it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FollowerFetch {
     pub node: NodeId,

@@ -25,7 +25,7 @@ pub struct Assignment {
     pub in_sync_replicas: Vec<NodeId>,
 }
 
-/// What an assignment changes for this node.
+/// The effect of a new assignment on this node's role in the partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LeadershipChange {
     /// The assignment is older than the known one and is ignored.

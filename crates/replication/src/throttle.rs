@@ -7,8 +7,8 @@ use std::collections::VecDeque;
 /// No limit.
 pub const UNLIMITED: u64 = i64::MAX as u64;
 
-/// A rate limit. `record` counts what was transferred; `exceeded_until` says whether to wait before the next
-/// transfer. Times are monotonic microseconds.
+/// A rate limit. `record` counts the transferred bytes; `exceeded_until` says whether to wait before the next transfer.
+/// Times are monotonic microseconds.
 #[derive(Clone, Debug)]
 pub struct Throttle {
     bytes_per_s: u64,

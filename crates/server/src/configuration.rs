@@ -1,5 +1,5 @@
 //! Reads and checks a node's configuration. Values come from the file, then from the environment, then from
-//! `--override`; a later source overrides an earlier one. Every error names the place, the key and the allowed
+//! `--override`; a later source overrides an earlier one. Every error names the value's source, the key and the allowed
 //! values.
 
 mod defaults;
@@ -30,7 +30,7 @@ const PROTOCOL_KEYS: [&str; 5] = [
 const PROVIDER: &str = "config.providers.";
 const HEARTBEAT_INTERVAL: &str = "broker.heartbeat.interval.ms";
 
-/// The place where a value was set.
+/// The source of a value, such as a line of the file or an environment variable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ValueSource {
     File(PathBuf, usize),
@@ -67,12 +67,12 @@ impl fmt::Display for ValueSource {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{place}: {message}")]
 pub struct Invalid {
-    /// The place of the value, or the whole file if no single line is to blame.
+    /// The source of the value, or the whole file if no single line is to blame.
     pub place: String,
     pub message: String,
 }
 
-/// The values of a configuration, each with the place where it was set.
+/// The values of a configuration, each with its source.
 #[derive(Clone, Debug, Default)]
 pub struct ConfigurationValues {
     source: String,
@@ -132,7 +132,7 @@ impl ConfigurationValues {
         self.values.iter().map(|(key, (value, _))| (key.clone(), value.clone())).collect()
     }
 
-    /// The place where the value of a config was set, under its own name or a synonym.
+    /// The source of a config's value. The value may be set under the config's own name or a synonym.
     pub fn place(&self, key: &str) -> Option<&ValueSource> {
         let synonyms = match key {
             "broker.id" => vec!["node.id".to_owned()],
@@ -183,9 +183,9 @@ impl ConfigurationValues {
         }
     }
 
-    /// The place to blame if the values with these names contradict each other. It is the place with the highest rank,
-    /// because the environment may override a value of a valid file. If several places have this rank, it is the first
-    /// of them. If none of the values was set, it is the whole file.
+    /// The source that the error names if the values with these names contradict each other. The source with the
+    /// highest rank is chosen, because the environment may override a value of a valid file. Among sources of equal
+    /// rank, the first is chosen. If none of the values was set, the error names the whole file.
     fn place_set_last<'a>(&self, names: impl IntoIterator<Item = &'a str>) -> String {
         let places = names.into_iter().filter_map(|name| self.place(name));
         let last = places.reduce(|last, place| if place.rank() > last.rank() { place } else { last });

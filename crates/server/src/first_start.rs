@@ -1,5 +1,5 @@
-//! Decides before a node's first start who formats its log directories: the node itself, or the operator. Changes
-//! nothing on the disk.
+//! Decides before a node's first start whether the node or the operator formats the log directories. Changes nothing on
+//! the disk.
 
 use std::path::{Path, PathBuf};
 

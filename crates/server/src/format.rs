@@ -139,8 +139,8 @@ fn check_initial_voters(config: &StaticConfig, first: &FirstVoters) -> Result<()
     }
 }
 
-/// Returns the requested feature levels without `metadata.version`, and the `metadata.version`. It is the latest one,
-/// unless a release or a feature level selects another.
+/// Splits the requested feature levels into `metadata.version` and all others. `metadata.version` defaults to the
+/// latest production level; `--release-version` or `--feature` selects another.
 fn requested_levels(
     config: &StaticConfig,
     wanted: &Wanted,

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use actor::event::Level;
 
 const PERIOD_US: u64 = 10_000_000;
-/// The limit for similar lines about this node. Each of them may concern something else that the operator must know.
+/// The limit for similar lines about this node. Each of them may report a different problem to the operator.
 pub const SIMILAR_MAX: usize = 10;
 /// The limit for similar lines about clients. One example is enough.
 pub const SIMILAR_OF_CLIENTS_MAX: usize = 1;

@@ -45,8 +45,8 @@ impl Actor for Quorum {
     fn end_of_turn(&mut self, _: Time, _: &mut Vec<Effect>) {}
 }
 
-/// Runs the node in this process until a signal stops it. An error before the start names the wrong value and its
-/// place.
+/// Runs the node in this process until a signal stops it. An error before the start names the wrong value and where it
+/// was set.
 pub fn run(given: &ConfigurationValues) -> Result<ProcessEnd> {
     crate::logging::start();
     crate::logging::abort_on_panic();

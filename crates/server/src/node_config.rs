@@ -11,7 +11,7 @@ use types::NodeId;
 
 use crate::configuration::{absolute, resolve_variables};
 
-/// The identity of a node, which its log directories hold. Formatting creates it; `meta.properties` keeps it.
+/// The identity of a node. Formatting writes it to `meta.properties` in each log directory.
 #[derive(Clone, Debug)]
 pub struct Identity {
     pub cluster_id: String,

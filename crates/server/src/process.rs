@@ -187,7 +187,7 @@ fn is_ignored(signal: libc::c_int) -> bool {
     }
 }
 
-/// What a shutdown waits for.
+/// The step of the shutdown that the process waits for.
 #[derive(Debug)]
 enum Awaited {
     /// Other brokers take over the partitions that this node leads.

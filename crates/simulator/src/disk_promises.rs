@@ -31,7 +31,7 @@ fn first_unsynced_offset(files: &MemoryFileSystem, log: &Path) -> Option<i64> {
 }
 
 impl World {
-    /// What a power loss may take from the logs now, for each log directory.
+    /// The parts of the logs that a power loss may remove now, for each log directory.
     pub fn unsynced_logs(&self, machine: MachineIndex) -> Vec<Unsynced> {
         let files = self.files(machine);
         let of_directory = |directory: &std::path::PathBuf| {

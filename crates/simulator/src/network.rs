@@ -36,8 +36,7 @@ pub enum PeerState {
     Closed,
 }
 
-/// What stands between a controller and the client listener of a broker, so that the controller cannot reach the
-/// listener.
+/// A firewall or proxy that keeps a controller from reaching the client listener of a broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Barrier {
     /// A firewall refuses the connection.
@@ -159,7 +158,7 @@ pub struct Network {
     pub dialed: BTreeMap<(MachineIndex, usize, ConnectionId), u64>,
     /// Pairs of machines: nothing that the first one sends arrives at the second one before this time.
     pub cuts: BTreeMap<(MachineIndex, MachineIndex), u64>,
-    /// What the controller of the first machine finds in place of the client listener of the second one.
+    /// The barrier between the controller of the first machine and the client listener of the second.
     pub barriers: BTreeMap<(MachineIndex, MachineIndex), Barrier>,
     last: u64,
 }

@@ -1,5 +1,5 @@
-//! The event loop. It takes the earliest event, lets its receiver handle it, and schedules what follows. The run ends
-//! at the `End` event or at the first violation.
+//! The event loop. It takes the earliest event, lets its receiver handle it, and schedules the resulting events. The
+//! run ends at the `End` event or at the first violation.
 
 use actor::event::{Address, ConnectionId, DiskFailure, DiskToken, Effect, Event};
 use actor::message::Message;

@@ -1,5 +1,5 @@
-//! AlterConfigs and IncrementalAlterConfigs: what every node refuses, and answers for resources that are not
-//! sent to the controller.
+//! AlterConfigs and IncrementalAlterConfigs: the checks that every node makes, and the answers for resources that are
+//! not sent to the controller.
 
 use std::collections::BTreeSet;
 

@@ -3,7 +3,7 @@
 use protocol::messages::{DescribeClusterRequest, DescribeClusterResponse};
 use protocol::{ErrorCode, Str};
 
-/// What a listener describes, with its code in the protocol.
+/// The kind of nodes that DescribeCluster lists. The values are the protocol's codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EndpointType {
     Broker = 1,

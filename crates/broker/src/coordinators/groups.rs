@@ -1,5 +1,6 @@
-//! What a shard does for group coordinators only: it translates requests and replies, adds the authorized operations to
-//! DescribeGroups, hides offsets from clients without authorization, and removes the offsets of deleted topics.
+//! The code of a shard that is specific to group coordinators. It translates requests and replies, adds the authorized
+//! operations to DescribeGroups, hides offsets from clients without authorization, and removes the offsets of deleted
+//! topics.
 
 use std::convert::Infallible;
 use std::sync::Arc;

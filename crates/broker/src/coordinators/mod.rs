@@ -40,7 +40,7 @@ impl Coordinators {
 
 /// A kind of coordinator that this broker runs.
 pub(crate) trait HostedCoordinator: Coordinator<Config: 'static> {
-    /// What is remembered of a request in order to complete the coordinator's reply.
+    /// The details of a request that the shard keeps to complete the coordinator's reply.
     type ReplyOptions;
 
     fn set(coordinators: &mut Coordinators) -> &mut CoordinatorSet<Self>;

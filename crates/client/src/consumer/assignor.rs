@@ -124,7 +124,7 @@ fn round_robin(members: &[Member], counts: &BTreeMap<String, i32>, assignments: 
 /// partitions and their generation, which cooperative members need, and the rack.
 const SUBSCRIPTION_VERSION: i16 = 3;
 
-/// What a member reports about itself when it joins.
+/// The subscription that a member sends in JoinGroup.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Claim {
     pub topics: Vec<String>,

@@ -8,7 +8,7 @@ use protocol::messages::FetchRequest;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 use types::{TopicPartition, Uuid};
 
-/// What to fetch from one partition.
+/// The parameters of a fetch for one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Wanted {
     pub topic_id: Uuid,

@@ -249,7 +249,7 @@ impl Consumer {
     }
 }
 
-/// What the leader of a group watches during its generation.
+/// The subscribed topics and their partition counts. The group's leader watches them during its generation.
 struct Watched {
     subscription: Subscription,
     cluster: Cluster,

@@ -183,8 +183,8 @@ async fn poll_without_waiting(
     timeout(TIMEOUT / 4, polls).await.expect("a poll continues what the previous one started");
 }
 
-/// Each response takes longer than a poll: during the first join, after a rebalance, and after new
-/// partitions.
+/// The broker takes longer to respond than a poll waits. Records must still arrive after the first join, after a
+/// rebalance, and after the topic gets new partitions.
 #[tokio::test]
 async fn polls_without_waiting_return_all_records() {
     for assignor in [Assignor::Range, Assignor::CooperativeSticky] {

@@ -65,7 +65,7 @@ impl ProducerIds for NoProducerIds {
     }
 }
 
-/// What a coordinator may use during one call.
+/// The time, configuration and services that the driver lends to a coordinator for one call.
 pub struct Context<'a, Config> {
     pub now: Time,
     pub config: &'a Config,
@@ -97,7 +97,7 @@ pub trait Coordinator: Default {
     type Config;
     type Command;
     type Response;
-    /// What the coordinator sends to other brokers. `Infallible` for a coordinator that sends nothing.
+    /// A message from the coordinator to other brokers. `Infallible` for a coordinator that sends nothing.
     type Message;
 
     /// The reply that refuses the whole command with `error`, for example while the log is being loaded.

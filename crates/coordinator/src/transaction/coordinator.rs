@@ -1,5 +1,5 @@
-//! The coordinator of one partition of `__transaction_state`. It finds the transactional id of a command, writes the
-//! next state, and carries out what follows when the record is committed.
+//! The coordinator of one partition of `__transaction_state`. It finds the transactional id of a command and writes the
+//! id's next state. When the record is committed, it replies and applies that state.
 
 use std::collections::BTreeMap;
 
@@ -36,8 +36,8 @@ type WaitingReply = Option<(Token, Response)>;
 
 /// The transactional ids that hash to one partition of `__transaction_state`.
 ///
-/// The driver does what the trait `Coordinator` says. It also sends the markers of ended transactions, which are the
-/// coordinator's messages, to the leaders of their partitions, and reports what became of them with
+/// The driver follows the contract of the trait `Coordinator`. It also sends the markers of ended transactions, which
+/// are the coordinator's messages, to the leaders of their partitions, and reports the results with
 /// `on_marker_results`. No client waits for the markers themselves, but the next transaction of the same id does.
 #[derive(Debug, Default)]
 pub struct TransactionCoordinator {
@@ -213,7 +213,7 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Finds what a command changes, and its reply.
+    /// Decides the state change and the reply for a command.
     fn decide(
         &self,
         version: i16,

@@ -49,7 +49,7 @@ pub(crate) fn decide(
     Ok(Decision::Write(next, Response::InitProducerId(response)))
 }
 
-/// Checks what needs no state, and returns the timeout of the producer's transactions.
+/// Makes the checks that need no state, and returns the timeout of the producer's transactions.
 fn validate(request: &InitProducerIdRequest, context: &Context<'_>) -> Result<i32, ErrorCode> {
     let id = request.transactional_id.as_deref().unwrap_or_default();
     let has_half_a_producer = (request.producer_id == -1) != (request.producer_epoch == -1);

@@ -48,7 +48,7 @@ pub enum Response {
     ListTransactions(ListTransactionsResponse),
 }
 
-/// What follows from a command that is not refused.
+/// The result of an accepted command.
 #[derive(Debug)]
 pub(crate) enum Decision {
     /// Nothing changes.

@@ -35,7 +35,7 @@ pub struct TransactionMarkers {
     pub marker: WritableTxnMarker,
 }
 
-/// What became of the marker of one partition.
+/// The result of writing the marker to one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MarkerResult {
     pub topic: Str,
@@ -54,7 +54,7 @@ pub enum MarkerOutcome {
     PartitionDeleted,
 }
 
-/// What follows from the outcome of one marker.
+/// The coordinator's next step after the result of one marker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum NextStep {
     /// The partition needs no marker any more.

@@ -1,5 +1,5 @@
-//! What the coordinator knows of a transactional id: its producer and its latest transaction. Each function that
-//! changes something returns a new value, which the coordinator writes before it takes effect.
+//! The state of a transactional id: its producer and its latest transaction. Each function that changes the state
+//! returns a new value, which the coordinator writes before it takes effect.
 
 use types::{ProducerEpoch, ProducerId};
 

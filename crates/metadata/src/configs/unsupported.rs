@@ -237,7 +237,8 @@ pub fn refuse(config: &StaticConfig) -> Result<(), ConfigError> {
     Ok(())
 }
 
-/// Whether [`refuse`] accepts only the default and the built-in classes for this setting.
+/// Whether this setting is in `CLASSES`. For such a setting, [`refuse`] accepts only the default and the built-in
+/// classes.
 pub fn is_refused(name: &str) -> bool {
     CLASSES.iter().any(|(refused, ..)| *refused == name)
 }

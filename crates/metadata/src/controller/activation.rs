@@ -32,7 +32,8 @@ impl Controller {
     pub fn activate(&self, bootstrap: &[MetadataRecord]) -> Result<Outcome<()>, ActivationError> {
         let open = self.state.in_transaction();
         let image = self.image();
-        // The cluster is new if the log sets no `metadata.version`. Records of an open transaction do not count.
+        // The cluster is new if the log sets no `metadata.version`. Records of an open metadata transaction (KIP-868)
+        // do not count.
         let is_new_cluster = self.state.clone().publish().0.finalized_metadata_version().is_none();
         if !is_new_cluster {
             if !open {

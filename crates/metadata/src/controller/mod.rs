@@ -125,7 +125,8 @@ impl Controller {
         self.state.head()
     }
 
-    /// Returns the newest state without the records of an open transaction, and the changes since the last call.
+    /// Returns the newest state without the records of an open metadata transaction, and the changes since the last
+    /// call.
     pub fn publish(&mut self) -> (MetadataImage, Delta) {
         self.state.publish()
     }

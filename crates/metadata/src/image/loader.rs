@@ -7,9 +7,9 @@ use super::{ApplyError, Delta, MetadataImage};
 
 #[derive(Clone, Debug, Default)]
 pub struct Loader {
-    /// The state after all records, including those of an open transaction.
+    /// The state after all records, including those of an open metadata transaction.
     image: MetadataImage,
-    /// The state before the open transaction, and the changes from the last `publish` until then.
+    /// The state before the open metadata transaction, and the changes from the last `publish` until then.
     before: Option<Box<(MetadataImage, Delta)>>,
     delta: Delta,
 }
@@ -42,7 +42,7 @@ impl Loader {
         }
     }
 
-    /// The state after all records, including those of an open transaction. The active controller makes its
+    /// The state after all records, including those of an open metadata transaction. The active controller makes its
     /// decisions on this state.
     pub fn head(&self) -> &MetadataImage {
         &self.image
@@ -52,13 +52,13 @@ impl Loader {
         self.before.is_some()
     }
 
-    /// Whether topics were deleted since the last `publish`. Deletions in an open transaction do not count.
+    /// Whether topics were deleted since the last `publish`. Deletions in an open metadata transaction do not count.
     pub fn deletes_topics(&self) -> bool {
         let delta = self.before.as_ref().map_or(&self.delta, |before| &before.1);
         !delta.topics_deleted.is_empty()
     }
 
-    /// Returns the state without the changes of an open transaction, and what has changed in it since the last call.
+    /// Returns the state without the records of an open metadata transaction, and the changes since the last call.
     pub fn publish(&mut self) -> (MetadataImage, Delta) {
         match &mut self.before {
             Some(before) => (before.0.clone(), std::mem::take(&mut before.1)),

@@ -64,8 +64,8 @@ impl ConfigResource {
     }
 }
 
-/// What a client quota applies to: entity types with names, sorted by type. The name `None` stands for the default of
-/// the type.
+/// The entity of a client quota: entity types with names, sorted by type. The name `None` stands for the default of the
+/// type.
 pub type QuotaEntity = Vec<(Str, Option<Str>)>;
 
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use super::trace::Operation;
 use crate::Random;
 
-/// What goes wrong in a call.
+/// A fault that is injected into a file system call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
     /// EIO. A write leaves nothing behind. A sync loses what it should have made durable.

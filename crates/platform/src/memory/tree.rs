@@ -13,7 +13,7 @@ pub(super) enum Node {
     Directory(DirectoryNode),
 }
 
-/// A write or a change of size since the last sync, with what it replaced.
+/// A write or a change of size since the last sync, with the content that it replaced.
 #[derive(Debug)]
 pub(super) struct Unsynced {
     pub(super) position: u64,
@@ -35,7 +35,7 @@ pub(super) struct FileNode {
     pub(super) modified_ms: i64,
 }
 
-/// Bytes that are only in memory and that no later sync writes. `on_disk` is what the disk has in their place.
+/// Bytes that are only in memory and that no later sync writes. `on_disk` holds the disk's bytes at the same position.
 #[derive(Debug)]
 pub(super) struct Lost {
     pub(super) position: u64,
@@ -43,7 +43,7 @@ pub(super) struct Lost {
 }
 
 impl FileNode {
-    /// Makes everything durable, except what an earlier sync has lost and no later write has replaced.
+    /// Makes the content durable. Bytes that an earlier sync has lost stay lost, unless a later write replaced them.
     pub(super) fn sync(&mut self) {
         for write in std::mem::take(&mut self.unsynced) {
             match write.written {

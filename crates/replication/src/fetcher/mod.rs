@@ -87,7 +87,7 @@ enum Wait {
     Fenced,
 }
 
-/// What the next request for a partition asks for.
+/// The next request for a partition: it asks for records, or for the leader's log end or log start offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum NextRequest {
     Records,

@@ -1,4 +1,4 @@
-//! Handles fetch responses: what the shard gets from them, and what each error means for its partition.
+//! Handles fetch responses: extracts the results for the shard, and reacts to the error of each partition.
 
 use protocol::ErrorCode;
 use protocol::messages::FetchResponse;

@@ -1,4 +1,5 @@
-//! Adds to Kafka's error messages what the operator needs to know: the name in the file, the place, and what to change.
+//! Extends Kafka's configuration errors for the operator. It adds the key as the operator wrote it, the source of the
+//! value (such as file and line), and advice.
 
 use metadata::configs::ConfigError;
 
@@ -75,7 +76,7 @@ impl ConfigurationValues {
         value(CONTROLLER_NAMES)?.split(',').map(str::trim).find(is_missing)
     }
 
-    /// Says what to change, if the value or the message shows it.
+    /// Returns advice on how to fix the error, if the value or the message reveals the cause.
     fn advice(&self, name: &str, message: &str) -> Option<String> {
         if let Some((_, listener)) = message.split_once("No security protocol defined for listener ") {
             return Some(format!(

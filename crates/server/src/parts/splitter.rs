@@ -76,7 +76,7 @@ pub struct Splitter {
     sizes: Sizes,
     api_version: i16,
     flexible: bool,
-    /// What every part begins with: the request's header and its fields up to the number of topics. That number is
+    /// The first bytes of every part: the request's header and its fields up to the number of topics. That number is
     /// set for each part.
     prefix: Box<[u8]>,
     topics_at: usize,

@@ -49,7 +49,7 @@ pub fn update_held(connection: &mut TcpConnection, held: &mut HeldBytes) {
 }
 
 impl<A: Actor> Reactor<A> {
-    /// The free memory from the view of this thread, including what it has read and written in this turn.
+    /// The free memory from the view of this thread, including the requests that it has read and written in this turn.
     pub(super) fn room(&mut self) -> Room {
         self.held.unwritten += take_produce_bytes_change();
         self.settings.request_memory.room(self.reported_held, self.held)

@@ -9,14 +9,14 @@ use crate::commands::ClientContext;
 use crate::invariants::high_watermark::{self, Reported};
 use crate::invariants::{contents, response_times};
 
-/// One partition of a fetch, and what was known when it was sent.
+/// One partition of a fetch, and the partition's known state when the fetch was sent.
 #[derive(Clone, Copy, Debug)]
 pub struct FetchContext {
     pub offset: i64,
     pub sent_at: u64,
     /// Consumers could read all records below this offset when the request was sent.
     pub floor: i64,
-    /// The last high watermark that this connection has shown.
+    /// The last high watermark received on this connection.
     pub high_watermark_before: i64,
     pub min_bytes_is_one: bool,
     pub power_losses: u64,

@@ -25,7 +25,7 @@ struct Position {
     offset: Option<i64>,
     /// The offset that the node has in the fetch session.
     session_offset: Option<i64>,
-    /// The last high watermark that this connection has shown.
+    /// The last high watermark received on this connection.
     high_watermark: i64,
     /// Number of power losses when the offset was last known to exist.
     power_losses: u64,

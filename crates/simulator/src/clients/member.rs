@@ -93,7 +93,7 @@ pub struct Member {
     exchange: Exchange<AwaitedReply>,
     /// When the member last sent a request that counts as a sign of life.
     last_sign_of_life_at: u64,
-    /// What the coordinator must know of this member.
+    /// The member's sign of life, which the coordinator must know of.
     sign: Option<SignOfLife>,
     /// The offsets of a commit whose connection ended before the answer. The member commits them again if it keeps its
     /// partitions.

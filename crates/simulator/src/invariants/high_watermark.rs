@@ -5,14 +5,14 @@ use types::TopicIdPartition;
 
 use crate::model::Model;
 
-/// What an answer to Fetch says about a partition.
+/// The offsets that a Fetch response reports for a partition, and their lower bounds.
 pub struct Reported {
     pub high_watermark: i64,
     /// The offset after the last record of the answer.
     pub records_end: Option<i64>,
     /// Consumers could read all records below this offset when the request was sent.
     pub floor: i64,
-    /// The last high watermark that this connection has shown.
+    /// The last high watermark received on this connection.
     pub before: i64,
 }
 

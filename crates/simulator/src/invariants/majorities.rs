@@ -10,7 +10,7 @@ use crate::world::MachineIndex;
 
 type Voters = BTreeSet<MachineIndex>;
 
-/// What the leader of an epoch reported last.
+/// The high watermark and the voters that the leader of an epoch reported last.
 struct EpochLeader {
     high_watermark: i64,
     voters: Voters,

@@ -35,8 +35,8 @@ pub struct Read {
 }
 
 impl MetadataLog {
-    /// Checks batches that were read against those that were read before. `committed`: the end of what is committed
-    /// for certain. Returns the end and epoch of the last batch.
+    /// Checks batches that were read against those that were read before. Records below `committed` are known to be
+    /// committed. Returns the end and epoch of the last batch.
     pub fn check(&mut self, bytes: &[u8], committed: i64, source: &str) -> Result<Option<Read>, String> {
         let mut last = None;
         for batch in Batches::new(bytes) {

@@ -26,7 +26,7 @@ enum Unsure {
     Out,
 }
 
-/// What must survive in a partition.
+/// The settings and state of a partition that decide which records must survive.
 #[derive(Default)]
 struct Promises {
     /// `flush.messages=1`.

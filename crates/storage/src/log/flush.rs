@@ -30,8 +30,8 @@ pub struct FlushedTo {
     truncation_count: u32,
 }
 
-/// What a flush has to sync: first files, then the names in directories. If running the plan fails, the log directory
-/// has failed. A log has only one plan at a time.
+/// The files and directories that a flush syncs, files first. If running the plan fails, the log directory has failed.
+/// A log has only one plan at a time.
 #[derive(Clone, Debug)]
 pub struct FlushPlan {
     pub files: Vec<Arc<dyn File>>,
@@ -169,8 +169,8 @@ impl Log {
         let mut offset = self.end_offset;
         self.is_flush_incomplete = !is_written;
         if !is_written {
-            // Some of what the previous process has left may be only in memory. Nothing new counts as synced until a
-            // later plan has written it back.
+            // Some bytes that the previous process wrote may be only in the page cache. Nothing new counts as synced
+            // until a later plan has written them back.
             (offset, recovery_point) = (self.flushed_offset, self.recovery_point);
         }
         let to = FlushedTo { offset, recovery_point, truncation_count: self.truncation_count };

@@ -41,7 +41,7 @@ pub struct LogOptions {
     pub seed: u64,
 }
 
-/// What opening a log has read and removed.
+/// The amount of data that was scanned and removed when a log was opened.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Opened {
     /// Size of the batches whose checksums were verified.

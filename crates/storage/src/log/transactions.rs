@@ -1,5 +1,4 @@
-//! What consumers of committed records need: where the first open transaction begins, and which transactions were
-//! aborted.
+//! Lookups for read_committed consumers: where the first open transaction begins, and which transactions were aborted.
 
 use types::{Offset, ProducerId};
 

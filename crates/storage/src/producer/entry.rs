@@ -10,7 +10,7 @@ const BATCHES_MAX: usize = 5;
 /// of all sequence numbers.
 const CONSECUTIVE_MAX: u32 = 1 << 30;
 
-/// What is kept of an appended batch to recognize a retry of it.
+/// The fields of an appended batch that are kept to recognize a retry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct BatchMetadata {
     pub last_sequence: i32,

@@ -101,7 +101,7 @@ pub(crate) fn rewrite(file: &Arc<dyn File>, bytes: &[u8], position: u64) -> std:
 /// The error text for records of old Kafka versions.
 pub(crate) const OLD_FORMAT: &str = "message format 0 or 1 is not supported";
 
-/// What a scan finds at a position.
+/// The result of a scan at one position.
 pub(crate) enum Scanned<'a> {
     /// The header of a batch. With `verify`, the whole batch is complete and has the right checksum.
     Batch(Header<'a>),
@@ -168,8 +168,8 @@ impl Scan<'_> {
         Ok(bytes.get(..size).unwrap_or_default())
     }
 
-    /// Tells a record of an old message format from half-written bytes that look like one: only the record has a valid
-    /// checksum.
+    /// Checks whether the bytes are a record of an old message format. Half-written bytes can look like such a record,
+    /// but they have no valid checksum.
     fn check_old_format(&mut self, position: u64, error: &BatchError) -> std::io::Result<Scanned<'_>> {
         let left = self.end - position;
         let bytes = self.window.bytes_from(self.file, position, HEADER_SIZE, self.end)?;

@@ -42,7 +42,7 @@ struct RecentBatch {
     position: u32,
 }
 
-/// What `Segment::close_if_idle` has done.
+/// The result of `Segment::close_if_idle`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CloseResult {
     Closed,
@@ -394,8 +394,8 @@ impl Segment {
         !self.unwritten.is_empty()
     }
 
-    /// Writes back what recovery could not, until the disk refuses a write, or `bytes_left` are written. `bytes_left` is
-    /// reduced by what was written. Returns false if something remains for the next call.
+    /// Writes back the bytes that recovery could not write. Stops when the disk refuses a write or `bytes_left` are
+    /// written. `bytes_left` is reduced by the bytes written. Returns false if bytes remain for the next call.
     ///
     /// The checksums are verified again, because the kernel may have dropped the bytes since. They were then never on
     /// the disk, and the log directory fails.

@@ -9,7 +9,7 @@ use actor::message::Message;
 
 use crate::shard::{Shard, Turn};
 
-/// What the next acknowledgement waits for.
+/// The images that this shard has not acknowledged yet, and the work that delays the acknowledgement.
 #[derive(Default)]
 pub(crate) struct PendingAck {
     /// The newest image that is applied and not acknowledged yet.

@@ -31,7 +31,7 @@ pub(crate) struct TopicConfigs {
     pub for_log: Arc<storage::LogConfig>,
 }
 
-/// What a shard remembers from one metadata image to the next.
+/// The state that a shard keeps from one metadata image to the next.
 #[derive(Default)]
 pub(crate) struct ImageState {
     /// Messages from shards that have a newer image than this shard, in order of arrival.

@@ -515,7 +515,7 @@ impl Shard {
         for directory in [from, to] {
             self.sync_names(turn, directory);
         }
-        // What the old log waited for no longer matters, because the new log has another checkpoint file.
+        // The new log has another checkpoint file, so the partition stops waiting for the file of the old log.
         let awaited = self.awaited_recovery_points(to, &log_name);
         self.logs.checkpoints.on_log_removed(log_name);
         self.rewrite_checkpoints(turn);

@@ -8,7 +8,7 @@ use types::TopicIdPartition;
 
 use crate::shard::replication::in_sync::AskedAlteration;
 
-/// What to do with the controller's response.
+/// A request that waits for the controller. The variant says how the shard uses the response.
 #[derive(Debug)]
 pub(crate) enum ControllerWait {
     /// Send the response to the client.

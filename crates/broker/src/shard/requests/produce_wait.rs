@@ -14,8 +14,8 @@ use crate::shard::{Origin, Shard, Turn};
 pub(crate) struct ProduceWait {
     origin: Origin,
     results: Vec<(PartitionPlace, PartitionProduceResponse)>,
-    /// Partitions without an acknowledgement: the place of each in the request, and its partition index, which an error
-    /// response contains.
+    /// The partitions that are not acknowledged yet. Each has its position in the request and, for an error response,
+    /// its partition index.
     open: Vec<(PartitionPlace, i32)>,
 }
 
