@@ -1,6 +1,8 @@
 //! Decides before a node's first start whether the node or the operator formats the log directories. Changes nothing on
 //! the disk.
 
+use std::io::ErrorKind;
+use std::net::UdpSocket;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Result, bail};
@@ -134,7 +136,18 @@ pub fn is_only_controller(config: &StaticConfig) -> bool {
     }
     let is_controller = |listener: &String| config.controller_listener_names.contains(listener);
     let own = |port: u16| config.listeners.iter().any(|one| one.port == port && is_controller(&one.name));
-    config.bootstrap_servers.len() <= 1 && config.bootstrap_servers.iter().all(|(_, port)| own(*port))
+    config.bootstrap_servers.len() <= 1
+        && config.bootstrap_servers.iter().all(|(host, port)| own(*port) && !is_other_machine(config, host))
+}
+
+/// Whether the host is certainly not this node: no listener has its name, and no address of it is on this machine.
+fn is_other_machine(config: &StaticConfig, host: &str) -> bool {
+    let all = [&config.listeners, &config.advertised_listeners, &config.advertised_controller_listeners];
+    if all.into_iter().flatten().any(|listener| listener.host.eq_ignore_ascii_case(host)) {
+        return false;
+    }
+    // Only an address of this machine can be bound. Nothing is sent.
+    UdpSocket::bind((host, 0)).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
 }
 
 fn is_empty(file_system: &dyn FileSystem, path: &Path) -> bool {

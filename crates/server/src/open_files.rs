@@ -33,7 +33,8 @@ pub fn warning(limit: usize, shards: u16, replicas: usize) -> Option<String> {
     if needed <= files {
         return None;
     }
-    let enough = needed.next_power_of_two().max(1 << 16);
+    // The reserve comes on top of the files of the replicas.
+    let enough = needed.saturating_add(needed / 8).next_power_of_two().max(1 << 16);
     Some(format!(
         "this node has {replicas} replicas with {needed} files in use, but only {files} can be open at the same time, \
          because the limit of open files is {limit}. If more replicas are in use, files are closed and reopened all the time. To \
@@ -63,6 +64,7 @@ mod tests {
             "their 18,900 files are more than the shards may have open"
         );
         assert_eq!(warning(20_000, 2, 6_200), None);
+        assert!(warning(65_536, 2, 21_000).unwrap().contains("LimitNOFILE=131072"));
         let text = warning(20_000, 2, 100_000).unwrap();
         assert!(text.contains("ulimit -Hn 524288") && text.contains("LimitNOFILE=524288"), "{text}");
     }

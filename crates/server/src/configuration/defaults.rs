@@ -209,5 +209,9 @@ mod tests {
         let config = given.check().unwrap();
         assert_eq!(config.advertised_listeners[0].port, 3);
         assert!(crate::first_start::is_only_controller(&config));
+        // The same port on another machine belongs to another controller.
+        let mut joining = config.clone();
+        joining.bootstrap_servers[0].0 = "203.0.113.7".into();
+        assert!(!crate::first_start::is_only_controller(&joining));
     }
 }
