@@ -191,8 +191,8 @@ fn do_format(words: &Words) -> ExitCode {
     let first = match words.one("--initial-controllers") {
         Some(list) => FirstVoters::Controllers(list.to_owned()),
         None if words.has("--standalone") => FirstVoters::Standalone,
-        None if words.has("--no-initial-controllers") => FirstVoters::Nobody,
-        None => FirstVoters::Unsaid,
+        None if words.has("--no-initial-controllers") => FirstVoters::NoInitialControllers,
+        None => FirstVoters::NotGiven,
     };
     let wanted = Wanted {
         cluster_id: cluster_id.to_owned(),

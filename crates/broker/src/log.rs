@@ -151,7 +151,7 @@ impl ReplicaLog {
             other => (other.to_string(), Vec::new()),
         };
         AppendRefused {
-            error: ErrorCode::from(error.error_code()),
+            error: error.error_code(),
             message: Some(message),
             records,
             directory_failed: matches!(error, AppendError::Storage(error) if error.is_directory_failed()),
@@ -244,7 +244,7 @@ impl ReplicaLog {
 fn found(found: Result<Option<storage::TimestampAndOffset>, ReadError>) -> Result<Found, ErrorCode> {
     match found {
         Ok(found) => Ok(found.map(|found| (found.timestamp, found.offset, found.leader_epoch.0))),
-        Err(error) => Err(ErrorCode::from(error.error_code())),
+        Err(error) => Err(error.error_code()),
     }
 }
 

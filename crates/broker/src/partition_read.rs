@@ -217,7 +217,7 @@ impl Partition {
             return Ok(outcome);
         }
         let read = self.log.read(offset, limit, upper_bound, budget.is_unused);
-        (outcome.records, outcome.size) = read.map_err(|error| ErrorCode::from(error.error_code()))?;
+        (outcome.records, outcome.size) = read.map_err(|error| error.error_code())?;
         outcome.has_more = outcome.size > 0 && self.log.is_in_older_segment(offset);
         if conditions.read_committed && !conditions.is_from_replica() && outcome.size > 0 {
             outcome.aborted = self.log.aborted_transactions(offset, outcome.size, upper_bound)?;

@@ -31,7 +31,7 @@ const VALIDATION_CODE: &[&str] = &[
     "configs/dynamic.rs",
     "configs/group.rs",
     "configs/broker.rs",
-    "configs/topic_configs.rs",
+    "configs/topic_validation.rs",
     "configs/validator.rs",
     "server/src/configuration",
 ];

@@ -197,7 +197,7 @@ impl ControllerChannel {
                 continue;
             };
             peers.set_address(to.id, Address::new(&to.host, to.port), effects);
-            peers.send(now, to.id, request, *token, timeout_ms, effects);
+            peers.send(&mut Turn { now, effects }, to.id, request, *token, timeout_ms);
         }
     }
 }

@@ -55,7 +55,7 @@ impl Quorum {
         let request = wire_requests::to_wire(request, &self.node.cluster_id, wait_ms);
         let peers = &mut self.network.peers;
         peers.set_address(to.id, Address::new(&to.host, to.port), turn.effects);
-        peers.send(turn.now, to.id, request, correlation, timeout_ms, turn.effects);
+        peers.send(turn, to.id, request, correlation, timeout_ms);
     }
 
     /// Passes answers and failures to raft. Returns true if there were any.

@@ -67,7 +67,8 @@ impl Quorum {
         let durable = log.quorum_state()?.map(|bytes| QuorumState::decode(&bytes)).transpose()?;
         let mut outputs = Vec::new();
         let settings = settings(&node, &config, directory_id(&*file_system, &directory)?);
-        let raft = Raft::start(settings, random.fork(), quorum, durable, now, &mut log, &mut outputs)?;
+        let options = raft::StartOptions { settings, random: random.fork(), quorum, durable };
+        let raft = Raft::start(options, now, &mut log, &mut outputs)?;
         let incarnation_id = random.uuid();
         let loggers = Loggers::new(node.settings.log_levels.clone());
         let shards = if node.is_broker { usize::from(node.shards.max(1)) } else { 0 };

@@ -33,4 +33,5 @@ pub use machine::{Fatal, Input, Output, Raft, Settings, Token};
 pub use message::*;
 pub use quorum_state::{InvalidQuorumState, QuorumState};
 pub use role::RoleName;
+pub use transitions::StartOptions;
 pub use voters::{Endpoint, ReplicaKey, VersionRange, Voter, VoterSet};

@@ -12,15 +12,20 @@ use crate::quorum_state::QuorumState;
 use crate::role::{Candidate, Follower, Prospective, Resigned, Role, RoleName, Tally, Unattached};
 use crate::voters::{Endpoint, ReplicaKey};
 
+/// The state that a node starts with. `Raft::start` describes the fields.
+pub struct StartOptions {
+    pub settings: Settings,
+    pub random: Random,
+    pub quorum: Quorum,
+    pub durable: Option<QuorumState>,
+}
+
 impl Raft {
     /// Starts a node in the role that its files give. `durable` is the content of the quorum-state file, if there
     /// is one. `quorum` comes from the newest snapshot and the log after it. All records in the log count as
     /// flushed.
     pub fn start(
-        settings: Settings,
-        random: Random,
-        quorum: Quorum,
-        durable: Option<QuorumState>,
+        StartOptions { settings, random, quorum, durable }: StartOptions,
         now: Time,
         log: &mut dyn RaftLog,
         out: &mut Vec<Output>,

@@ -42,8 +42,8 @@ impl Node {
         let quorum = log.quorum(VoterSet::default());
         let mut out = Vec::new();
         let now = Time { monotonic_us: 1000, wall_ms: 1 };
-        let raft =
-            Raft::start(settings, Random::new(1), quorum, Some(durable), now, &mut log, &mut out).unwrap();
+        let options = raft::StartOptions { settings, random: Random::new(1), quorum, durable: Some(durable) };
+        let raft = Raft::start(options, now, &mut log, &mut out).unwrap();
         Node { raft, log, now_ms: 1, out }
     }
 

@@ -20,13 +20,13 @@ use crate::node_config::metadata_log_directory;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FirstVoters {
     /// No option was given.
-    Unsaid,
+    NotGiven,
     /// `--standalone`: this node.
     Standalone,
     /// `--initial-controllers`, in the form `id@host:port:directory-id,…`.
     Controllers(String),
     /// `--no-initial-controllers`: the node joins an existing quorum.
-    Nobody,
+    NoInitialControllers,
 }
 
 /// The options of `kafka-storage format`.
@@ -130,7 +130,7 @@ fn check_initial_voters(config: &StaticConfig, first: &FirstVoters) -> Result<()
         FirstVoters::Standalone if !config.roles.controller => {
             Err("You can only use --standalone on a controller.".to_owned())
         }
-        FirstVoters::Unsaid if config.roles.controller && config.voters.is_empty() => Err(
+        FirstVoters::NotGiven if config.roles.controller && config.voters.is_empty() => Err(
             "Because controller.quorum.voters is not set on this controller, you must specify one of the \
                  following: --standalone, --initial-controllers, or --no-initial-controllers."
                 .to_owned(),
@@ -208,7 +208,7 @@ fn voters(
 ) -> Result<InitialVoters, String> {
     let own = directories.get_mut(metadata_directory);
     match first {
-        FirstVoters::Unsaid | FirstVoters::Nobody => Ok(InitialVoters::None),
+        FirstVoters::NotGiven | FirstVoters::NoInitialControllers => Ok(InitialVoters::None),
         FirstVoters::Standalone => {
             let id = own.map_or(Uuid::ZERO, |id| *id);
             let voter = own_voter(config, id).map_err(|error| error.to_string())?;
@@ -369,7 +369,7 @@ mod tests {
                 ignore_formatted: false,
                 release: release.map(str::to_owned),
                 features: features.iter().map(ToString::to_string).collect(),
-                first: FirstVoters::Unsaid,
+                first: FirstVoters::NotGiven,
             };
             requested_levels(&config, &wanted).map(|(_, version)| version.0)
         };

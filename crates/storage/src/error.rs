@@ -5,6 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use platform::FileSystem;
+use protocol::ErrorCode;
 use records::Refusal;
 use rustix::io::Errno;
 use types::Offset;
@@ -88,13 +89,6 @@ pub fn is_disk_full(error: &io::Error) -> bool {
     matches!(Errno::from_io_error(error), Some(Errno::NOSPC | Errno::DQUOT))
 }
 
-/// Kafka's codes for the errors below. This crate does not depend on the crate `protocol`, which has all codes.
-const UNKNOWN_SERVER_ERROR: i16 = -1;
-const OFFSET_OUT_OF_RANGE: i16 = 1;
-const CORRUPT_MESSAGE: i16 = 2;
-const RECORD_LIST_TOO_LARGE: i16 = 18;
-const KAFKA_STORAGE_ERROR: i16 = 56;
-
 /// Why an append was refused or failed.
 #[derive(Debug, thiserror::Error)]
 pub enum AppendError {
@@ -119,14 +113,14 @@ pub enum AppendError {
 
 impl AppendError {
     /// Kafka's error code.
-    pub fn error_code(&self) -> i16 {
+    pub fn error_code(&self) -> ErrorCode {
         match self {
-            AppendError::Refused(refusal) => refusal.error_code(),
+            AppendError::Refused(refusal) => ErrorCode::from(refusal.error_code()),
             AppendError::Producer(refusal) => refusal.error_code(),
-            AppendError::LargerThanSegment { .. } => RECORD_LIST_TOO_LARGE,
-            AppendError::OutOfOrder { .. } => UNKNOWN_SERVER_ERROR,
-            AppendError::Corrupt(_) => CORRUPT_MESSAGE,
-            AppendError::Storage(_) => KAFKA_STORAGE_ERROR,
+            AppendError::LargerThanSegment { .. } => ErrorCode::RecordListTooLarge,
+            AppendError::OutOfOrder { .. } => ErrorCode::UnknownServerError,
+            AppendError::Corrupt(_) => ErrorCode::CorruptMessage,
+            AppendError::Storage(_) => ErrorCode::KafkaStorageError,
         }
     }
 }
@@ -146,11 +140,11 @@ pub enum ReadError {
 
 impl ReadError {
     /// Kafka's error code.
-    pub fn error_code(&self) -> i16 {
+    pub fn error_code(&self) -> ErrorCode {
         match self {
-            ReadError::OutOfRange { .. } => OFFSET_OUT_OF_RANGE,
-            ReadError::Corrupt(_) => CORRUPT_MESSAGE,
-            ReadError::Storage(_) => KAFKA_STORAGE_ERROR,
+            ReadError::OutOfRange { .. } => ErrorCode::OffsetOutOfRange,
+            ReadError::Corrupt(_) => ErrorCode::CorruptMessage,
+            ReadError::Storage(_) => ErrorCode::KafkaStorageError,
         }
     }
 }

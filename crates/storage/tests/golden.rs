@@ -248,6 +248,6 @@ fn a_producer_of_kafkas_log_continues_its_sequence() {
         builder.append(1, None, Some(b"more"), &[]).unwrap();
         let context = AppendContext { now_ms: 1, api_version: 13 };
         let appended = log.append_as_leader(&builder.build().unwrap(), LeaderEpoch(9), &context);
-        assert_eq!(appended.map(|a| a.base_offset).map_err(|error| error.error_code()), expected);
+        assert_eq!(appended.map(|a| a.base_offset).map_err(|error| error.error_code().code()), expected);
     }
 }

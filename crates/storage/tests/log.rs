@@ -168,7 +168,8 @@ fn refused_batches_have_kafkas_error_codes() {
     let config = LogConfig { max_message_bytes: 600, segment_bytes: 400, ..LogConfig::default() };
     let mut log = create(&system, &config);
     let context = AppendContext { now_ms: 0, api_version: 13 };
-    let mut code = |bytes: &[u8]| log.append_as_leader(bytes, EPOCH, &context).map_err(|e| e.error_code());
+    let mut code =
+        |bytes: &[u8]| log.append_as_leader(bytes, EPOCH, &context).map_err(|e| e.error_code().code());
     let mut damaged = batch(&["x"], 0);
     damaged[40] ^= 1;
     let (large, larger) = ("x".repeat(400), "x".repeat(600));

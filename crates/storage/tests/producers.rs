@@ -17,7 +17,7 @@ fn send(log: &mut Log, producer: Producer, count: usize) -> Result<(i64, bool), 
     let bytes = batch_with(&vec!["v"; count], 77, Some(producer), Compression::NONE);
     match log.append_as_leader(&bytes, EPOCH, &CONTEXT) {
         Ok(Appended { base_offset, duplicate, .. }) => Ok((base_offset.0, duplicate)),
-        Err(error) => Err(error.error_code()),
+        Err(error) => Err(error.error_code().code()),
     }
 }
 
@@ -29,7 +29,7 @@ fn end(log: &mut Log, id: i64, epoch: i16, coordinator_epoch: i32, commit: bool)
         commit,
         raises_epoch: false,
     };
-    log.append_marker(&marker, EPOCH, 0).map(|a| a.base_offset.0).map_err(|error| error.error_code())
+    log.append_marker(&marker, EPOCH, 0).map(|a| a.base_offset.0).map_err(|error| error.error_code().code())
 }
 
 #[test]
@@ -269,7 +269,9 @@ fn a_late_marker_does_not_end_the_next_transaction() {
             commit: false,
             raises_epoch: true,
         };
-        log.append_marker(&marker, EPOCH, 0).map(|a| a.base_offset.0).map_err(|error| error.error_code())
+        log.append_marker(&marker, EPOCH, 0)
+            .map(|a| a.base_offset.0)
+            .map_err(|error| error.error_code().code())
     };
     send(&mut log, (1, 0, 0, true), 1).unwrap();
     assert_eq!(send_marker(&mut log, 0), Err(47));

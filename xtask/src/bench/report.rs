@@ -89,11 +89,13 @@ pub struct About<'a> {
 pub fn document(loads: &[Load], samples: &[Sample], about: &About<'_>) -> String {
     let About { title, run, plot } = about;
     let mut text = format!(
-        "# {title}\n\nWritten by {run}. Barnabas and Apache Kafka (1 GiB heap, as its start script \
-         sets it) in turns on one machine.\nEach figure is a median with its lowest and highest; a ratio is taken within each \
-         round, so that what the machine does meanwhile\ntouches both sides. Broker CPU is read from `/proc`, apart from the \
-         client's. The floor is what the machine does at best: bytes from a\nsocket to a file with their CRC, an echo over epoll \
-         driven by the same client, sendfile.\n\n![ratios]({plot})\n\n"
+        "# {title}\n\nMeasured by {run}.\n\n\
+         Barnabas and Apache Kafka run alternately on one machine. Kafka has a heap of 1 GiB, as its start script sets it.\n\n\
+         - Each figure is the median of the rounds, followed by the lowest and highest value.\n\
+         - Ratios are computed within each round, so other activity on the machine affects both sides.\n\
+         - Broker CPU comes from `/proc` and excludes the client.\n\
+         - The *floor* is the best that the machine can do. Depending on the load, it is a copy from a socket to a file \
+         with a CRC, an echo server on epoll\n  with the same client, or `sendfile`.\n\n![ratios]({plot})\n\n"
     );
     text.push_str(
         "| load | figure | Barnabas | Apache Kafka | ratio | floor | of floor |\n|--|--|--|--|--|--|--|\n",

@@ -11,7 +11,7 @@ use super::disk::SmallDisk;
 use super::faults::Kind;
 use super::network::Network;
 use super::node::{Node, Shape, bootstrap};
-use super::workload::{Place, Programs};
+use super::workload::{ClientSetup, Programs};
 use crate::install::quietly;
 
 /// Time after which a cluster knows that a node has gone or is back.
@@ -62,8 +62,13 @@ impl Cluster {
         node.start(&self.network)
     }
 
-    pub fn place<'a>(&'a self, programs: &'a Programs, folder: &'a Path, bootstrap: &'a str) -> Place<'a> {
-        Place { network: &self.network, programs, folder, bootstrap }
+    pub fn place<'a>(
+        &'a self,
+        programs: &'a Programs,
+        folder: &'a Path,
+        bootstrap: &'a str,
+    ) -> ClientSetup<'a> {
+        ClientSetup { network: &self.network, programs, folder, bootstrap }
     }
 
     pub fn bootstrap(&self) -> String {

@@ -96,14 +96,14 @@ pub struct Workload {
 }
 
 /// The values that a client program needs to start.
-pub struct Place<'a> {
+pub struct ClientSetup<'a> {
     pub network: &'a Network,
     pub programs: &'a Programs,
     pub folder: &'a Path,
     pub bootstrap: &'a str,
 }
 
-impl Place<'_> {
+impl ClientSetup<'_> {
     fn start(&self, name: &str, language: Language, topic: usize, arguments: &[&str]) -> Result<Client> {
         let path = self.folder.join(format!("{name}.txt"));
         let mut command = self.programs.command(language, self.network);

@@ -12,7 +12,7 @@ use crate::quorum_nodes::tool;
 const RECORDS: usize = 600;
 
 /// Partition and offset.
-type Place = (i64, i64);
+type RecordPosition = (i64, i64);
 
 pub struct OwnProducer {
     topic: String,
@@ -20,7 +20,7 @@ pub struct OwnProducer {
     properties: PathBuf,
     rounds: usize,
     /// The acknowledged partition and offset of each value.
-    acknowledged: BTreeMap<String, Place>,
+    acknowledged: BTreeMap<String, RecordPosition>,
 }
 
 impl OwnProducer {
@@ -63,7 +63,7 @@ impl OwnProducer {
 }
 
 /// Parses the acknowledgements that the verifiable producer printed.
-fn acknowledged(text: &str) -> Result<BTreeMap<String, Place>> {
+fn acknowledged(text: &str) -> Result<BTreeMap<String, RecordPosition>> {
     let mut found = BTreeMap::new();
     for line in text.lines().filter(|line| line.contains("\"producer_send_success\"")) {
         let event: serde_json::Value = serde_json::from_str(line).with_context(|| line.to_owned())?;
@@ -77,8 +77,8 @@ fn acknowledged(text: &str) -> Result<BTreeMap<String, Place>> {
 }
 
 /// Parses lines like `Partition:0<TAB>Offset:7<TAB>value`. Returns every place of each value.
-fn there(text: &str) -> BTreeMap<String, Vec<Place>> {
-    let mut found: BTreeMap<String, Vec<Place>> = BTreeMap::new();
+fn there(text: &str) -> BTreeMap<String, Vec<RecordPosition>> {
+    let mut found: BTreeMap<String, Vec<RecordPosition>> = BTreeMap::new();
     for line in text.lines() {
         let mut fields = line.splitn(3, '\t');
         let mut number = |name: &str| {
@@ -94,8 +94,8 @@ fn there(text: &str) -> BTreeMap<String, Vec<Place>> {
 }
 
 fn first_wrong(
-    acknowledged: &BTreeMap<String, Place>,
-    there: &BTreeMap<String, Vec<Place>>,
+    acknowledged: &BTreeMap<String, RecordPosition>,
+    there: &BTreeMap<String, Vec<RecordPosition>>,
 ) -> Option<String> {
     for (value, said) in acknowledged {
         match there.get(value).map(Vec::as_slice) {

@@ -18,6 +18,7 @@ use protocol::{Request, Response};
 use types::NodeId;
 
 use crate::event::{Address, ConnectionId, Effect, Event};
+use crate::turn::Turn;
 
 use peer::{Peer, PeerOutput};
 
@@ -140,15 +141,8 @@ impl<T> PeerConnections<T> {
 
     /// Sends the request as soon as the peer is connected. A `Done` always follows, either at once or after a
     /// later event.
-    pub fn send(
-        &mut self,
-        now: Time,
-        id: NodeId,
-        request: Request,
-        token: T,
-        timeout_ms: u64,
-        effects: &mut Vec<Effect>,
-    ) {
+    pub fn send(&mut self, turn: &mut Turn, id: NodeId, request: Request, token: T, timeout_ms: u64) {
+        let (now, effects) = (turn.now, &mut *turn.effects);
         if !self.may_send(now, id) {
             return self.done.push(Done { token, peer: id, result: Err(Failure::Disconnected) });
         }

@@ -12,6 +12,7 @@ use types::NodeId;
 
 use super::{Done, Failure, PeerConnections, PeerSettings};
 use crate::event::{Address, ConnectionId, Effect, Event};
+use crate::turn::Turn;
 
 const PEER: NodeId = NodeId(2);
 
@@ -33,7 +34,7 @@ impl Asker {
     }
 
     fn send(&mut self, ms: u64, request: Request, token: u32) {
-        self.peers.send(at(ms), PEER, request, token, 1000, &mut self.effects);
+        self.peers.send(&mut Turn { now: at(ms), effects: &mut self.effects }, PEER, request, token, 1000);
     }
 
     fn event(&mut self, ms: u64, event: Event) {

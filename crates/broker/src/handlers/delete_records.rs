@@ -104,7 +104,7 @@ fn delete(shard: &mut Shard, id: &TopicIdPartition, offset: i64) -> Result<(Offs
         return Err(ErrorCode::OffsetOutOfRange);
     }
     let deleted = partition.log.stored.delete_records(target, high_watermark);
-    deleted.map_err(|error| ErrorCode::from(error.error_code()))?;
+    deleted.map_err(|error| error.error_code())?;
     shard.partitions.mark_changed(slot);
     Ok((target, shard.low_watermark(slot)))
 }

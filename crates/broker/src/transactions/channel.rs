@@ -86,7 +86,7 @@ impl<T: Item> Channel<T> {
             self.peers.set_address(node, Address::new(&at.host, at.port), turn.effects);
         }
         self.busy.insert(node);
-        self.peers.send(turn.now, node, T::request(&items), items, self.timeout_ms, turn.effects);
+        self.peers.send(turn, node, T::request(&items), items, self.timeout_ms);
     }
 
     /// Closes the connections to the chosen brokers. Their requests fail.

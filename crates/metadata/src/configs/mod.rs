@@ -15,8 +15,8 @@ pub mod synonyms;
 mod tables;
 pub mod topic;
 mod topic_config;
-mod topic_configs;
 mod topic_policy;
+mod topic_validation;
 pub mod unsupported;
 
 pub use entry::{ConfigLayers, ConfigSource, Entry, Properties, Synonym};

@@ -8,7 +8,7 @@ use super::group::{self, ClientMetricsError};
 use super::registry::Scope;
 use super::static_config::StaticConfig;
 use super::topic;
-use super::topic_configs;
+use super::topic_validation;
 
 /// The reason why a change is refused. Each variant has its own error code.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,7 +44,7 @@ pub fn validate(
         Scope::Topic => {
             topic::validate_name(name).map_err(Refusal::InvalidTopic)?;
             let tiers = file.bool("remote.log.storage.system.enable");
-            topic_configs::validate(properties, tiers).map_err(Refusal::from)
+            topic_validation::validate(properties, tiers).map_err(Refusal::from)
         }
         Scope::Broker => {
             parse_resource_name(name).map(drop).map_err(|why| Refusal::InvalidRequest(why.to_owned()))

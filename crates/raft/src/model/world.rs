@@ -335,6 +335,7 @@ pub fn flush(node: &mut Node, is_planted: bool, out: &mut Vec<Output>) -> Outcom
 fn start(index: u8, log: &mut ModelLog, durable: QuorumState, bounds: &Bounds) -> (Raft, Vec<Output>) {
     let mut out = Vec::new();
     let (settings, quorum) = (settings(index, bounds), log.quorum());
-    let raft = Raft::start(settings, Random::new(0), quorum, Some(durable), now(), log, &mut out);
+    let options = crate::StartOptions { settings, random: Random::new(0), quorum, durable: Some(durable) };
+    let raft = Raft::start(options, now(), log, &mut out);
     (raft.expect("a node starts with its own files"), out)
 }

@@ -145,8 +145,9 @@ impl Cluster {
         node.incarnation += 1;
         node.high_watermark = Offset(0);
         node.ticks_at = None;
-        let raft =
-            Raft::start(settings(index, count), random, quorum, node.durable, now, &mut node.log, &mut out);
+        let options =
+            raft::StartOptions { settings: settings(index, count), random, quorum, durable: node.durable };
+        let raft = Raft::start(options, now, &mut node.log, &mut out);
         node.raft = Some(raft.unwrap());
         self.drain(index, out);
     }

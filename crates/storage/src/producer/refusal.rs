@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 
+use protocol::ErrorCode;
 use types::{Offset, ProducerEpoch, ProducerId};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -34,13 +35,15 @@ pub enum ProducerRefusal {
 
 impl ProducerRefusal {
     /// Kafka's error code.
-    pub fn error_code(&self) -> i16 {
+    pub fn error_code(&self) -> ErrorCode {
         match self {
-            ProducerRefusal::OutOfOrderSequence { .. } | ProducerRefusal::NewEpochSequence { .. } => 45,
-            ProducerRefusal::DuplicateSequence { .. } => 46,
-            ProducerRefusal::Epoch { .. } => 47,
-            ProducerRefusal::NotTransactional { .. } => 48,
-            ProducerRefusal::CoordinatorEpoch { .. } => 52,
+            ProducerRefusal::OutOfOrderSequence { .. } | ProducerRefusal::NewEpochSequence { .. } => {
+                ErrorCode::OutOfOrderSequenceNumber
+            }
+            ProducerRefusal::DuplicateSequence { .. } => ErrorCode::DuplicateSequenceNumber,
+            ProducerRefusal::Epoch { .. } => ErrorCode::InvalidProducerEpoch,
+            ProducerRefusal::NotTransactional { .. } => ErrorCode::InvalidTxnState,
+            ProducerRefusal::CoordinatorEpoch { .. } => ErrorCode::TransactionCoordinatorFenced,
         }
     }
 

@@ -207,7 +207,7 @@ impl Shard {
                 Asked::Fetch(request) => Request::Fetch(request),
                 Asked::ListOffsets(request) => Request::ListOffsets(request),
             };
-            peers.send(turn.now, *leader, request, (), *request_timeout_ms, turn.effects);
+            peers.send(turn, *leader, request, (), *request_timeout_ms);
             any = true;
         }
         any
