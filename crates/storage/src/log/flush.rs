@@ -229,7 +229,9 @@ impl Log {
     /// Writes the leader epoch checkpoint if it is outdated. It is written only at a flush and not at each change of
     /// the leader, because recovery takes the epochs after the recovery point from the records themselves.
     fn write_epochs(&mut self) -> Result<()> {
-        if self.epochs.is_dirty() {
+        // A log that never had a record needs no file. A node with many idle partitions stops and starts faster without.
+        let was_never_written = self.end_offset == Offset::ZERO && self.truncation_count == 0;
+        if self.epochs.is_dirty() && !was_never_written {
             let path = self.folder.path.join(LEADER_EPOCH);
             let file = checkpoint::replace_epochs(&*self.folder.file_system, &path, self.epochs.entries())?;
             self.epochs.set_clean();

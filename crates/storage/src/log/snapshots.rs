@@ -15,7 +15,8 @@ impl Log {
     /// Writes a snapshot of the producers at the log end offset, unless there is one.
     pub(super) fn take_snapshot(&mut self) -> Result<()> {
         let at = self.end_offset;
-        if self.snapshots.last() == Some(&at) {
+        // A log without records has no producers.
+        if self.snapshots.last() == Some(&at) || at == Offset::ZERO {
             return Ok(());
         }
         let bytes = encode_snapshot(self.producers.entries());
