@@ -197,3 +197,22 @@ fn unauthorized_topics_and_groups_are_hidden() {
         assert_eq!(response.groups.len(), expected);
     }
 }
+
+#[test]
+fn transactions_need_their_id_and_their_group() {
+    use ErrorCode::TransactionalIdAuthorizationFailed as Failed;
+    let (client, id) = (&mut client(), || Str::from("id"));
+    let write = [(Operation::Write, Resource::TransactionalId("id"))];
+    let add = AddOffsetsToTxnRequest { transactional_id: id(), group_id: "g".into(), ..Default::default() };
+    check(client, &write, 3, add.clone(), Failed);
+    check(client, &[(Operation::Read, Resource::Group("g"))], 3, add, ErrorCode::GroupAuthorizationFailed);
+    check(client, &write, 5, EndTxnRequest { transactional_id: id(), ..Default::default() }, Failed);
+    let from_broker = AddPartitionsToTxnRequest::default();
+    check(
+        client,
+        &[(Operation::ClusterAction, Resource::Cluster)],
+        5,
+        from_broker,
+        ErrorCode::ClusterAuthorizationFailed,
+    );
+}

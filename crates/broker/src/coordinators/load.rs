@@ -8,6 +8,7 @@ use coordinator::runtime::{Coordinator, ReplayRecord};
 use platform::{Planted, is_planted};
 use records::control::ControlType;
 use records::{Batch, Batches};
+use storage::ReadError;
 use types::Offset;
 
 use super::HostedCoordinator;
@@ -17,6 +18,8 @@ use crate::shard::{Shard, Turn};
 
 /// The size of the piece that one turn replays.
 const PIECE_BYTES: u64 = 1 << 20;
+/// The pause after a piece could not be read for lack of file descriptors.
+const RETRY_MS: i64 = 200;
 /// The largest size of one decompressed batch.
 const BATCH_BYTES_MAX: usize = 100 << 20;
 
@@ -30,6 +33,7 @@ impl Shard {
             coordinator: C::default(),
             loading: Loading::Replaying(start),
             began_us: turn.now.monotonic_us,
+            next_piece_us: 0,
             writes: Default::default(),
         };
         let set = C::set(&mut self.coordinators);
@@ -40,7 +44,9 @@ impl Shard {
     /// Replays the next piece of every log that is not read to its end.
     pub(super) fn load<C: HostedCoordinator>(&mut self, turn: &mut Turn) {
         let replaying = |(slot, partition): (&Slot, &CoordinatorPartition<C>)| match partition.loading {
-            Loading::Replaying(from) => Some((*slot, from)),
+            Loading::Replaying(from) => {
+                (partition.next_piece_us <= turn.now.monotonic_us).then_some((*slot, from))
+            }
             Loading::AwaitingCommit | Loading::Loaded => None,
         };
         let partitions = &C::set(&mut self.coordinators).partitions;
@@ -60,6 +66,10 @@ impl Shard {
         let end = partition.log.log_end_offset();
         let set = C::set(&mut self.coordinators);
         let Some(loaded) = set.partitions.get_mut(&slot) else { return };
+        if matches!(&piece, Err(ReadError::Storage(error)) if error.is_out_of_files()) {
+            loaded.next_piece_us = turn.after_ms(RETRY_MS);
+            return;
+        }
         let piece = piece.map_err(|error| error.to_string());
         match piece.and_then(|bytes| replay(&mut loaded.coordinator, &bytes, from)) {
             Ok((next, skipped)) => {

@@ -55,6 +55,8 @@ pub(crate) struct CoordinatorPartition<C> {
     pub loading: Loading,
     /// When the loading began, in monotonic microseconds.
     pub began_us: u64,
+    /// The next piece of the log is not read before this time.
+    pub next_piece_us: u64,
     /// The uncommitted writes, in the order of their offsets.
     pub writes: VecDeque<UncommittedWrite>,
 }
@@ -128,7 +130,7 @@ impl<C: HostedCoordinator> CoordinatorSet<C> {
     pub fn next_deadline(&mut self) -> Option<u64> {
         if std::mem::take(&mut self.is_changed) {
             let deadlines = self.partitions.values().filter_map(|partition| match partition.loading {
-                Loading::Replaying(_) => Some(0),
+                Loading::Replaying(_) => Some(partition.next_piece_us),
                 Loading::AwaitingCommit => None,
                 Loading::Loaded => partition.coordinator.next_deadline(),
             });

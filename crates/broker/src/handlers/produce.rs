@@ -46,6 +46,7 @@ struct ProduceState {
     producer: Option<TransactionalProducer>,
     pending: Vec<Pending>,
     /// The batches that are not appended at once, by the shard of their partition.
+    /// This shard gets its own part within the same call, so the order of requests is kept.
     elsewhere: Vec<(ShardId, Vec<ProduceItem>)>,
 }
 

@@ -15,6 +15,10 @@ use super::verification::{Verdicts, Verification};
 use crate::partition::Partition;
 use crate::shard::{Shard, Turn};
 
+/// The limit for the waiting records of a node. They count against its memory for requests, and a coordinator that hangs
+/// must not use up that memory. Producers retry the batches that are refused above the limit.
+const WAITING_BYTES_MAX: usize = 64 << 20;
+
 /// The writes of one producer that wait. The coordinator is asked about the first one.
 #[derive(Default)]
 struct Queue {
@@ -26,9 +30,9 @@ struct Queue {
     asked_at_us: u64,
 }
 
-/// The first batch of a producer in a partition, which was refused. The log accepts any sequence number from an unknown
+/// The first batch of a producer in a partition, until it is appended. The log accepts any sequence number from an unknown
 /// producer, so without this entry a later batch would overtake the retry of the first one.
-struct RefusedBatch {
+struct FirstBatch {
     epoch: ProducerEpoch,
     sequence: i32,
     expires_us: u64,
@@ -38,9 +42,10 @@ struct RefusedBatch {
 #[derive(Default)]
 pub(crate) struct Admission {
     queues: BTreeMap<ProducerId, Queue>,
+    waiting_bytes: usize,
     /// When to ask again after CONCURRENT_TRANSACTIONS, in monotonic microseconds.
     retries: BTreeSet<(u64, ProducerId)>,
-    refused_batches: BTreeMap<(ProducerId, TopicIdPartition), RefusedBatch>,
+    first_batches: BTreeMap<(ProducerId, TopicIdPartition), FirstBatch>,
 }
 
 impl Admission {
@@ -59,13 +64,17 @@ impl Admission {
         }
     }
 
-    pub fn expire_refused_batches(&mut self, now_us: u64) {
-        self.refused_batches.retain(|_, batch| batch.expires_us > now_us);
+    pub fn expire_first_batches(&mut self, now_us: u64) {
+        self.first_batches.retain(|_, batch| batch.expires_us > now_us);
     }
 
     pub(super) fn next_retry_us(&self) -> Option<u64> {
         self.retries.first().map(|(at, _)| *at)
     }
+}
+
+fn knows_producer(partition: &Partition, id: ProducerId) -> bool {
+    partition.log.stored.producers().get(id).is_some()
 }
 
 fn has_open_transaction(partition: &Partition, producer: &TransactionalProducer) -> bool {
@@ -78,6 +87,14 @@ fn has_open_transaction(partition: &Partition, producer: &TransactionalProducer)
 impl Shard {
     /// Appends or refuses the write, now or when its coordinator has answered.
     pub(crate) fn admit(&mut self, turn: &mut Turn, write: TransactionalWrite) {
+        if self.transactions.admission.waiting_bytes
+            > WAITING_BYTES_MAX / usize::from(self.node.shards.max(1))
+        {
+            let verdicts =
+                write.batches().into_iter().map(|(id, _)| (id, ErrorCode::CoordinatorNotAvailable)).collect();
+            return self.run_write(turn, write, verdicts);
+        }
+        self.transactions.admission.waiting_bytes += write.size();
         let id = write.producer.id;
         let queue = self.transactions.admission.queues.entry(id).or_default();
         queue.writes.push_back((turn.now.monotonic_us, write));
@@ -134,8 +151,19 @@ impl Shard {
                 }
                 verdicts.extend(unconfirmed.into_keys().map(|id| (id, ErrorCode::CoordinatorNotAvailable)));
             }
-            self.check_first_sequences(turn, &write, &mut verdicts);
-            write.run(self, turn, &std::mem::take(&mut verdicts));
+            self.transactions.admission.waiting_bytes -= write.size();
+            self.run_write(turn, write, std::mem::take(&mut verdicts));
+        }
+    }
+
+    fn run_write(&mut self, turn: &mut Turn, write: TransactionalWrite, mut verdicts: Verdicts) {
+        let producer = write.producer.id;
+        self.check_first_sequences(turn, &write, &mut verdicts);
+        write.run(self, turn, &verdicts);
+        for id in verdicts.into_keys() {
+            if self.partitions.get(&id).is_some_and(|partition| knows_producer(partition, producer)) {
+                self.transactions.admission.first_batches.remove(&(producer, id));
+            }
         }
     }
 
@@ -181,25 +209,21 @@ impl Shard {
     /// sequence numbers only from the second batch on.
     fn check_first_sequences(&mut self, turn: &Turn, write: &TransactionalWrite, verdicts: &mut Verdicts) {
         let TransactionalProducer { id: producer_id, epoch, .. } = write.producer;
-        let refused = &mut self.transactions.admission.refused_batches;
+        let first_batches = &mut self.transactions.admission.first_batches;
         for (id, sequence) in write.batches() {
             let Some(verdict) = verdicts.get_mut(&id) else { continue };
-            if self.partitions.get(&id).is_none_or(|at| at.log.stored.producers().get(producer_id).is_some())
-            {
+            if self.partitions.get(&id).is_none_or(|at| knows_producer(at, producer_id)) {
                 continue;
             }
-            let earlier = refused.get(&(producer_id, id)).filter(|batch| batch.epoch == epoch);
+            let earlier = first_batches.get(&(producer_id, id)).filter(|batch| batch.epoch == epoch);
             let lowest = earlier.map_or(sequence, |batch| batch.sequence.min(sequence));
             // With `transaction.version` 2 each transaction has a new epoch, which begins with sequence 0.
             let expected = if write.adds_partitions() { 0 } else { lowest };
-            if verdict.is_error() {
-                let expires_us = turn.after_ms(self.node.settings.transaction_max_timeout_ms.into());
-                refused.insert((producer_id, id), RefusedBatch { epoch, sequence: lowest, expires_us });
-            } else if sequence == expected {
-                refused.remove(&(producer_id, id));
-            } else {
+            if !verdict.is_error() && sequence != expected {
                 *verdict = ErrorCode::OutOfOrderSequenceNumber;
             }
+            let expires_us = turn.after_ms(self.node.settings.transaction_max_timeout_ms.into());
+            first_batches.insert((producer_id, id), FirstBatch { epoch, sequence: lowest, expires_us });
         }
     }
 }

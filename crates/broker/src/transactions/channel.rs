@@ -15,6 +15,9 @@ use crate::shard::Turn;
 
 /// The limit for the items of one request.
 const ITEMS_MAX: usize = 1_000;
+/// The receiver waits up to `request.timeout.ms` for a slow item. The sender waits this much longer, so that it gets the
+/// results of the other items.
+const EXTRA_WAIT_MS: u64 = 5_000;
 
 /// One entry of a request.
 pub(super) trait Item: Sized {
@@ -44,7 +47,7 @@ impl<T: Item> Channel<T> {
         Channel {
             peers: PeerConnections::new(settings, random),
             listener: node.inter_broker_listener().to_owned(),
-            timeout_ms: u64::try_from(node.settings.request_timeout_ms).unwrap_or(0),
+            timeout_ms: u64::try_from(node.settings.request_timeout_ms).unwrap_or(0) + EXTRA_WAIT_MS,
             queued: BTreeMap::new(),
             busy: BTreeSet::new(),
             is_closed: false,

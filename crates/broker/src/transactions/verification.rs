@@ -25,6 +25,7 @@ use crate::shard::{Shard, Turn};
 const LANE: u8 = 3;
 
 /// The coordinator's answer for each partition. `ErrorCode::None` means that the transaction has the partition.
+/// A partition without an entry has no valid answer: `admission` asks about it, unless it needs no confirmation.
 pub(super) type Verdicts = BTreeMap<TopicIdPartition, ErrorCode>;
 
 /// One question to a coordinator.

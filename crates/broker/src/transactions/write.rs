@@ -49,6 +49,14 @@ impl TransactionalWrite {
         }
     }
 
+    /// The bytes of its records.
+    pub(super) fn size(&self) -> usize {
+        match &self.content {
+            Payload::Records(part) => part.items.iter().map(|item| item.records.len()).sum(),
+            Payload::Offsets { .. } => 0,
+        }
+    }
+
     /// Whether the client follows `transaction.version` 2, and so has not added the partitions to its transaction.
     pub(super) fn adds_partitions(&self) -> bool {
         match &self.content {

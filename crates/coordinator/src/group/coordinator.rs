@@ -411,11 +411,17 @@ impl GroupCoordinator {
             Some(id) => std::ops::Bound::Excluded(id),
             None => std::ops::Bound::Unbounded,
         };
+        // A tombstone after an uncommitted offset would remove that offset.
+        let changes = turn.writes.iter().flat_map(|write| &write.changes);
+        let committing: BTreeSet<Str> =
+            changes.filter_map(|change| change.committing_group().cloned()).collect();
         let mut tombstones = Vec::new();
         let mut last_checked = None;
         let mut checked = 0;
         for (id, group) in self.groups.by_id.range::<Str, _>((after, std::ops::Bound::Unbounded)) {
-            tombstones.extend(group.expire(id, &turn));
+            if !committing.contains(id) {
+                tombstones.extend(group.expire(id, &turn));
+            }
             checked += 1;
             if checked >= SWEEP_GROUPS_MAX || tombstones.len() >= TOMBSTONES_MAX {
                 last_checked = Some(id.clone());

@@ -41,6 +41,13 @@ pub(crate) enum Change {
     },
 }
 
+impl Change {
+    /// The group, if the change commits one of its offsets.
+    pub fn committing_group(&self) -> Option<&Str> {
+        if let Change::Offset { group, .. } = self { Some(group) } else { None }
+    }
+}
+
 /// The step that follows when the write is committed or has failed.
 #[derive(Debug, Default)]
 pub(crate) enum Completion {

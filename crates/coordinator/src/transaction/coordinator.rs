@@ -138,6 +138,7 @@ impl Coordinator for TransactionCoordinator {
         effects: &mut Effects,
     ) {
         let PendingWrite { changes, completion, .. } = self.writes.take_failed(write);
+        self.timeouts.cancel_immediate_check(context.now.monotonic_us);
         if let Some((token, response)) = completion {
             effects.replies.push((token, refusal::fail(response, error)));
         }

@@ -40,6 +40,11 @@ impl Timeouts {
         }
     }
 
+    /// Called when a write has failed. A check that follows at once would only fail again.
+    pub fn cancel_immediate_check(&mut self, now_us: u64) {
+        self.next_check_us.take_if(|at| *at == now_us);
+    }
+
     pub fn next_check_us(&self) -> Option<u64> {
         self.next_check_us
     }

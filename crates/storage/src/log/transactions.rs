@@ -52,9 +52,13 @@ impl Log {
         let mut aborted = self.aborted_transactions(from, upper_bound.min(next_base))?;
         let (segment, folder) = self.segment(first)?;
         let end_position = u64::from(start.position) + size;
-        let count = aborted.partition_point(|one| {
-// A transaction stays in the list unless it is certain to begin after the read.
-one.first_offset <= from || !matches!(segment.find_batch(folder, one.first_offset), Ok(Some(at)) if u64::from(at.position) >= end_position) });
+        let mut is_after_read = |offset| {
+            // After an error the transaction stays in the list, which does no harm.
+            let found = segment.find_batch(folder, offset).ok().flatten();
+            found.is_some_and(|batch| u64::from(batch.position) >= end_position)
+        };
+        let count =
+            aborted.partition_point(|one| one.first_offset <= from || !is_after_read(one.first_offset));
         aborted.truncate(count);
         Ok(aborted)
     }
@@ -66,7 +70,9 @@ one.first_offset <= from || !matches!(segment.find_batch(folder, one.first_offse
             if segment.transaction_index.is_empty() {
                 continue;
             }
-            for aborted in segment.transaction_index.entries(&self.folder, segment.base)? {
+            for aborted in
+                segment.transaction_index.entries_for(&self.folder, segment.base, from..upper_bound)?
+            {
                 let end = if is_planted(Planted::AbortedListIncomplete) {
                     aborted.first_offset
                 } else {

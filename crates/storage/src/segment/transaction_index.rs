@@ -1,7 +1,8 @@
 //! The `.txnindex` file: the aborted transactions whose markers are in a segment. A segment without any has no such
 //! file.
 
-use std::io::IoSlice;
+use std::io::{self, IoSlice};
+use std::ops::Range;
 use std::sync::Arc;
 
 use platform::{File, OpenMode};
@@ -13,6 +14,9 @@ use crate::names::TRANSACTION_INDEX;
 
 const ENTRY: usize = 34;
 const VERSION: i16 = 0;
+/// The number of entries in one read of the file.
+const BLOCK_ENTRIES: usize = 120;
+const ALL_OFFSETS: Range<Offset> = Offset(i64::MIN)..Offset(i64::MAX);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AbortedTransaction {
@@ -84,7 +88,8 @@ impl TransactionIndex {
     /// Writes the entries that are only in memory.
     pub(crate) fn write(&mut self, folder: &Folder, base: Offset) -> Result<()> {
         let Some(first) = self.unwritten.first().map(|entry| entry.last_offset) else { return Ok(()) };
-        let kept = if self.is_torn { Some(bytes_below(&read(folder, base)?, first)) } else { None };
+        let kept =
+            if self.is_torn { Some(bytes_below(&read(folder, base, ALL_OFFSETS)?, first)) } else { None };
         let file = folder.open(base, TRANSACTION_INDEX, OpenMode::CreateOrOpen)?;
         if !self.has_file {
             folder.names_unsynced.set(true);
@@ -103,9 +108,15 @@ impl TransactionIndex {
         Ok(())
     }
 
-    /// All entries. The file is read up to its first malformed entry.
-    pub(crate) fn entries(&self, folder: &Folder, base: Offset) -> Result<Vec<AbortedTransaction>> {
-        let mut entries = if self.has_file { read(folder, base)? } else { Vec::new() };
+    /// The entries that may overlap these offsets. The file is read only from the first transaction that ends in or after
+    /// them, and only until no transaction can begin in them any more.
+    pub(crate) fn entries_for(
+        &self,
+        folder: &Folder,
+        base: Offset,
+        offsets: Range<Offset>,
+    ) -> Result<Vec<AbortedTransaction>> {
+        let mut entries = if self.has_file { read(folder, base, offsets)? } else { Vec::new() };
         if let Some(first) = self.unwritten.first() {
             entries.retain(|entry| entry.last_offset < first.last_offset);
             entries.extend(&self.unwritten);
@@ -119,7 +130,7 @@ impl TransactionIndex {
         if !self.has_file {
             return Ok(());
         }
-        let kept = bytes_below(&read(folder, base)?, end);
+        let kept = bytes_below(&read(folder, base, ALL_OFFSETS)?, end);
         if kept == 0 {
             // Without a sync, a power failure brings the removed entries back, and committed records would be skipped.
             folder.names_unsynced.set(true);
@@ -162,22 +173,71 @@ fn bytes_below(entries: &[AbortedTransaction], end: Offset) -> u64 {
     u64::try_from(below.saturating_mul(ENTRY)).unwrap_or(u64::MAX)
 }
 
-fn read(folder: &Folder, base: Offset) -> Result<Vec<AbortedTransaction>> {
+fn read(folder: &Folder, base: Offset, offsets: Range<Offset>) -> Result<Vec<AbortedTransaction>> {
     let path = folder.file_path(base, TRANSACTION_INDEX);
     if !folder.file_system.exists(&path) {
         return Ok(Vec::new());
     }
-    let bytes = folder.check_out_of_files(folder.file_system.read(&path)).at_path(|| path.clone())?;
-    let mut entries: Vec<AbortedTransaction> = Vec::with_capacity(bytes.len() / ENTRY);
-    for chunk in bytes.chunks_exact(ENTRY) {
-        let follows = |entry: &AbortedTransaction| {
-            entries.last().is_none_or(|last| last.last_offset < entry.last_offset)
-                && entry.first_offset >= Offset(0)
-        };
-        match AbortedTransaction::decode(chunk).filter(follows) {
-            Some(entry) => entries.push(entry),
-            None => break,
+    let file = folder.check_out_of_files(folder.file_system.open(&path, OpenMode::Read));
+    file.and_then(|file| read_entries(&*file, offsets)).at_path(|| path)
+}
+
+/// Reads up to the first malformed entry.
+fn read_entries(file: &dyn File, offsets: Range<Offset>) -> io::Result<Vec<AbortedTransaction>> {
+    let mut entries: Vec<AbortedTransaction> = Vec::new();
+    let (mut block, first) = ([0; ENTRY * BLOCK_ENTRIES], search(file, offsets.start)?);
+    loop {
+        let size = file.read_at(&mut block, (first + entries.len() as u64) * ENTRY as u64)?;
+        for chunk in block.chunks_exact(ENTRY).take(size / ENTRY) {
+            let follows = |entry: &AbortedTransaction| {
+                entries.last().is_none_or(|last| last.last_offset < entry.last_offset)
+                    && entry.first_offset >= Offset(0)
+            };
+            let Some(entry) = AbortedTransaction::decode(chunk).filter(follows) else { return Ok(entries) };
+            entries.push(entry);
+        }
+        if size < ENTRY || entries.last().is_some_and(|last| last.last_stable_offset >= offsets.end) {
+            return Ok(entries);
         }
     }
-    Ok(entries)
+}
+
+/// The number of an entry less than a block before the first one that ends at or after `offset`.
+fn search(file: &dyn File, offset: Offset) -> io::Result<u64> {
+    let (mut low, mut high) = (0, file.size()? / ENTRY as u64);
+    while high - low > BLOCK_ENTRIES as u64 {
+        let (middle, mut bytes) = (low.midpoint(high), [0; ENTRY]);
+        file.read_at(&mut bytes, middle * ENTRY as u64)?;
+        let ends_before =
+            |entry: AbortedTransaction| entry.first_offset < entry.last_offset && entry.last_offset < offset;
+        if AbortedTransaction::decode(&bytes).is_some_and(ends_before) { low = middle } else { high = middle }
+    }
+    Ok(low)
+}
+
+#[cfg(test)]
+mod tests {
+    use platform::FileSystem;
+    use platform::memory::MemoryFileSystem;
+
+    use super::*;
+
+    #[test]
+    fn a_large_index_is_read_only_around_the_offsets() {
+        let entry = |n: i64| AbortedTransaction {
+            producer_id: ProducerId(1),
+            first_offset: Offset(2 * n),
+            last_offset: Offset(2 * n + 1),
+            last_stable_offset: Offset(2 * n + 2),
+        };
+        let bytes: Vec<u8> = (0..5000).flat_map(|n| entry(n).encode()).collect();
+        let file = MemoryFileSystem::new(1).open("/index".as_ref(), OpenMode::CreateOrOpen).unwrap();
+        file.write_at(&mut [IoSlice::new(&bytes)], 0).unwrap();
+        assert_eq!(read_entries(&*file, ALL_OFFSETS).unwrap().len(), 5000);
+        for first in (0..4800).step_by(13) {
+            let found = read_entries(&*file, Offset(2 * first + 1)..Offset(2 * first + 401)).unwrap();
+            assert!(found.contains(&entry(first)) && found.contains(&entry(first + 200)), "{first}");
+            assert!(found.len() <= 3 * BLOCK_ENTRIES);
+        }
+    }
 }

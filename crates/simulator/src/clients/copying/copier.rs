@@ -207,6 +207,8 @@ impl Copier {
             (_, ErrorCode::InvalidTxnState | ErrorCode::TransactionAbortable) if api.model.is_cluster => {
                 self.restart(api)
             }
+            // After a restart a log knows only the last batch of a producer, and not the retries of earlier ones.
+            (_, ErrorCode::OutOfOrderSequenceNumber) if api.model.restarts > 0 => self.restart(api),
             (_, error) if error.is_retriable() => self.retry(api),
             (step, error) => {
                 exactly_once::violation(
