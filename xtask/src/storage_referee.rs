@@ -1,5 +1,8 @@
 //! Checks the files of logs with Apache Kafka: its DumpLogSegments reads directories with every codec, headers,
-//! transactions and several segments, once after a clean close and once as a kill leaves them.
+//! transactions and several segments, once after a clean close and once as a kill leaves them. It also reads a
+//! compacted log.
+
+mod cleaned;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -57,7 +60,7 @@ fn judge(root: &Path, class_path: &str) -> Result<()> {
         check_indexes(class_path, &files, clean)?;
         println!("{}: {} records in {} files are correct", directory.display(), written.records, files.len());
     }
-    Ok(())
+    cleaned::judge(&root.join("cleaned"), class_path)
 }
 
 /// Number of records, markers, batches and aborted transactions that were written, to compare them with the dump.
@@ -175,6 +178,13 @@ fn files(root: &Path) -> Result<Vec<PathBuf>> {
 }
 
 fn dump(class_path: &str, flags: &[&str], files: &[&PathBuf]) -> Result<String> {
+    let (text, gap) = dump_with_gaps(class_path, flags, files)?;
+    ensure!(gap.is_none(), "DumpLogSegments found a gap: {gap:?}");
+    Ok(text)
+}
+
+/// The output of the tool, and its first line about missing offsets.
+fn dump_with_gaps(class_path: &str, flags: &[&str], files: &[&PathBuf]) -> Result<(String, Option<String>)> {
     let names: Vec<String> = files.iter().map(|path| path.display().to_string()).collect();
     let output = Command::new("java")
         .args(["-Xmx256m", "-cp", class_path, "org.apache.kafka.tools.DumpLogSegments"])
@@ -185,17 +195,18 @@ fn dump(class_path: &str, flags: &[&str], files: &[&PathBuf]) -> Result<String> 
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     let errors = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success(), "DumpLogSegments ended with {}: {errors}", output.status);
+    let mut gap = None;
     for line in text.lines().chain(errors.lines()) {
         // the value of a record may contain one of these texts, so only the part before it counts
         let line = line.split(" payload: ").next().unwrap_or_default();
         // before the first record of a later segment the tool reports a gap, but there is none
         let is_gap = line.contains(" is followed by ") && !line.trim().starts_with("-1 ");
-        ensure!(!is_gap, "DumpLogSegments found a gap: {line}");
+        gap = gap.or_else(|| is_gap.then(|| line.to_owned()));
         if let Some(complaint) = COMPLAINTS.iter().find(|complaint| line.contains(*complaint)) {
             bail!("DumpLogSegments reports {complaint:?}: {line}");
         }
     }
-    Ok(text)
+    Ok((text, gap))
 }
 
 fn of_kind<'a>(files: &'a [PathBuf], extension: &str) -> Vec<&'a PathBuf> {

@@ -37,6 +37,21 @@ func create(s settings) (result, error) {
 	return result{Count: int64(s.partitions)}, untilLed(s)
 }
 
+// compact gives the topic cleanup.policy=compact.
+func compact(s settings) (result, error) {
+	c, err := client(s)
+	if err != nil {
+		return result{}, err
+	}
+	defer c.Close()
+	policy := []kadm.AlterConfig{{Name: "cleanup.policy", Value: kadm.StringPtr("compact")}}
+	answers, err := kadm.NewClient(c).AlterTopicConfigs(context.Background(), policy, s.topic)
+	if err != nil {
+		return result{}, err
+	}
+	return result{}, answers[0].Err
+}
+
 // text returns 64 random values of this size, so that the records of a batch differ.
 func text(size int) [][]byte {
 	random := rand.New(rand.NewSource(1))

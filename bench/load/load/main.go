@@ -34,6 +34,7 @@ type result struct {
 
 var loads = map[string]func(settings) (result, error){
 	"create":     create,
+	"compact":    compact,
 	"produce":    produce,
 	"single":     single,
 	"echo":       echo,

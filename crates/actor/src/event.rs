@@ -9,6 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use metadata::configs::{Properties, SecurityProtocol};
 use platform::File;
+use storage::Cleaning;
 
 use crate::config::Listener;
 use crate::loggers::Levels;
@@ -142,6 +143,8 @@ pub enum Event {
         token: DiskToken,
         result: Result<(), DiskFailure>,
     },
+    /// An `Effect::Clean` is done.
+    Cleaned(Box<Cleaning>),
     /// The time of `Effect::WakeAt` has come. Early or additional ticks do no harm.
     Tick,
     /// The server is about to open a new listener while the node runs. `NodeConfig::listeners` does not have it.
@@ -209,6 +212,11 @@ pub enum Effect {
         directory: DirectoryIndex,
         path: PathBuf,
         content: Bytes,
+    },
+    /// Call `Cleaning::run` with `bytes` on a worker that does no flushes. `Event::Cleaned` follows.
+    Clean {
+        cleaning: Box<Cleaning>,
+        bytes: u64,
     },
     /// Send `Event::Tick` at this monotonic time. This replaces the time of an earlier `WakeAt`.
     WakeAt {

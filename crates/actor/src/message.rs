@@ -102,11 +102,21 @@ pub enum Message {
     CancelFetchWatch { id: WorkId },
     /// Shard to shard: a fetch session that a follower has with the sender is over.
     SessionEnded { session: i32 },
+    /// Between a shard and shard 0, which limits how many logs the node cleans at the same time.
+    CleanerPermit(PermitMessage),
     /// Shard to shard 0, which writes the checkpoint files of the log directories: the entries of one shard.
     Checkpoint(CheckpointPart),
     /// Shard 0 to shard: the file of recovery points in this log directory has the receiver's entries of this
     /// `CheckpointPart::sequence` or later ones. It has no entries of logs that had been deleted when these were sent.
     RecoveryPointsWritten { directory: DirectoryIndex, sequence: u64 },
+}
+
+/// A shard requests the permit to clean one log, shard 0 grants it, and the shard releases it.
+#[derive(Clone, Copy, Debug)]
+pub enum PermitMessage {
+    Request,
+    Grant,
+    Release,
 }
 
 /// A part of a request, for the shard that owns the partitions in it.
@@ -237,6 +247,7 @@ pub enum CheckpointKind {
     RecoveryPoint,
     LogStart,
     HighWatermark,
+    FirstDirty,
 }
 
 /// The parameters of ListOffsets for one partition.

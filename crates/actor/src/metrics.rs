@@ -3,6 +3,7 @@
 //! groups and topics are made only when metrics are read.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use protocol::{ApiKey, ErrorCode, Response, Str};
 
@@ -137,6 +138,42 @@ pub struct QuorumRow {
     pub brokers: Vec<(i32, String)>,
 }
 
+/// The work of the log cleaner. The fields `last_*` describe the last pass of each shard.
+#[derive(Clone, Debug, Default)]
+pub struct CleanerMetrics {
+    pub passes: u64,
+    pub read_bytes: u64,
+    pub written_bytes: u64,
+    pub last_bytes_before: u64,
+    pub last_bytes_after: u64,
+    pub last_duration_ms: u64,
+    pub last_map_used_percent: u64,
+    pub max_dirty_percent: u64,
+    pub max_compaction_delay_ms: u64,
+    pub since_last_run_ms: u64,
+    /// For each log directory: the number of logs that cannot be cleaned, and their dirty bytes.
+    pub uncleanable: BTreeMap<PathBuf, (u64, u64)>,
+}
+
+impl CleanerMetrics {
+    fn add(&mut self, other: CleanerMetrics) {
+        self.passes += other.passes;
+        self.read_bytes += other.read_bytes;
+        self.written_bytes += other.written_bytes;
+        self.last_bytes_before += other.last_bytes_before;
+        self.last_bytes_after += other.last_bytes_after;
+        self.last_duration_ms = self.last_duration_ms.max(other.last_duration_ms);
+        self.last_map_used_percent = self.last_map_used_percent.max(other.last_map_used_percent);
+        self.max_dirty_percent = self.max_dirty_percent.max(other.max_dirty_percent);
+        self.max_compaction_delay_ms = self.max_compaction_delay_ms.max(other.max_compaction_delay_ms);
+        self.since_last_run_ms = self.since_last_run_ms.max(other.since_last_run_ms);
+        for (path, (count, bytes)) in other.uncleanable {
+            let sums = self.uncleanable.entry(path).or_default();
+            *sums = (sums.0 + count, sums.1 + bytes);
+        }
+    }
+}
+
 /// Counts since the actor started, and current sizes.
 #[derive(Clone, Debug, Default)]
 pub struct Metrics {
@@ -160,6 +197,7 @@ pub struct Metrics {
     pub log_files: u64,
     pub log_files_max: u64,
     pub log_files_closed_for_others: u64,
+    pub cleaner: CleanerMetrics,
     pub purgatory_produce: u64,
     pub purgatory_fetch: u64,
     pub purgatory_gather: u64,
@@ -199,6 +237,7 @@ impl Metrics {
         self.log_files += other.log_files;
         self.log_files_max = self.log_files_max.saturating_add(other.log_files_max);
         self.log_files_closed_for_others += other.log_files_closed_for_others;
+        self.cleaner.add(other.cleaner);
         self.purgatory_produce += other.purgatory_produce;
         self.purgatory_fetch += other.purgatory_fetch;
         self.purgatory_gather += other.purgatory_gather;

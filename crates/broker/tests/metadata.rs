@@ -252,20 +252,6 @@ fn configs_log_sizes_and_producer_ids_are_returned() {
 }
 
 #[test]
-fn missing_log_compaction_is_logged_once() {
-    for shards in [1, 3] {
-        let mut node = Node::new(shards);
-        node.create_topic("__consumer_offsets", 1, &[("cleanup.policy", "compact")]);
-        node.create_topic("plain", 3, &[]);
-        assert_eq!(node.log, Vec::<String>::new());
-        node.create_topic("first", 3, &[("cleanup.policy", "compact,delete")]);
-        node.create_topic("second", 3, &[("cleanup.policy", "compact")]);
-        let [line] = node.log.as_slice() else { panic!("{:?}", node.log) };
-        assert!(line.starts_with("topic first: log compaction is not implemented"), "{line}");
-    }
-}
-
-#[test]
 fn no_user_has_scram_credentials() {
     use protocol::messages::DescribeUserScramCredentialsRequest;
     use protocol::messages::describe_user_scram_credentials_request::UserName;

@@ -125,7 +125,7 @@ fn every_config_takes_effect_or_is_listed_as_without_effect() {
 }
 
 /// Dynamic broker configs that take effect while a node runs, in addition to the defaults of topics, which shards
-/// always look up. They are implemented in `cluster`, `dynamic_configs`, `directories` and `throttles` of the
+/// always look up. They are implemented in `cleaner`, `cluster`, `dynamic_configs`, `directories` and `throttles` of the
 /// broker, and in `dynamic_listeners` of the server.
 const WHILE_RUNNING: &[&str] = &[
     "config.providers",
@@ -134,6 +134,12 @@ const WHILE_RUNNING: &[&str] = &[
     "leader.replication.throttled.rate",
     "listener.security.protocol.map",
     "listeners",
+    "log.cleaner.backoff.ms",
+    "log.cleaner.dedupe.buffer.size",
+    "log.cleaner.io.buffer.load.factor",
+    "log.cleaner.io.buffer.size",
+    "log.cleaner.io.max.bytes.per.second",
+    "log.cleaner.threads",
     "max.connection.creation.rate",
     "max.connections",
     "max.connections.per.ip",

@@ -11,6 +11,16 @@ pub enum Planted {
     /// Recovery does not write back the records that it has read. If they were only in memory, later syncs do not make
     /// them durable.
     RecoveredUnwritten,
+    /// The cleaner does not let a tombstone replace the older records of its key.
+    TombstoneNotMapped,
+    /// When its map is full in the middle of a batch, the cleaner removes the rest of that batch.
+    UnmappedRecordsRemoved,
+    /// A cleaned segment replaces its originals before it is synced.
+    CleanedSegmentUnsynced,
+    /// A start removes complete `.swap` files, although their originals may be gone.
+    SwapNotFinished,
+    /// The cleaner removes tombstones before their delete horizon.
+    HorizonIgnored,
     /// The state of producers is lost at a restart.
     ProducersForgotten,
     /// A fetch response has a high watermark one past the log end offset.
@@ -163,10 +173,15 @@ pub enum Planted {
 
 impl Planted {
     /// The bugs that a single node can have.
-    pub const ALONE: [Planted; 25] = [
+    pub const ALONE: [Planted; 30] = [
         Planted::AckBeforeFlush,
         Planted::TornBatchKept,
         Planted::RecoveredUnwritten,
+        Planted::TombstoneNotMapped,
+        Planted::UnmappedRecordsRemoved,
+        Planted::CleanedSegmentUnsynced,
+        Planted::SwapNotFinished,
+        Planted::HorizonIgnored,
         Planted::ProducersForgotten,
         Planted::HighWatermarkPastEnd,
         Planted::CommitNotAppended,

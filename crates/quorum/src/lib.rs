@@ -176,6 +176,8 @@ impl Quorum {
             }
             // A listener that opens while the node runs is for clients, and the shards serve it.
             Event::ListenerOpened { .. } => {}
+            // The metadata log is not compacted.
+            Event::Cleaned(_) => {}
             Event::ReadMetrics => self.report_metrics(turn),
             Event::Leave => self.begin_controlled_shutdown(turn),
             Event::Shutdown => self.begin_shutdown(turn),

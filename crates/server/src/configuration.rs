@@ -361,7 +361,7 @@ mod tests {
     #[test]
     fn settings_without_effect_cause_one_warning_for_each_reason() {
         let given = file(
-            "num.io.threads=16\nnum.network.threads=3\nlog.cleaner.threads=2\nnum.replica.fetchers=4\n\
+            "num.io.threads=16\nnum.network.threads=3\nlog.preallocate=true\nnum.replica.fetchers=4\n\
              listener.name.internal.ssl.client.auth=required\n",
         );
         assert_eq!(
@@ -371,7 +371,7 @@ mod tests {
                  yet",
                 "server.properties:1: num.io.threads, num.replica.fetchers have no effect: barnabas.shards sets \
                  the number of threads",
-                "server.properties:3: log.cleaner.threads has no effect: log compaction is not implemented, all records are kept",
+                "server.properties:3: log.preallocate has no effect: files are not preallocated",
             ]
         );
     }

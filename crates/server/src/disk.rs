@@ -11,12 +11,17 @@ use actor::event::{ConnectionId, DirectoryIndex, DiskFailure, DiskToken, Event};
 use bytes::Bytes;
 use platform::{File, FileSlice, FileSystem};
 use rustix::io::Errno;
+use storage::Cleaning;
 
 use crate::mailbox::Sender;
 use crate::reactor::Mail;
 
 /// Stack size of a thread that only makes system calls.
 const STACK: usize = 192 << 10;
+/// Stack size of the cleaner's thread, which also runs the codecs.
+const CLEANER_STACK: usize = 2 << 20;
+/// The cleaner's thread is this much nicer than the others, so that requests get a busy processor first.
+const CLEANER_NICENESS: i32 = 10;
 
 /// The context of a job. The result goes to `to`.
 pub struct JobContext {
@@ -44,21 +49,27 @@ enum Job {
     Sync { context: JobContext, files: Vec<Arc<dyn File>>, directories: Vec<PathBuf> },
     Write { context: JobContext, path: PathBuf, content: Bytes },
     Warm { slice: FileSlice, connection: ConnectionId, to: Sender<Mail> },
+    Clean { cleaning: Box<Cleaning>, bytes: u64, to: Sender<Mail> },
 }
 
-/// The disk threads of one actor: one for syncs and writes, one for reads.
+/// The disk threads of one actor: one for syncs and writes, one for reads, and one for the log cleaner.
 #[derive(Clone)]
 pub struct Disk {
     writes: mpsc::Sender<Job>,
     reads: mpsc::Sender<Job>,
+    /// Started with its first job.
+    cleaner: Option<mpsc::Sender<Job>>,
+    name: String,
 }
 
 impl Disk {
     /// Starts the threads. Their names begin with `name`.
     pub fn start(name: &str) -> io::Result<Disk> {
         Ok(Disk {
-            writes: start_thread(format!("{name}-sync"))?,
-            reads: start_thread(format!("{name}-read"))?,
+            writes: start_thread(format!("{name}-sync"), STACK, 0)?,
+            reads: start_thread(format!("{name}-read"), STACK, 0)?,
+            cleaner: None,
+            name: name.to_owned(),
         })
     }
 
@@ -68,6 +79,15 @@ impl Disk {
 
     pub fn write(&self, context: JobContext, path: PathBuf, content: Bytes) {
         submit(&self.writes, Job::Write { context, path, content });
+    }
+
+    pub fn clean(&mut self, cleaning: Box<Cleaning>, bytes: u64, to: Sender<Mail>) -> io::Result<()> {
+        let thread = match self.cleaner.take() {
+            Some(thread) => thread,
+            None => start_thread(format!("{}-clean", self.name), CLEANER_STACK, CLEANER_NICENESS)?,
+        };
+        submit(self.cleaner.insert(thread), Job::Clean { cleaning, bytes, to });
+        Ok(())
     }
 
     pub fn warm(&self, slice: FileSlice, connection: ConnectionId, to: Sender<Mail>) {
@@ -80,9 +100,13 @@ fn submit(to: &mpsc::Sender<Job>, job: Job) {
     let _ = to.send(job);
 }
 
-fn start_thread(name: String) -> io::Result<mpsc::Sender<Job>> {
+fn start_thread(name: String, stack: usize, niceness: i32) -> io::Result<mpsc::Sender<Job>> {
     let (jobs, queue) = mpsc::channel::<Job>();
-    thread::Builder::new().name(name).stack_size(STACK).spawn(move || queue.into_iter().for_each(run_job))?;
+    thread::Builder::new().name(name).stack_size(stack).spawn(move || {
+        // On Linux this concerns only the calling thread. If it fails, the thread keeps its priority.
+        let _ = rustix::process::nice(niceness);
+        queue.into_iter().for_each(run_job);
+    })?;
     Ok(jobs)
 }
 
@@ -100,6 +124,10 @@ fn run_job(job: Job) {
         Job::Write { context, path, content } => {
             let result = context.file_system.write_atomically(&path, &content);
             context.finish(result);
+        }
+        Job::Clean { mut cleaning, bytes, to } => {
+            cleaning.run(bytes);
+            to.send(Mail::Event(Event::Cleaned(cleaning)));
         }
         Job::Warm { slice, connection, to } => {
             warm(&slice);

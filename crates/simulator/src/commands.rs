@@ -8,6 +8,7 @@ use types::TopicIdPartition;
 
 use crate::coverage::Coverage;
 use crate::faults::Fault;
+use crate::invariants::compaction;
 use crate::model::Model;
 
 pub enum Command {
@@ -128,6 +129,9 @@ impl ClientContext<'_> {
         if let Some((topic_id, partitions)) = self.model.offsets_topic.filter(|_| self.random.one_in(5)) {
             let partition = self.random.below(partitions.max(1) as u64) as i32;
             return Some((Str::from_static("__consumer_offsets"), TopicIdPartition { topic_id, partition }));
+        }
+        if let Some(id) = self.model.compaction.partition.filter(|_| self.random.one_in(6)) {
+            return Some((Str::from_static(compaction::TOPIC), id));
         }
         let live = self.model.live_topics().into_iter();
         let live: Vec<usize> = live.filter(|at| !self.model.topics[*at].is_reused).collect();

@@ -47,6 +47,7 @@ impl World {
             Effect::WriteFile { token, directory, path, content } => {
                 self.schedule_disk_job(machine, actor, Job::Write { token, directory, path, content });
             }
+            Effect::Clean { cleaning, bytes } => self.schedule_cleaning(machine, actor, cleaning, bytes),
             Effect::WakeAt { monotonic_us } => {
                 if let Some(node) = &mut self.machines[machine].node {
                     node.wake_at[actor] = monotonic_us;

@@ -9,6 +9,7 @@ pub mod run;
 
 mod added_broker;
 mod audit;
+mod cleaning;
 mod clients;
 mod clock;
 mod commands;

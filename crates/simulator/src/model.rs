@@ -11,6 +11,7 @@ use types::{TopicIdPartition, Uuid};
 use crate::fault_periods::FaultPeriods;
 use crate::invariants::added_broker::{AddedBroker, Registrations};
 use crate::invariants::commits::Commits;
+use crate::invariants::compaction;
 use crate::invariants::confirmed_topics::ConfirmedTopics;
 use crate::invariants::deliveries::Deliveries;
 use crate::invariants::exactly_once::ExactlyOnce;
@@ -122,6 +123,7 @@ pub struct Model {
     pub sent: Vec<Sent>,
     pub logs: BTreeMap<TopicIdPartition, Log>,
     pub commits: Commits,
+    pub compaction: compaction::History,
     pub deliveries: Deliveries,
     pub exactly_once: ExactlyOnce,
     pub ownership: Ownership,

@@ -309,7 +309,8 @@ fn add_clients_of_cluster(world: &mut World, random: &mut Random) {
     add_programs(world, random, programs);
 }
 
-fn add_programs(world: &mut World, random: &mut Random, programs: Vec<Box<dyn Program>>) {
+fn add_programs(world: &mut World, random: &mut Random, mut programs: Vec<Box<dyn Program>>) {
+    programs.extend(crate::cleaning::clients(random));
     for (number, program) in programs.into_iter().enumerate() {
         world.clients.push(Client { program, link: None, random: random.fork(), token: 0 });
         let at = 300_000 + random.below(SECOND);
@@ -363,6 +364,7 @@ impl World {
             self.model.violation(text);
         }
         self.active_machines().into_iter().for_each(|machine| self.check_retention(machine));
+        self.active_machines().into_iter().for_each(|machine| self.check_compacted_log(machine));
         if self.is_cluster() {
             return self.compare();
         }

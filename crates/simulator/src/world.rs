@@ -105,6 +105,8 @@ pub enum NodeEvent {
     Tick(u64),
     /// The disk worker carries out this job.
     Disk(Job),
+    /// The worker of the cleaner does a step of this many bytes.
+    Clean(Box<storage::Cleaning>, u64),
     Dialed(ConnectionId),
     DialFailed(ConnectionId),
     DiskDone {
@@ -352,6 +354,7 @@ impl World {
                 self.step(machine, actor, Event::Tick);
             }
             NodeEvent::Disk(job) => self.run_disk_job(machine, actor, job),
+            NodeEvent::Clean(cleaning, bytes) => self.run_cleaning(machine, actor, cleaning, bytes),
             NodeEvent::Dialed(connection) => self.step(machine, actor, Event::Dialed { connection }),
             NodeEvent::DialFailed(connection) => {
                 let reason = "connection refused".to_owned();

@@ -13,6 +13,7 @@ use crate::error::{AtPath, Error, Result, read_existing};
 pub const RECOVERY_POINT: &str = "recovery-point-offset-checkpoint";
 pub const LOG_START_OFFSET: &str = "log-start-offset-checkpoint";
 pub const HIGH_WATERMARK: &str = "replication-offset-checkpoint";
+pub const CLEANER_OFFSET: &str = "cleaner-offset-checkpoint";
 pub const LEADER_EPOCH: &str = "leader-epoch-checkpoint";
 
 /// One line of an offset checkpoint.

@@ -1,10 +1,11 @@
-//! Partition logs on disk, in Kafka's layout: segments, indexes, producer state, recovery and retention.
+//! Partition logs on disk, in Kafka's layout: segments, indexes, producer state, recovery, retention and compaction.
 //!
 //! `LogDirectory` is one entry of `log.dirs`. It opens `Log`s, which are plain values that their owner keeps. All calls
 //! are synchronous. A log only plans its syncs (`FlushPlan`), because they block; the caller picks the thread that runs
 //! the plan.
 
 mod checkpoint;
+mod cleaner;
 mod config;
 mod directory;
 mod error;
@@ -16,9 +17,10 @@ mod producer;
 mod segment;
 
 pub use checkpoint::{
-    HIGH_WATERMARK, LEADER_EPOCH, LOG_START_OFFSET, PartitionOffset, RECOVERY_POINT, format_offsets,
-    read_epochs, read_offsets, write_offsets,
+    CLEANER_OFFSET, HIGH_WATERMARK, LEADER_EPOCH, LOG_START_OFFSET, PartitionOffset, RECOVERY_POINT,
+    format_offsets, read_epochs, read_offsets, write_offsets,
 };
+pub use cleaner::{Cleaning, CleaningOptions, CleaningStatistics};
 pub use config::LogConfig;
 pub use directory::{
     CleanShutdown, DirectoryCheckpoints, LogDirectory, MetaProperties, OpenError, PartitionDirectory,
@@ -26,8 +28,8 @@ pub use directory::{
 pub use error::{AppendError, Error, ReadError, Result, is_disk_full};
 pub use leader_epochs::{EpochEnd, LeaderEpochs};
 pub use log::{
-    AppendContext, Appended, FlushPlan, FlushedTo, FollowerAppended, Log, LogOptions, Marker, Opened, Read,
-    RetentionResult, TimestampAndOffset, UNCERTAIN_OFFSET_FILE,
+    AppendContext, Appended, Cleanable, CleaningStep, FlushPlan, FlushedTo, FollowerAppended, Log,
+    LogOptions, Marker, Opened, Read, RetentionResult, TimestampAndOffset, UNCERTAIN_OFFSET_FILE,
 };
 pub use names::{DirectoryKind, parse_partition_directory, partition_directory};
 pub use producer::{

@@ -9,6 +9,8 @@ pub const LOG: &str = ".log";
 pub const OFFSET_INDEX: &str = ".index";
 pub const TIME_INDEX: &str = ".timeindex";
 pub const TRANSACTION_INDEX: &str = ".txnindex";
+/// The files of a segment. The `.log` file comes first.
+pub const SEGMENT_FILES: [&str; 4] = [LOG, OFFSET_INDEX, TIME_INDEX, TRANSACTION_INDEX];
 pub const SNAPSHOT: &str = ".snapshot";
 pub const DELETED: &str = ".deleted";
 pub const CLEANED: &str = ".cleaned";

@@ -1,5 +1,5 @@
 //! Damaged log directories: files are cut, extended, changed, deleted or swapped. Opening such a directory either
-//! fails or gives a log that can be read, appended to and opened again. Batches that recovery has verified are served
+//! fails or gives a log that can be read, appended to, cleaned and opened again. Batches that recovery has verified are served
 //! with the right checksums.
 
 #[path = "../../../fuzz/fuzzing.rs"]
@@ -242,6 +242,10 @@ fn append_and_reopen(
     }
     if random.one_in(2) {
         let _ = log.truncate_to(Offset(random.below(end.0.clamp(1, 1000) as u64) as i64), 0);
+    }
+    if random.one_in(2) {
+        log.set_config(Arc::new(LogConfig { compact: true, ..LogConfig::clone(&config()) }));
+        let _ = support::clean(&mut log, &support::cleaning_options(0));
     }
     let _ = log.apply_retention(0, log.end_offset());
     let _ = log.remove_deleted(i64::MAX);

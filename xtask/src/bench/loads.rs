@@ -4,8 +4,10 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
+use records::Codec;
 
 use super::MeasuredSystem;
+use super::cleaning::clean;
 use super::floor::Floor;
 use super::run::{Bench, Figure, less, measured, more};
 use super::transactions;
@@ -69,6 +71,16 @@ pub const LOADS: &[Load] = &[
         run: |b, p| transactions::commit(b, p, 10, 10),
     },
     Load { name: "transactions-ids", about: "100,000 transactional ids", run: transactions::many_ids },
+    Load {
+        name: "clean-plain",
+        about: "compaction of 1 KiB records, half of them overwritten",
+        run: |b, p| clean(b, p, Codec::None),
+    },
+    Load {
+        name: "clean-zstd",
+        about: "the same with zstd; the floor decompresses everything once and compresses half",
+        run: |b, p| clean(b, p, Codec::Zstd),
+    },
     Load { name: "members", about: "1,000 members join one group", run: members },
     Load { name: "commits", about: "1,000,000 offset commits", run: commits },
     Load { name: "reload", about: "a start that reads 10,000,000 offset commits of one group", run: reload },

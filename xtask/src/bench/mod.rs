@@ -1,6 +1,7 @@
 //! `cargo xtask bench`: runs the loads against Barnabas, Apache Kafka and the machine's floor, in turn on one
 //! machine. Writes the table and the plot of `docs/BENCHMARKS.md`.
 
+mod cleaning;
 mod cluster;
 mod floor;
 mod loads;
@@ -55,6 +56,9 @@ pub struct BenchArguments {
     /// Size of the data, in GiB, with which a killed broker starts again
     #[arg(long, default_value_t = 10)]
     recovery_gib: u64,
+    /// Size of the values, in GiB, in the log that is cleaned
+    #[arg(long, default_value_t = 10)]
+    cleaning_gib: u64,
     /// Fill the page cache with this many GiB first, so that no broker pays for the first use of memory [default: all
     /// free memory]
     #[arg(long)]
@@ -103,7 +107,7 @@ impl BenchArguments {
         let bench = Bench {
             load_client: install::go("bench/load", "load")?,
             floor: install::rust("bench/floor", "bench-floor")?,
-            sizes: Sizes::new(self.quick, self.recovery_gib),
+            sizes: Sizes::new(self.quick, self.recovery_gib, self.cleaning_gib),
             shards: self.shards,
             folder: folder.clone(),
         };

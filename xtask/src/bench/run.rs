@@ -22,6 +22,7 @@ pub struct Sizes {
     pub commits: u64,
     pub reloaded_commits: u64,
     pub recovery_bytes: u64,
+    pub cleaning_bytes: u64,
     /// How often a node of Barnabas is killed or suspended. Kafka takes seconds each time, so it has fewer faults.
     pub faults: usize,
     pub kafka_faults: usize,
@@ -32,7 +33,7 @@ pub struct Sizes {
 }
 
 impl Sizes {
-    pub fn new(quick: bool, recovery_gib: u64) -> Sizes {
+    pub fn new(quick: bool, recovery_gib: u64, cleaning_gib: u64) -> Sizes {
         if quick {
             return Sizes {
                 bytes: 64 << 20,
@@ -43,6 +44,7 @@ impl Sizes {
                 commits: 10_000,
                 reloaded_commits: 100_000,
                 recovery_bytes: 64 << 20,
+                cleaning_bytes: 64 << 20,
                 faults: 5,
                 kafka_faults: 1,
                 controllers: 3,
@@ -58,6 +60,7 @@ impl Sizes {
             commits: 1_000_000,
             reloaded_commits: 10_000_000,
             recovery_bytes: recovery_gib << 30,
+            cleaning_bytes: cleaning_gib << 30,
             faults: 200,
             kafka_faults: 3,
             controllers: 50,

@@ -7,25 +7,27 @@ use crate::partitions::Slot;
 
 impl Shard {
     pub(crate) fn apply_retention(&mut self, turn: &mut Turn) {
-        let now_ms = turn.now.wall_ms;
         for slot in self.partitions.all_slots() {
-            let Some(partition) = self.partitions.at_mut(slot).filter(|partition| !partition.offline) else {
-                continue;
-            };
-            let high_watermark = partition.replica.high_watermark();
-            match partition.log.stored.apply_retention(now_ms, high_watermark) {
-                Ok(retained) if retained.deleted_segments > 0 => {
-                    let text = format!(
-                        "{}: retention deleted {} segments",
-                        partition.name(),
-                        retained.deleted_segments
-                    );
-                    turn.log(Level::Info, text);
-                    self.partitions.mark_changed(slot);
-                }
-                Ok(_) => {}
-                Err(error) => self.on_log_error(turn, slot, &error),
+            self.apply_retention_to(turn, slot);
+        }
+    }
+
+    /// Skips a log that is being cleaned, because the pass would have to begin again.
+    pub(crate) fn apply_retention_to(&mut self, turn: &mut Turn, slot: Slot) {
+        let Some(partition) = self.partitions.at_mut(slot) else { return };
+        if partition.offline || partition.log.stored.is_being_cleaned() {
+            return;
+        }
+        let high_watermark = partition.replica.high_watermark();
+        match partition.log.stored.apply_retention(turn.now.wall_ms, high_watermark) {
+            Ok(retained) if retained.deleted_segments > 0 => {
+                let text =
+                    format!("{}: retention deleted {} segments", partition.name(), retained.deleted_segments);
+                turn.log(Level::Info, text);
+                self.partitions.mark_changed(slot);
             }
+            Ok(_) => {}
+            Err(error) => self.on_log_error(turn, slot, &error),
         }
     }
 

@@ -47,6 +47,7 @@ impl Shard {
             Message::RecoveryPointsWritten { directory, sequence } => {
                 self.on_recovery_points_written(directory, sequence);
             }
+            Message::CleanerPermit(message) => self.on_permit_message(turn, shard, message),
             Message::Checkpoint(part) => self.on_checkpoint_part(turn, shard, part),
             // All other messages are exchanged with the quorum only.
             _ => {}

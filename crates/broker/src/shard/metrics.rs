@@ -16,6 +16,7 @@ impl Shard {
         let files = &self.partitions.files;
         (metrics.log_files, metrics.log_files_max) = (files.total() as u64, files.max() as u64);
         metrics.log_files_closed_for_others = files.closed_for_others;
+        metrics.cleaner = self.cleaner_metrics(turn);
         metrics.purgatory_produce = self.requests.produces.len() as u64;
         metrics.purgatory_fetch =
             (self.requests.fetches.len() + self.replication.replica_fetches.len()) as u64;

@@ -2,6 +2,7 @@
 //! partitions of internal topics. `step` handles one event. `end_of_turn` runs after the last event of a turn
 //! and completes requests that waited for a change.
 
+mod cleaner;
 mod hanging_transactions;
 mod housekeeping;
 mod image;
@@ -68,6 +69,7 @@ pub struct Shard {
     pub(crate) coordinators: crate::coordinators::Coordinators,
     pub(crate) producer_ids: crate::handlers::init_producer_id::ProducerIds,
     pub(crate) transactions: crate::transactions::Transactions,
+    cleaner: cleaner::Cleaner,
     image: image::ImageState,
     hanging_transactions: hanging_transactions::HangingTransactions,
     timers: timers::Timers,
@@ -94,6 +96,7 @@ impl Shard {
             coordinators: crate::coordinators::Coordinators::new(&node),
             producer_ids: Default::default(),
             transactions: crate::transactions::Transactions::new(&node, &random),
+            cleaner: Default::default(),
             image: Default::default(),
             hanging_transactions: Default::default(),
             timers: Default::default(),
@@ -120,6 +123,7 @@ impl Shard {
             Event::Dialed { .. } | Event::DialFailed { .. } => {}
             Event::Message { from, message } => self.on_message(&mut turn, from, message),
             Event::DiskDone { token, result } => self.on_disk_done(&mut turn, token, result),
+            Event::Cleaned(cleaning) => self.cleaner.on_step_done(cleaning),
             Event::Tick => self.on_tick(&mut turn),
             Event::ListenerOpened { id, listener } => {
                 drop(self.requests.later_listeners.insert(id, listener))
@@ -147,6 +151,7 @@ impl Shard {
         self.producer_ids.request_block_if_needed(&mut turn);
         self.run_fetchers(&mut turn);
         self.run_moves(&mut turn);
+        self.run_cleaner(&mut turn);
         self.send_alterations(&mut turn);
         self.send_directory_assignments(&mut turn);
         self.limit_open_files(&mut turn);

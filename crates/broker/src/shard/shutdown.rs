@@ -22,6 +22,7 @@ impl Shard {
         }
         self.stop_fetchers(turn);
         self.transactions.on_shutdown(turn);
+        self.stop_cleaner();
         let mut not_closed = self.close_logs(turn);
         not_closed.extend(self.sync_names_before_stop(turn));
         not_closed.extend(self.unrecovered_directories());
@@ -110,6 +111,7 @@ impl Shard {
                 match kind {
                     CheckpointKind::RecoveryPoint => started.directory.write_recovery_points(&entries)?,
                     CheckpointKind::LogStart => started.directory.write_start_offsets(&entries)?,
+                    CheckpointKind::FirstDirty => started.directory.write_first_dirty_offsets(&entries)?,
                     CheckpointKind::HighWatermark => started.directory.write_high_watermarks(&entries)?,
                 }
             }

@@ -18,6 +18,7 @@ enum Kind {
     RecoveryPointsSoon,
     FailedCheckpoints,
     LogStarts,
+    CleanerOffsets,
     HighWatermarks,
     InSync,
     HangingTransactions,
@@ -50,6 +51,11 @@ impl Timers {
     /// Requests all checkpoint files to be written at this time, unless a time is already set.
     pub fn checkpoints_by(&mut self, due_us: u64) {
         self.due.entry(Kind::FailedCheckpoints).or_insert(due_us);
+    }
+
+    /// Requests the cleaner's checkpoint to be written at this time, unless a time is already set.
+    pub fn cleaner_offsets_by(&mut self, due_us: u64) {
+        self.due.entry(Kind::CleanerOffsets).or_insert(due_us);
     }
 
     fn take_due(&mut self, now_us: u64) -> Option<Kind> {
@@ -89,8 +95,10 @@ impl Shard {
             Kind::HangingTransactions => {
                 i64::from(settings.transaction_abort_timed_out_transaction_cleanup_interval_ms)
             }
-            // These timers are set by appends, flushes and failed writes.
-            Kind::FlushByTime | Kind::RecoveryPointsSoon | Kind::FailedCheckpoints => return,
+            // These timers are set by appends, flushes, the cleaner and failed writes.
+            Kind::FlushByTime | Kind::RecoveryPointsSoon | Kind::CleanerOffsets | Kind::FailedCheckpoints => {
+                return;
+            }
         };
         self.timers.due.insert(kind, turn.after_ms(after_ms.max(1)));
     }
@@ -108,6 +116,7 @@ impl Shard {
                 Kind::RecoveryPoints => self.checkpoint(turn, CheckpointKind::RecoveryPoint),
                 Kind::RecoveryPointsSoon => self.checkpoint_at_once(turn, CheckpointKind::RecoveryPoint),
                 Kind::FailedCheckpoints => self.rewrite_checkpoints(turn),
+                Kind::CleanerOffsets => self.checkpoint_at_once(turn, CheckpointKind::FirstDirty),
                 Kind::LogStarts => self.checkpoint(turn, CheckpointKind::LogStart),
                 Kind::InSync => self.shrink_in_sync_sets(turn),
                 Kind::HangingTransactions => self.check_hanging_transactions(turn),

@@ -62,6 +62,7 @@ impl Shard {
             self.replication.alterations.next_deadline(),
             self.logs.assignments.next_deadline(),
             self.logs.moves.next_deadline(),
+            self.cleaner.next_deadline(),
         ];
         let Some(next) = deadlines.into_iter().flatten().min() else { return };
         // A wake-up that comes too early is harmless. So a new one is requested only if it is earlier than

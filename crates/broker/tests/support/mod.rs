@@ -432,7 +432,7 @@ impl Node {
                 Effect::NoReply { .. } => self.silences += 1,
                 Effect::Close { connection } => self.closed.push(connection),
                 Effect::Send { to, message } => self.mail.push_back((own, to, message)),
-                Effect::Flush { .. } | Effect::WriteFile { .. } if self.hold_disk => {
+                Effect::Flush { .. } | Effect::WriteFile { .. } | Effect::Clean { .. } if self.hold_disk => {
                     self.held.push((shard, effect))
                 }
                 Effect::Flush { token, files, directories, .. } => {
@@ -444,6 +444,11 @@ impl Node {
                 Effect::WriteFile { token, path, content, .. } => {
                     self.files.write_atomically(&path, &content).unwrap();
                     self.disk_done(shard, token);
+                }
+                Effect::Clean { mut cleaning, bytes } => {
+                    cleaning.run(bytes);
+                    self.disk_worked = true;
+                    self.step(shard, Event::Cleaned(cleaning));
                 }
                 Effect::WakeAt { monotonic_us } => self.wake_at[shard] = monotonic_us,
                 Effect::Log { text, .. } => self.log.push(text),

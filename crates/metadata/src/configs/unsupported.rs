@@ -11,7 +11,6 @@ use super::registry::{Scope, lookup};
 use super::static_config::StaticConfig;
 use super::synonyms::{of_broker_config, without_listener_prefix};
 
-const NO_COMPACTION: &str = "log compaction is not implemented, all records are kept";
 const NO_TIERED_STORAGE: &str = "tiered storage is not supported";
 
 /// The reasons for a warning, each with its broker configs. A name that ends with `*` matches all names with this
@@ -48,18 +47,6 @@ const BROKER: &[(&str, &[&str])] = &[
             "group.coordinator.cached.buffer.max.bytes",
             "group.coordinator.threads",
             "offsets.load.buffer.size",
-        ],
-    ),
-    (
-        NO_COMPACTION,
-        &[
-            "log.cleaner.backoff.ms",
-            "log.cleaner.dedupe.buffer.size",
-            "log.cleaner.delete.retention.ms",
-            "log.cleaner.enable",
-            "log.cleaner.io.*",
-            "log.cleaner.min.*",
-            "log.cleaner.threads",
         ],
     ),
     (
@@ -123,7 +110,6 @@ const BROKER: &[(&str, &[&str])] = &[
 ];
 
 const TOPIC: &[(&str, &[&str])] = &[
-    (NO_COMPACTION, &["delete.retention.ms", "min.cleanable.dirty.ratio", "min.compaction.lag.ms"]),
     (NO_TIERED_STORAGE, &["local.retention.*", "remote.*"]),
     ("files are not preallocated", &["preallocate"]),
 ];

@@ -182,6 +182,7 @@ impl MemoryFileSystem {
     }
 
     /// Size of the part at a file's beginning that every crash keeps. `None` if a crash may lose the file's name.
+    /// A durable name that a `.swap` file has taken over stays durable, because a crash leaves one of the two files.
     pub fn durable_size(&self, path: &Path) -> Option<u64> {
         self.state().tree.durable_size(path)
     }

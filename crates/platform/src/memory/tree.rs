@@ -202,7 +202,15 @@ impl Tree {
         let mut at = 0;
         for name in names(path) {
             let directory = self.directory(at).ok()?;
-            if directory.unsynced.iter().any(|change| change.touches(name)) {
+            let mut changes = directory.unsynced.iter().filter(|change| change.touches(name));
+            let is_durable = match (changes.next(), changes.next_back()) {
+                (None, _) => true,
+                (Some(NameChange::Unlink { .. }), Some(NameChange::Rename { from, .. })) => {
+                    from.strip_suffix(".swap") == Some(name)
+                }
+                _ => false,
+            };
+            if !is_durable {
                 return None;
             }
             at = *directory.names.get(name)?;

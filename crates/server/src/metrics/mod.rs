@@ -1,5 +1,6 @@
 //! Collects the metrics of all threads on request, and writes them as text.
 
+mod cleaner;
 mod cluster;
 mod names;
 mod process;
@@ -35,6 +36,7 @@ impl Scrape {
         let out = &mut Exposition::new(out);
         names::write(self, out)?;
         transactions::write(self, out)?;
+        cleaner::write(&self.metrics.cleaner, out)?;
         topics::write(self, out)?;
         cluster::write(self, out)?;
         process::write(out)

@@ -66,6 +66,11 @@ impl<A: Actor> Reactor<A> {
             Effect::WriteFile { token, directory, path, content } => {
                 self.disk.write(self.job_context(token, directory), path, content)
             }
+            Effect::Clean { cleaning, bytes } => {
+                if let Err(error) = self.disk.clean(cleaning, bytes, self.own.clone()) {
+                    self.notify(Notice::Fatal(format!("cannot start a thread for the log cleaner: {error}")));
+                }
+            }
             Effect::WakeAt { monotonic_us } => self.wake_at_us = Some(monotonic_us),
             Effect::Metrics(metrics) => {
                 self.traffic.request_bytes = self.held.all() as i64;

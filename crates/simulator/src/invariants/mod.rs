@@ -2,6 +2,7 @@
 
 pub mod added_broker;
 pub mod commits;
+pub mod compaction;
 pub mod confirmed_topics;
 pub mod contents;
 pub mod coordinator_timeouts;

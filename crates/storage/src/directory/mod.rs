@@ -16,7 +16,9 @@ pub use clean_shutdown::CleanShutdown;
 pub use meta_properties::MetaProperties;
 pub use partitions::PartitionDirectory;
 
-use crate::checkpoint::{self, HIGH_WATERMARK, LOG_START_OFFSET, PartitionOffset, RECOVERY_POINT};
+use crate::checkpoint::{
+    self, CLEANER_OFFSET, HIGH_WATERMARK, LOG_START_OFFSET, PartitionOffset, RECOVERY_POINT,
+};
 use crate::error::{AtPath, Error, Result};
 
 const LOCK: &str = ".lock";
@@ -42,6 +44,7 @@ pub struct DirectoryCheckpoints {
     pub recovery_points: Option<BTreeMap<TopicPartition, Offset>>,
     pub start_offsets: BTreeMap<TopicPartition, Offset>,
     pub high_watermarks: BTreeMap<TopicPartition, Offset>,
+    pub first_dirty_offsets: BTreeMap<TopicPartition, Offset>,
     /// Errors of checkpoint files that could not be parsed, which the caller logs as warnings.
     pub unreadable: Vec<String>,
 }
@@ -133,6 +136,7 @@ impl LogDirectory {
             }
         };
         let (recovery, start, high) = (read(RECOVERY_POINT)?, read(LOG_START_OFFSET)?, read(HIGH_WATERMARK)?);
+        points.first_dirty_offsets = read(CLEANER_OFFSET)?.unwrap_or_default();
         let size = self.file_system.file_size(&self.path.join(RECOVERY_POINT)).unwrap_or(0);
         points.recovery_points = recovery.filter(|_| size > 0);
         points.start_offsets = start.unwrap_or_default();
@@ -149,6 +153,10 @@ impl LogDirectory {
     /// Writes the start offsets of the partitions that start above the base offset of their first segment.
     pub fn write_start_offsets(&self, entries: &[PartitionOffset]) -> Result<()> {
         checkpoint::write_offsets(&*self.file_system, &self.path.join(LOG_START_OFFSET), entries)
+    }
+
+    pub fn write_first_dirty_offsets(&self, entries: &[PartitionOffset]) -> Result<()> {
+        checkpoint::write_offsets(&*self.file_system, &self.path.join(CLEANER_OFFSET), entries)
     }
 
     pub fn write_high_watermarks(&self, entries: &[PartitionOffset]) -> Result<()> {

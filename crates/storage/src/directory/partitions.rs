@@ -100,7 +100,9 @@ impl LogDirectory {
             topic_id: found.topic_id,
             ..self.log_options(partition, config, now_ms)
         };
-        Log::open(options)
+        let (mut log, opened) = Log::open(options)?;
+        log.set_first_dirty_offset(points.first_dirty_offsets.get(partition).copied().unwrap_or_default());
+        Ok((log, opened))
     }
 
     /// Creates a log. Fails if the directory exists and belongs to another topic, or has records but no topic id.

@@ -278,6 +278,7 @@ impl Log {
     /// As `close`, but `sync` decides when the files are synced: at once, or together with the whole log directory. In
     /// both cases the files must be synced before any checkpoint is written.
     pub fn close_with(&mut self, now_ms: i64, sync: impl FnOnce(&FlushPlan) -> Result<()>) -> Result<()> {
+        self.abandon_cleaning()?;
         let folder = &self.folder;
         let active = self.segments.back_mut().expect("a log has a segment");
         if active.has_surplus() {

@@ -4,6 +4,8 @@
 //! always a segment. Segments are sorted, and the last one is active.
 
 mod append;
+mod cleaning;
+mod dirty;
 mod flush;
 mod gaps;
 mod lookup;
@@ -13,6 +15,7 @@ mod recover;
 mod retention;
 mod roll;
 mod snapshots;
+mod swap;
 mod transactions;
 mod truncate;
 
@@ -24,6 +27,8 @@ use platform::{File, Random};
 use types::{LeaderEpoch, Offset, TopicPartition, Uuid};
 
 pub use append::{AppendContext, Appended, FollowerAppended, Marker};
+pub use cleaning::CleaningStep;
+pub use dirty::Cleanable;
 pub use flush::{FlushPlan, FlushedTo};
 pub use gaps::UNCERTAIN_OFFSET_FILE;
 pub(crate) use gaps::mark_uncertain;
@@ -55,6 +60,9 @@ pub struct Log {
     flushed_offset: Offset,
     /// See `Log::first_uncertain_offset`. As long as it is set, recovery begins at this offset.
     first_uncertain_offset: Option<Offset>,
+    /// See `Log::first_dirty_offset`.
+    first_dirty_offset: Offset,
+    running_pass: Option<Box<cleaning::RunningPass>>,
     epochs: LeaderEpochs,
     producers: ProducerState,
     /// The offsets of the `.snapshot` files, sorted.
@@ -189,6 +197,11 @@ impl Log {
     /// Index of the segment that contains the offset, or of the first segment if the offset is below all of them.
     fn segment_of(&self, offset: Offset) -> usize {
         self.segments.partition_point(|segment| segment.base <= offset).saturating_sub(1)
+    }
+
+    /// The base offset of the next segment, or the log end offset for the active one.
+    fn segment_end(&self, index: usize) -> Offset {
+        self.segments.get(index + 1).map_or(self.end_offset, |next| next.base)
     }
 
     /// A segment and the directory of its files, borrowed separately.

@@ -9,13 +9,12 @@ use types::{Offset, TopicPartition, Uuid};
 
 use super::Log;
 use super::gaps::UNCERTAIN_OFFSET_FILE;
+use super::swap::finish_swaps;
 use crate::checkpoint::{self, LEADER_EPOCH};
 use crate::config::LogConfig;
 use crate::error::{AtPath, Error, Result};
 use crate::leader_epochs::LeaderEpochs;
-use crate::names::{
-    CLEANED, DELETED, LOG, OFFSET_INDEX, SNAPSHOT, SWAP, TIME_INDEX, TRANSACTION_INDEX, parse_segment_file,
-};
+use crate::names::{LOG, OFFSET_INDEX, SNAPSHOT, TIME_INDEX, TRANSACTION_INDEX, parse_segment_file};
 use crate::partition_metadata;
 use crate::producer::ProducerState;
 use crate::segment::{Folder, Segment, TransactionIndex};
@@ -113,6 +112,8 @@ impl Log {
             recovery_point,
             flushed_offset: recovery_point,
             first_uncertain_offset: None,
+            first_dirty_offset: Offset::ZERO,
+            running_pass: None,
             epochs: LeaderEpochs::new(epochs.unwrap_or_default()),
             producers: ProducerState::default(),
             snapshots: listing.snapshots.iter().copied().collect(),
@@ -197,71 +198,4 @@ impl DirectoryListing {
 fn names(folder: &Folder) -> Result<Vec<String>> {
     let entries = folder.file_system.read_directory(&folder.path).at_path(|| folder.path.clone())?;
     Ok(entries.into_iter().map(|entry| entry.name).collect())
-}
-
-/// Finishes deletions and replacements that a shutdown has interrupted: removes `.deleted` and `.cleaned` files, and
-/// renames `.swap` files to replace the originals. Returns true if names have changed.
-fn finish_swaps(folder: &Folder, names: &[String]) -> Result<bool> {
-    let directory = &folder.path;
-    let (mut swaps, mut lowest_cleaned) = (Vec::new(), Offset(i64::MAX));
-    let mut remove = Vec::new();
-    for name in names {
-        if name.ends_with(DELETED) && !name.ends_with(".checkpoint.deleted") {
-            remove.push(name.clone());
-        } else if let Some(plain) = name.strip_suffix(CLEANED) {
-            lowest_cleaned = parse_base_offset(plain).map_or(lowest_cleaned, |base| lowest_cleaned.min(base));
-            remove.push(name.clone());
-        } else if let Some(plain) = name.strip_suffix(SWAP) {
-            swaps.extend(parse_base_offset(plain).map(|base| (base, plain.to_owned())));
-        }
-    }
-    // Each `.swap` file at or above the lowest `.cleaned` file belongs to a replacement that was not complete. Its
-    // originals all still exist, so the `.swap` file is removed.
-    let (dropped, complete): (Vec<_>, Vec<_>) =
-        swaps.into_iter().partition(|(base, _)| *base >= lowest_cleaned);
-    remove.extend(dropped.into_iter().map(|(_, plain)| format!("{plain}{SWAP}")));
-    if remove.is_empty() && complete.is_empty() {
-        return Ok(false);
-    }
-    for name in remove {
-        let path = directory.join(name);
-        folder.file_system.remove_file(&path).at_path(|| path)?;
-    }
-    if complete.is_empty() {
-        return Ok(true);
-    }
-    remove_replaced(folder, &complete)?;
-    for (_, plain) in complete {
-        let (from, to) = (directory.join(format!("{plain}{SWAP}")), directory.join(plain));
-        folder.file_system.rename(&from, &to).at_path(|| from)?;
-    }
-    folder.file_system.sync_directory(directory).at_path(|| directory.clone())?;
-    Ok(true)
-}
-
-/// Removes the original segments that are replaced by the given `.swap` files.
-fn remove_replaced(folder: &Folder, swaps: &[(Offset, String)]) -> Result<()> {
-    let logs = swaps.iter().filter(|(_, plain)| plain.ends_with(LOG));
-    let (mut first, mut end) = (Offset(i64::MAX), Offset(i64::MIN));
-    for (base, plain) in logs {
-        first = first.min(*base);
-        end = end.max(super::recover::next_offset(folder, *base, &format!("{plain}{SWAP}"))?);
-    }
-    for entry in folder.file_system.read_directory(&folder.path).at_path(|| folder.path.clone())? {
-        let replaced = [LOG, OFFSET_INDEX, TIME_INDEX, TRANSACTION_INDEX]
-            .into_iter()
-            .find_map(|suffix| parse_segment_file(&entry.name, suffix))
-            .is_some_and(|base| base >= first && base < end);
-        if replaced {
-            let path = folder.path.join(&entry.name);
-            folder.file_system.remove_file(&path).at_path(|| path)?;
-        }
-    }
-    Ok(())
-}
-
-fn parse_base_offset(plain: &str) -> Option<Offset> {
-    [LOG, OFFSET_INDEX, TIME_INDEX, TRANSACTION_INDEX, SNAPSHOT]
-        .into_iter()
-        .find_map(|suffix| parse_segment_file(plain, suffix))
 }

@@ -68,7 +68,7 @@ impl Log {
     /// The position of the first batch in the segment that is not entirely below `upper_bound`, or the segment's
     /// size.
     fn end_position(&mut self, index: usize, upper_bound: Offset) -> Result<u32, ReadError> {
-        let next_base = self.segments.get(index + 1).map_or(self.end_offset, |next| next.base);
+        let next_base = self.segment_end(index);
         let (segment, folder) = self.segment(index)?;
         if upper_bound >= next_base {
             return Ok(segment.size);

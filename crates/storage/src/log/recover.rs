@@ -414,8 +414,8 @@ impl Log {
 }
 
 /// The offset after the last batch of a segment file, from the batch headers.
-pub(super) fn next_offset(folder: &Folder, base: Offset, name: &str) -> Result<Offset> {
-    let path = folder.path.join(name);
+pub(super) fn next_offset(folder: &Folder, base: Offset, suffix: &str) -> Result<Offset> {
+    let path = folder.file_path(base, suffix);
     let file = folder.file_system.open(&path, OpenMode::Read).at_path(|| path.clone())?;
     let end = file.size().at_path(|| path.clone())?;
     let (mut window, mut position, mut next) = (Window::for_headers(), 0, base);

@@ -5,7 +5,7 @@ use types::Offset;
 
 use super::Log;
 use crate::error::{ReadError, Result, had_room};
-use crate::names::{LOG, OFFSET_INDEX, TIME_INDEX, TRANSACTION_INDEX};
+use crate::names::SEGMENT_FILES;
 use crate::segment::Segment;
 
 impl Log {
@@ -47,6 +47,7 @@ impl Log {
             self.recovery_point = self.recovery_point.min(self.end_offset);
         }
         self.flushed_offset = self.flushed_offset.min(self.end_offset);
+        self.first_dirty_offset = self.first_dirty_offset.min(self.active_segment_base());
         self.start_offset = self.start_offset.min(self.end_offset);
         self.epochs.truncate_from_end(self.end_offset);
         self.drop_passed_uncertain_offset();
@@ -74,6 +75,7 @@ impl Log {
         self.recovery_point = self.recovery_point.min(offset);
         self.flushed_offset = offset;
         self.first_uncertain_offset = None;
+        self.first_dirty_offset = offset;
         self.epochs.clear();
         self.producers.clear();
         Ok(())
@@ -90,7 +92,7 @@ impl Log {
     pub(super) fn remove_last_segment(&mut self) -> Result<()> {
         self.folder.names_unsynced.set(true);
         let Some(segment) = self.segments.pop_back() else { return Ok(()) };
-        for suffix in [LOG, OFFSET_INDEX, TIME_INDEX, TRANSACTION_INDEX] {
+        for suffix in SEGMENT_FILES {
             self.folder.remove(segment.base, suffix)?;
         }
         Ok(())

@@ -159,6 +159,11 @@ impl<const N: usize> EntryFile<N> {
         self.unsynced = true;
     }
 
+    /// The entries that are only in memory.
+    pub(crate) fn unwritten_bytes(&self) -> &[u8] {
+        self.unwritten.as_flattened()
+    }
+
     pub(crate) fn has_unwritten(&self) -> bool {
         !self.unwritten.is_empty() || self.surplus
     }

@@ -49,7 +49,11 @@ impl Window {
     }
 
     pub(crate) fn for_headers() -> Window {
-        Window { size: HEADERS_WINDOW_SIZE, ..Window::for_batches() }
+        Window::of_size(HEADERS_WINDOW_SIZE)
+    }
+
+    pub(crate) fn of_size(size: usize) -> Window {
+        Window { size, ..Window::for_batches() }
     }
 
     /// Forgets the current file, so that another one can be read.
@@ -58,7 +62,7 @@ impl Window {
     }
 
     /// The bytes from `position` on: at least `count`, or fewer if the file ends before that.
-    fn bytes_from(
+    pub(crate) fn bytes_from(
         &mut self,
         file: &Arc<dyn File>,
         position: u64,

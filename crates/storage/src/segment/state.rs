@@ -164,7 +164,8 @@ impl Segment {
         let (base_offset, last_offset) = (header.base_offset(), header.last_offset());
         let (position, size) = (self.size, u32::try_from(header.size()).unwrap_or(u32::MAX));
         let mut largest = self.max_timestamp.unwrap_or(TimestampOffset { timestamp: -1, offset: self.base });
-        if header.max_timestamp() > largest.timestamp {
+        // A batch that the cleaner has emptied keeps its timestamp, but a search would find no record for it.
+        if header.max_timestamp() > largest.timestamp && header.record_count() != 0 {
             largest = TimestampOffset { timestamp: header.max_timestamp(), offset: last_offset };
         }
         self.max_timestamp = Some(largest);

@@ -6,7 +6,10 @@ use std::sync::Arc;
 
 use platform::{FileSystem, MemoryFileSystem};
 use records::{Batch, BatchBuilder, BatchOptions, Batches, Compression};
-use storage::{AppendContext, Appended, Log, LogConfig, LogOptions, Opened};
+use storage::{
+    AppendContext, Appended, CleaningOptions, CleaningStatistics, CleaningStep, Log, LogConfig, LogOptions,
+    Opened,
+};
 use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicPartition};
 
 pub const EPOCH: LeaderEpoch = LeaderEpoch(0);
@@ -112,4 +115,31 @@ pub fn read_all(log: &mut Log, from: Offset) -> Vec<(i64, String)> {
 pub fn names(system: &MemoryFileSystem) -> Vec<String> {
     let entries = system.read_directory("/data/t-0".as_ref()).unwrap();
     entries.into_iter().map(|entry| entry.name).collect()
+}
+
+/// Options for a pass that keeps tombstones for 100 ms.
+pub fn cleaning_options(now_ms: i64) -> CleaningOptions {
+    CleaningOptions {
+        now_ms,
+        delete_retention_ms: 100,
+        removes_expired: true,
+        map_bytes: 1 << 16,
+        map_load_factor: 0.9,
+        buffer_bytes: 300,
+        hash_key: [7; 16],
+    }
+}
+
+/// Runs one pass of the cleaner with all records committed. `None` if nothing is cleanable.
+pub fn clean(log: &mut Log, options: &CleaningOptions) -> storage::Result<Option<CleaningStatistics>> {
+    log.on_high_watermark(log.end_offset());
+    let Some(cleanable) = log.cleanable(log.end_offset(), 0, options.now_ms)? else { return Ok(None) };
+    let mut pass = log.begin_cleaning(&cleanable, options)?;
+    loop {
+        match log.continue_cleaning(&mut pass)? {
+            CleaningStep::Run => pass.run(700),
+            CleaningStep::Flush => log.flush(options.now_ms)?,
+            CleaningStep::Done | CleaningStep::Abandoned => return Ok(Some(pass.statistics())),
+        }
+    }
 }

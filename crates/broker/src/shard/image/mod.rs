@@ -2,7 +2,6 @@
 //! configurations.
 
 mod ack;
-mod compaction;
 mod config_warnings;
 
 use std::collections::BTreeMap;
@@ -40,7 +39,6 @@ pub(crate) struct ImageState {
     /// The configuration that was read last, with its topic: partitions of a topic are usually configured one
     /// after the other.
     pub topic_configs: Option<(Uuid, TopicConfigs)>,
-    pub compaction_warned: bool,
     pub warned_configs: config_warnings::WarnedConfigs,
 }
 
@@ -73,6 +71,7 @@ impl Shard {
             }
         }
         self.remove_old_checkpoints(turn);
+        self.configure_cleaner(turn);
         self.logs.lost.on_image();
         self.on_image_applied(turn, offset);
     }
@@ -108,7 +107,6 @@ impl Shard {
                 }
             }
         }
-        self.warn_of_compaction(turn, changes);
         self.on_broker_configs_changed(turn, old, changes);
         for resource in &changes.configs {
             match resource.resource_type {
@@ -242,6 +240,7 @@ impl Shard {
                 if !was_found {
                     added.awaits_recovery_points = self.awaited_recovery_points(index, &partition);
                 }
+                self.cleaner.on_configured(&added);
                 self.partitions.insert(added);
                 true
             }
@@ -306,6 +305,7 @@ impl Shard {
         self.abandon_coordinator(turn, slot);
         self.wake_watchers(turn, slot);
         self.cancel_move(turn, id);
+        self.cleaner.forget(id);
         let Some(partition) = self.partitions.remove(id) else { return };
         self.logs.checkpoints.on_log_removed(partition.log.stored.partition().clone());
         if is_planted(Planted::DeletedDirectoryReused) {
@@ -412,8 +412,12 @@ impl Shard {
             if let Some(partition) = self.partitions.at_mut(slot) {
                 partition.replica.min_in_sync_replicas =
                     usize::try_from(config.min_insync_replicas).unwrap_or(1);
+                if let Some(future) = &mut partition.future {
+                    future.log.set_config(Arc::clone(&for_log));
+                }
                 partition.log.stored.set_config(for_log);
                 partition.config = config;
+                self.cleaner.on_configured(partition);
                 partition.update_throttled();
                 partition.advance_high_watermark(turn.now);
                 self.partitions.mark_changed(slot);

@@ -1,5 +1,5 @@
-//! The checkpoint files of the log directories: recovery points, log start offsets and high watermarks. Each
-//! shard sends its entries to shard 0, which writes a file once it has the entries of all shards.
+//! The checkpoint files of the log directories: recovery points, log start offsets, high watermarks and first dirty
+//! offsets. Each shard sends its entries to shard 0, which writes a file once it has the entries of all shards.
 //!
 //! A log gets no records while a file may have a recovery point above its own, which a truncation or an earlier log of
 //! the same name has left. Otherwise the start after a crash would take unsynced records as synced.
@@ -71,8 +71,12 @@ enum Occasion {
 }
 
 /// In the order in which a shard sends them. Shards wait for the recovery points, which are written last.
-pub(crate) const KINDS: [CheckpointKind; 3] =
-    [CheckpointKind::LogStart, CheckpointKind::HighWatermark, CheckpointKind::RecoveryPoint];
+pub(crate) const KINDS: [CheckpointKind; 4] = [
+    CheckpointKind::FirstDirty,
+    CheckpointKind::LogStart,
+    CheckpointKind::HighWatermark,
+    CheckpointKind::RecoveryPoint,
+];
 
 impl Shard {
     /// Sends this shard's entries to shard 0. Shard 0 writes the files in its own periodic round.
@@ -169,7 +173,10 @@ impl Shard {
                 CheckpointKind::LogStart if log.start_offset() > log.first_segment_base() => {
                     log.start_offset()
                 }
-                CheckpointKind::LogStart => return None,
+                CheckpointKind::FirstDirty if log.first_dirty_offset() > log.first_segment_base() => {
+                    log.first_dirty_offset()
+                }
+                CheckpointKind::LogStart | CheckpointKind::FirstDirty => return None,
             };
             let topic = log.partition().topic.clone();
             (!partition.offline).then_some((partition.directory, topic, partition.id.partition, offset.0))
@@ -207,6 +214,7 @@ impl Shard {
                 CheckpointKind::RecoveryPoint => points.recovery_points.as_ref()?.get(partition),
                 CheckpointKind::LogStart => points.start_offsets.get(partition),
                 CheckpointKind::HighWatermark => points.high_watermarks.get(partition),
+                CheckpointKind::FirstDirty => points.first_dirty_offsets.get(partition),
             }?;
             Some((found.directory, partition.topic.clone(), partition.partition, offset.0))
         })
@@ -316,7 +324,7 @@ impl Shard {
         let Some(of_directories) = self.checkpoint_entries(kind) else { return };
         let waiting = match kind {
             CheckpointKind::RecoveryPoint => self.take_waiting_shards(),
-            CheckpointKind::LogStart | CheckpointKind::HighWatermark => WaitingShards::new(),
+            _ => WaitingShards::new(),
         };
         for (directory, entries) in of_directories {
             let started = self.logs.directories.at(directory);
@@ -348,5 +356,6 @@ fn file_name(kind: CheckpointKind) -> &'static str {
         CheckpointKind::RecoveryPoint => storage::RECOVERY_POINT,
         CheckpointKind::LogStart => storage::LOG_START_OFFSET,
         CheckpointKind::HighWatermark => storage::HIGH_WATERMARK,
+        CheckpointKind::FirstDirty => storage::CLEANER_OFFSET,
     }
 }

@@ -430,6 +430,9 @@ impl Shard {
             // The checkpoint file still has the old recovery point. If the node crashed, the next start would take
             // records below that point as synced, also those that were appended after the truncation.
             partition.awaits_recovery_points = Some(self.logs.checkpoints.require_recovery_points());
+            if partition.config.cleanup_policy.compact {
+                self.checkpoint_at_once(turn, CheckpointKind::FirstDirty);
+            }
             self.checkpoint_at_once(turn, CheckpointKind::RecoveryPoint);
         }
         self.logs.disk.request_flush(directory, slot);

@@ -1,0 +1,201 @@
+//! Drives one pass: hands it to the worker step by step, pauses it to keep the rate, and reports its end.
+
+use actor::event::{Effect, Level};
+use actor::message::PermitMessage;
+use storage::{Cleaning, CleaningOptions, CleaningStatistics, CleaningStep};
+use types::{Offset, TopicIdPartition};
+
+use super::{Cleaner, State};
+use crate::shard::{Shard, Turn};
+
+/// A pass that waits for a flush looks again after this time, and then after twice as long each time.
+const FLUSH_WAIT_MS_MIN: i64 = 1;
+/// The pass gives up before a longer wait, so that a full disk does not stop the cleaning of other log directories.
+const FLUSH_WAIT_MS_MAX: i64 = 60_000;
+/// The checkpoint is written this long after a pass, once for all passes of that time.
+const CHECKPOINT_DELAY_MS: i64 = 1000;
+
+pub(super) struct Pass {
+    id: TopicIdPartition,
+    /// `None` while the worker has it.
+    cleaning: Option<Box<Cleaning>>,
+    /// The pass cleans up to this offset if all keys fit into its memory.
+    end: Offset,
+    /// The worker only frees what the pass holds.
+    is_abandoned: bool,
+    /// The statistics after the last step.
+    statistics: CleaningStatistics,
+    flush_wait_ms: i64,
+    /// Monotonic times in microseconds: the beginning of the pass, and that of its running or next step.
+    began_us: u64,
+    step_us: u64,
+}
+
+impl Pass {
+    pub fn next_deadline(&self) -> Option<u64> {
+        self.cleaning.is_some().then_some(self.step_us)
+    }
+}
+
+impl Cleaner {
+    pub(super) fn end_pause(&mut self) {
+        if let State::Cleaning(pass) = &mut self.state {
+            pass.step_us = 0;
+        }
+    }
+
+    /// Called when the worker has done a step.
+    pub fn on_step_done(&mut self, cleaning: Box<Cleaning>) {
+        let State::Cleaning(pass) = &mut self.state else { return };
+        let before = std::mem::replace(&mut pass.statistics, cleaning.statistics());
+        let read = pass.statistics.read_bytes - before.read_bytes;
+        let written = pass.statistics.written_bytes - before.written_bytes;
+        self.metrics.read_bytes += read;
+        self.metrics.written_bytes += written;
+        pass.step_us = pass.step_us.saturating_add(self.settings.duration_us(read + written));
+        pass.cleaning = Some(cleaning);
+    }
+}
+
+impl Shard {
+    /// Called with a permit. Begins to clean the most urgent log that can still be cleaned.
+    pub(super) fn begin_pass(&mut self, turn: &mut Turn) {
+        while let Some(id) = self.cleaner.due.pop() {
+            if let Some(pass) = self.new_pass(turn, id) {
+                self.cleaner.state = State::Cleaning(Box::new(pass));
+                return;
+            }
+        }
+        self.cleaner.state = State::Idle;
+        self.send_to_permits(turn, PermitMessage::Release);
+    }
+
+    fn new_pass(&mut self, turn: &mut Turn, id: TopicIdPartition) -> Option<Pass> {
+        let cleanable = self.cleanable(turn, &id)?;
+        let (partition, settings) = (self.partitions.get_mut(&id)?, &self.cleaner.settings);
+        let options = CleaningOptions {
+            now_ms: turn.now.wall_ms,
+            delete_retention_ms: partition.config.delete_retention_ms,
+            removes_expired: partition.replica.replicas.iter().all(|node| partition.is_in_sync(*node)),
+            map_bytes: settings.map_bytes,
+            map_load_factor: settings.map_load_factor,
+            buffer_bytes: settings.buffer_bytes,
+            hash_key: self.random.bytes16(),
+        };
+        let begun = partition.log.stored.begin_cleaning(&cleanable, &options);
+        Some(Pass {
+            id,
+            cleaning: Some(begun.inspect_err(|error| self.on_cleaning_failed(turn, &id, error)).ok()?),
+            end: cleanable.offsets.end,
+            is_abandoned: false,
+            statistics: CleaningStatistics::default(),
+            flush_wait_ms: FLUSH_WAIT_MS_MIN,
+            began_us: turn.now.monotonic_us,
+            step_us: turn.now.monotonic_us,
+        })
+    }
+
+    pub(super) fn continue_pass(&mut self, turn: &mut Turn) {
+        let State::Cleaning(mut pass) = std::mem::take(&mut self.cleaner.state) else { return };
+        let Some(mut cleaning) = pass.cleaning.take().filter(|_| !pass.is_abandoned) else {
+            return self.end_pass(turn, &pass);
+        };
+        let step = self.prepare_step(&pass, &mut cleaning).unwrap_or_else(|error| {
+            self.on_cleaning_failed(turn, &pass.id, &error);
+            CleaningStep::Abandoned
+        });
+        match step {
+            CleaningStep::Done => {
+                self.on_log_cleaned(turn, &pass);
+                return self.end_pass(turn, &pass);
+            }
+            CleaningStep::Flush => {
+                (pass.cleaning, pass.step_us) = (Some(cleaning), turn.after_ms(pass.flush_wait_ms));
+                pass.flush_wait_ms *= 2;
+            }
+            CleaningStep::Run | CleaningStep::Abandoned => {
+                if step == CleaningStep::Abandoned {
+                    pass.is_abandoned = true;
+                    cleaning.abandon();
+                }
+                pass.step_us = turn.now.monotonic_us;
+                turn.effects.push(Effect::Clean { cleaning, bytes: self.cleaner.settings.step_bytes() });
+            }
+        }
+        self.cleaner.state = State::Cleaning(pass);
+    }
+
+    fn prepare_step(&mut self, pass: &Pass, cleaning: &mut Cleaning) -> storage::Result<CleaningStep> {
+        let Some(slot) = self.partitions.slot(&pass.id) else { return Ok(CleaningStep::Abandoned) };
+        let Some(partition) = self.partitions.at_mut(slot).filter(|partition| !partition.offline) else {
+            return Ok(CleaningStep::Abandoned);
+        };
+        if !partition.may_be_cleaned()
+            || self.cleaner.settings.threads == 0
+            || pass.flush_wait_ms > FLUSH_WAIT_MS_MAX
+        {
+            partition.log.stored.abandon_cleaning()?;
+        }
+        let step = partition.log.stored.continue_cleaning(cleaning)?;
+        if step == CleaningStep::Flush {
+            self.logs.disk.request_flush(partition.directory, slot);
+        }
+        Ok(step)
+    }
+
+    fn end_pass(&mut self, turn: &mut Turn, pass: &Pass) {
+        // Retention skips a log while it is being cleaned.
+        if let Some(slot) = self.partitions.slot(&pass.id) {
+            self.apply_retention_to(turn, slot);
+        }
+        self.send_to_permits(turn, PermitMessage::Release);
+    }
+
+    fn on_log_cleaned(&mut self, turn: &mut Turn, pass: &Pass) {
+        let Some(partition) = self.partitions.get(&pass.id) else { return };
+        let (cleaner, reached) = (&mut self.cleaner, partition.log.stored.first_dirty_offset());
+        if reached < pass.end {
+            cleaner.unfinished.insert(pass.id);
+            cleaner.next_search_us = 0;
+        } else {
+            cleaner.unfinished.remove(&pass.id);
+        }
+        let CleaningStatistics { bytes_before, bytes_after, map_used_percent, .. } = pass.statistics;
+        let ms = turn.now.monotonic_us.saturating_sub(pass.began_us) / 1000;
+        let metrics = &mut cleaner.metrics;
+        metrics.passes += 1;
+        (metrics.last_bytes_before, metrics.last_bytes_after) = (bytes_before, bytes_after);
+        (metrics.last_duration_ms, metrics.last_map_used_percent) = (ms, map_used_percent);
+        let name = partition.name();
+        let text = format!(
+            "{name}: cleaned up to offset {reached} in {ms} ms, from {bytes_before} to {bytes_after} bytes"
+        );
+        turn.log(Level::Info, text);
+        self.timers.cleaner_offsets_by(turn.after_ms(CHECKPOINT_DELAY_MS));
+    }
+
+    pub(super) fn on_cleaning_failed(
+        &mut self,
+        turn: &mut Turn,
+        id: &TopicIdPartition,
+        error: &storage::Error,
+    ) {
+        let Some(partition) = self.partitions.get(id) else { return };
+        let (name, directory) = (partition.name(), partition.directory);
+        match error {
+            storage::Error::DirectoryFailed { .. } => self.fail_directory(turn, directory, error.to_string()),
+            _ if error.is_out_of_files() => drop(self.make_room_for_files(turn)),
+            storage::Error::OutOfResources { .. } => {
+                self.log_resource_error(turn, format!("{name} cannot be cleaned now, trying again: {error}"));
+            }
+            storage::Error::Unreadable { .. } => {
+                self.cleaner.uncleanable.insert(*id, 0);
+                let text = format!(
+                    "{name} is not cleaned until the next start, and its log grows: {error}. Check the segment with \
+                     kafka-dump-log.sh"
+                );
+                turn.log(Level::Error, text);
+            }
+        }
+    }
+}

@@ -1,0 +1,57 @@
+//! Finds the logs that are due for cleaning. Logs past `max.compaction.lag.ms` come first, then the dirtiest.
+
+use storage::Cleanable;
+use types::TopicIdPartition;
+
+use crate::partition::Partition;
+use crate::shard::{Shard, Turn};
+
+impl Partition {
+    /// A log that moves to another log directory is not cleaned, because its copy could miss a tombstone or a marker.
+    pub(super) fn may_be_cleaned(&self) -> bool {
+        self.config.cleanup_policy.compact
+            && !self.offline
+            && self.future.is_none()
+            && self.awaits_recovery_points.is_none()
+    }
+}
+
+impl Shard {
+    pub(super) fn search_logs_to_clean(&mut self, turn: &mut Turn) {
+        let (mut due, mut ratio_max, mut overdue_ms_max) = (Vec::new(), 0.0, 0);
+        for id in Vec::from_iter(self.cleaner.compacted.iter().copied()) {
+            let Some(cleanable) = self.cleanable(turn, &id) else { continue };
+            if let Some(bytes) = self.cleaner.uncleanable.get_mut(&id) {
+                *bytes = cleanable.dirty_bytes;
+                continue;
+            }
+            let (ratio, is_overdue) = (cleanable.dirty_ratio(), cleanable.overdue_ms > 0);
+            (ratio_max, overdue_ms_max) = (ratio.max(ratio_max), cleanable.overdue_ms.max(overdue_ms_max));
+            let is_dirty =
+                self.partitions.get(&id).is_some_and(|at| ratio > at.config.min_cleanable_dirty_ratio);
+            if is_dirty || is_overdue || self.cleaner.unfinished.contains(&id) {
+                due.push((is_overdue, ratio, id));
+            }
+        }
+        due.sort_by(|a, b| a.0.cmp(&b.0).then(a.1.total_cmp(&b.1)));
+        let cleaner = &mut self.cleaner;
+        cleaner.due = due.into_iter().map(|(_, _, id)| id).collect();
+        cleaner.next_search_us = turn.after_ms(cleaner.settings.backoff_ms);
+        cleaner.metrics.max_dirty_percent = (ratio_max * 100.0) as u64;
+        cleaner.metrics.max_compaction_delay_ms = overdue_ms_max.unsigned_abs();
+    }
+
+    /// What a pass could clean in this partition now.
+    pub(super) fn cleanable(&mut self, turn: &mut Turn, id: &TopicIdPartition) -> Option<Cleanable> {
+        let (slot, now_ms) = (self.partitions.slot(id)?, turn.now.wall_ms);
+        let partition = self.partitions.at_mut(slot).filter(|partition| partition.may_be_cleaned())?;
+        let log = &mut partition.log.stored;
+        let found = log.roll_if_overdue(now_ms).and_then(|has_rolled| {
+            if has_rolled {
+                self.logs.disk.request_flush(partition.directory, slot);
+            }
+            log.cleanable(partition.replica.high_watermark(), partition.config.min_compaction_lag_ms, now_ms)
+        });
+        found.inspect_err(|error| self.on_cleaning_failed(turn, id, error)).ok()?
+    }
+}

@@ -1,0 +1,65 @@
+//! The broker configs of the cleaner. Memory and rate are divided among the passes that may run at the same time.
+
+use metadata::configs::{ConfigLayers, Scope, lookup};
+
+use crate::shard::{Shard, Turn};
+
+/// `log.cleaner.backoff.ms=0` must not keep a shard busy with searches.
+const BACKOFF_MS_MIN: i64 = 10;
+/// A step of the worker fills its buffer this many times.
+const BUFFERS_PER_STEP: u64 = 32;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(super) struct Settings {
+    /// How many passes the node runs at the same time; 0 if the cleaner is off.
+    pub threads: usize,
+    pub backoff_ms: i64,
+    pub map_bytes: u64,
+    pub map_load_factor: f64,
+    pub buffer_bytes: usize,
+    bytes_per_second: f64,
+}
+
+impl Settings {
+    fn new(layers: ConfigLayers<'_>) -> Settings {
+        let value = |name| lookup(Scope::Broker, name)?.parse(layers.broker_value(name)?).ok();
+        let integer = |name| value(name).and_then(|value| value.as_i64()).unwrap_or(0).max(0);
+        let double = |name| value(name).and_then(|value| value.as_f64()).unwrap_or(0.0);
+        let is_enabled = value("log.cleaner.enable").and_then(|value| value.as_bool()) == Some(true);
+        let threads = integer("log.cleaner.threads");
+        let shares = threads.max(1);
+        Settings {
+            threads: if is_enabled { threads as usize } else { 0 },
+            backoff_ms: integer("log.cleaner.backoff.ms").max(BACKOFF_MS_MIN),
+            map_bytes: (integer("log.cleaner.dedupe.buffer.size") / shares) as u64,
+            map_load_factor: double("log.cleaner.io.buffer.load.factor"),
+            // A pass has one buffer to read and one to write.
+            buffer_bytes: (integer("log.cleaner.io.buffer.size") / shares / 2) as usize,
+            bytes_per_second: double("log.cleaner.io.max.bytes.per.second").max(1.0) / shares as f64,
+        }
+    }
+
+    /// The bytes to read and write in one step: at most those of a tenth of a second.
+    pub fn step_bytes(&self) -> u64 {
+        (self.buffer_bytes as u64 * BUFFERS_PER_STEP).min((self.bytes_per_second / 10.0) as u64)
+    }
+
+    /// The least time that a pass must take to read and write this many bytes.
+    pub fn duration_us(&self, bytes: u64) -> u64 {
+        (bytes as f64 * 1e6 / self.bytes_per_second) as u64
+    }
+}
+
+impl Shard {
+    /// Called when broker configs may have changed. A running pass keeps its memory, but takes the new rate.
+    pub(crate) fn configure_cleaner(&mut self, turn: &mut Turn) {
+        let settings = Settings::new(self.cluster.layers());
+        if self.stopping || settings == self.cleaner.settings {
+            return;
+        }
+        self.cleaner.settings = settings;
+        self.cleaner.next_search_us = 0;
+        self.cleaner.end_pause();
+        self.grant_permits(turn);
+    }
+}

@@ -1,0 +1,61 @@
+//! A segment that the cleaner reads. Every batch is verified, because a damaged record must neither replace a good
+//! one nor get a new checksum.
+
+use std::fmt::Display;
+use std::ops::Range;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use platform::File;
+use records::{Batch, Header};
+use types::Offset;
+
+use crate::error::{AtPath, Error, Result};
+use crate::segment::{AbortedTransaction, OLD_FORMAT, Scan, Scanned, Window};
+
+pub(crate) struct Source {
+    pub(crate) file: Arc<dyn File>,
+    pub(crate) path: PathBuf,
+    /// The positions and the offsets that are not read yet.
+    pub(crate) positions: Range<u64>,
+    pub(crate) offsets: Range<Offset>,
+    /// The aborted transactions that overlap the segment, sorted by producer and last offset.
+    pub(crate) aborted: Vec<AbortedTransaction>,
+}
+
+impl Source {
+    /// The next batch, or `None` at the end of the segment.
+    pub(crate) fn next_batch<'w>(&mut self, window: &'w mut Window) -> Result<Option<Batch<'w>>> {
+        let Range { start, end } = self.positions;
+        let mut scan = Scan { file: &self.file, window, end, verify: true };
+        let size = match scan.batch_at(start).at_path(|| self.path.clone())? {
+            Scanned::Batch(header) => header.size(),
+            Scanned::End => return Ok(None),
+            Scanned::Damaged(reason) => return Err(self.damaged(reason)),
+            Scanned::OldFormat => return Err(self.damaged(OLD_FORMAT)),
+        };
+        let bytes = window.bytes_from(&self.file, start, size, end).at_path(|| self.path.clone())?;
+        let batch =
+            Batch::exact(bytes.get(..size).unwrap_or_default()).map_err(|error| self.damaged(error))?;
+        // The checksum does not cover the base offset.
+        let (first, last) = (batch.base_offset(), batch.last_offset());
+        if first < self.offsets.start || last < first || last >= self.offsets.end {
+            return Err(self.damaged(format!("the offsets {first} to {last} are out of order")));
+        }
+        self.positions.start += size as u64;
+        self.offsets.start = batch.next_offset();
+        Ok(Some(batch))
+    }
+
+    /// The aborted transaction to which a batch or a marker belongs.
+    pub(crate) fn aborted_transaction(&self, batch: &Header<'_>) -> Option<AbortedTransaction> {
+        let (producer, offset) = (batch.producer_id(), batch.last_offset());
+        let at = self.aborted.partition_point(|one| (one.producer_id, one.last_offset) < (producer, offset));
+        let next = self.aborted.get(at).copied().filter(|_| batch.is_transactional());
+        next.filter(|one| one.producer_id == producer && one.first_offset <= offset)
+    }
+
+    pub(crate) fn damaged(&self, reason: impl Display) -> Error {
+        Error::unreadable(&self.path, format!("near offset {}: {reason}", self.offsets.start))
+    }
+}

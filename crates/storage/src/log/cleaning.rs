@@ -1,0 +1,191 @@
+//! The log's side of a pass of the cleaner: it opens the files for the worker's next step, and swaps finished segments
+//! in. A pass is abandoned if the log has lost records since it began, because they may have replaced older ones.
+
+use std::sync::Arc;
+
+use platform::OpenMode;
+use records::HEADER_SIZE;
+use types::Offset;
+
+use super::{Cleanable, Log};
+use crate::cleaner::{ActiveProducer, Cleaning, CleaningOptions, Filter, KeyMap, Output, Source, Stage};
+use crate::error::Result;
+use crate::names::LOG;
+use crate::segment::Window;
+
+/// The most segments that one pass merges into one. This limits the open files of a pass and the duration of a swap.
+const MERGED_MAX: usize = 16;
+
+/// What the owner of the log does next with a pass.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CleaningStep {
+    /// Let a worker call `Cleaning::run`.
+    Run,
+    /// Flush the log. A record may replace an older one only when it is on the disk, together with its marker.
+    Flush,
+    Done,
+    Abandoned,
+}
+
+/// What a log knows of the pass that is cleaning it.
+#[derive(Debug)]
+pub(super) struct RunningPass {
+    first_segment_base: Offset,
+    truncation_count: u32,
+    high_watermark: Offset,
+    /// The base offset of the `.cleaned` files that may exist.
+    output_base: Option<Offset>,
+}
+
+impl Log {
+    /// Begins a pass. `cleanable` must be up to date, and no earlier pass may be continued afterwards.
+    pub fn begin_cleaning(
+        &mut self,
+        cleanable: &Cleanable,
+        options: &CleaningOptions,
+    ) -> Result<Box<Cleaning>> {
+        self.abandon_cleaning()?;
+        self.running_pass = Some(Box::new(RunningPass {
+            first_segment_base: self.first_segment_base(),
+            truncation_count: self.truncation_count,
+            high_watermark: cleanable.high_watermark,
+            output_base: None,
+        }));
+        let producers = self.producers.entries().map(|(id, entry)| {
+            let recent_from = entry.batches().first().map(|batch| batch.first_offset());
+            (id, ActiveProducer { epoch: entry.epoch, recent_from })
+        });
+        let filter = Filter {
+            config: Arc::clone(&self.config),
+            start_offset: self.start_offset,
+            producers: producers.collect(),
+            delete_horizon_ms: options.now_ms.saturating_add(options.delete_retention_ms),
+            expired_until_ms: options.removes_expired.then_some(options.now_ms),
+            seen: Default::default(),
+        };
+        let buffer_bytes = options.buffer_bytes.max(HEADER_SIZE);
+        Ok(Box::new(Cleaning {
+            file_system: Arc::clone(&self.folder.file_system),
+            directory: self.folder.path.clone(),
+            stage: Stage::Mapping,
+            next_offset: cleanable.offsets.start,
+            map: KeyMap::new(cleanable.offsets.clone(), options),
+            filter,
+            window: Window::of_size(buffer_bytes),
+            buffer_bytes,
+            source: None,
+            output: None,
+            swapped: None,
+            error: None,
+            statistics: Default::default(),
+        }))
+    }
+
+    pub fn is_being_cleaned(&self) -> bool {
+        self.running_pass.is_some()
+    }
+
+    /// Prepares the next step of a pass. After an error the pass is abandoned. `Error::Unreadable` means that further
+    /// passes would fail too.
+    pub fn continue_cleaning(&mut self, pass: &mut Cleaning) -> Result<CleaningStep> {
+        let is_valid = self.running_pass.as_ref().is_some_and(|running| {
+            running.truncation_count == self.truncation_count
+                && running.first_segment_base == self.first_segment_base()
+        });
+        let step = match pass.error.take() {
+            Some(error) if is_valid => Err(error),
+            None if is_valid && self.config.compact => self.prepare_step(pass),
+            _ => Ok(CleaningStep::Abandoned),
+        };
+        match &step {
+            Ok(CleaningStep::Run | CleaningStep::Flush) => {}
+            // A swap may be half done. The next start needs its files.
+            Err(error) if error.is_directory_failed() => self.running_pass = None,
+            _ => self.abandon_cleaning()?,
+        }
+        step
+    }
+
+    /// Ends the running pass, if there is one, and removes its files. Segments that it has swapped in stay.
+    pub fn abandon_cleaning(&mut self) -> Result<()> {
+        match self.running_pass.take().and_then(|running| running.output_base) {
+            Some(base) => self.remove_output(base),
+            None => Ok(()),
+        }
+    }
+
+    fn prepare_step(&mut self, pass: &mut Cleaning) -> Result<CleaningStep> {
+        let (end, high_watermark) = (pass.map.offsets.end, self.pass().high_watermark);
+        match pass.stage {
+            Stage::Mapping | Stage::Filtering if pass.source.is_some() => {}
+            Stage::Mapping if pass.next_offset < end => self.open_source(pass)?,
+            Stage::Mapping if self.recovery_point < end || self.flushed_offset < high_watermark => {
+                return Ok(CleaningStep::Flush);
+            }
+            Stage::Mapping => {
+                pass.next_offset = self.first_segment_base();
+                self.open_output(pass)?;
+            }
+            Stage::Filtering => self.open_source(pass)?,
+            Stage::Finished => {
+                let output = pass.swapped.insert(pass.output.take().expect("an output is finished"));
+                match output.is_changed {
+                    true => self.swap_in(output)?,
+                    false => self.remove_output(output.offsets.start)?,
+                }
+                self.pass().output_base = None;
+                match pass.next_offset < end {
+                    true => self.open_output(pass)?,
+                    false => pass.stage = Stage::Closing,
+                }
+            }
+            Stage::Finishing | Stage::Closing => {}
+            Stage::Closed => {
+                self.first_dirty_offset = pass.filter.seen.first_missed_offset.unwrap_or(end);
+                return Ok(CleaningStep::Done);
+            }
+        }
+        Ok(CleaningStep::Run)
+    }
+
+    fn pass(&mut self) -> &mut RunningPass {
+        self.running_pass.as_mut().expect("a pass is running")
+    }
+
+    fn open_source(&mut self, pass: &mut Cleaning) -> Result<()> {
+        let index = self.segment_of(pass.next_offset);
+        let (base, size, end) =
+            (self.segments[index].base, self.segments[index].size, self.segment_end(index));
+        let mut aborted = self.aborted_transactions(base, end)?;
+        aborted.sort_unstable_by_key(|one| (one.producer_id, one.last_offset));
+        let file = self.folder.open(base, LOG, OpenMode::Read)?;
+        if let Some(output) = &mut pass.output {
+            output.originals.push(Arc::clone(&file));
+        }
+        let path = self.folder.file_path(base, LOG);
+        pass.source = Some(Source { file, path, positions: 0..size.into(), offsets: base..end, aborted });
+        pass.window.reset();
+        pass.next_offset = end;
+        Ok(())
+    }
+
+    /// Creates the output for the next segments: as many as fit into one segment even if all their records stay.
+    fn open_output(&mut self, pass: &mut Cleaning) -> Result<()> {
+        let (base, first) = (pass.next_offset, self.segment_of(pass.next_offset));
+        let bytes_per_entry = u64::from(self.config.index_interval_bytes).max(HEADER_SIZE as u64);
+        let indexed_max = u64::from(self.config.segment_index_bytes / 12) * bytes_per_entry;
+        let bytes_max = indexed_max.min(self.config.segment_bytes.into());
+        let (mut last, mut bytes) = (first, u64::from(self.segments[first].size));
+        while last + 1 - first < MERGED_MAX && self.segment_end(last) < pass.map.offsets.end {
+            bytes += u64::from(self.segments[last + 1].size);
+            if bytes > bytes_max || self.segment_end(last + 1).0 - base.0 > i64::from(i32::MAX) {
+                break;
+            }
+            last += 1;
+        }
+        self.pass().output_base = Some(base);
+        pass.output = Some(Output::create(&self.folder, base..self.segment_end(last), last > first)?);
+        pass.stage = Stage::Filtering;
+        self.open_source(pass)
+    }
+}

@@ -1,0 +1,120 @@
+//! Replaces segments with a cleaned one, in Kafka's steps: the synced `.cleaned` files are renamed to `.swap`, the
+//! originals are removed, and the `.swap` files get their final names.
+//!
+//! The rename of the last `.cleaned` file decides. After a crash before it, the next start removes the new files. After
+//! a crash behind it, the next start finishes the swap. The file system must keep these changes of names in order.
+
+use platform::{Planted, is_planted};
+use types::Offset;
+
+use super::Log;
+use crate::cleaner::Output;
+use crate::error::{AtPath, Error, Result};
+use crate::names::{
+    CLEANED, DELETED, LOG, SEGMENT_FILES, SNAPSHOT, SWAP, TRANSACTION_INDEX, parse_segment_file,
+};
+use crate::segment::{Folder, Segment, TransactionIndex};
+
+impl Log {
+    /// Replaces the originals of a finished output. Slices that readers hold stay valid.
+    pub(super) fn swap_in(&mut self, output: &Output) -> Result<()> {
+        let (base, end) = (output.offsets.start, output.offsets.end);
+        let replaced = self.segment_of(base)..self.segment_of(end);
+        // A snapshot may have an open transaction. Without the marker, a replay from there would never end it.
+        self.remove_snapshots(|offset| offset < end && (offset > base || output.has_removed_markers))?;
+        let (folder, newest) = (&self.folder, &self.segments[replaced.end - 1]);
+        folder.names_unsynced.set(true);
+        // Retention uses the time of the file for records without a timestamp.
+        let path = folder.file_path(base, &format!("{LOG}{CLEANED}"));
+        let modified = folder.file_system.modified_ms(&folder.file_path(newest.base, LOG));
+        modified.and_then(|ms| folder.file_system.set_modified_ms(&path, ms)).at_path(|| path)?;
+        let mut suffixes = SEGMENT_FILES.to_vec();
+        if output.aborted.is_empty() {
+            suffixes.retain(|suffix| *suffix != TRANSACTION_INDEX);
+            folder.remove(base, &format!("{TRANSACTION_INDEX}{CLEANED}"))?;
+        }
+        suffixes.iter().try_for_each(|suffix| rename(folder, base, suffix, CLEANED, SWAP))?;
+
+        let originals = self.segments.range(replaced.clone()).map(|segment| segment.base);
+        remove_segments(folder, originals)
+            .and_then(|()| suffixes.iter().try_for_each(|suffix| rename(folder, base, suffix, SWAP, "")))
+            .map_err(fail_directory)?;
+        let mut segment = Segment::existing(base, output.segment.size);
+        segment.transaction_index = TransactionIndex::found(!output.aborted.is_empty());
+        segment.created_ms = newest.created_ms;
+        self.segments.drain(replaced.start + 1..replaced.end);
+        self.segments[replaced.start] = segment;
+        folder.files_opened.set(true);
+        Ok(())
+    }
+
+    /// Removes the files of an output that is not swapped in. The `.swap` files go first, because they would count as
+    /// complete without a `.cleaned` file.
+    pub(super) fn remove_output(&self, base: Offset) -> Result<()> {
+        for stage in [SWAP, CLEANED] {
+            for suffix in SEGMENT_FILES {
+                self.folder.remove(base, &format!("{suffix}{stage}")).map_err(fail_directory)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// For a step that can be neither undone nor left out: a lack of resources fails the log directory too.
+fn fail_directory(error: Error) -> Error {
+    match error {
+        Error::OutOfResources { path, error } => Error::DirectoryFailed { path, error },
+        other => other,
+    }
+}
+
+fn rename(folder: &Folder, base: Offset, suffix: &str, from: &str, to: &str) -> Result<()> {
+    let [from, to] = [from, to].map(|stage| folder.file_path(base, &format!("{suffix}{stage}")));
+    folder.file_system.rename(&from, &to).at_path(|| from)
+}
+
+fn remove_segments(folder: &Folder, mut bases: impl Iterator<Item = Offset>) -> Result<()> {
+    bases.try_for_each(|base| SEGMENT_FILES.into_iter().try_for_each(|suffix| folder.remove(base, suffix)))
+}
+
+/// Finishes deletions and swaps that a shutdown has interrupted. `names` are the files of the log. Returns true if
+/// names have changed.
+pub(super) fn finish_swaps(folder: &Folder, names: &[String]) -> Result<bool> {
+    let lowest_cleaned = files_in_stage(names, CLEANED).map(|(base, _)| base).min();
+    let lowest_cleaned = lowest_cleaned.or(is_planted(Planted::SwapNotFinished).then_some(Offset::ZERO));
+    // Each `.swap` file at or above the lowest `.cleaned` file belongs to a replacement that was not complete. Its
+    // originals all still exist, so the `.swap` file is removed, and only then the `.cleaned` file.
+    let (dropped, mut complete): (Vec<_>, Vec<_>) = files_in_stage(names, SWAP)
+        .partition(|(base, _)| lowest_cleaned.is_some_and(|lowest| *base >= lowest));
+    dropped.iter().try_for_each(|(base, suffix)| folder.remove(*base, &format!("{suffix}{SWAP}")))?;
+    let is_left_over = |name: &&String| {
+        name.ends_with(CLEANED) || name.ends_with(DELETED) && !name.ends_with(".checkpoint.deleted")
+    };
+    let left_over: Vec<_> = names.iter().filter(is_left_over).map(|name| folder.path.join(name)).collect();
+    left_over.iter().try_for_each(|path| folder.file_system.remove_file(path).at_path(|| path.clone()))?;
+    if complete.is_empty() {
+        return Ok(!left_over.is_empty());
+    }
+    let (mut first, mut end) = (Offset(i64::MAX), Offset(i64::MIN));
+    for (base, _) in complete.iter().filter(|(_, suffix)| *suffix == LOG) {
+        // An empty segment replaces at least the original of the same name.
+        let next = super::recover::next_offset(folder, *base, &format!("{LOG}{SWAP}"))?;
+        (first, end) = (first.min(*base), end.max(next).max(Offset(base.0.saturating_add(1))));
+    }
+    let bases = files_in_stage(names, "").map(|(base, _)| base);
+    remove_segments(folder, bases.filter(|base| (first..end).contains(base)))?;
+    // While a `.log.swap` file exists, indexes with their final names count as originals. So they are renamed last.
+    complete.sort_by_key(|(base, suffix)| (*suffix != LOG, *base));
+    complete.into_iter().try_for_each(|(base, suffix)| rename(folder, base, suffix, SWAP, ""))?;
+    folder.file_system.sync_directory(&folder.path).at_path(|| folder.path.clone())?;
+    Ok(true)
+}
+
+/// The base offset and the suffix of each file of a segment whose name ends with `stage`.
+fn files_in_stage(names: &[String], stage: &str) -> impl Iterator<Item = (Offset, &'static str)> {
+    names.iter().filter_map(move |name| {
+        let plain = name.strip_suffix(stage)?;
+        let mut suffixes = SEGMENT_FILES.into_iter().chain([SNAPSHOT]);
+        suffixes.find_map(|suffix| Some((parse_segment_file(plain, suffix)?, suffix)))
+    })
+}
