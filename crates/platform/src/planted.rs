@@ -139,6 +139,16 @@ pub enum Planted {
     JoinedBelowEpochStart,
     /// A replica that has lost its power stays an eligible leader replica (KIP-966).
     EligibleAfterPowerLoss,
+    /// The controller accepts a change of an in-sync set that has an old partition epoch.
+    OldPartitionEpochAccepted,
+    /// A leader drops a change of the in-sync set although the controller may have accepted it.
+    UnknownOutcomeForgotten,
+    /// The controller lets a replica join the in-sync set whose broker has restarted since the proposal (KIP-903).
+    RestartedMemberAccepted,
+    /// With a new controller, the session of a broker does not end before its first heartbeat.
+    InheritedSessionsEndless,
+    /// A replica that moves to another log directory forgets that a crash may have left a gap in its log.
+    GapForgottenInMove,
     /// The high watermark does not wait for a replica that is about to join the in-sync set.
     JoiningNotAwaited,
 }
@@ -174,7 +184,7 @@ impl Planted {
     ];
 
     /// The bugs that a cluster of several nodes can have.
-    pub const AMONG_NODES: [Planted; 54] = [
+    pub const AMONG_NODES: [Planted; 59] = [
         Planted::WakeLost,
         Planted::AckBeforeInSync,
         Planted::HighWatermarkAlone,
@@ -228,6 +238,11 @@ impl Planted {
         Planted::ClosedSegmentUnsynced,
         Planted::JoinedBelowEpochStart,
         Planted::EligibleAfterPowerLoss,
+        Planted::OldPartitionEpochAccepted,
+        Planted::UnknownOutcomeForgotten,
+        Planted::RestartedMemberAccepted,
+        Planted::InheritedSessionsEndless,
+        Planted::GapForgottenInMove,
         Planted::JoiningNotAwaited,
     ];
 }

@@ -8,6 +8,7 @@
 //! ```
 //! A metadata image with a newer partition epoch ends any change.
 
+use platform::{Planted, is_planted};
 use protocol::ErrorCode;
 use types::{LeaderEpoch, NodeId};
 
@@ -68,6 +69,7 @@ pub(crate) enum Verdict {
 pub(crate) fn verdict(error: ErrorCode) -> Verdict {
     match error {
         ErrorCode::IneligibleReplica => Verdict::Withdraw,
+        ErrorCode::InvalidUpdateVersion if is_planted(Planted::UnknownOutcomeForgotten) => Verdict::Withdraw,
         ErrorCode::UnknownTopicOrPartition
         | ErrorCode::UnknownTopicId
         | ErrorCode::FencedLeaderEpoch

@@ -50,7 +50,7 @@ impl World {
 
     /// Checks the logs of a shard after each of its turns.
     pub fn check_logs(&mut self, machine: MachineIndex, actor: usize) {
-        let (now, Model { log_starts, flush_times, committed_ends, violations, .. }) =
+        let (now, Model { log_starts, flush_times, committed_ends, replica_with_gap, violations, .. }) =
             (self.now, &mut self.model);
         let Some(node) = &self.machines[machine].node else { return };
         let Some(shard) = actor.checked_sub(1).and_then(|shard| node.shards.get(shard)) else { return };
@@ -61,6 +61,9 @@ impl World {
             if standing.has_uncertain_offset {
                 let when = if standing.is_moving { "while the log moves" } else { "otherwise" };
                 self.coverage.count("turn with an uncertain offset", when);
+                if node.is_ready && !standing.is_moving {
+                    *replica_with_gap = Some((standing.id, machine));
+                }
             }
         }
     }

@@ -187,6 +187,7 @@ impl World {
         if let Some(link) = self.network.get(connection) {
             link.arrived += 1;
         }
+        self.note_heartbeat(connection, &bytes);
         let bytes = Bytes::copy_from_slice(&bytes);
         let kept = bytes.clone();
         self.step(machine, actor, Event::Frame { connection: ConnectionId(connection), bytes });

@@ -54,6 +54,8 @@ pub enum Fault {
     HitController,
     /// The coordinator of a group crashes or pauses.
     HitCoordinator,
+    /// The leader of a busy partition hangs, and the active controller changes before it has fenced that broker.
+    HangOverElection,
     /// All nodes are stopped in order and started again, one after another.
     RollingRestart,
 }
@@ -92,15 +94,16 @@ const LOSSLESS: [Fault; 7] = [
     Fault::Disconnect,
 ];
 
-/// The faults of `plan_extra`. The first two can also happen to a single node. Of all seven only the `Hit` faults can
+/// The faults of `plan_extra`. The first two can also happen to a single node. Only the `Hit` faults can
 /// lose anything that was written: they may cut the power, but not in runs whose disks lose nothing.
-const EXTRA: [Fault; 7] = [
+const EXTRA: [Fault; 8] = [
     Fault::SlowWrite,
     Fault::ClockPace,
     Fault::LostMessages,
     Fault::HitLeader,
     Fault::HitController,
     Fault::HitCoordinator,
+    Fault::HangOverElection,
     Fault::RollingRestart,
 ];
 
@@ -163,7 +166,17 @@ const UNHEARD: u64 = 7 * SECOND;
 const SETTLING: u64 = 5 * SECOND;
 
 impl World {
+    /// Lets a fault of several steps take its course. Another crash or election would nearly always end it early. Faults
+    /// that are due in the next microsecond still begin.
+    pub fn postpone_other_faults(&mut self, lasts: u64) {
+        self.undisturbed = self.now + 2..self.undisturbed.end.max(self.now + lasts);
+    }
+
     pub fn begin_fault(&mut self, machine: MachineIndex, fault: Fault) {
+        if self.undisturbed.contains(&self.now) {
+            let at = self.undisturbed.end + self.draws.extra.below(2 * SECOND);
+            return self.scheduler.at(at, WorldEvent::Fault(machine, fault));
+        }
         let Some(machine) = self.targeted_machine(fault, machine) else { return };
         let is_hit = |node: &Node| node.is_ready || fault == Fault::PowerCut;
         if !self.machines[machine].node.as_ref().is_some_and(is_hit) || self.model.faults_ended {
@@ -259,6 +272,7 @@ impl World {
                 self.set_pace(machine, pace);
             }
             Fault::RollingRestart => return self.begin_rolling_restart(false),
+            Fault::HangOverElection => return self.hang_over_election(machine),
             _ => return self.crash_or_pause(machine),
         }
         self.model.skip_response_times_until(self.now + lasts + 2 * SECOND);
@@ -360,6 +374,11 @@ impl World {
     /// All actors of a node stand still for a while.
     pub fn pause(&mut self, machine: MachineIndex) {
         let lasts = SECOND / 2 + self.draws.faults.below(6 * SECOND);
+        self.pause_for(machine, lasts);
+    }
+
+    /// All actors of a node stand still for this long.
+    pub fn pause_for(&mut self, machine: MachineIndex, lasts: u64) {
         self.model.fault_periods.add(machine, self.now + lasts);
         // A broker without a controller asks the controllers in random order where the leader is. It may ask the paused one
         // again and again, and waits 2 s for each answer. That is most of a broker's session.

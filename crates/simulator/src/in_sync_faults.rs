@@ -8,13 +8,40 @@ use platform::Random;
 use protocol::{ApiKey, Request, RequestHeader};
 use types::TopicIdPartition;
 
+use crate::clients::{CLIENTS, CONTROLLERS};
 use crate::faults::Fault;
-use crate::network::PeerState;
+use crate::network::{PeerState, PendingRequest};
 use crate::replicas::PartitionState;
 use crate::world::{MachineIndex, SECOND, World, WorldEvent};
 
 /// Time from the start of the nodes until the first of these faults.
 const STARTS_AT: u64 = 3 * SECOND;
+/// Producers count as writing to a partition if one of their last so many batches was for it.
+const RECENT_BATCHES: usize = 50;
+
+/// What happens to a request that adds a member to an in-sync set. In each case the member falls behind meanwhile.
+#[derive(Clone, Copy, Debug)]
+enum Mishap {
+    /// The request is held back, and the leader sends it again on another connection. The first copy may arrive when
+    /// the member has joined the set and left it again.
+    Overtaken,
+    /// The answer is lost, and the leader's metadata is late. So the leader does not learn that the member has joined.
+    AnswerLost,
+    /// The request is held back while the member restarts (KIP-903). The member loses records with its power. Or it is
+    /// killed, the controller refuses a second copy of the request, and the leader commits records without the member.
+    MemberRestarts,
+    /// The controller crashes before or after it has committed the change, and the member's shards stand still.
+    ControllerCrashes,
+}
+
+/// Only the first two can happen if the member is the controller's own node, or does not serve clients.
+const MISHAPS: [Mishap; 5] = [
+    Mishap::Overtaken,
+    Mishap::AnswerLost,
+    Mishap::MemberRestarts,
+    Mishap::MemberRestarts,
+    Mishap::ControllerCrashes,
+];
 
 /// The faults of this file in one run.
 #[derive(Default)]
@@ -48,41 +75,70 @@ impl World {
         Some(random)
     }
 
-    /// A leader asks the controller to change in-sync sets. The request may arrive late, while the replica that joins
-    /// restarts without what its disk did not have, and cannot reach the leader. The leader may have sent the request
-    /// again on another connection by then. Or the answer is lost, because the connections break or the controller
-    /// crashes, and the replica stands still. Called before the request is sent. Returns true if `break_after_request`
-    /// has to follow.
-    pub fn disturb_alteration(&mut self, connection: u64, leader: MachineIndex, frame: &Bytes) -> bool {
-        let Some(controller) = self.network.get(connection).map(|link| link.machine) else { return false };
-        let Some(member) = self.joining(frame).filter(|member| *member != leader) else { return false };
-        let Some(random) = self.in_sync_fault(2) else { return false };
-        let (kind, lasts) = (random.below(3), SECOND + random.below(4 * SECOND));
-        let (soon, is_sent_again) = (random.below(SECOND / 100), random.one_in(2));
-        self.model.fault_periods.add_for_all(self.now + lasts + 2 * SECOND);
-        self.model.skip_response_times_until(self.now + lasts + SECOND);
-        if kind == 0 {
-            self.coverage.count("fault", "AlterPartition held back");
-            if let Some(link) = self.network.get(connection) {
-                link.arrival_at_server(self.now + lasts);
+    /// Sends a leader's AlterPartition request. If the request adds a replica to an in-sync set, a `Mishap` may follow.
+    pub fn send_alteration(
+        &mut self,
+        connection: u64,
+        leader: MachineIndex,
+        frame: Bytes,
+        request: PendingRequest,
+    ) {
+        let break_noticed_within = self.disturb_alteration(connection, leader, &frame);
+        self.send_frame(connection, frame, request);
+        if let Some(within) = break_noticed_within {
+            self.break_after_request(connection, within);
+        }
+    }
+
+    /// Draws a mishap and begins it. If the connection has to break after the request, returns the longest
+    /// time until the leader notices that.
+    fn disturb_alteration(&mut self, connection: u64, leader: MachineIndex, frame: &Bytes) -> Option<u64> {
+        let controller = self.network.get(connection)?.machine;
+        let member = self.joining(frame).filter(|member| *member != leader)?;
+        let may_crash = member != controller && self.machines[member].serves();
+        let is_lossless = self.model.is_lossless;
+        let random = self.in_sync_fault(1)?;
+        let mishaps = if may_crash { &MISHAPS[..] } else { &MISHAPS[..2] };
+        let mishap = mishaps[random.below(mishaps.len() as u64) as usize];
+        let (soon, loses_power) = (random.below(SECOND / 100), random.one_in(2) && !is_lossless);
+        let lasts = match mishap {
+            Mishap::ControllerCrashes => SECOND + random.below(4 * SECOND),
+            Mishap::MemberRestarts if !loses_power => SECOND + random.below(SECOND),
+            // a leader waits up to 3 s for a member that falls behind, and the controller as long for a silent one
+            _ => 7 * SECOND / 2 + random.below(SECOND),
+        };
+        if !matches!(mishap, Mishap::ControllerCrashes) && !random.one_in(5) {
+            self.postpone_other_faults(lasts + SECOND / 10);
+        }
+        self.in_sync_faults.next_at = self.now + lasts;
+        self.coverage.count("fault", format!("AlterPartition: {mishap:?}"));
+        self.log_line(|| format!("node {leader} proposes node {member} as in sync: {mishap:?}"));
+        self.delay_fetches(member, CLIENTS, lasts + SECOND / 10);
+        if matches!(mishap, Mishap::Overtaken | Mishap::MemberRestarts) {
+            self.network.get(connection)?.arrival_at_server(self.now + lasts);
+        }
+        match mishap {
+            Mishap::Overtaken => Some(SECOND / 50),
+            Mishap::AnswerLost => {
+                self.delay_fetches(leader, CONTROLLERS, lasts);
+                Some(SECOND / 50)
             }
-            let death = if self.model.is_lossless { Fault::Kill } else { Fault::PowerLoss };
-            self.schedule(1, WorldEvent::Fault(member, death));
-            let is_cut_for = lasts + SECOND / 10;
-            self.network.cut_until(member, leader, self.now + is_cut_for);
-            self.schedule(is_cut_for, WorldEvent::FaultEnds(member, Fault::OneWay));
-            return is_sent_again;
+            Mishap::MemberRestarts => {
+                let death = if loses_power { Fault::PowerLoss } else { Fault::Kill };
+                self.schedule(1, WorldEvent::Fault(member, death));
+                self.start_soon(member);
+                (!loses_power).then_some(SECOND / 5)
+            }
+            Mishap::ControllerCrashes => {
+                self.stall_shards(member, lasts);
+                self.schedule(soon, WorldEvent::Fault(controller, Fault::Kill));
+                None
+            }
         }
-        self.coverage.count("fault", "answer to AlterPartition lost");
-        self.stall_shards(member, lasts);
-        if kind == 1 || member == controller {
-            return true;
-        }
-        self.schedule(soon, WorldEvent::Fault(controller, Fault::Kill));
-        false
     }
 
     /// The first replica that would join an in-sync set if the controller accepted this AlterPartition request.
+    /// Only partitions to which producers write count, because a replica of another one cannot fall behind.
     fn joining(&self, frame: &Bytes) -> Option<MachineIndex> {
         let (header, mut reader) = RequestHeader::from_frame(frame.clone()).ok()?;
         let request = Request::decode(ApiKey::AlterPartition, header.api_version, &mut reader).ok()?;
@@ -97,24 +153,20 @@ impl World {
         });
         let joins = |(id, machine): &(TopicIdPartition, MachineIndex)| {
             self.model.partitions.get(id).is_some_and(|partition| !partition.in_sync.contains(machine))
+                && self.model.sent.iter().rev().take(RECENT_BATCHES).any(|sent| sent.partition == *id)
         };
         members.find(joins).map(|(_, machine)| machine)
     }
 
-    /// Breaks all connections between a leader and the controller after the last request that was sent. The request
-    /// arrives, and its answer does not.
-    pub fn break_after_request(&mut self, connection: u64, leader: MachineIndex) {
-        let now = self.now;
-        let Some(controller) = self.network.get(connection).map(|link| link.machine) else { return };
-        for id in self.network.between(leader, controller) {
-            let Some(random) = &mut self.in_sync_faults.random else { return };
-            let noticed = now + 500 + random.below(SECOND / 50);
-            let Some(link) = self.network.get(id) else { continue };
-            link.is_broken = true;
-            let up = link.arrival_at_server(noticed);
-            self.scheduler.at(up, WorldEvent::Hangup(id, PeerState::Closed));
-            self.scheduler.at(noticed, WorldEvent::Closed(id));
-        }
+    /// Breaks a connection after the last request that was sent. The request arrives, and its answer does not.
+    fn break_after_request(&mut self, connection: u64, noticed_within: u64) {
+        let Some(random) = &mut self.in_sync_faults.random else { return };
+        let noticed = self.now + 500 + random.below(noticed_within);
+        let Some(link) = self.network.get(connection) else { return };
+        link.is_broken = true;
+        let up = link.arrival_at_server(noticed);
+        self.scheduler.at(up, WorldEvent::Hangup(connection, PeerState::Closed));
+        self.scheduler.at(noticed, WorldEvent::Closed(connection));
     }
 
     /// The shards of a node stand still for a while. Its broker continues to send heartbeats.

@@ -13,6 +13,7 @@ use crate::invariants::added_broker::{AddedBroker, Registrations};
 use crate::invariants::commits::Commits;
 use crate::invariants::confirmed_topics::ConfirmedTopics;
 use crate::invariants::deliveries::Deliveries;
+use crate::invariants::failover::Failover;
 use crate::invariants::fencing::Fencing;
 use crate::invariants::flush_times::FlushTimes;
 use crate::invariants::generations::Generations;
@@ -147,6 +148,8 @@ pub struct Model {
     /// When the controller of that epoch became active.
     pub controller_since: u64,
     pub fencing: Fencing,
+    /// One for each controller.
+    pub failover: BTreeMap<MachineIndex, Failover>,
     pub fault_periods: FaultPeriods,
     /// `offsets.commit.timeout.ms`, in microseconds.
     pub write_timeout_us: u64,
@@ -180,6 +183,8 @@ pub struct Model {
     /// Replicas that lost power and their recovery points at the same time, and have not caught up with a leader since.
     /// If such a replica leads as the only one in sync, its partition may have a gap.
     pub uncertain_replicas: BTreeSet<(TopicIdPartition, MachineIndex)>,
+    /// A replica whose log was seen with a gap. The log directory mover takes it from here.
+    pub replica_with_gap: Option<(TopicIdPartition, MachineIndex)>,
     /// Topic id and number of partitions of `__consumer_offsets`.
     pub offsets_topic: Option<(Uuid, i32)>,
     /// Batches that were sent with acks=0, and whose connection the client then closed in order. The second number is

@@ -159,6 +159,8 @@ pub struct Network {
     pub dialed: BTreeMap<(MachineIndex, usize, ConnectionId), u64>,
     /// Pairs of machines: nothing that the first one sends arrives at the second one before this time.
     pub cuts: BTreeMap<(MachineIndex, MachineIndex), u64>,
+    /// No fetch that a machine sends to this listener of another node arrives before this time.
+    pub late_fetches: BTreeMap<(MachineIndex, u16), u64>,
     /// What the controller of the first machine finds in place of the client listener of the second one.
     pub barriers: BTreeMap<(MachineIndex, MachineIndex), Barrier>,
     last: u64,

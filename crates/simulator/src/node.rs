@@ -26,6 +26,9 @@ const CLUSTER: &str = "AAAAAAAAAAAAAAAAAAAAAw";
 pub const CLIENT_PORT: u16 = 9092;
 pub const CONTROLLER_PORT: u16 = 9093;
 
+/// `broker.session.timeout.ms`.
+pub const BROKER_SESSION_MS: u64 = 2500;
+
 /// Largest number of controllers that vote; any further controllers are observers.
 pub const VOTERS_MAX: usize = 7;
 
@@ -374,7 +377,7 @@ fn properties(index: MachineIndex, paths: &[PathBuf], cluster: &Cluster) -> BTre
         ("controller.listener.names", "CONTROLLER".into()),
         ("log.dirs", directories.join(",")),
         // shorter than the defaults, since a run is short
-        ("broker.session.timeout.ms", "2500".into()),
+        ("broker.session.timeout.ms", BROKER_SESSION_MS.to_string()),
         ("broker.heartbeat.interval.ms", "400".into()),
     ];
     if let Some(bytes) = cluster.snapshot_bytes {

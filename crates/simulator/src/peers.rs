@@ -108,10 +108,22 @@ impl World {
             sent_at: self.now,
             has_no_response: false,
         };
-        let breaks = api_key == ApiKey::AlterPartition && self.disturb_alteration(id, machine, &bytes);
+        match api_key {
+            ApiKey::AlterPartition => return self.send_alteration(id, machine, bytes, request),
+            ApiKey::Fetch => self.maybe_delay_fetch(id, machine),
+            _ => {}
+        }
         self.send_frame(id, bytes, request);
-        if breaks {
-            self.break_after_request(id, machine);
+    }
+
+    /// Notes the arrival of a request if it is the heartbeat of a broker.
+    pub fn note_heartbeat(&mut self, id: u64, frame: &Bytes) {
+        if frame.starts_with(&ApiKey::BrokerHeartbeat.code().to_be_bytes())
+            && let Some(link) = self.network.links.get(&id)
+            && let Owner::Node(dialer) = link.owner
+        {
+            let now = self.time(link.machine).monotonic_us;
+            self.model.failover.entry(link.machine).or_default().on_heartbeat(dialer.machine, now);
         }
     }
 

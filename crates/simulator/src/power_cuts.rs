@@ -24,29 +24,33 @@ struct Seen {
 pub struct PowerCuts {
     random: Random,
     left: u64,
-    /// Machines whose power loss comes soon after a new segment. It often takes the recovery points too.
+    /// A power loss that leaves a gap in a log is still to come, see `log_gaps`.
+    leaves_gap: bool,
+    /// Machines whose power loss takes the recovery points too. That often happens soon after a new segment.
     takes_recovery_points: BTreeSet<MachineIndex>,
     seen: BTreeMap<(MachineIndex, TopicIdPartition), Seen>,
 }
 
 impl PowerCuts {
-    /// Half of the runs have up to three, unless their disks must not lose anything.
-    pub fn new(mut random: Random, is_lossless: bool) -> PowerCuts {
+    /// Half of the runs have up to three, unless their disks must not lose anything. If replicas of a cluster can move
+    /// between log directories, every run whose disks may lose data can have one more, which leaves a gap.
+    pub fn new(mut random: Random, is_lossless: bool, has_moves: bool) -> PowerCuts {
         let is_planned = random.one_in(2) && !is_lossless;
         let left = if is_planned { 1 + random.below(3) } else { 0 };
-        PowerCuts { random, left, takes_recovery_points: BTreeSet::new(), seen: BTreeMap::new() }
+        let leaves_gap = has_moves && !is_lossless;
+        PowerCuts { random, left, leaves_gap, takes_recovery_points: BTreeSet::new(), seen: BTreeMap::new() }
     }
 }
 
 impl World {
     /// Looks for logs that were truncated or have begun a new segment in the last turn of a shard.
     pub fn watch_logs(&mut self, machine: MachineIndex, actor: usize) {
-        if self.power_cuts.left == 0 || self.model.faults_ended {
+        if self.power_cuts.left == 0 && !self.power_cuts.leaves_gap || self.model.faults_ended {
             return;
         }
         let Some(node) = &self.machines[machine].node else { return };
         let Some(shard) = actor.checked_sub(1).and_then(|shard| node.shards.get(shard)) else { return };
-        let (mut truncated, mut rolled) = (false, false);
+        let (mut truncated, mut rolled) = (false, None);
         for standing in shard.standings() {
             let now = Seen {
                 life: node.life,
@@ -56,22 +60,35 @@ impl World {
             let before = self.power_cuts.seen.insert((machine, standing.id), now);
             if let Some(before) = before.filter(|before| before.life == now.life) {
                 truncated |= now.end < before.end;
-                rolled |= now.active_segment_base > before.active_segment_base;
+                if now.active_segment_base > before.active_segment_base {
+                    rolled = Some(standing.id);
+                }
             }
         }
+        if self.power_cuts.leaves_gap && rolled.is_some_and(|id| self.cut_power_leaving_gap(machine, id)) {
+            self.power_cuts.leaves_gap = false;
+            self.power_cuts.takes_recovery_points.insert(machine);
+        } else if self.power_cuts.left > 0 {
+            self.maybe_cut_power_after_turn(machine, truncated, rolled.is_some());
+        }
+    }
+
+    fn maybe_cut_power_after_turn(&mut self, machine: MachineIndex, truncated: bool, rolled: bool) {
         let random = &mut self.power_cuts.random;
         if truncated {
             self.cut_power_soon(machine, SOON, "power loss after a truncation");
         } else if rolled && random.one_in(30) {
             // the last records before a new segment are on the disk about a millisecond later
             self.cut_power_soon(machine, [1000; 3], "power loss after a new segment");
-            self.power_cuts.takes_recovery_points.insert(machine);
+            if self.power_cuts.random.one_in(2) {
+                self.power_cuts.takes_recovery_points.insert(machine);
+            }
         }
     }
 
-    /// Whether the last power loss of the machine may have taken its recovery points.
+    /// Whether the last power loss of the machine has taken its recovery points.
     pub fn has_lost_recovery_points(&mut self, machine: MachineIndex) -> bool {
-        self.power_cuts.takes_recovery_points.remove(&machine) && self.power_cuts.random.one_in(2)
+        self.power_cuts.takes_recovery_points.remove(&machine)
     }
 
     /// The machine starts after a clean stop.

@@ -103,6 +103,12 @@ impl World {
         self.schedule(after, WorldEvent::Start(machine));
     }
 
+    /// Starts a node that goes down now within half a second, as a supervisor does.
+    pub fn start_soon(&mut self, machine: MachineIndex) {
+        let after = SECOND / 10 + self.draws.extra.below(4 * SECOND / 10);
+        self.schedule(after, WorldEvent::Start(machine));
+    }
+
     /// Delivers some of the answers that the node wrote before it went down.
     fn deliver_last_answers(&mut self, machine: MachineIndex) {
         let links = &self.network.links;

@@ -118,7 +118,7 @@ pub fn run(options: Options) -> Report {
     world.model.in_sync_members.is_lossless = is_lossless;
     world.coverage.is_cluster = nodes > 1;
     let random_of_cuts = Random::new(options.seed ^ 0x0c07_5eed_0000_0000);
-    world.power_cuts = PowerCuts::new(random_of_cuts, is_lossless);
+    world.power_cuts = PowerCuts::new(random_of_cuts, is_lossless, nodes > 1 && directories > 1);
     (world.model.nodes, world.model.directories) = (nodes, directories);
     world.model.records_directories = records_directories;
     world.model.write_timeout_us = write_timeout_us;

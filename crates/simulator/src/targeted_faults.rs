@@ -2,14 +2,14 @@
 
 use crate::faults::Fault;
 use crate::invariants::durability::Death;
-use crate::world::{MachineIndex, World};
+use crate::world::{MachineIndex, SECOND, World};
 
 impl World {
     /// The machine that a fault hits: the drawn one, unless the fault is targeted. `None` if no machine has the role
     /// that a targeted fault hits.
     pub fn targeted_machine(&mut self, fault: Fault, drawn: MachineIndex) -> Option<MachineIndex> {
         match fault {
-            Fault::HitLeader => self.busy_leader(),
+            Fault::HitLeader | Fault::HangOverElection => self.busy_leader(),
             Fault::HitController => self.active_controller(),
             Fault::HitCoordinator => self.coordinator(),
             _ => Some(drawn),
@@ -22,6 +22,16 @@ impl World {
             0 => self.pause(machine),
             1 if !self.model.is_lossless => self.take_down(machine, Death::PowerLoss),
             _ => self.take_down(machine, Death::Kill),
+        }
+    }
+
+    /// The machine hangs for longer than an election and a broker's session take. If another node is the active
+    /// controller, that node is killed. It starts again soon, because the election may need its vote.
+    pub fn hang_over_election(&mut self, machine: MachineIndex) {
+        self.pause_for(machine, 13 * SECOND / 2);
+        if let Some(controller) = self.active_controller().filter(|controller| *controller != machine) {
+            self.take_down(controller, Death::Kill);
+            self.start_soon(controller);
         }
     }
 

@@ -167,6 +167,8 @@ pub struct World {
     /// The rolling restart in progress.
     pub rolling: Option<RollingRestart>,
     pub in_sync_faults: InSyncFaults,
+    /// Faults that are due in this time are postponed, see `postpone_other_faults`.
+    pub undisturbed: std::ops::Range<u64>,
     /// A vector that each step uses again. It is empty between two steps.
     effects: Vec<Effect>,
 }
@@ -197,9 +199,10 @@ impl World {
             is_over: false,
             log: None,
             log_path: None,
-            power_cuts: PowerCuts::new(Random::new(0), true),
+            power_cuts: PowerCuts::new(Random::new(0), true, false),
             rolling: None,
             in_sync_faults: InSyncFaults::default(),
+            undisturbed: 0..0,
             effects: Vec::new(),
         }
     }
@@ -380,7 +383,13 @@ impl World {
         let mut effects = std::mem::take(&mut self.effects);
         node.step(actor, now, event, &mut effects);
         if actor == 0 && self.model.is_cluster && !files.is_halted() {
-            self.model.check_quorum(self.now, machine, &node.quorum.inspect());
+            let standing = node.quorum.inspect();
+            self.model.check_quorum(self.now, machine, &standing);
+            if let Some(image) = standing.controller.filter(|_| !node.is_stopping) {
+                let failover = self.model.failover.entry(machine).or_default();
+                let found = failover.check(machine, standing.epoch.0, now.monotonic_us, image);
+                self.model.violations.extend(found.err());
+            }
         }
         let needs_turn = actor > 0 && !std::mem::replace(&mut node.turn_pending[actor], true);
         self.apply_effects_after_writes(machine, actor, writes, effects);
@@ -489,9 +498,13 @@ impl World {
 
     /// Gives an actor the events that were deferred while it stood still.
     fn deliver_deferred_events(&mut self, machine: MachineIndex, actor: usize) {
+        let now = self.time(machine);
         let Some(node) = &mut self.machines[machine].node else { return };
         if node.is_held_up(actor) {
             return;
+        }
+        if actor == 0 {
+            self.model.failover.entry(machine).or_default().on_resumed(now.monotonic_us);
         }
         let life = node.life;
         for event in std::mem::take(&mut node.deferred[actor]) {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use platform::{Planted, is_planted};
 use protocol::ErrorCode;
 use protocol::messages::alter_partition_request::{BrokerState, PartitionData};
 use protocol::messages::alter_partition_response as response;
@@ -89,7 +90,8 @@ impl Controller {
         if proposal.leader != partition.leader {
             return Err(ErrorCode::InvalidRequest);
         }
-        if data.partition_epoch < partition.partition_epoch {
+        if data.partition_epoch < partition.partition_epoch && !is_planted(Planted::OldPartitionEpochAccepted)
+        {
             return Err(ErrorCode::InvalidUpdateVersion);
         }
         let members: BTreeSet<i32> = proposal.isr.iter().copied().collect();
@@ -106,7 +108,8 @@ impl Controller {
         }
         let eligible = |(id, epoch): (&i32, &i64)| {
             let broker = self.image().cluster.broker(*id);
-            broker.is_some_and(|broker| broker.is_active() && (*epoch == -1 || *epoch == broker.epoch))
+            let is_unknown = *epoch == -1 || is_planted(Planted::RestartedMemberAccepted);
+            broker.is_some_and(|broker| broker.is_active() && (is_unknown || *epoch == broker.epoch))
         };
         let all = proposal.isr.iter().zip(&proposal.epochs).all(eligible);
         if all { Ok(()) } else { Err(ErrorCode::IneligibleReplica) }

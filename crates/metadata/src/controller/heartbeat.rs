@@ -184,7 +184,7 @@ impl Controller {
             .cluster
             .brokers
             .values()
-            .filter(|broker| !broker.fenced)
+            .filter(|broker| !broker.fenced && !is_planted(Planted::InheritedSessionsEndless))
             .map(|broker| (broker.id, broker.epoch))
             .collect();
         for key in keys {

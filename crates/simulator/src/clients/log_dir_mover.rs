@@ -47,8 +47,14 @@ impl LogDirMover {
         LogDirMover::default()
     }
 
-    /// Draws a partition, preferably one with a replica on the connected machine.
+    /// Draws a partition, preferably one with a replica on the connected machine. A replica with a gap comes first.
     fn choose(&self, api: &mut ClientContext<'_>) -> Option<(Str, TopicIdPartition)> {
+        if let Some((id, _)) =
+            api.model.replica_with_gap.take().filter(|(_, machine)| *machine == self.machine)
+            && let Some(topic) = api.model.topic(id.topic_id).filter(|topic| !topic.is_reused)
+        {
+            return Some((topic.name.clone(), id));
+        }
         let has_it = |model: &Model, id: &TopicIdPartition| {
             model.partitions.get(id).is_some_and(|partition| partition.replicas.contains(&self.machine))
         };
@@ -137,13 +143,15 @@ impl Program for LogDirMover {
     fn wake(&mut self, api: &mut ClientContext<'_>) {
         if self.exchange.begin_connection() {
             let members = api.model.members();
-            self.machine = members[api.random.below(members.len() as u64) as usize];
+            let drawn = members[api.random.below(members.len() as u64) as usize];
+            self.machine = api.model.replica_with_gap.take().map_or(drawn, |(_, machine)| machine);
             api.connect_to(Some(self.machine));
         }
         if self.exchange.is_waiting() {
             return;
         }
-        if api.random.one_in(5) {
+        let is_gap_elsewhere = api.model.replica_with_gap.is_some_and(|(_, machine)| machine != self.machine);
+        if api.random.one_in(5) || is_gap_elsewhere && !api.model.faults_ended {
             api.close();
             return self.on_closed(api);
         }

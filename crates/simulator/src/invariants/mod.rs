@@ -8,6 +8,7 @@ pub mod coordinator_timeouts;
 pub mod deliveries;
 pub mod disk_promises;
 pub mod durability;
+pub mod failover;
 pub mod fencing;
 pub mod flush_times;
 pub mod generations;

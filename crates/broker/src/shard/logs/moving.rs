@@ -476,6 +476,7 @@ impl Shard {
         let (start, end) = (partition.log.log_start_offset(), partition.log.log_end_offset());
         let prepared = match is_planted(Planted::UnsyncedCopySwapped) {
             true => Ok(()),
+            false if is_planted(Planted::GapForgottenInMove) => future.log.flush(turn.now.wall_ms),
             false => {
                 let taken = future.log.copy_uncertain_offset(&partition.log.stored);
                 taken.and_then(|()| future.log.flush(turn.now.wall_ms))

@@ -1,0 +1,33 @@
+//! The fetches of one node arrive late, while its other connections work. So its replicas or its metadata fall behind,
+//! and its broker still sends heartbeats.
+
+use protocol::ApiKey;
+
+use crate::world::{MachineIndex, SECOND, World};
+
+impl World {
+    /// Holds back for a while all fetches that a machine sends to this listener of other nodes, and the answers to
+    /// those that it has sent.
+    pub fn delay_fetches(&mut self, machine: MachineIndex, listener: u16, lasts: u64) {
+        self.log_line(|| format!("fetches of node {machine} to listener {listener} are held for {lasts} us"));
+        let until = self.network.late_fetches.entry((machine, listener)).or_default();
+        *until = (self.now + lasts).max(*until);
+        for connection in self.network.dialed_by(machine) {
+            if let Some(link) = self.network.get(connection).filter(|link| link.listener == listener)
+                && link.awaited.iter().any(|request| request.api_key == ApiKey::Fetch)
+            {
+                link.arrival_at_client(self.now + lasts);
+            }
+        }
+        self.model.fault_periods.add_for_all(self.now + lasts + 2 * SECOND);
+        self.model.skip_response_times_until(self.now + lasts + SECOND);
+    }
+
+    /// Called before a node sends a fetch on this connection.
+    pub fn maybe_delay_fetch(&mut self, connection: u64, machine: MachineIndex) {
+        let Some(link) = self.network.links.get_mut(&connection) else { return };
+        if let Some(until) = self.network.late_fetches.get(&(machine, link.listener)) {
+            link.arrival_at_server(*until);
+        }
+    }
+}
