@@ -158,6 +158,8 @@ pub struct Network {
     pub dialed: BTreeMap<(MachineIndex, usize, ConnectionId), u64>,
     /// Pairs of machines: nothing that the first one sends arrives at the second one before this time.
     pub cuts: BTreeMap<(MachineIndex, MachineIndex), u64>,
+    /// No fetch that a machine sends to this listener of another node arrives before this time.
+    pub late_fetches: BTreeMap<(MachineIndex, u16), u64>,
     /// The barrier between the controller of the first machine and the client listener of the second.
     pub barriers: BTreeMap<(MachineIndex, MachineIndex), Barrier>,
     last: u64,

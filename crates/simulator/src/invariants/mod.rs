@@ -10,6 +10,7 @@ pub mod deliveries;
 pub mod disk_promises;
 pub mod durability;
 pub mod exactly_once;
+pub mod failover;
 pub mod fencing;
 pub mod flush_times;
 pub mod generations;
