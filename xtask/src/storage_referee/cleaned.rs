@@ -15,7 +15,9 @@ use super::{START, check_indexes, dump, files, of_kind};
 
 pub fn judge(root: &Path, class_path: &str) -> Result<()> {
     let expected = write(root)?;
-    let files = files(root)?;
+    let mut files = files(root)?;
+    // the active segment is empty, and the tool does not check an empty index
+    files.retain(|path| path.metadata().is_ok_and(|about| about.len() > 0));
     let (text, _) = super::dump_with_gaps(class_path, &["--print-data-log"], &of_kind(&files, "log"))?;
     let records =
         text.lines().filter(|line| line.starts_with("| offset: ") && !line.contains("endTxnMarker"));
