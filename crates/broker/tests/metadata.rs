@@ -89,7 +89,7 @@ fn metadata_request_creates_a_missing_topic() {
     for shards in [1, 3] {
         let mut node = Node::new(shards);
         let connection = node.connect(0);
-        let asked = ["new", "no body", "__transaction_state", "__cluster_metadata"];
+        let asked = ["new", "no body", "__share_group_state", "__cluster_metadata"];
         let response = metadata(&mut node, connection, 9, wanted(&asked, true));
         let errors: Vec<i16> = response.topics.iter().map(|topic| topic.error_code).collect();
         assert_eq!(errors, [3, 17, 3, 3]);
@@ -139,8 +139,12 @@ fn api_versions_lists_served_apis_and_answers_unknown_versions() {
     let supported = response.supported_features.iter();
     let supported: Vec<_> =
         supported.map(|feature| (feature.name.as_str(), feature.min_version, feature.max_version)).collect();
-    let expected =
-        [("eligible.leader.replicas.version", 0, 1), ("kraft.version", 0, 1), ("metadata.version", 7, 30)];
+    let expected = [
+        ("eligible.leader.replicas.version", 0, 1),
+        ("kraft.version", 0, 1),
+        ("metadata.version", 7, 30),
+        ("transaction.version", 0, 2),
+    ];
     assert_eq!(supported, expected);
 
     let bad = ApiVersionsRequest { client_software_name: "-".into(), ..request };
@@ -247,7 +251,7 @@ fn configs_log_sizes_and_producer_ids_are_returned() {
         assert_eq!(ids, [(0, 0), (0, 1), (0, 2), (0, 3), (0, 4)]);
         let request = InitProducerIdRequest { transactional_id: Some("x".into()), ..Default::default() };
         let Response::InitProducerId(response) = node.call(connection, 4, request) else { panic!() };
-        assert_eq!(response.error_code, ErrorCode::TransactionalIdAuthorizationFailed.code());
+        assert_eq!(response.error_code, ErrorCode::NotCoordinator.code());
     }
 }
 

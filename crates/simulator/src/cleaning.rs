@@ -63,8 +63,8 @@ impl World {
             return;
         };
         // a log that is not open may be half swapped, and one with an uncertain offset has still to fetch what it lost
-        let mut standings = node.shards.iter().flat_map(|shard| shard.standings());
-        if !standings.any(|standing| standing.id == id && !standing.has_uncertain_offset) {
+        let mut statuses = node.shards.iter().flat_map(|shard| shard.replica_statuses());
+        if !statuses.any(|status| status.id == id && !status.has_uncertain_offset) {
             return;
         }
         let segments = self.segments_of(machine, &id, &format!("{TOPIC}-0")).unwrap_or_default();

@@ -54,15 +54,15 @@ impl World {
             (self.now, &mut self.model);
         let Some(node) = &self.machines[machine].node else { return };
         let Some(shard) = actor.checked_sub(1).and_then(|shard| node.shards.get(shard)) else { return };
-        for standing in shard.standings() {
-            violations.extend(log_starts.check(machine, &standing).err());
-            flush_times.update(machine, now, &standing);
-            committed_ends.update(machine, standing.id, now, standing.high_watermark.0);
-            if standing.has_uncertain_offset {
-                let when = if standing.is_moving { "while the log moves" } else { "otherwise" };
+        for status in shard.replica_statuses() {
+            violations.extend(log_starts.check(machine, &status).err());
+            flush_times.update(machine, now, &status);
+            committed_ends.update(machine, status.id, now, status.high_watermark.0);
+            if status.has_uncertain_offset {
+                let when = if status.is_moving { "while the log moves" } else { "otherwise" };
                 self.coverage.count("turn with an uncertain offset", when);
-                if node.is_ready && !standing.is_moving {
-                    *replica_with_gap = Some((standing.id, machine));
+                if node.is_ready && !status.is_moving {
+                    *replica_with_gap = Some((status.id, machine));
                 }
             }
         }

@@ -209,17 +209,17 @@ impl Model {
 
     /// Checks a machine's quorum after each of its steps. Only the controller of the newest epoch counts: decisions
     /// of an older one can no longer be committed.
-    pub fn check_quorum(&mut self, now: u64, machine: MachineIndex, standing: &Inspection<'_>) {
-        let found = self.majorities.check(machine, standing);
+    pub fn check_quorum(&mut self, now: u64, machine: MachineIndex, status: &Inspection<'_>) {
+        let found = self.majorities.check(machine, status);
         self.violations.extend(found.err());
-        let is_voter = standing.voters.ids().any(|id| id.0 == machine as i32 + 1);
-        self.fencing.update_search(now, machine, !standing.has_leader && !is_voter);
-        let Some(image) = standing.controller else { return };
-        if standing.epoch.0 > self.controller_epoch {
-            self.controller_epoch = standing.epoch.0;
+        let is_voter = status.voters.ids().any(|id| id.0 == machine as i32 + 1);
+        self.fencing.update_search(now, machine, !status.has_leader && !is_voter);
+        let Some(image) = status.controller else { return };
+        if status.epoch.0 > self.controller_epoch {
+            self.controller_epoch = status.epoch.0;
             self.controller_since = now;
         }
-        if standing.epoch.0 == self.controller_epoch {
+        if status.epoch.0 == self.controller_epoch {
             self.placement.update(now, image);
             self.fencing.update(now, image);
         }

@@ -51,17 +51,17 @@ impl World {
         let Some(node) = &self.machines[machine].node else { return };
         let Some(shard) = actor.checked_sub(1).and_then(|shard| node.shards.get(shard)) else { return };
         let (mut truncated, mut rolled) = (false, None);
-        for standing in shard.standings() {
+        for status in shard.replica_statuses() {
             let now = Seen {
                 life: node.life,
-                end: standing.log_end_offset.0,
-                active_segment_base: standing.active_segment_base.0,
+                end: status.log_end_offset.0,
+                active_segment_base: status.active_segment_base.0,
             };
-            let before = self.power_cuts.seen.insert((machine, standing.id), now);
+            let before = self.power_cuts.seen.insert((machine, status.id), now);
             if let Some(before) = before.filter(|before| before.life == now.life) {
                 truncated |= now.end < before.end;
                 if now.active_segment_base > before.active_segment_base {
-                    rolled = Some(standing.id);
+                    rolled = Some(status.id);
                 }
             }
         }

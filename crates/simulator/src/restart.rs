@@ -184,9 +184,9 @@ impl World {
                 node.disk_failed = is_full;
                 match self.is_cluster() {
                     true => {
-                        let standing = node.quorum.inspect();
-                        self.model.in_sync_members.started(standing.incarnation_id, life);
-                        self.model.check_quorum(self.now, machine, &standing);
+                        let status = node.quorum.inspect();
+                        self.model.in_sync_members.started(status.incarnation_id, life);
+                        self.model.check_quorum(self.now, machine, &status);
                     }
                     false => self.model.sessions.leads(OF_SINGLE_NODE, machine, life as i32, self.now),
                 }

@@ -52,8 +52,8 @@ impl World {
     fn active_controller(&self) -> Option<MachineIndex> {
         let nodes = self.machines.iter().enumerate();
         let nodes = nodes.filter_map(|(machine, one)| Some((machine, one.node.as_ref()?.quorum.inspect())));
-        let leaders = nodes.filter(|(_, standing)| standing.is_leader);
-        leaders.max_by_key(|(_, standing)| standing.epoch).map(|(machine, _)| machine)
+        let leaders = nodes.filter(|(_, status)| status.is_leader);
+        leaders.max_by_key(|(_, status)| status.epoch).map(|(machine, _)| machine)
     }
 
     /// The coordinator of one of the first two groups.

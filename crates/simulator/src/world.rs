@@ -386,11 +386,11 @@ impl World {
         let mut effects = std::mem::take(&mut self.effects);
         node.step(actor, now, event, &mut effects);
         if actor == 0 && self.model.is_cluster && !files.is_halted() {
-            let standing = node.quorum.inspect();
-            self.model.check_quorum(self.now, machine, &standing);
-            if let Some(image) = standing.controller.filter(|_| !node.is_stopping) {
+            let status = node.quorum.inspect();
+            self.model.check_quorum(self.now, machine, &status);
+            if let Some(image) = status.controller.filter(|_| !node.is_stopping) {
                 let failover = self.model.failover.entry(machine).or_default();
-                let found = failover.check(machine, standing.epoch.0, now.monotonic_us, image);
+                let found = failover.check(machine, status.epoch.0, now.monotonic_us, image);
                 self.model.violations.extend(found.err());
             }
         }
@@ -426,19 +426,19 @@ impl World {
             return;
         }
         let Some(shard) = actor.checked_sub(1).and_then(|shard| node.shards.get(shard)) else { return };
-        for standing in shard.standings() {
+        for status in shard.replica_statuses() {
             let found =
-                self.model.replica_progress.check(machine, node.life, &standing, self.model.is_lossless);
+                self.model.replica_progress.check(machine, node.life, &status, self.model.is_lossless);
             self.model.violations.extend(found.err());
-            let partition = self.model.partitions.get(&standing.id);
-            let found = self.model.in_sync_members.update((machine, node.life), &standing, partition);
+            let partition = self.model.partitions.get(&status.id);
+            let found = self.model.in_sync_members.update((machine, node.life), &status, partition);
             self.model.violations.extend(found.err());
-            let seen = (standing.id, standing.leader_epoch.0, standing.is_leader);
+            let seen = (status.id, status.leader_epoch.0, status.is_leader);
             let found = self.model.leadership_gaps.seen(machine, seen, self.now);
             self.model.violations.extend(found.err());
             let offsets_topic = self.model.offsets_topic.map(|(id, _)| id);
-            if standing.is_leader && offsets_topic == Some(standing.id.topic_id) {
-                self.model.sessions.leads(standing.id, machine, standing.leader_epoch.0, self.now);
+            if status.is_leader && offsets_topic == Some(status.id.topic_id) {
+                self.model.sessions.leads(status.id, machine, status.leader_epoch.0, self.now);
             }
         }
     }

@@ -252,6 +252,12 @@ fn events_of_other_connections_are_returned() {
         assert!(left.is_some());
     }
     let version = ApiVersionsRequest::default();
-    asker.peers.send(at(0), NodeId(9), Request::ApiVersions(version), 5, 10, &mut asker.effects);
+    asker.peers.send(
+        &mut Turn { now: at(0), effects: &mut asker.effects },
+        NodeId(9),
+        Request::ApiVersions(version),
+        5,
+        10,
+    );
     assert_eq!(asker.done(), [(5, Err(Failure::Disconnected))], "no address");
 }

@@ -63,12 +63,4 @@ impl Shard {
             }
         }
     }
-
-    pub(crate) fn on_log_error(&mut self, turn: &mut Turn, slot: Slot, error: &storage::Error) {
-        if error.is_directory_failed() {
-            self.fail_directory_of(turn, slot, error.to_string());
-        } else {
-            turn.log(Level::Error, error.to_string());
-        }
-    }
 }

@@ -7,7 +7,7 @@ use crate::partition::Partition;
 
 /// The state of one replica.
 #[derive(Clone, Copy, Debug)]
-pub struct Standing<'a> {
+pub struct ReplicaStatus<'a> {
     pub id: TopicIdPartition,
     pub is_leader: bool,
     pub leader_epoch: LeaderEpoch,
@@ -36,14 +36,14 @@ pub struct Standing<'a> {
 impl Shard {
     /// The state of all replicas. Offline replicas are included: other nodes may have learned their offsets
     /// just before the log directory failed.
-    pub fn standings(&self) -> impl Iterator<Item = Standing<'_>> {
-        self.partitions.iter().map(Partition::standing)
+    pub fn replica_statuses(&self) -> impl Iterator<Item = ReplicaStatus<'_>> {
+        self.partitions.iter().map(Partition::status)
     }
 }
 
 impl Partition {
-    fn standing(&self) -> Standing<'_> {
-        Standing {
+    fn status(&self) -> ReplicaStatus<'_> {
+        ReplicaStatus {
             id: self.id,
             is_leader: self.replica.is_leader(),
             leader_epoch: self.replica.leader_epoch,

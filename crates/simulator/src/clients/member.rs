@@ -16,7 +16,7 @@ use super::coordinator::{self, Coordinator, Found};
 use super::exchange::Exchange;
 use super::offsets::{self, NamedPartition};
 use crate::commands::{ClientContext, Reply};
-use crate::invariants::commits::{self, Place};
+use crate::invariants::commits::{self, OffsetKey};
 use crate::invariants::coordinator_timeouts;
 use crate::invariants::liveness::Progress;
 use crate::invariants::sessions::{self, Limits, SignOfLife};
@@ -38,8 +38,8 @@ enum AwaitedReply {
     Sync(Option<i32>),
     Heartbeat,
     Leave,
-    Commit(Vec<(Place, i64)>, Option<i32>),
-    Offsets(Vec<Place>, Option<i32>),
+    Commit(Vec<(OffsetKey, i64)>, Option<i32>),
+    Offsets(Vec<OffsetKey>, Option<i32>),
     Fetch(Fetching),
 }
 
@@ -236,7 +236,7 @@ impl Member {
         &mut self,
         api: &mut ClientContext<'_>,
         response: &OffsetFetchResponse,
-        (places, asked_in): (&[Place], Option<i32>),
+        (places, asked_in): (&[OffsetKey], Option<i32>),
         at: u64,
     ) {
         let is_current = asked_in.is_some() && asked_in == coordinator::epoch(api, &self.group);
@@ -269,7 +269,7 @@ impl Member {
         &mut self,
         api: &mut ClientContext<'_>,
         response: &OffsetCommitResponse,
-        (made, asked_in): (Vec<(Place, i64)>, Option<i32>),
+        (made, asked_in): (Vec<(OffsetKey, i64)>, Option<i32>),
         sent_at: u64,
     ) {
         let mut worst = ErrorCode::None;

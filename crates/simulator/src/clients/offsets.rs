@@ -8,18 +8,18 @@ use protocol::messages::offset_fetch_request::{
 use protocol::messages::{OffsetCommitRequest, OffsetFetchRequest, OffsetFetchResponse};
 
 use crate::commands::ClientContext;
-use crate::invariants::commits::Place;
+use crate::invariants::commits::OffsetKey;
 
 /// A partition, by its topic's name.
 pub type NamedPartition = (String, i32);
 
 /// Builds an OffsetCommit from a client that is no member of the group (a member adds its membership), and tells the
-/// model that these offsets were sent. Also returns each offset with its `Place`.
+/// model that these offsets were sent. Also returns each offset with its `OffsetKey`.
 pub fn commit(
     api: &mut ClientContext<'_>,
     group: &str,
     values: &[(NamedPartition, i64)],
-) -> (OffsetCommitRequest, Vec<(Place, i64)>) {
+) -> (OffsetCommitRequest, Vec<(OffsetKey, i64)>) {
     let (mut topics, mut made) = (Vec::<OffsetCommitRequestTopic>::new(), Vec::new());
     for ((topic, partition), value) in values {
         let place = (group.to_owned(), topic.clone(), *partition);

@@ -13,7 +13,7 @@ use super::coordinator::{self, Coordinator};
 use super::exchange::Exchange;
 use super::offsets::{self, NamedPartition};
 use crate::commands::{ClientContext, Reply};
-use crate::invariants::commits::{self, NONE, Place};
+use crate::invariants::commits::{self, NONE, OffsetKey};
 use crate::invariants::liveness::Progress;
 use crate::model::{Model, Topic};
 
@@ -22,9 +22,9 @@ enum AwaitedReply {
     Coordinator,
     Offsets(Option<i32>),
     Fetch(Fetching),
-    Commit(Vec<(Place, i64)>),
+    Commit(Vec<(OffsetKey, i64)>),
     /// Deletes these offsets, one by one or with their group.
-    Delete(Vec<Place>, Option<i32>),
+    Delete(Vec<OffsetKey>, Option<i32>),
 }
 
 pub struct StandaloneConsumer {
@@ -61,7 +61,7 @@ impl StandaloneConsumer {
         self.exchange.send(api, version, request, pending);
     }
 
-    fn places(&self) -> Vec<Place> {
+    fn places(&self) -> Vec<OffsetKey> {
         let place = |(topic, partition): &NamedPartition| (self.group.clone(), topic.clone(), *partition);
         self.partitions.iter().map(place).collect()
     }
@@ -98,7 +98,7 @@ impl StandaloneConsumer {
     }
 
     /// Deletes committed offsets, and forgets the positions.
-    fn delete(&mut self, api: &mut ClientContext<'_>, places: Vec<Place>, request: impl Into<Request>) {
+    fn delete(&mut self, api: &mut ClientContext<'_>, places: Vec<OffsetKey>, request: impl Into<Request>) {
         for place in &places {
             api.model.commits.sent(place, NONE, api.machine, api.now);
         }
@@ -159,7 +159,7 @@ impl StandaloneConsumer {
         &mut self,
         api: &mut ClientContext<'_>,
         response: &OffsetCommitResponse,
-        made: &[(Place, i64)],
+        made: &[(OffsetKey, i64)],
         sent_at: u64,
     ) {
         for topic in &response.topics {
@@ -183,7 +183,7 @@ impl StandaloneConsumer {
     fn on_deleted(
         &mut self,
         api: &mut ClientContext<'_>,
-        (places, asked): (&[Place], Option<i32>),
+        (places, asked): (&[OffsetKey], Option<i32>),
         code: i16,
         sent_at: u64,
     ) {

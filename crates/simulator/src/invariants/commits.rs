@@ -31,23 +31,23 @@ struct Commit {
 pub const NONE: i64 = -1;
 
 /// Group, topic, partition.
-pub type Place = (String, String, i32);
+pub type OffsetKey = (String, String, i32);
 
 #[derive(Default)]
 pub struct Commits {
     /// Commits that OffsetFetch may return.
-    made: BTreeMap<Place, Vec<Commit>>,
+    made: BTreeMap<OffsetKey, Vec<Commit>>,
     /// Commits that a later one has overwritten for certain. Only a power loss can bring them back.
-    old: BTreeMap<Place, Vec<Commit>>,
+    old: BTreeMap<OffsetKey, Vec<Commit>>,
 }
 
 impl Commits {
-    pub fn sent(&mut self, place: &Place, value: i64, machine: Option<MachineIndex>, at: u64) {
+    pub fn sent(&mut self, place: &OffsetKey, value: i64, machine: Option<MachineIndex>, at: u64) {
         let commit = Commit { value, sent_at: at, machine, acknowledged_at: None, fixed_at: None };
         self.made.entry(place.clone()).or_default().push(commit);
     }
 
-    pub fn acknowledged(&mut self, place: &Place, value: i64, sent_at: u64, at: u64) {
+    pub fn acknowledged(&mut self, place: &OffsetKey, value: i64, sent_at: u64, at: u64) {
         let made = self.made.entry(place.clone()).or_default();
         let commit = made.iter_mut().rev().find(|one| one.value == value && one.sent_at == sent_at);
         if let Some(commit) = commit {
@@ -58,7 +58,7 @@ impl Commits {
     }
 
     /// The answer to the commit was an error, after which the commit may take effect or not.
-    pub fn failed(&mut self, place: &Place, value: i64, sent_at: u64, at: u64) {
+    pub fn failed(&mut self, place: &OffsetKey, value: i64, sent_at: u64, at: u64) {
         let made = self.made.get_mut(place).into_iter().flatten();
         let commit = made.rev().find(|one| one.value == value && one.sent_at == sent_at);
         if let Some(commit) = commit {
@@ -67,7 +67,7 @@ impl Commits {
     }
 
     /// Finds the unanswered commits that must have arrived by now, if they ever do.
-    pub fn fix_unanswered(&mut self, place: &Place, fault_periods: &FaultPeriods, now: u64) {
+    pub fn fix_unanswered(&mut self, place: &OffsetKey, fault_periods: &FaultPeriods, now: u64) {
         for commit in self.made.get_mut(place).into_iter().flatten().filter(|one| one.fixed_at.is_none()) {
             let arrived_at = commit.sent_at + ARRIVAL_MAX;
             let is_healthy = |machine| fault_periods.is_healthy(machine, commit.sent_at);
@@ -78,7 +78,7 @@ impl Commits {
     }
 
     /// The coordinator refused the commit.
-    pub fn refused(&mut self, place: &Place, value: i64, sent_at: u64) {
+    pub fn refused(&mut self, place: &OffsetKey, value: i64, sent_at: u64) {
         if let Some(made) = self.made.get_mut(place) {
             made.retain(|one| one.value != value || one.sent_at != sent_at);
         }
@@ -95,16 +95,16 @@ impl Commits {
     }
 
     /// Whether this offset was ever committed.
-    fn is_known(&self, place: &Place, value: i64) -> bool {
-        let has = |all: &BTreeMap<Place, Vec<Commit>>| {
+    fn is_known(&self, place: &OffsetKey, value: i64) -> bool {
+        let has = |all: &BTreeMap<OffsetKey, Vec<Commit>>| {
             all.get(place).is_some_and(|commits| commits.iter().any(|commit| commit.value == value))
         };
         value == NONE || has(&self.made) || has(&self.old)
     }
 
     /// Whether a request that was sent at `asked_at` may return this offset.
-    fn is_possible(&self, place: &Place, value: i64, asked_at: u64) -> bool {
-        let of = |all: &'_ BTreeMap<Place, Vec<Commit>>| all.get(place).cloned().unwrap_or_default();
+    fn is_possible(&self, place: &OffsetKey, value: i64, asked_at: u64) -> bool {
+        let of = |all: &'_ BTreeMap<OffsetKey, Vec<Commit>>| all.get(place).cloned().unwrap_or_default();
         // the last commit may have overwritten an offset only after this request was sent, so overwritten offsets count
         // too
         let known = [of(&self.made), of(&self.old)].concat();
@@ -125,7 +125,13 @@ impl Commits {
 
 /// Checks an offset that OffsetFetch returned. `is_current`: the node was the newest coordinator from the request to
 /// the answer.
-pub fn check(model: &mut Model, place: &Place, value: i64, (asked_at, now): (u64, u64), is_current: bool) {
+pub fn check(
+    model: &mut Model,
+    place: &OffsetKey,
+    value: i64,
+    (asked_at, now): (u64, u64),
+    is_current: bool,
+) {
     model.commits.fix_unanswered(place, &model.fault_periods, now);
     let holds = match is_current {
         true => model.commits.is_possible(place, value, asked_at),
@@ -146,7 +152,7 @@ mod tests {
 
     #[test]
     fn a_fetched_offset_may_be_the_last_commit_or_a_concurrent_one() {
-        let place: Place = ("g".into(), "t".into(), 0);
+        let place: OffsetKey = ("g".into(), "t".into(), 0);
         let mut commits = Commits::default();
         assert!(commits.is_possible(&place, -1, 5));
         commits.sent(&place, 10, Some(0), 10);

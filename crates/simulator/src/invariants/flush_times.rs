@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use broker::shard::inspection::Standing;
+use broker::shard::inspection::ReplicaStatus;
 use types::TopicIdPartition;
 
 use crate::world::MachineIndex;
@@ -31,14 +31,14 @@ fn longest_us(flush_ms: u64) -> u64 {
 
 impl FlushTimes {
     /// Records the end of a log after a turn of its shard.
-    pub fn update(&mut self, machine: MachineIndex, now: u64, standing: &Standing<'_>) {
-        let Ok(flush_ms @ 0..1_000_000) = u64::try_from(standing.flush_ms) else { return };
+    pub fn update(&mut self, machine: MachineIndex, now: u64, status: &ReplicaStatus<'_>) {
+        let Ok(flush_ms @ 0..1_000_000) = u64::try_from(status.flush_ms) else { return };
         let new = || Growth { flush_ms, ends: VecDeque::new(), is_moving: false };
-        let growth = self.logs.entry((machine, standing.id)).or_insert_with(new);
-        let end = standing.log_end_offset.0;
+        let growth = self.logs.entry((machine, status.id)).or_insert_with(new);
+        let end = status.log_end_offset.0;
         // After a move, the records are in another log, whose directory was just renamed. The new name is on the disk a
         // little later, so the records count as written now.
-        if std::mem::replace(&mut growth.is_moving, standing.is_moving) && !standing.is_moving {
+        if std::mem::replace(&mut growth.is_moving, status.is_moving) && !status.is_moving {
             growth.ends.clear();
         }
         while growth.ends.back().is_some_and(|(_, before)| *before > end) {

@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use broker::shard::inspection::Standing;
+use broker::shard::inspection::ReplicaStatus;
 use metadata::image::MetadataImage;
 use types::{TopicIdPartition, Uuid};
 
@@ -69,7 +69,7 @@ impl InSyncMembers {
     pub fn update(
         &mut self,
         (machine, life): (MachineIndex, u32),
-        now: &Standing<'_>,
+        now: &ReplicaStatus<'_>,
         partition: Option<&PartitionState>,
     ) -> Result<(), String> {
         let (epoch, end) = (now.leader_epoch.0, now.log_end_offset.0);
@@ -176,7 +176,7 @@ mod tests {
         in_sync: &[MachineIndex],
     ) -> bool {
         rows.iter().all(|&(machine, life, epoch, high_watermark, end)| {
-            let standing = Standing {
+            let status = ReplicaStatus {
                 id: ID,
                 is_leader: machine == 0,
                 leader_epoch: LeaderEpoch(epoch),
@@ -193,7 +193,7 @@ mod tests {
                 flush_ms: i64::MAX,
                 in_sync_replicas: &[NodeId(1)],
             };
-            members.update((machine, life), &standing, Some(&partition(epoch, in_sync))).is_ok()
+            members.update((machine, life), &status, Some(&partition(epoch, in_sync))).is_ok()
         })
     }
 

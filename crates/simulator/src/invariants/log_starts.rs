@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use broker::shard::inspection::Standing;
+use broker::shard::inspection::ReplicaStatus;
 use types::TopicIdPartition;
 
 use crate::world::MachineIndex;
@@ -21,7 +21,7 @@ impl LogStarts {
     }
 
     /// Checks a replica when its log is open for the first time since the start.
-    pub fn check(&mut self, machine: MachineIndex, now: &Standing<'_>) -> Result<(), String> {
+    pub fn check(&mut self, machine: MachineIndex, now: &ReplicaStatus<'_>) -> Result<(), String> {
         let start = now.log_start_offset.0;
         match self.checkpointed.remove(&(machine, now.id)) {
             Some(checkpointed) if start < checkpointed => Err(format!(

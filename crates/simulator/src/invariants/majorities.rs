@@ -25,8 +25,8 @@ pub struct Majorities {
 }
 
 /// The voters by machine; node ids count from 1.
-fn machines(standing: &Inspection<'_>) -> Voters {
-    standing.voters.ids().filter_map(|id| usize::try_from(id.0 - 1).ok()).collect()
+fn machines(status: &Inspection<'_>) -> Voters {
+    status.voters.ids().filter_map(|id| usize::try_from(id.0 - 1).ok()).collect()
 }
 
 impl Majorities {

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use broker::shard::inspection::Standing;
+use broker::shard::inspection::ReplicaStatus;
 use types::TopicIdPartition;
 
 use crate::world::MachineIndex;
@@ -54,7 +54,7 @@ impl ReplicaProgress {
         &mut self,
         machine: MachineIndex,
         life: u32,
-        now: &Standing<'_>,
+        now: &ReplicaStatus<'_>,
         is_lossless: bool,
     ) -> Result<(), String> {
         let epoch = now.leader_epoch.0;
@@ -117,7 +117,7 @@ impl ReplicaProgress {
     }
 
     /// Checks that every in-sync replica has reached the leader's high watermark.
-    fn check_reach(&self, machine: MachineIndex, now: &Standing<'_>) -> Result<(), String> {
+    fn check_reach(&self, machine: MachineIndex, now: &ReplicaStatus<'_>) -> Result<(), String> {
         let (name, mark) = (now.id, now.high_watermark.0);
         for node in now.in_sync_replicas {
             let other = node.0 as usize - 1;
@@ -137,7 +137,7 @@ impl ReplicaProgress {
 }
 
 /// The new state of a replica.
-fn next(before: Option<Seen>, life: u32, now: &Standing<'_>) -> Seen {
+fn next(before: Option<Seen>, life: u32, now: &ReplicaStatus<'_>) -> Seen {
     let (end, flushed) = (now.log_end_offset.0, now.flushed_offset.0);
     let mut next = Seen {
         life,
@@ -175,7 +175,7 @@ mod tests {
     fn holds(rows: &[Row]) -> bool {
         let mut progress = ReplicaProgress::default();
         rows.iter().all(|&(machine, life, is_leader, epoch, high_watermark, end, flushed)| {
-            let standing = Standing {
+            let status = ReplicaStatus {
                 id: TopicIdPartition { topic_id: Uuid([1; 16]), partition: 0 },
                 is_leader,
                 leader_epoch: LeaderEpoch(epoch),
@@ -192,7 +192,7 @@ mod tests {
                 flush_ms: i64::MAX,
                 in_sync_replicas: &[NodeId(1), NodeId(2)],
             };
-            progress.check(machine, life, &standing, true).is_ok()
+            progress.check(machine, life, &status, true).is_ok()
         })
     }
 

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use types::Uuid;
 
-use super::commits::{self, NONE, Place};
+use super::commits::{self, NONE, OffsetKey};
 use crate::model::{Model, Stage};
 
 /// The commits of a group that commits each value only once.
@@ -22,7 +22,7 @@ pub struct TopicOffsets {
 }
 
 /// Stands for an offset in `Commits`, by the id of its topic.
-pub fn place(group: &str, topic: Uuid, partition: i32) -> Place {
+pub fn place(group: &str, topic: Uuid, partition: i32) -> OffsetKey {
     (group.to_owned(), topic.to_string(), partition)
 }
 

@@ -232,6 +232,14 @@ impl Shard {
         }
     }
 
+    pub(crate) fn on_log_error(&mut self, turn: &mut Turn, slot: Slot, error: &storage::Error) {
+        if error.is_directory_failed() {
+            self.fail_directory_of(turn, slot, error.to_string());
+        } else {
+            turn.log(Level::Error, error.to_string());
+        }
+    }
+
     /// Takes the log directory offline and reports it to the other shards and the quorum, once.
     pub(crate) fn on_directory_failed(&mut self, turn: &mut Turn, failure: &DiskFailure) {
         if !self.take_directory_offline(failure.directory) {

@@ -11,7 +11,7 @@ use super::{AwaitedReply, Member, REBALANCE_MS, SESSION_MS, Work};
 use crate::clients::coordinator;
 use crate::clients::offsets::{self, NamedPartition};
 use crate::commands::ClientContext;
-use crate::invariants::commits::Place;
+use crate::invariants::commits::OffsetKey;
 
 impl Member {
     fn send(
@@ -125,7 +125,7 @@ impl Member {
         self.send(api, version, request, AwaitedReply::Leave);
     }
 
-    pub(super) fn place(&self, topic: &str, partition: i32) -> Place {
+    pub(super) fn place(&self, topic: &str, partition: i32) -> OffsetKey {
         (self.group.clone(), topic.to_owned(), partition)
     }
 

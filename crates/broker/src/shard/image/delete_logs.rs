@@ -1,0 +1,111 @@
+//! Deletes the logs of replicas that the metadata no longer assigns to this node. Logs that are unknown at the start
+//! are renamed and kept.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use actor::event::{DirectoryIndex, Level};
+use platform::{Planted, is_planted};
+use storage::DirectoryKind;
+use types::{TopicIdPartition, Uuid};
+
+use crate::shard::{Shard, Turn};
+
+impl Shard {
+    pub(super) fn delete_partition(&mut self, turn: &mut Turn, id: &TopicIdPartition) {
+        let Some(slot) = self.partitions.slot(id) else { return self.delete_unopened(turn, id) };
+        self.unfollow(slot);
+        if let Some(partition) = self.partitions.at_mut(slot) {
+            // Without a leader, the calls below refuse all waiting requests.
+            partition.replica.leader = types::NodeId::NONE;
+        }
+        self.complete_produces(turn, slot);
+        self.complete_deletions(turn, slot);
+        self.abandon_coordinator(turn, slot);
+        self.wake_watchers(turn, slot);
+        self.cancel_move(turn, id);
+        self.cleaner.forget(id);
+        let Some(partition) = self.partitions.remove(id) else { return };
+        self.logs.checkpoints.on_log_removed(partition.log.stored.partition().clone());
+        if is_planted(Planted::DeletedDirectoryReused) {
+            return;
+        }
+        let directories = self.logs.directories.clone();
+        let started = directories.at(partition.directory);
+        let delay_ms = partition.config.file_delete_delay_ms;
+        let unique = self.unique_name();
+        let renamed = started.directory.rename_partition(partition.log.stored, DirectoryKind::Delete, unique);
+        self.remove_later(turn, partition.directory, renamed, delay_ms);
+    }
+
+    /// Deletes the log of a partition that could not be opened, because the next topic of the same name needs
+    /// the name of its directory.
+    fn delete_unopened(&mut self, turn: &mut Turn, id: &TopicIdPartition) {
+        self.logs.missing.remove(id);
+        let Some(log) = self.logs.found.remove(id) else { return };
+        self.logs.checkpoints.on_log_removed(log.found.partition.clone());
+        let directories = self.logs.directories.clone();
+        let started = directories.at(log.directory);
+        let delay_ms = self.cluster.topic_config(&log.found.partition.topic).file_delete_delay_ms;
+        let unique = self.unique_name();
+        let renamed = started.directory.rename_directory(&log.found, DirectoryKind::Delete, unique);
+        self.remove_later(turn, log.directory, renamed, delay_ms);
+    }
+
+    /// Schedules the removal of a deleted log. `renamed` is its new path.
+    fn remove_later(
+        &mut self,
+        turn: &mut Turn,
+        directory: DirectoryIndex,
+        renamed: storage::Result<PathBuf>,
+        delay_ms: i64,
+    ) {
+        match renamed {
+            Ok(path) => {
+                self.logs.deleted_directories.push((
+                    turn.now.wall_ms.saturating_add(delay_ms),
+                    directory,
+                    path,
+                ));
+                self.image.ack.renamed_in.insert(directory);
+            }
+            Err(error) => {
+                self.fail_directory(turn, directory, error.to_string());
+            }
+        }
+    }
+
+    /// Renames the logs of partitions that have no replica on this node, and keeps them, as Kafka does. This runs
+    /// before any log is created: if a topic was deleted and created again before a crash, the new topic must not find
+    /// the old records under its name.
+    pub(super) fn rename_strays(&mut self, turn: &mut Turn) {
+        self.choose_originals(turn);
+        let node = self.node.node_id.0;
+        let is_known = |id: &TopicIdPartition| {
+            let state = self.cluster.topic_by_id(id.topic_id).and_then(|topic| topic.state(id.partition));
+            state.is_some_and(|state| state.replicas.contains(&node))
+        };
+        let (known, strays): (BTreeMap<_, _>, BTreeMap<_, _>) =
+            std::mem::take(&mut self.logs.found).into_iter().partition(|(id, _)| is_known(id));
+        self.logs.found = known;
+        self.sort_out_futures(turn);
+        for stray in strays.into_values().chain(std::mem::take(&mut self.logs.without_topic_id)) {
+            let unique = self.unique_name();
+            let started = self.logs.directories.at(stray.directory);
+            let text = match started.directory.rename_directory(&stray.found, DirectoryKind::Stray, unique) {
+                Ok(path) => format!(
+                    "{}: this node has no replica of this partition any more, because the topic was deleted or \
+                     the replica was reassigned; its directory is renamed to {}",
+                    stray.found.partition,
+                    path.display()
+                ),
+                Err(error) => error.to_string(),
+            };
+            turn.log(Level::Warning, text);
+        }
+    }
+
+    pub(crate) fn unique_name(&mut self) -> Uuid {
+        Uuid(self.random.bytes16())
+    }
+}

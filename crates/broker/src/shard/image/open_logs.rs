@@ -1,0 +1,146 @@
+//! Opens or creates the logs of the replicas that the metadata assigns to this shard.
+
+use std::sync::Arc;
+
+use actor::event::{DirectoryIndex, Level};
+use replication::ReplicaState;
+use storage::Opened;
+use types::{Offset, TopicIdPartition, TopicPartition, Uuid};
+
+use super::topic_configs::TopicConfigs;
+use crate::log::ReplicaLog;
+use crate::partition::{Partition, PartitionOptions};
+use crate::shard::{Shard, Turn};
+
+impl Shard {
+    /// Opens or creates the log. Returns false if that is not possible.
+    pub(super) fn add_partition(
+        &mut self,
+        turn: &mut Turn,
+        id: TopicIdPartition,
+        name: &str,
+        directory: Uuid,
+    ) -> bool {
+        // During the shutdown, no log is opened: it would not be synced any more, and the next start would not recover
+        // it after a clean shutdown.
+        if self.stopping {
+            return false;
+        }
+        let partition = TopicPartition { topic: Arc::from(name), partition: id.partition };
+        let TopicConfigs { config, for_log } = self.configs_of(id.topic_id, name);
+        let found = self.logs.found.remove(&id);
+        let was_found = found.is_some();
+        let wanted =
+            self.logs.moves.take_chosen_directory(&id).filter(|index| !self.logs.disk.failed.contains(index));
+        let index = found.as_ref().map(|found| found.directory).or(wanted);
+        let index = index.or_else(|| self.directory_for(directory));
+        let Some(index) = index.filter(|index| !self.logs.disk.failed.contains(index)) else { return false };
+        let directories = self.logs.directories.clone();
+        let started = directories.at(index);
+        let now_ms = turn.now.wall_ms;
+        let open = || match &found {
+            Some(found) => started.directory.open_log(
+                &found.found,
+                Arc::clone(&for_log),
+                &started.points,
+                started.clean,
+                now_ms,
+            ),
+            None => started
+                .directory
+                .create_log(&partition, Some(id.topic_id), Arc::clone(&for_log), now_ms)
+                .map(|log| (log, Opened::default())),
+        };
+        let mut opened = open();
+        if matches!(&opened, Err(error) if error.is_out_of_files()) && self.make_room_for_files(turn) {
+            opened = open();
+        }
+        match opened {
+            Ok((log, opened)) => {
+                if opened.truncated_bytes > 0 || opened.removed_segments > 0 {
+                    let text = format!(
+                        "{partition}: recovery removed {} bytes and {} segments from the end of the log",
+                        opened.truncated_bytes, opened.removed_segments
+                    );
+                    turn.log(Level::Warning, text);
+                }
+                if let Some(unsure) = log.first_uncertain_offset() {
+                    let text = format!(
+                        "{partition}: records are missing at offset {unsure}, because they were compacted or lost \
+                         in a crash; later records are kept"
+                    );
+                    turn.log(Level::Warning, text);
+                }
+                // If the log is created now, an offset in the checkpoint file can only belong to an earlier partition
+                // of the same name, so it is ignored.
+                let checkpointed =
+                    was_found.then(|| started.points.high_watermarks.get(&partition).copied()).flatten();
+                let high_watermark = checkpointed.unwrap_or(Offset::ZERO);
+                let lag_max_ms = u64::try_from(self.node.settings.replica_lag_time_max_ms).unwrap_or(0);
+                let lag_max_us = lag_max_ms.saturating_mul(1000);
+                let mut replica = ReplicaState::new(self.node.node_id, high_watermark, lag_max_us);
+                replica.brokers = self.replication.active_brokers.clone();
+                let mut added = Partition::new(PartitionOptions {
+                    id,
+                    topic: protocol::Str::from(name),
+                    directory: index,
+                    log: ReplicaLog { stored: log },
+                    config,
+                    replica,
+                });
+                if !was_found {
+                    added.awaits_recovery_points = self.awaited_recovery_points(index, &partition);
+                }
+                self.cleaner.on_configured(&added);
+                self.partitions.insert(added);
+                true
+            }
+            Err(error) => {
+                if error.is_directory_failed() {
+                    self.fail_directory(turn, index, error.to_string());
+                } else {
+                    // The log stays in `found`, so that a later attempt uses the same checkpointed offsets.
+                    self.logs.found.extend(found.map(|found| (id, found)));
+                    let first = self.logs.missing.insert(id);
+                    if first {
+                        turn.log(
+                            Level::Error,
+                            format!("{partition} is offline, because its log cannot be opened; trying again: {error}"),
+                        );
+                    }
+                }
+                false
+            }
+        }
+    }
+
+    /// Tries again to open or create the logs for which this failed, for example because the disk was full.
+    pub(crate) fn add_missing_partitions(&mut self, turn: &mut Turn) {
+        for id in std::mem::take(&mut self.logs.missing) {
+            self.assign_partition(turn, id);
+            match self.partitions.get(&id) {
+                Some(partition) => {
+                    turn.log(Level::Info, format!("{} is online again: its log is open", partition.name()))
+                }
+                // The log still cannot be opened, which is already logged. The next round tries again, unless the topic
+                // is deleted.
+                None if self.cluster.topic_by_id(id.topic_id).is_some() => drop(self.logs.missing.insert(id)),
+                None => {}
+            }
+        }
+    }
+
+    /// The log directory that the controller has assigned. If it has assigned none, the available directory with the
+    /// fewest logs; cordoned directories are chosen last.
+    fn directory_for(&self, id: Uuid) -> Option<DirectoryIndex> {
+        let count = |index: DirectoryIndex| self.partitions.iter().filter(|at| at.directory == index).count();
+        let usable = |index: &DirectoryIndex| !self.logs.disk.failed.contains(index);
+        match self.logs.directories.index_of(id) {
+            Some(index) => Some(index),
+            None => {
+                let usable = self.logs.directories.indexes().filter(usable);
+                usable.min_by_key(|&index| (self.is_cordoned(index), count(index), index))
+            }
+        }
+    }
+}

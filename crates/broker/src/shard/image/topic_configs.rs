@@ -1,0 +1,55 @@
+//! Applies the configuration of topics to their partitions and logs.
+
+use std::sync::Arc;
+
+use metadata::configs::TopicConfig;
+use types::Uuid;
+
+use crate::log::storage_config;
+use crate::partitions::Slot;
+use crate::shard::{Shard, Turn};
+
+/// The configuration in force for a topic, in the form for the broker and in the form for its logs.
+#[derive(Clone)]
+pub(crate) struct TopicConfigs {
+    pub config: Arc<TopicConfig>,
+    pub for_log: Arc<storage::LogConfig>,
+}
+
+impl Shard {
+    pub(super) fn configs_of(&mut self, topic_id: Uuid, name: &str) -> TopicConfigs {
+        if let Some((id, configs)) = &self.image.topic_configs
+            && *id == topic_id
+        {
+            return configs.clone();
+        }
+        let config = Arc::new(self.cluster.topic_config(name));
+        let for_log = storage_config(&config, self.cluster.producer_id_expiration_ms());
+        let configs = TopicConfigs { config, for_log: Arc::new(for_log) };
+        self.image.topic_configs = Some((topic_id, configs.clone()));
+        configs
+    }
+
+    /// Applies the current configuration to these partitions.
+    pub(super) fn reconfigure(&mut self, turn: &mut Turn, slots: Vec<Slot>) {
+        for slot in slots {
+            let Some(partition) = self.partitions.at(slot) else { continue };
+            let (topic_id, name) = (partition.id.topic_id, partition.topic.clone());
+            let TopicConfigs { config, for_log } = self.configs_of(topic_id, &name);
+            if let Some(partition) = self.partitions.at_mut(slot) {
+                partition.replica.min_in_sync_replicas =
+                    usize::try_from(config.min_insync_replicas).unwrap_or(1);
+                if let Some(future) = &mut partition.future {
+                    future.log.set_config(Arc::clone(&for_log));
+                }
+                partition.log.stored.set_config(for_log);
+                partition.config = config;
+                self.cleaner.on_configured(partition);
+                partition.update_throttled();
+                partition.advance_high_watermark(turn.now);
+                self.partitions.mark_changed(slot);
+                self.schedule_flush(turn, slot, 0, false);
+            }
+        }
+    }
+}
