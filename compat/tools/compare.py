@@ -14,7 +14,7 @@ Both use the same broker. A list has one command line a line, with these placeho
 Some output always differs. The comparison ignores the order of lines (Kafka prints them in the order of its hash maps),
 Java's stack traces, help texts and random ids.
 """
-import argparse, glob, os, re, shlex, subprocess, sys, tempfile
+import argparse, atexit, glob, os, re, shlex, subprocess, sys, tempfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 CLASSES = {
@@ -49,6 +49,8 @@ def kafka(jars, lines):
     java = ['java', '-Xmx200m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-Djava.security.manager=allow', f'-Djava.security.policy=={HERE}/all.policy',
             f'-Dlog4j2.configurationFile={HERE}/log4j2-off.properties', '-cp', classes + ':' + classpath, 'Referee']
     process = subprocess.Popen(java, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
+    # the process catches every exit, even its own, so it must be killed
+    atexit.register(process.kill)
     for line in lines:
         words = shlex.split(line)
         process.stdin.write('\t'.join([CLASSES[words[0]]] + words[1:]) + '\n')
@@ -63,9 +65,6 @@ def kafka(jars, lines):
             else:
                 (out if answer[0] == '1' else err).append(answer[2:])
         yield code, '\n'.join(out), '\n'.join(err)
-    # the process catches every exit, even its own, so it must be killed
-    process.kill()
-    process.wait()
 
 
 def ours(tool, lines):
