@@ -94,6 +94,32 @@ function got (rows) {
   process.stdout.write(rows.map(([partition, offset, value]) => `got\t${partition}\t${offset}\t${value}\n`).join(''))
 }
 
+// client.transactional returns a function that begins a transaction and writes a value to each partition.
+async function transactions (client, topic) {
+  const writeOld = await client.transactional(topic)
+  for (let partition = 0; partition < PARTITIONS; partition++) {
+    const transaction = await writeOld(`t${partition}`)
+    await client.sendOffset(transaction, topic, partition)
+    await (partition === 1 ? transaction.abort() : transaction.commit())
+  }
+  const fenced = await writeOld('fenced')
+  const writeNew = await client.transactional(topic)
+  await (await writeNew('end')).commit()
+  const text = error => [error.message, ...(error.errors ?? []).map(text)].join(' ')
+  return await fenced.commit().then(() => { throw new Error('the old producer could commit') }, text)
+}
+
+// client.readCommitted passes each record to a function, until that returns true.
+async function values (client, topic) {
+  const words = []
+  const isLast = (partition, value) => {
+    words.push(`${partition}:${value ?? null}`)
+    return words.filter(word => word.endsWith(':end')).length === PARTITIONS
+  }
+  await within(60, client.readCommitted(topic, isLast), () => `only ${words}`)
+  return words.join(' ')
+}
+
 async function one (client, check) {
   const [what, rest] = check.split(/\.(.*)/)
   if (what === 'read') {
@@ -114,6 +140,8 @@ async function one (client, check) {
     }
     return `offsets of record ${target}`
   }
+  if (what === 'transactions') return await transactions(client, rest)
+  if (what === 'values') return await values(client, rest)
   if (what === 'produce') return await client.produce(rest)
   if (what === 'error') return await client.error(rest)
   return await client[what]()

@@ -139,6 +139,31 @@ class KafkaJs {
     }
   }
 
+  async transactional (topic) {
+    const producer = this.kafka.producer({ transactionalId: topic, idempotent: true, maxInFlightRequests: 1 })
+    await producer.connect()
+    return async value => {
+      const transaction = await producer.transaction()
+      for (let partition = 0; partition < PARTITIONS; partition++) await transaction.send({ topic, messages: [{ partition, value }] })
+      return transaction
+    }
+  }
+
+  sendOffset (transaction, topic, partition) {
+    return transaction.sendOffsets({ consumerGroupId: topic, topics: [{ topic, partitions: [{ partition, offset: '1' }] }] })
+  }
+
+  async readCommitted (topic, isLast) {
+    const consumer = this.kafka.consumer({ groupId: `${topic}.values.${process.pid}`, maxWaitTimeInMs: 50, readUncommitted: false })
+    await consumer.connect()
+    await consumer.subscribe({ topic, fromBeginning: true })
+    await new Promise((resolve, reject) => {
+      const eachMessage = async ({ partition, message }) => isLast(partition, message.value) && resolve()
+      consumer.run({ autoCommit: false, eachMessage }).catch(reject)
+    })
+    await consumer.disconnect()
+  }
+
   async flow (topic) {
     const producer = this.kafka.producer({ idempotent: true, maxInFlightRequests: 1 })
     await producer.connect()

@@ -1,7 +1,7 @@
 // Runs @platformatic/kafka. The contract is in compat/README.md.
 import { readFileSync } from 'node:fs'
 import { setTimeout } from 'node:timers/promises'
-import { Admin, Consumer, Producer } from '@platformatic/kafka'
+import { Admin, Consumer, FetchIsolationLevels, Producer } from '@platformatic/kafka'
 import contract from './contract.js'
 
 const { COUNT, NotApplicable, PARTITIONS, Reader } = contract
@@ -124,6 +124,37 @@ class Platformatic {
     await this.createTopics([topic], 1, '1000')
     const producer = new Producer({ ...this.options, retries: 0 })
     await this.with(producer, () => producer.send({ messages: [{ topic, value: Buffer.alloc(10000) }], acks: -1 }))
+  }
+
+  transactional (topic) {
+    const producer = new Producer({ ...this.options, idempotent: true, transactionalId: topic })
+    return async value => {
+      // By default a new producer claims the id 0. Apache Kafka too refuses that for a transactional id that it knows.
+      const transaction = await producer.beginTransaction({ producerId: -1n, producerEpoch: -1 })
+      await transaction.send({ messages: partitions.map(partition => ({ topic, partition, value: Buffer.from(value) })) })
+      return transaction
+    }
+  }
+
+  // A transaction takes an offset only from a record that a member of the group has read.
+  async sendOffset (transaction, topic, partition) {
+    await this.with(this.consumer({ groupId: topic }), async consumer => {
+      const isolationLevel = FetchIsolationLevels.READ_UNCOMMITTED
+      for await (const message of await consumer.consume({ topics: [topic], mode: 'earliest', isolationLevel })) {
+        if (message.partition !== partition) continue
+        await transaction.addConsumer(consumer)
+        return await transaction.addOffset(message)
+      }
+    })
+  }
+
+  async readCommitted (topic, isLast) {
+    await this.with(this.consumer(), async consumer => {
+      const isolationLevel = FetchIsolationLevels.READ_COMMITTED
+      for await (const message of await consumer.consume({ topics: [topic], mode: 'earliest', isolationLevel })) {
+        if (isLast(message.partition, message.value)) break
+      }
+    })
   }
 
   async flow (topic) {

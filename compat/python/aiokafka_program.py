@@ -156,6 +156,48 @@ class AioKafka:
             await consumer.stop()
 
     @blocking
+    async def transactions(self, topic: str) -> str:
+        async def start() -> AIOKafkaProducer:
+            producer = self.producer(transactional_id=topic)
+            await producer.start()
+            return producer
+
+        async def write(producer: AIOKafkaProducer, value: bytes) -> None:
+            await producer.begin_transaction()
+            for partition in range(PARTITIONS):
+                await producer.send_and_wait(topic, value, partition=partition)
+
+        old = await start()
+        for p, end in enumerate((old.commit_transaction, old.abort_transaction, old.commit_transaction)):
+            await write(old, b"t%d" % p)
+            await old.send_offsets_to_transaction({TopicPartition(topic, p): 1}, topic)
+            await end()
+        await write(old, b"fenced")
+        new = await start()
+        await write(new, b"end")
+        await new.commit_transaction()
+        try:
+            await old.commit_transaction()
+        except errors.KafkaError as refusal:
+            return repr(refusal)
+        finally:
+            await old.stop()
+            await new.stop()
+        raise Failure("the old producer could commit")
+
+    @blocking
+    async def values(self, topic: str) -> contract.Values:
+        values = contract.Values()
+        consumer = await self.consumer(isolation_level="read_committed", auto_offset_reset="earliest", fetch_max_wait_ms=50)
+        consumer.assign([TopicPartition(topic, p) for p in range(PARTITIONS)])
+        while values.unfinished():
+            for records in (await consumer.getmany(timeout_ms=500)).values():
+                for record in records:
+                    values.take(record.partition, record.value)
+        await consumer.stop()
+        return values
+
+    @blocking
     async def flow(self, topic):
         stopping = contract.EndOfInput()
         producer = self.producer()

@@ -137,6 +137,47 @@ class Confluent:
     def commit_after_leaving(self):
         raise NotApplicable("its API cannot commit for a chosen generation")
 
+    def transactions(self, topic: str) -> str:
+        def start() -> Producer:
+            producer = self.producer(transactional_id=topic)
+            producer.list_topics(topic, 60)
+            producer.init_transactions(60)
+            return producer
+
+        def write(producer: Producer, value: bytes) -> None:
+            producer.begin_transaction()
+            for partition in range(PARTITIONS):
+                producer.produce(topic, value, partition=partition)
+            producer.flush(60)
+
+        group = self.consumer(group_id=topic).consumer_group_metadata()
+        old = start()
+        for p, end in enumerate((old.commit_transaction, old.abort_transaction, old.commit_transaction)):
+            write(old, b"t%d" % p)
+            old.send_offsets_to_transaction([TopicPartition(topic, p, 1)], group)
+            end()
+        write(old, b"fenced")
+        new = start()
+        write(new, b"end")
+        new.commit_transaction()
+        try:
+            old.commit_transaction()
+        except KafkaException as refusal:
+            return repr(refusal)
+        raise Failure("the old producer could commit")
+
+    def values(self, topic: str) -> contract.Values:
+        values = contract.Values()
+        consumer = self.consumer(isolation_level="read_committed", fetch_wait_max_ms=50)
+        consumer.assign([TopicPartition(topic, p, 0) for p in range(PARTITIONS)])
+        while values.unfinished():
+            for message in consumer.consume(100, 0.05):
+                if message.error():
+                    raise KafkaException(message.error())
+                values.take(message.partition(), message.value())
+        consumer.close()
+        return values
+
     def flow(self, topic):
         failures = []
         stopping = contract.EndOfInput()

@@ -88,6 +88,25 @@ class Reader:
         self.seen += 1
 
 
+class Values:
+    """Collects the result of the check `values`, until each partition has had the value `end`."""
+
+    def __init__(self) -> None:
+        self.words: list[str] = []
+        self.ends = 0
+        self.deadline = time.monotonic() + 60
+
+    def unfinished(self) -> bool:
+        return self.ends < PARTITIONS and time.monotonic() < self.deadline
+
+    def take(self, partition: int, value: bytes | None) -> None:
+        self.words.append(f"{partition}:{'null' if value is None else value.decode()}")
+        self.ends += value == b"end"
+
+    def __str__(self) -> str:
+        return " ".join(self.words)
+
+
 def expected_offset(partition, target):
     """Returns the offset that a lookup by the timestamp of record `target` must find in a partition."""
     return (target - partition + PARTITIONS - 1) // PARTITIONS
@@ -144,8 +163,6 @@ def one(client, check):
     if what == "read":
         codec, _, other = rest.partition("@")
         return client.read(codec, other or client.name)
-    if what == "produce":
-        return client.produce(rest)
-    if what == "error":
-        return client.error(rest)
+    if what in ("produce", "error", "transactions", "values"):
+        return getattr(client, what)(rest)
     return getattr(client, what)()

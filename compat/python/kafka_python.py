@@ -130,6 +130,43 @@ class KafkaPython:
         admin.close()
         consumer.commit()
 
+    def transactions(self, topic: str) -> str:
+        def start() -> KafkaProducer:
+            producer = KafkaProducer(bootstrap_servers=self.bootstrap, transactional_id=topic)
+            producer.init_transactions()
+            return producer
+
+        def write(producer: KafkaProducer, value: bytes) -> None:
+            producer.begin_transaction()
+            for partition in range(PARTITIONS):
+                producer.send(topic, value, partition=partition).get(60)
+
+        old = start()
+        for p, end in enumerate((old.commit_transaction, old.abort_transaction, old.commit_transaction)):
+            write(old, b"t%d" % p)
+            old.send_offsets_to_transaction({TopicPartition(topic, p): kafka.OffsetAndMetadata(1, "", -1)}, topic)
+            end()
+        write(old, b"fenced")
+        new = start()
+        write(new, b"end")
+        new.commit_transaction()
+        try:
+            old.commit_transaction()
+        except errors.KafkaError as refusal:
+            return repr(refusal)
+        raise Failure("the old producer could commit")
+
+    def values(self, topic: str) -> contract.Values:
+        values = contract.Values()
+        consumer = self.consumer(isolation_level="read_committed", auto_offset_reset="earliest", fetch_max_wait_ms=50)
+        consumer.assign([TopicPartition(topic, p) for p in range(PARTITIONS)])
+        while values.unfinished():
+            for records in consumer.poll(500).values():
+                for record in records:
+                    values.take(record.partition, record.value)
+        consumer.close()
+        return values
+
     def flow(self, topic):
         stopping = contract.EndOfInput()
         producer = KafkaProducer(bootstrap_servers=self.bootstrap, acks="all", enable_idempotence=True)

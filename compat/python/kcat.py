@@ -4,9 +4,13 @@ import re
 import signal
 import subprocess
 import sys
+import time
 
 import contract
 from contract import COUNT, PARTITIONS, Failure, NotApplicable, Reader
+
+# The partitioner of librdkafka sends these keys to partitions 0, 1 and 2.
+KEYS = (b"a", b"g", b"b")
 
 
 class Kcat:
@@ -118,6 +122,42 @@ class Kcat:
         if expected.lower() not in text.lower():
             raise Failure(f"exit {done.returncode}: {text}")
         return expected
+
+    def transactions(self, topic: str) -> str:
+        """One run of kcat is one transaction. The end of its input commits, and a signal aborts."""
+        written = 0
+
+        def write(value: bytes) -> subprocess.Popen[bytes]:
+            nonlocal written
+            command = self.command("-P", "-t", topic, "-K", ":", "-X", f"transactional.id={topic}")
+            kcat = subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0)
+            # kcat waits for whole blocks of input. It skips the empty lines that fill the block.
+            kcat.stdin.write(b"".join(b"%s:%s\n" % (key, value) for key in KEYS) + b"\n" * 4096)
+            written += PARTITIONS
+            self.checked("-C", "-t", topic, "-c", str(written), "-X", "isolation.level=read_uncommitted", "-X", "fetch.wait.max.ms=50")
+            return kcat
+
+        write(b"t0").communicate(timeout=60)
+        aborted = write(b"t1")
+        aborted.terminate()
+        aborted.communicate(timeout=60)
+        write(b"t2").communicate(timeout=60)
+        old = write(b"fenced")
+        write(b"end").communicate(timeout=60)
+        _, refusal = old.communicate(timeout=60)
+        if old.returncode == 0:
+            raise Failure("the old producer could commit")
+        return refusal.decode()
+
+    def values(self, topic: str) -> contract.Values:
+        deadline = time.monotonic() + 60
+        while True:
+            # kcat stops at the last stable offset, which may still be before the last transaction.
+            values = contract.Values()
+            for partition, _, _, _, value, _ in self.records(topic, "-X", "isolation.level=read_committed", "-X", "fetch.wait.max.ms=50"):
+                values.take(partition, value)
+            if not values.unfinished() or time.monotonic() > deadline:
+                return values
 
     def flow(self, topic):
         stopping = contract.EndOfInput()

@@ -8,6 +8,7 @@ mod chaos;
 mod ci;
 mod codegen;
 mod compat;
+mod exactly_once;
 mod full;
 mod fuzz;
 mod install;
@@ -22,6 +23,7 @@ mod sim;
 mod storage_referee;
 mod subject;
 mod tidy;
+mod topic;
 mod torture;
 mod upgrade;
 
@@ -42,6 +44,8 @@ enum Command {
     Ci,
     /// Generate the protocol messages from their schemas
     Codegen(codegen::Codegen),
+    /// Kill brokers and programs that use transactions: a copier, Kafka Streams, Connect, MirrorMaker 2, Flink
+    ExactlyOnce(exactly_once::ExactlyOnce),
     /// Run the checks that take too long for CI; skips those that have passed for the same files
     Full(full::Full),
     /// Feed random and mutated bytes to every decoder
@@ -74,6 +78,7 @@ fn main() -> Result<()> {
         Command::Chaos(chaos) => chaos.run(),
         Command::Ci => ci::run(),
         Command::Codegen(codegen) => codegen.run(),
+        Command::ExactlyOnce(exactly_once) => exactly_once.run(),
         Command::Full(full) => full.run(),
         Command::Fuzz(fuzz) => fuzz.run(),
         Command::Compat(compat) => compat.run(),

@@ -169,12 +169,17 @@ impl Nodes {
         running.map(|node| node.settings.bootstrap()).collect::<Vec<_>>().join(",")
     }
 
+    /// Returns an error if a node has ended by itself.
+    pub fn check(&mut self) -> Result<()> {
+        self.0.iter_mut().try_for_each(Node::check)
+    }
+
     /// Calls `ask` until it returns a value. Fails if a node ends or it takes too long.
     pub fn until<T>(&mut self, what: &str, mut ask: impl FnMut(&Nodes) -> Result<Option<T>>) -> Result<T> {
         let deadline = Instant::now() + PATIENCE;
         let mut last = None;
         while Instant::now() < deadline {
-            self.0.iter_mut().try_for_each(Node::check)?;
+            self.check()?;
             match ask(self) {
                 Ok(Some(found)) => return Ok(found),
                 Ok(None) => last = None,

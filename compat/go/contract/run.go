@@ -29,6 +29,9 @@ type Client interface {
 	OffsetAt(topic string, timestamp int64) (map[int]int64, error)
 	// Provoke causes the error with this name, and returns the name that the client gives to the error.
 	Provoke(name string) (string, error)
+	Transactional(topic string) (Transactional, error)
+	// ReadCommitted passes each committed value of a partition to isLast, until that returns true.
+	ReadCommitted(topic string, partition int32, isLast func(value []byte) bool) error
 	Flow(topic string, stop <-chan struct{}) (int, error)
 	Member(group, topic string, stop <-chan struct{}) error
 	Committed(group, topic string, partitions int) (map[int]int64, error)
@@ -110,6 +113,10 @@ func one(module, name string, client Client, check string) (string, error) {
 		return fmt.Sprintf("from offset %d", start), client.Read(name+".none", int64(start), reader)
 	case "time":
 		return timeLookup(name, client)
+	case "transactions":
+		return transactions(client, rest)
+	case "values":
+		return values(client, rest)
 	case "error":
 		return client.Provoke(rest)
 	}

@@ -274,3 +274,20 @@ func (c client) staleCommit(ctx context.Context) error {
 	}
 	return nil
 }
+
+func (c client) Transactional(string) (contract.Transactional, error) {
+	return nil, contract.NotApplicable("its writer has no transactions")
+}
+
+func (c client) ReadCommitted(topic string, partition int32, isLast func([]byte) bool) error {
+	ctx, cancel := deadline()
+	defer cancel()
+	records := kafka.NewReader(kafka.ReaderConfig{Brokers: contract.Servers(c.bootstrap), Topic: topic, Partition: int(partition),
+		IsolationLevel: kafka.ReadCommitted, MaxWait: 200 * time.Millisecond})
+	defer records.Close()
+	for {
+		if m, err := records.ReadMessage(ctx); err != nil || isLast(m.Value) {
+			return err
+		}
+	}
+}

@@ -111,7 +111,7 @@ final class Checks {
         }
     }
 
-    private List<TopicPartition> partitions(String topic) {
+    List<TopicPartition> partitions(String topic) {
         List<TopicPartition> partitions = new ArrayList<>();
         for (int p = 0; p < Records.PARTITIONS; p++) partitions.add(new TopicPartition(topic, p));
         return partitions;

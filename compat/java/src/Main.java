@@ -38,6 +38,9 @@ public final class Main {
         if (check.equals("offset")) return checks.offset();
         if (check.equals("time")) return checks.time();
         if (check.startsWith("produce.")) return checks.produce(check.substring(8));
+        if (check.startsWith("transactions.")) return new Transactions(checks, check.substring(13)).run();
+        if (check.startsWith("values.")) return new Transactions(checks, check.substring(7)).values();
+        if (check.startsWith("overwrite.")) return new Transactions(checks, check.substring(10)).overwrite(check.endsWith(".transactional"));
         if (check.startsWith("error.")) return errors.run(check.substring(6));
         if (check.startsWith("read.")) {
             String[] parts = check.substring(5).split("@");

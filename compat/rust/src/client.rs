@@ -16,7 +16,7 @@ use rdkafka::{Offset, TopicPartitionList};
 
 use crate::records::{self, PARTITIONS, Reader};
 
-const MINUTE: Duration = Duration::from_secs(60);
+pub const MINUTE: Duration = Duration::from_secs(60);
 const CODECS: [&str; 5] = ["none", "gzip", "snappy", "lz4", "zstd"];
 
 #[derive(Debug)]
@@ -45,7 +45,7 @@ impl Client {
         config
     }
 
-    fn producer(&self, pairs: &[(&str, &str)]) -> Result<FutureProducer> {
+    pub fn producer(&self, pairs: &[(&str, &str)]) -> Result<FutureProducer> {
         let mut config = self.config(&[("enable.idempotence", "true"), ("queue.buffering.max.messages", "20000")]);
         for (key, value) in pairs {
             config.set(*key, *value);
@@ -53,7 +53,7 @@ impl Client {
         Ok(config.create()?)
     }
 
-    fn consumer(&self, pairs: &[(&str, &str)]) -> Result<BaseConsumer> {
+    pub fn consumer(&self, pairs: &[(&str, &str)]) -> Result<BaseConsumer> {
         let group = format!("{}.unused", self.name);
         let mut config =
             self.config(&[("group.id", &group), ("enable.auto.commit", "false"), ("auto.offset.reset", "error")]);
@@ -108,7 +108,7 @@ impl Client {
         Ok(format!("{} records", records::count()))
     }
 
-    fn assigned(&self, topic: &str, start: i64) -> Result<BaseConsumer> {
+    pub fn assigned(&self, topic: &str, start: i64) -> Result<BaseConsumer> {
         let consumer = self.consumer(&[])?;
         let mut partitions = TopicPartitionList::new();
         for p in 0..PARTITIONS {

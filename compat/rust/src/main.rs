@@ -2,6 +2,7 @@
 
 mod client;
 mod records;
+mod transactions;
 
 use std::io::Read;
 use std::process::ExitCode;
@@ -72,6 +73,8 @@ async fn one(client: &Client, check: &str) -> Result<String> {
             Ok(format!("from offset {start}"))
         }
         "time" => client.time(),
+        "transactions" => client.transactions(rest).await,
+        "values" => client.values(rest),
         "error" => client.provoke(rest).await,
         _ => None.context("no such check"),
     }

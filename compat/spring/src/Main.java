@@ -72,6 +72,8 @@ public final class Main {
         if (check.equals("create")) return create();
         if (check.equals("offset")) return read(name + ".none", Records.COUNT / 10);
         if (check.startsWith("produce.")) return produce(check.substring(8));
+        if (check.startsWith("transactions.")) return new Transactions(bootstrap, check.substring(13)).run();
+        if (check.startsWith("values.")) return values(check.substring(7));
         if (check.startsWith("read.")) {
             String[] parts = check.substring(5).split("@");
             return read((parts.length > 1 ? parts[1] : name) + "." + parts[0], 0);
@@ -148,6 +150,18 @@ public final class Main {
         if (wrong.get() != null) throw new Failure(wrong.get());
         if (!all) throw new Failure(due.getCount() + " records missing after 60 s");
         return Records.COUNT - start * Records.PARTITIONS + " records";
+    }
+
+    private String values(String topic) throws Exception {
+        Values values = new Values();
+        ContainerProperties properties = new ContainerProperties(topic);
+        properties.getKafkaConsumerProperties().setProperty("isolation.level", "read_committed");
+        properties.setMessageListener((MessageListener<byte[], byte[]>) values::take);
+        var container = new KafkaMessageListenerContainer<>(consumers(name + ".values"), properties);
+        container.start();
+        while (values.unfinished()) Thread.sleep(20);
+        container.stop();
+        return values.toString();
     }
 
     private String time() throws Failure {

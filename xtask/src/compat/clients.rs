@@ -18,7 +18,18 @@ pub struct Client {
     pub reads_commits: bool,
     /// The client's consumer continues when a broker dies. Otherwise it ends with an error, also with Apache Kafka.
     pub outlives_brokers: bool,
+    pub transactions: Transactions,
     install: fn() -> Result<Vec<String>>,
+}
+
+/// The transactions that a client has.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Transactions {
+    None,
+    WithoutOffsets,
+    /// The consumer returns some aborted records, also from Apache Kafka.
+    WithoutIsolation,
+    Complete,
 }
 
 pub const CLIENTS: &[Client] = &[
@@ -29,6 +40,7 @@ pub const CLIENTS: &[Client] = &[
         idempotent: true,
         reads_commits: true,
         outlives_brokers: true,
+        transactions: Transactions::Complete,
         install: java,
     },
     Client {
@@ -38,6 +50,7 @@ pub const CLIENTS: &[Client] = &[
         idempotent: true,
         reads_commits: true,
         outlives_brokers: true,
+        transactions: Transactions::Complete,
         install: || python("confluent.py"),
     },
     Client {
@@ -47,6 +60,7 @@ pub const CLIENTS: &[Client] = &[
         idempotent: true,
         reads_commits: false,
         outlives_brokers: true,
+        transactions: Transactions::WithoutOffsets,
         install: kcat,
     },
     Client {
@@ -56,6 +70,7 @@ pub const CLIENTS: &[Client] = &[
         idempotent: true,
         reads_commits: true,
         outlives_brokers: true,
+        transactions: Transactions::Complete,
         install: || go("franz-go"),
     },
     Client {
@@ -65,6 +80,7 @@ pub const CLIENTS: &[Client] = &[
         idempotent: true,
         reads_commits: true,
         outlives_brokers: true,
+        transactions: Transactions::Complete,
         install: || python("kafka_python.py"),
     },
     Client {
@@ -74,6 +90,7 @@ pub const CLIENTS: &[Client] = &[
         idempotent: true,
         reads_commits: true,
         outlives_brokers: true,
+        transactions: Transactions::Complete,
         install: || javascript("kafkajs.js"),
     },
     Client {
@@ -83,6 +100,7 @@ pub const CLIENTS: &[Client] = &[
         idempotent: true,
         reads_commits: true,
         outlives_brokers: true,
+        transactions: Transactions::Complete,
         install: || go("sarama"),
     },
     Client {
@@ -92,6 +110,7 @@ pub const CLIENTS: &[Client] = &[
         idempotent: false,
         reads_commits: true,
         outlives_brokers: true,
+        transactions: Transactions::None,
         install: || go("kafka-go"),
     },
     Client {
@@ -101,6 +120,7 @@ pub const CLIENTS: &[Client] = &[
         idempotent: true,
         reads_commits: true,
         outlives_brokers: true,
+        transactions: Transactions::Complete,
         install: || python("aiokafka_program.py"),
     },
     Client {
@@ -110,6 +130,7 @@ pub const CLIENTS: &[Client] = &[
         idempotent: true,
         reads_commits: true,
         outlives_brokers: true,
+        transactions: Transactions::Complete,
         install: rust,
     },
     Client {
@@ -119,6 +140,7 @@ pub const CLIENTS: &[Client] = &[
         idempotent: true,
         reads_commits: true,
         outlives_brokers: false,
+        transactions: Transactions::WithoutIsolation,
         install: || javascript("platformatic.mjs"),
     },
     Client {
@@ -128,7 +150,14 @@ pub const CLIENTS: &[Client] = &[
         idempotent: true,
         reads_commits: false,
         outlives_brokers: true,
-        install: || java_program("spring", "Main", &["java/src/Records.java", "java/src/Failure.java"]),
+        transactions: Transactions::Complete,
+        install: || {
+            java_program(
+                "spring",
+                "Main",
+                &["java/src/Records.java", "java/src/Failure.java", "java/src/Values.java"],
+            )
+        },
     },
 ];
 

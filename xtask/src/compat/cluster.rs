@@ -10,11 +10,12 @@ use crate::subject::{Kind, Settings, Subject};
 const COMMON: &[(&str, &str)] = &[
     ("num.partitions", "3"),
     ("message.max.bytes", "2097152"),
+    ("log.cleaner.backoff.ms", "500"),
     ("log.retention.ms", "-1"),
     ("group.initial.rebalance.delay.ms", "500"),
 ];
 
-const THREE: &[(&str, &str)] = &[
+pub const THREE: &[(&str, &str)] = &[
     ("default.replication.factor", "3"),
     ("min.insync.replicas", "2"),
     ("offsets.topic.replication.factor", "3"),

@@ -3,7 +3,7 @@
 mod alike;
 mod checks;
 mod clients;
-mod cluster;
+pub mod cluster;
 mod failover;
 mod group;
 mod growth;
@@ -11,6 +11,7 @@ mod members;
 mod own_producer;
 mod report;
 mod session;
+mod transactions;
 
 use std::fs;
 use std::path::PathBuf;
@@ -55,6 +56,9 @@ pub struct Compat {
     /// Send the same requests to Apache Kafka and Barnabas, three nodes each, and list the different answers
     #[arg(long)]
     alike: bool,
+    /// Only run the checks of transactions and compacted topics
+    #[arg(long, conflicts_with = "write")]
+    transactions: bool,
     /// Only install the clients
     #[arg(long)]
     install: bool,
@@ -80,7 +84,8 @@ impl Compat {
         if self.install {
             return Ok(());
         }
-        subject::build(self.subject)?;
+        // Barnabas' tools check the results, also those of Apache Kafka
+        subject::build(Kind::Barnabas)?;
         let mut runs = Vec::new();
         for nodes in self.nodes() {
             for shards in self.shards(nodes) {
@@ -148,9 +153,11 @@ impl Compat {
         let programs: Vec<Program> =
             programs.iter().map(|program| program.clone().with("COMPAT_REPLICATION", nodes)).collect();
         let mut cluster = Cluster::start(self.subject, &folder, nodes, shards, self.port)?;
-        let session = Session::new(cluster.bootstrap(), &folder);
+        let session = Session::new(cluster.bootstrap(), &folder, self.transactions);
         session.play(clients, &programs, self.jobs)?;
-        if let Cluster::Several(nodes) = &mut cluster {
+        if let Cluster::Several(nodes) = &mut cluster
+            && !self.transactions
+        {
             session.failover(nodes, clients, &programs, self.jobs)?;
         }
         cluster.stop()?;
@@ -159,7 +166,7 @@ impl Compat {
 
     fn finish(&self, clients: &[&Client], runs: &[Run]) -> Result<()> {
         let subject = match self.subject {
-            Kind::Barnabas => "the release binary",
+            Kind::Barnabas => "Barnabas",
             Kind::Kafka => "Apache Kafka, the control",
         };
         let page = root().join("docs/CLIENTS.md");
@@ -171,7 +178,7 @@ impl Compat {
         for failure in &failures {
             println!("{failure}");
         }
-        if self.subject == Kind::Barnabas && (self.all || self.write) {
+        if self.subject == Kind::Barnabas && (self.all || self.write) && !self.transactions {
             fs::write(&page, &text)?;
         }
         let checks: usize = runs.iter().map(|run| run.rows.len()).sum();

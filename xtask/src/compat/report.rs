@@ -17,6 +17,11 @@ const COLUMNS: &[(&str, &str)] = &[
     ("reads Java's records", "of-java."),
     ("group", "group"),
     ("failover", "failover"),
+    ("commit, abort", "commit-abort"),
+    ("fencing", "fencing"),
+    ("offsets in transactions", "transactional-offsets"),
+    ("read committed", "read-committed"),
+    ("compacted", "compacted."),
     ("unknown topic", "error.unknown-topic"),
     ("too large", "error.too-large"),
     ("out of range", "error.out-of-range"),
@@ -40,7 +45,8 @@ pub fn document(subject: &str, clients: &[&Client], runs: &[Run], before: &str) 
         "# Clients\n\nWritten by `cargo xtask compat`: real clients, each in its own language, against {subject}. Every \
          client produces and reads\nback 10,000 records with each codec that it has, and every byte is compared; `group` is two \
          to eight members that join, leave and\nare killed while records flow. `compat/README.md` says what each check is. \
-         A codec's name stands where a client has not all five.\n"
+         A codec's name stands where a client has not all five.\n\
+         `compacted` is two cleaned topics, one written in transactions; a client without transactions reads only the `plain` one.\n"
     );
     for (heading, nodes) in [(ONE, 1), (THREE, 3)] {
         let mine: Vec<&Run> = runs.iter().filter(|run| run.nodes == nodes).collect();

@@ -9,18 +9,19 @@ use anyhow::{Context, Result, anyhow};
 
 use super::checks::{self, Outcome, Row};
 use super::clients::{Client, Program};
-use super::{failover, group};
+use super::{failover, group, transactions};
 use crate::quorum_nodes::Nodes;
 
 pub struct Session<'a> {
     bootstrap: String,
     folder: &'a Path,
+    only_transactions: bool,
     rows: Mutex<Vec<Row>>,
 }
 
 impl<'a> Session<'a> {
-    pub fn new(bootstrap: String, folder: &'a Path) -> Session<'a> {
-        Session { bootstrap, folder, rows: Mutex::new(Vec::new()) }
+    pub fn new(bootstrap: String, folder: &'a Path, only_transactions: bool) -> Session<'a> {
+        Session { bootstrap, folder, only_transactions, rows: Mutex::new(Vec::new()) }
     }
 
     pub fn rows(self) -> Result<Vec<Row>> {
@@ -33,6 +34,7 @@ impl<'a> Session<'a> {
         let java = programs.first().context("no Java")?;
         let pairs: Vec<(&Client, &Program)> = clients.iter().copied().zip(programs).collect();
         let (first, others) = pairs.split_first().context("no clients")?;
+        transactions::prepare_compacted(java, &self.bootstrap, self.folder)?;
         self.client(first.0, first.1, java)?;
         let waiting = Mutex::new(others.iter());
         thread::scope(|scope| {
@@ -54,14 +56,10 @@ impl<'a> Session<'a> {
 
     fn client(&self, client: &Client, program: &Program, java: &Program) -> Result<()> {
         let start = Instant::now();
-        let mut rows = checks::run(program, &self.bootstrap, &checks::own(), self.folder)?;
-        if client.name != "java" {
-            let reads = checks::run(program, &self.bootstrap, &checks::reads_of("java"), self.folder)?;
-            rows.extend(
-                reads.into_iter().map(|row| Row { check: kind_of_read(&row.check, "of-java"), ..row }),
-            );
+        let mut rows = transactions::run(client, program, &self.bootstrap, self.folder)?;
+        if !self.only_transactions {
+            rows.extend(self.other_checks(client, program, java)?);
         }
-        rows.push(self.group(client, program, java));
         let failed = rows.iter().filter(|row| row.outcome == Outcome::Fail).count();
         println!(
             "{}: {} checks, {failed} failed, {:.0} s",
@@ -71,6 +69,18 @@ impl<'a> Session<'a> {
         );
         self.rows.lock().map_err(|_| anyhow!("poisoned"))?.extend(rows);
         Ok(())
+    }
+
+    fn other_checks(&self, client: &Client, program: &Program, java: &Program) -> Result<Vec<Row>> {
+        let mut rows = checks::run(program, &self.bootstrap, &checks::own(), self.folder)?;
+        if client.name != "java" {
+            let reads = checks::run(program, &self.bootstrap, &checks::reads_of("java"), self.folder)?;
+            rows.extend(
+                reads.into_iter().map(|row| Row { check: kind_of_read(&row.check, "of-java"), ..row }),
+            );
+        }
+        rows.push(self.group(client, program, java));
+        Ok(rows)
     }
 
     fn group(&self, client: &Client, program: &Program, java: &Program) -> Row {

@@ -1,0 +1,91 @@
+//! A worker of Kafka Connect in distributed mode copies a file to a topic exactly once, and the topic to another file.
+//! The file sink promises each line at least once. The connectors are created once: after a kill, the worker finds them
+//! and their offsets in its compacted topics.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use serde_json::{Value, json};
+
+use super::feed::{Feed, line};
+use super::program::Program;
+use super::reader::Reader;
+use super::run::{Flow, Run};
+use super::verdicts;
+use crate::subject::steady_port;
+use crate::topic::Topic;
+
+const CLASS: &str = "org.apache.kafka.connect.cli.ConnectDistributed";
+
+/// Properties of any worker, also in MirrorMaker. A restarted worker takes over the tasks within seconds.
+pub const WORKER: &str = "\
+exactly.once.source.support=enabled
+plugin.discovery=service_load
+scheduled.rebalance.max.delay.ms=0
+session.timeout.ms=6000
+heartbeat.interval.ms=1000
+offset.flush.interval.ms=1000
+offset.storage.partitions=3
+config.storage.replication.factor=-1
+offset.storage.replication.factor=-1
+status.storage.replication.factor=-1
+";
+
+const PROPERTIES: &str = "\
+group.id=connect
+config.storage.topic=connect-configs
+offset.storage.topic=connect-offsets
+status.storage.topic=connect-status
+key.converter=org.apache.kafka.connect.storage.StringConverter
+value.converter=org.apache.kafka.connect.storage.StringConverter
+consumer.isolation.level=read_committed
+consumer.session.timeout.ms=6000
+consumer.heartbeat.interval.ms=1000
+";
+
+pub fn check(run: &mut Run) -> Result<String> {
+    let topic = Topic::create(&run.bootstrap, "lines", 1, &[])?;
+    let (source, sink) = (run.folder.join("source.txt"), run.folder.join("sink.txt"));
+    let address = format!("127.0.0.1:{}", steady_port()?);
+    let properties =
+        format!("{WORKER}{PROPERTIES}bootstrap.servers={}\nlisteners=http://{address}\n", run.bootstrap);
+    let mut program = Program::with_properties(CLASS, &properties, &run.folder)?;
+    let mut flow = Flow {
+        feed: Feed::to_file(&source)?,
+        output: Reader::start(&topic, &run.folder)?,
+        records_per_line: 1,
+    };
+    for (name, config) in [
+        ("source", json!({ "connector.class": "FileStreamSource", "file": source, "topic": topic.name })),
+        ("sink", json!({ "connector.class": "FileStreamSink", "file": sink, "topics": topic.name })),
+    ] {
+        run.nodes.until("a connector", |_| put_connector(&address, name, &config).map(Some))?;
+    }
+    run.kill_in_turn(&mut program, std::slice::from_mut(&mut flow))?;
+    let count = flow.feed.count();
+    verdicts::each_line_once(&flow.output.records, count)?;
+    let last = format!("\n{}\n", line(count - 1));
+    let text = run.nodes.until("the last line of the sink", |_| {
+        Ok(Some(fs::read_to_string(&sink)?).filter(|text| text.ends_with(&last)))
+    })?;
+    let mut seen = BTreeSet::new();
+    let is_complete = text.lines().filter(|line| seen.insert(*line)).eq((0..count).map(line));
+    ensure!(is_complete, "without its repeated lines, {} differs from the source", sink.display());
+    let repeated = text.lines().count() - count;
+    Ok(format!("the topic has each of {count} lines once; the sink has all, and repeats {repeated}"))
+}
+
+fn put_connector(address: &str, name: &str, config: &Value) -> Result<()> {
+    let (mut socket, body) = (TcpStream::connect(address)?, config.to_string());
+    socket.set_read_timeout(Some(Duration::from_secs(60)))?;
+    let headers = format!("Content-Type: application/json\r\nContent-Length: {}", body.len());
+    write!(socket, "PUT /connectors/{name}/config HTTP/1.0\r\n{headers}\r\n\r\n{body}")?;
+    let mut response = String::new();
+    socket.read_to_string(&mut response)?;
+    ensure!(matches!(response.split(' ').nth(1), Some("200" | "201")), "the worker answered {response}");
+    Ok(())
+}

@@ -1,0 +1,90 @@
+//! `cargo xtask exactly-once`: programs read and write in transactions while they and the brokers are killed. Their
+//! output must be exactly what their input demands. Each program gets a new cluster of three nodes.
+
+mod connect;
+mod copy;
+mod feed;
+mod flink;
+mod mirror;
+mod program;
+mod reader;
+mod run;
+mod streams;
+mod verdicts;
+
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use clap::{Args, ValueEnum};
+
+use crate::shell::root;
+use crate::subject::{self, Kind};
+use run::Run;
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum Scenario {
+    /// Three copiers with the Rust client; a broker or a copier is killed every few seconds
+    Copy,
+    /// A word count of Kafka Streams with exactly_once_v2
+    Streams,
+    /// Kafka Connect in distributed mode, with a file source and a file sink
+    Connect,
+    /// MirrorMaker 2 from Apache Kafka to the cluster, and from the cluster to Apache Kafka
+    Mirror,
+    /// A Flink job with an exactly-once sink
+    Flink,
+}
+
+#[derive(Args)]
+pub struct ExactlyOnce {
+    /// The programs to run [default: all]
+    scenarios: Vec<Scenario>,
+    /// The brokers; Apache Kafka is the control. BARNABAS_BINARY can name another binary than the release build
+    #[arg(long, value_enum, default_value = "barnabas")]
+    subject: Kind,
+    /// The level of transaction.version [default: that of a new cluster]
+    #[arg(long, value_parser = clap::value_parser!(u8).range(0..=2))]
+    transaction_version: Option<u8>,
+    /// Duration of the kills in `copy`
+    #[arg(long, default_value_t = 5.0)]
+    minutes: f64,
+    /// The seed that chooses the kills in `copy`
+    #[arg(long, default_value_t = 1)]
+    seed: u64,
+    /// The binary of the example copy_exactly_once [default: a release build]
+    #[arg(long)]
+    copier: Option<PathBuf>,
+}
+
+impl ExactlyOnce {
+    pub fn run(&self) -> Result<()> {
+        let duration = Duration::try_from_secs_f64(self.minutes * 60.0).context("--minutes")?;
+        subject::build(Kind::Barnabas)?;
+        let scenarios = if self.scenarios.is_empty() { Scenario::value_variants() } else { &self.scenarios };
+        let mut failed = Vec::new();
+        for scenario in scenarios {
+            let name = format!("{scenario:?}").to_lowercase();
+            let folder = root().join("target/exactly-once").join(&name);
+            println!("==> {name} against {}, logs in {}", self.subject.name(), folder.display());
+            let start = Instant::now();
+            let mut run = Run::start(self.subject, folder, self.transaction_version)?;
+            let outcome = match scenario {
+                Scenario::Copy => copy::check(&mut run, self.copier.clone(), duration, self.seed),
+                Scenario::Streams => streams::check(&mut run),
+                Scenario::Connect => connect::check(&mut run),
+                Scenario::Mirror => mirror::check(&mut run),
+                Scenario::Flink => flink::check(&mut run),
+            };
+            match outcome {
+                Ok(summary) => println!("{name}: {summary}; {} s", start.elapsed().as_secs()),
+                Err(error) => {
+                    println!("{name} failed: {error:#}");
+                    failed.push(name);
+                }
+            }
+        }
+        ensure!(failed.is_empty(), "these programs failed: {}", failed.join(", "));
+        Ok(())
+    }
+}

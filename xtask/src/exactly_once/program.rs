@@ -1,0 +1,67 @@
+//! A program under test, which can be killed and started again. All its output goes to one file.
+
+use std::fs::{self, File};
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use anyhow::{Result, bail};
+
+use crate::install;
+use crate::process::Process;
+use crate::shell::root;
+use crate::subject::JAVA_SMALL;
+
+pub struct Program {
+    command: Command,
+    pub process: Process,
+}
+
+/// A command that ends with this tool, even if the tool is interrupted. Its output is appended to `log`.
+pub fn command(program: &Path, log: &Path) -> Result<Command> {
+    let log = File::options().create(true).append(true).open(log)?;
+    let mut command = Command::new("setpriv");
+    command.args(["--pdeathsig", "KILL"]).arg(program);
+    command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
+    Ok(command)
+}
+
+/// A command for a class with the jars and sources of `compat/<project>`.
+pub fn java(project: &str, class: &str, folder: &Path) -> Result<Command> {
+    let mut java = command(Path::new("java"), &folder.join("program.log"))?;
+    let logging = root().join("compat/java/log4j2.properties");
+    java.args(JAVA_SMALL).arg(format!("-Dlog4j2.configurationFile={}", logging.display()));
+    // A killed program leaves its temporary files behind.
+    java.arg(format!("-Djava.io.tmpdir={}", folder.display()));
+    java.args(["-cp", &install::java(project, &[])?, class]);
+    Ok(java)
+}
+
+impl Program {
+    pub fn start(name: &str, mut command: Command) -> Result<Program> {
+        Ok(Program { process: Process::spawn(name, &mut command)?, command })
+    }
+
+    /// Starts a class of `compat/programs` whose argument is a file with these properties.
+    pub fn with_properties(class: &str, properties: &str, folder: &Path) -> Result<Program> {
+        let file = folder.join("program.properties");
+        fs::write(&file, properties)?;
+        let mut command = java("programs", class, folder)?;
+        command.arg(file);
+        Program::start(class, command)
+    }
+
+    /// Kills the program with SIGKILL, and starts it again.
+    pub fn restart(&mut self) -> Result<()> {
+        self.process.kill();
+        self.process = Process::spawn(&self.process.name, &mut self.command)?;
+        Ok(())
+    }
+
+    /// Returns an error if the program has ended by itself.
+    pub fn check(&mut self) -> Result<()> {
+        match self.process.has_ended()? {
+            Some(status) => bail!("{} ended by itself with {status}", self.process.name),
+            None => Ok(()),
+        }
+    }
+}
