@@ -10,7 +10,7 @@ use clap::Args;
 
 use crate::shell::{cargo, root};
 
-const STEPS: [&str; 13] = [
+const STEPS: [&str; 14] = [
     "sim --planted",
     "sim --nodes 3 --planted",
     "sim --nodes 3 --seeds 15000 --keep-going",
@@ -20,6 +20,7 @@ const STEPS: [&str; 13] = [
     "fuzz",
     "quorum-referee",
     "torture",
+    "upgrade",
     "compat --all",
     "exactly-once streams connect mirror flink",
     "exactly-once copy",

@@ -12,7 +12,7 @@ use protocol::{ApiKey, Chunk, Request, RequestHeader};
 use crate::call::{Call, NextCall};
 use crate::event::{ConnectionId, ListenerId};
 use crate::message::WorkId;
-use crate::served_apis::{ServedApis, served_versions, unsupported_api_versions};
+use crate::served_apis::{ServedApis, unsupported_api_versions};
 
 /// The number of a call within its connection.
 pub type Sequence = u64;
@@ -144,7 +144,7 @@ impl ClientConnection {
         if !self.authentication.allows(api_key) || !served.contains(&api_key) {
             return None;
         }
-        if !served_versions(api_key).contains(api_version) {
+        if !served.versions_of(api_key).contains(api_version) {
             // The response lists the supported versions. It has the format of version 0, which every client can read.
             // The client then repeats the request in a supported version.
             return (api_key == ApiKey::ApiVersions)

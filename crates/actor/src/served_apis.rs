@@ -10,6 +10,7 @@ use protocol::{ApiKey, ErrorCode, Listener, Response, Str, Versions, api_version
 pub struct ServedApis {
     listener: Listener,
     api_keys: &'static [ApiKey],
+    serves_unstable: bool,
 }
 
 /// The features of a node that ApiVersions responses list.
@@ -29,7 +30,19 @@ impl ServedApis {
             assert!((api_keys[index - 1] as i16) < api_keys[index] as i16, "the keys are not in order");
             index += 1;
         }
-        ServedApis { listener, api_keys }
+        ServedApis { listener, api_keys, serves_unstable: false }
+    }
+
+    /// Applies `unstable.api.versions.enable`. It adds the last version of InitProducerId.
+    pub const fn with_unstable(self, serves_unstable: bool) -> ServedApis {
+        ServedApis { serves_unstable, ..self }
+    }
+
+    pub fn versions_of(self, api_key: ApiKey) -> Versions {
+        match api_key {
+            ApiKey::InitProducerId if self.serves_unstable => api_key.versions(),
+            _ => served_versions(api_key),
+        }
     }
 
     pub fn contains(self, api_key: &ApiKey) -> bool {
@@ -38,7 +51,7 @@ impl ServedApis {
 
     /// The served APIs with their versions, in the order of the keys.
     pub fn versions(self) -> impl Iterator<Item = (ApiKey, Versions)> {
-        self.api_keys.iter().map(|&api_key| (api_key, served_versions(api_key)))
+        self.api_keys.iter().map(move |&api_key| (api_key, self.versions_of(api_key)))
     }
 
     /// Answers an ApiVersions request of a supported version.

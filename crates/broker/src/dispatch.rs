@@ -1,6 +1,7 @@
 //! The APIs that a broker's listeners serve, and the handler of each.
 
 use actor::call::Call;
+use actor::config::Settings;
 use actor::served_apis::ServedApis;
 use protocol::{ApiKey, Listener, Request, Versions};
 
@@ -8,7 +9,7 @@ use crate::handlers;
 use crate::shard::{Answer, Shard, Turn};
 
 /// The APIs of a broker's listeners.
-pub(crate) const SERVED: ServedApis = ServedApis::new(
+const SERVED: ServedApis = ServedApis::new(
     Listener::Broker,
     &[
         ApiKey::Produce,
@@ -75,6 +76,11 @@ pub(crate) const SERVED: ServedApis = ServedApis::new(
 /// The APIs of a broker's listeners with their versions, in the order of the keys.
 pub fn served() -> impl Iterator<Item = (ApiKey, Versions)> {
     SERVED.versions()
+}
+
+/// The APIs of a broker with these settings.
+pub(crate) fn served_with(settings: &Settings) -> ServedApis {
+    SERVED.with_unstable(settings.unstable_api_versions_enable)
 }
 
 /// Calls the handler of a request.

@@ -128,9 +128,14 @@ fn api_versions_lists_served_apis_and_answers_unknown_versions() {
         let api = response.api_keys.iter().find(|api| api.api_key == key)?;
         Some((api.min_version, api.max_version))
     };
-    for (key, expected) in
-        [(0, Some((0, 13))), (1, Some((4, 18))), (18, Some((0, 4))), (24, None), (68, None)]
-    {
+    for (key, expected) in [
+        (0, Some((0, 13))),
+        (1, Some((4, 18))),
+        (18, Some((0, 4))),
+        (22, Some((0, 5))),
+        (24, Some((0, 5))),
+        (68, None),
+    ] {
         assert_eq!(range(key), expected, "{key}");
     }
     let finalized: Vec<_> =

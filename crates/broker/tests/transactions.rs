@@ -225,3 +225,15 @@ fn a_hanging_coordinator_holds_only_a_part_of_the_memory_for_requests() {
     let codes: Vec<i16> = std::iter::from_fn(|| producer.reply()).map(ErrorCode::code).collect();
     assert_eq!(codes, [0, 0, 0, 0, 0, 19, 19]);
 }
+
+#[test]
+fn the_unstable_version_of_init_producer_id_must_be_enabled() {
+    for is_enabled in [false, true] {
+        let settings =
+            actor::config::Settings { unstable_api_versions_enable: is_enabled, ..Default::default() };
+        let mut cluster = Cluster::with(1, 1, settings, false);
+        let client = cluster.connect(1, 0);
+        cluster.send(client, 6, InitProducerIdRequest { transactional_id: None, ..Default::default() });
+        assert_eq!(cluster.take_reply(client).is_some(), is_enabled);
+    }
+}

@@ -150,6 +150,8 @@ fn settings(config: &StaticConfig) -> Settings {
             .is_some_and(|class| class.trim() == RACK_AWARE_SELECTOR),
         producer_id_expiration_ms: config.i32("producer.id.expiration.ms"),
         producer_id_expiration_check_interval_ms: config.i32("producer.id.expiration.check.interval.ms"),
+        unstable_api_versions_enable: config.bool("unstable.api.versions.enable"),
+        transaction_two_phase_commit_enable: config.bool("transaction.two.phase.commit.enable"),
         transaction_max_timeout_ms: config.i32("transaction.max.timeout.ms"),
         transaction_remove_expired_transaction_cleanup_interval_ms: config
             .i32("transaction.remove.expired.transaction.cleanup.interval.ms"),

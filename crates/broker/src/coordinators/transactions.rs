@@ -25,8 +25,7 @@ pub(super) fn config(settings: &Settings) -> TransactionConfig {
         id_expiration_ms: settings.transactional_id_expiration_ms,
         timeout_check_interval_ms: settings.transaction_abort_timed_out_transaction_cleanup_interval_ms,
         expiry_check_interval_ms: settings.transaction_remove_expired_transaction_cleanup_interval_ms,
-        // Only an unstable version of InitProducerId can ask for it, and that version is not served.
-        allows_two_phase_commit: false,
+        allows_two_phase_commit: settings.transaction_two_phase_commit_enable,
         write_timeout_ms: settings.request_timeout_ms,
         busy_wait_ms: settings.add_partitions_to_txn_retry_backoff_ms,
     }

@@ -9,7 +9,7 @@ use metadata::features::{
 use protocol::Str;
 use protocol::messages::api_versions_request::ApiVersionsRequest;
 
-use crate::dispatch::SERVED;
+use crate::dispatch::served_with;
 use crate::shard::{Answer, Shard};
 
 /// The features whose APIs are all served (KIP-584). In a data directory of Kafka, other features may be finalized too.
@@ -18,7 +18,7 @@ const FEATURES: [&str; 4] =
     [ELIGIBLE_LEADER_REPLICAS_VERSION, KRAFT_VERSION, METADATA_VERSION, TRANSACTION_VERSION];
 
 pub(crate) fn handle(shard: &Shard, call: &Call, request: &ApiVersionsRequest) -> Answer {
-    Answer::Response(SERVED.answer(request, call.api_version, || features(shard)))
+    Answer::Response(served_with(&shard.node.settings).answer(request, call.api_version, || features(shard)))
 }
 
 fn features(shard: &Shard) -> ListedFeatures {

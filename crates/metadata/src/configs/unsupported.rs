@@ -27,7 +27,6 @@ const BROKER: &[(&str, &[&str])] = &[
             "num.replica.fetchers",
         ],
     ),
-    ("two-phase commit is not supported", &["transaction.two.phase.commit.enable"]),
     ("transactions are loaded in pieces of 1 MiB", &["transaction.state.log.load.buffer.size"]),
     (
         "only classic groups are supported yet",
@@ -104,7 +103,6 @@ const BROKER: &[(&str, &[&str])] = &[
             "internal.metadata.*",
             "log.initial.task.delay.ms",
             "server.max.startup.time.ms",
-            "unstable.api.versions.enable",
         ],
     ),
 ];

@@ -9,7 +9,7 @@ use actor::connection::{ClientConnection, Departure};
 use actor::event::{ConnectionId, Effect, ListenerId};
 use bytes::Bytes;
 
-use crate::dispatch::{self, SERVED};
+use crate::dispatch;
 use crate::handlers;
 use crate::shard::{Answer, Shard, Turn};
 
@@ -78,7 +78,7 @@ impl Shard {
                     }
                 });
             }
-            match connection.next_call(id, SERVED) {
+            match connection.next_call(id, dispatch::served_with(&self.node.settings)) {
                 None => return,
                 Some(NextCall::Handle(call, request)) => {
                     let answer = dispatch::dispatch(self, turn, call, request);
