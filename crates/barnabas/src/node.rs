@@ -9,7 +9,7 @@ use server::configuration::ConfigurationValues;
 use server::process::ProcessEnd;
 use server::start_check::{self, Startable};
 
-/// Starts a node in the foreground. Ctrl-C or SIGTERM shuts it down cleanly.
+/// Starts a node in the foreground. Ctrl-C, SIGTERM or SIGHUP shuts it down cleanly.
 #[derive(Parser)]
 #[command(after_help = "Examples:
   barnabas server

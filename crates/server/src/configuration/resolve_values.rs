@@ -51,6 +51,11 @@ impl ConfigurationValues {
         self.read_warnings.dedup();
         for key in log_dir_names::SETTINGS {
             if let Some(value) = values.get(key) {
+                if let Some(reason) = self.unresolved.get(key) {
+                    return Err(
+                        self.invalid(key, format!("{key}: {value} has a variable without a value: {reason}"))
+                    );
+                }
                 let java_value = java_values.get(key).map(String::as_str);
                 let resolved = log_dir_names::resolve(value, java_value, file_system)
                     .map_err(|message| self.invalid(key, format!("{key}: {message}")))?;
