@@ -261,7 +261,7 @@ fn replica_with_a_gap_can_move() {
         assert_eq!(places(&mut cluster, client), [(from, false, 0)], "{:?}", cluster.log);
         assert_eq!(offsets(&mut cluster, client), kept);
         let next = produce(&mut cluster, client, "y");
-        assert_eq!(next > kept.last().unwrap() + 1, is_at_the_end, "no offset of the gap is given again");
+        assert_eq!(next, kept.last().unwrap() + 1, "a log does not end with a gap");
         cluster.kill(1, false);
         cluster.start(1);
         let client = cluster.connect(1, 0);

@@ -151,6 +151,11 @@ fn no_record_is_missing_below_the_uncertain_offset() {
         let lost = LogOptions { recovery_point: None, ..options(&run(), &config()) };
         let mut log = Log::open(lost).unwrap().0;
         let found: Vec<i64> = offsets(&mut log);
+        assert_eq!(
+            log.end_offset().0,
+            found.last().map_or(0, |last| last + 1),
+            "seed {seed} ends with a gap"
+        );
         assert!(log.end_offset() >= known);
         let sure = log.first_uncertain_offset().unwrap_or(log.end_offset());
         assert!(found.iter().copied().take_while(|offset| *offset < sure.0).eq(0..sure.0), "seed {seed}");

@@ -8,7 +8,7 @@ use records::Batch;
 use types::TopicIdPartition;
 
 use crate::content;
-use crate::model::Model;
+use crate::model::{Model, Sent};
 
 /// Records the offset of a batch. Reports a violation if the batch of an idempotent producer was found at another
 /// offset before. A batch whose records are deleted may come again: a replica that begins after them does not learn of
@@ -16,9 +16,10 @@ use crate::model::Model;
 pub fn placed(model: &mut Model, partition: TopicIdPartition, base: i64, number: u32, source: &str) {
     let start = model.replica_progress.highest_log_start(partition);
     let sent = &mut model.sent[number as usize];
-    let is_deleted = |at: i64| sent.settings.deletes_old_records && at + i64::from(sent.count) <= start;
     match sent.offset {
-        Some(other) if other != base && sent.producer.is_some() && !is_deleted(other.min(base)) => {
+        Some(other)
+            if other != base && sent.producer.is_some() && !is_deleted(sent, other.min(base), start) =>
+        {
             model.violation(format!(
                 "{source}: {partition} has batch {number} of an idempotent producer at {other} and at {base}"
             ));
@@ -27,12 +28,21 @@ pub fn placed(model: &mut Model, partition: TopicIdPartition, base: i64, number:
     }
 }
 
-/// Checks the order of all batches in a partition's log.
+fn is_deleted(sent: &Sent, base: i64, log_start: i64) -> bool {
+    sent.settings.deletes_old_records && base + i64::from(sent.count) <= log_start
+}
+
+/// Checks the order of all batches in a partition's log. As in `placed`, a deleted batch does not count: the leader may
+/// not have known its producer.
 pub fn check_order(model: &mut Model, partition: TopicIdPartition, batches: &[(i64, u32)]) {
     let mut last: BTreeMap<usize, (u64, i64)> = BTreeMap::new();
     let mut found = Vec::new();
+    let start = model.replica_progress.highest_log_start(partition);
     for (base, number) in batches {
-        let Some((client, place)) = model.sent[*number as usize].producer else { continue };
+        let sent = &model.sent[*number as usize];
+        let Some((client, place)) = sent.producer.filter(|_| !is_deleted(sent, *base, start)) else {
+            continue;
+        };
         if let Some((before, at)) = last.insert(client, (place, *base))
             && before >= place
         {

@@ -135,6 +135,7 @@ impl Log {
         self.end_offset = from_offset;
         let mut index = first;
         let mut position = from;
+        let mut kept = (index, self.end_offset);
         while index == first || self.is_part_of_log(index, is_recovery_point_known)? {
             let Some(segment) = self.segments.get(index) else { break };
             let (base, size) = (segment.base, size_of(index));
@@ -154,10 +155,16 @@ impl Log {
             opened.truncated_bytes += u64::from(size - found);
             index += 1;
             position = 0;
+            // Empty segments after an uncertain gap are removed. No follower could reach the end of such a log, and
+            // without followers in sync the leader may refuse the record that would close the gap.
+            if found > 0 || self.first_uncertain_offset.is_none() {
+                kept = (index, self.end_offset);
+            }
             if found < size && self.segments.get(index).is_none_or(|next| next.base != self.end_offset) {
                 break;
             }
         }
+        (index, self.end_offset) = kept;
         while self.segments.len() > index {
             opened.truncated_bytes += u64::from(self.active().size);
             opened.removed_segments += 1;
