@@ -253,7 +253,9 @@ impl Program for Copier {
         }
         let is_dead =
             self.steps.front() == Some(&Step::Commit) && self.dies_at.is_some_and(|at| at < api.now);
-        if is_dead || api.model.producing_ended {
+        // A node may be back only shortly before producers stop, so a job continues until its first commit.
+        let has_recovered = api.model.exactly_once.recovered_jobs.contains(&self.identity.job);
+        if is_dead || api.model.producing_ended && (has_recovered || self.dies_at.is_some()) {
             return self.router.close(api);
         }
         if self.steps.is_empty() {
