@@ -11,6 +11,8 @@ use crate::invariants::retention::{self, FirstSegment};
 use crate::model::Model;
 use crate::world::{MachineIndex, World};
 
+const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
+
 /// The first record of a log that a power loss may take. `None` if the whole log is on the disk.
 fn first_unsynced_offset(files: &MemoryFileSystem, log: &Path) -> Option<i64> {
     let mut names: Vec<String> = files.names(log);
@@ -56,6 +58,7 @@ impl World {
         let Some(shard) = actor.checked_sub(1).and_then(|shard| node.shards.get(shard)) else { return };
         for status in shard.replica_statuses() {
             violations.extend(log_starts.check(machine, &status).err());
+            violations.extend(disk_promises::check_log(&status).err());
             flush_times.update(machine, now, &status);
             committed_ends.update(machine, status.id, now, status.high_watermark.0);
             if status.has_uncertain_offset {
@@ -140,13 +143,26 @@ impl World {
         }
     }
 
+    /// Whether the node runs and has removed its clean-shutdown files. It may append now, so the removal must be durable.
+    pub fn is_marked_as_running(&self, machine: MachineIndex) -> bool {
+        let one = &self.machines[machine];
+        one.node.is_some() && one.started_after_stop && !self.has_clean_shutdown_file(machine)
+    }
+
+    pub fn has_clean_shutdown_file(&self, machine: MachineIndex) -> bool {
+        let directories = self.machines[machine].directories.iter();
+        directories
+            .flat_map(|directory| self.files(machine).names(directory))
+            .any(|name| name == CLEAN_SHUTDOWN)
+    }
+
     /// Checks the checkpoint files that a power loss has left. `unsynced` is from the moment before it.
     pub fn check_disk_promises(&mut self, machine: MachineIndex, unsynced: &[Unsynced]) {
         for (directory, unsynced) in self.machines[machine].directories.clone().iter().zip(unsynced) {
             let files = self.files(machine);
             let points = files.read(&directory.join(storage::RECOVERY_POINT)).unwrap_or_default();
             let mut found = disk_promises::check_recovery_points(&points, unsynced);
-            if files.exists(&directory.join(".kafka_cleanshutdown")) {
+            if files.exists(&directory.join(CLEAN_SHUTDOWN)) {
                 found = found.and(disk_promises::check_clean_shutdown(unsynced));
             }
             let place = directory.display();

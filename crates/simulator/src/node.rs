@@ -85,6 +85,8 @@ pub struct Machine {
     pub own_pace: u64,
     /// The worst way in which the node went down since it was last ready.
     pub death: Option<Death>,
+    /// The last start came after a clean stop, and so had to remove the clean-shutdown files.
+    pub started_after_stop: bool,
     /// The log directory that this life of the node cannot use.
     pub lost_directory: Option<PathBuf>,
     /// The node started without recovery points and is not ready yet.
@@ -201,6 +203,7 @@ impl Machine {
             clock: Clock::new(NORMAL_PACE),
             own_pace: NORMAL_PACE,
             death: None,
+            started_after_stop: false,
             lost_directory: None,
             lacks_recovery_points: false,
             durable: BTreeMap::new(),

@@ -50,6 +50,7 @@ impl World {
             self.check_flush_times(machine, &unsynced);
         }
         self.model.flush_times.restart(machine);
+        let was_marked_as_running = is_whole && self.is_marked_as_running(machine);
         self.machines[machine].node = None;
         match death {
             Death::Kill => self.files(machine).kill(),
@@ -61,6 +62,11 @@ impl World {
             _ => {
                 self.files(machine).crash();
                 self.check_disk_promises(machine, &unsynced);
+                if was_marked_as_running && self.has_clean_shutdown_file(machine) {
+                    self.model.violation(format!(
+                        "a power loss brought back a clean-shutdown file of node {machine}"
+                    ));
+                }
             }
         }
         if death == Death::PowerLoss {
@@ -167,7 +173,8 @@ impl World {
         }
         self.lose_directory(machine);
         self.read_log_starts(machine);
-        if self.machines[machine].death == Some(Death::Stop) {
+        self.machines[machine].started_after_stop = self.machines[machine].death == Some(Death::Stop);
+        if self.machines[machine].started_after_stop {
             self.maybe_cut_power_after_start(machine);
         }
         let now = self.time(machine);

@@ -21,6 +21,8 @@ pub struct ReplicaStatus<'a> {
     pub active_segment_base: Offset,
     /// Records before this offset survive a power failure.
     pub flushed_offset: Offset,
+    /// Recovery trusts the records before this offset.
+    pub recovery_point: Offset,
     /// True with `flush.messages=1`.
     pub flushes_before_ack: bool,
     /// The log keeps records after a gap that a crash may have caused.
@@ -54,6 +56,7 @@ impl Partition {
             log_end_offset: self.log.log_end_offset(),
             active_segment_base: self.log.stored.active_segment_base(),
             flushed_offset: self.log.flushed_offset(),
+            recovery_point: self.log.stored.recovery_point(),
             flushes_before_ack: self.flushes_before_ack(),
             has_uncertain_offset: self.log.stored.first_uncertain_offset().is_some(),
             is_moving: self.future.is_some(),

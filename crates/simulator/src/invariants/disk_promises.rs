@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use broker::shard::inspection::ReplicaStatus;
+
 /// The logs of a directory that have records which are not on the disk, with the first offset of these records.
 pub type Unsynced = BTreeMap<String, i64>;
 
@@ -20,6 +22,17 @@ pub fn check_recovery_points(content: &[u8], unsynced: &Unsynced) -> Result<(), 
                 "the recovery point of {name} is {point}, but its records are on the disk only up to {from}"
             ));
         }
+    }
+    Ok(())
+}
+
+/// Checks the recovery point that the next checkpoint gets. Past the end of the log it would cover unsynced appends.
+pub fn check_log(status: &ReplicaStatus<'_>) -> Result<(), String> {
+    let ReplicaStatus { id, recovery_point, log_end_offset, .. } = status;
+    if recovery_point > log_end_offset {
+        return Err(format!(
+            "the recovery point of {id} is {recovery_point}, but its log ends at {log_end_offset}"
+        ));
     }
     Ok(())
 }

@@ -188,6 +188,7 @@ mod tests {
                 active_segment_base: Offset(0),
                 flushed_offset: Offset(end),
                 flushes_before_ack: false,
+                recovery_point: Offset::ZERO,
                 has_uncertain_offset: false,
                 is_moving: false,
                 flush_ms: i64::MAX,

@@ -187,6 +187,7 @@ mod tests {
                 active_segment_base: Offset(0),
                 flushed_offset: Offset(flushed),
                 flushes_before_ack: flushed < 100,
+                recovery_point: Offset::ZERO,
                 has_uncertain_offset: false,
                 is_moving: false,
                 flush_ms: i64::MAX,
