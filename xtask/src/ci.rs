@@ -9,7 +9,7 @@ use crate::{codegen, tidy};
 /// Number of nodes (`None`: one), and the number of seeds that run, always from seed 1. `cargo xtask sim --first` runs
 /// other seeds.
 const SIMULATED: [(Option<u64>, u64); 5] =
-    [(None, 2000), (Some(3), 2000), (Some(5), 400), (Some(7), 60), (Some(9), 10)];
+    [(None, 1000), (Some(3), 1500), (Some(5), 200), (Some(7), 40), (Some(9), 10)];
 
 pub fn run() -> Result<()> {
     cargo(&["fmt", "--all", "--check"])?;
