@@ -375,17 +375,16 @@ impl Admin {
     }
 }
 
-/// Called when the request to create a topic failed or got no answer. In a cluster the topic no longer counts as a
+/// Called when the request to create a topic failed or got no answer. The topic no longer counts as a
 /// lasting one, so another one is created.
 fn replace_lasting_topic(model: &mut Model, number: usize) {
-    model.topics[number].lasts &= !model.is_cluster;
+    model.topics[number].lasts = false;
 }
 
-/// Whether a cluster has too few lasting topics, because a creation failed when too few nodes had started. Always false
-/// with a single node.
+/// Whether there are too few lasting topics, because a creation failed while nodes were down.
 fn lacks_lasting_topics(model: &Model) -> bool {
     let may_be_there = |topic: &&Topic| topic.lasts && topic.stage != Stage::Deleted;
-    model.is_cluster && model.topics.iter().filter(may_be_there).count() < LASTING_TOPICS
+    model.topics.iter().filter(may_be_there).count() < LASTING_TOPICS
 }
 
 /// Finds topics that Metadata shows although the request to create them had no answer, and marks them as live.
