@@ -131,7 +131,8 @@ pub fn run(called: &str, arguments: Vec<OsString>) -> Option<ExitCode> {
                 return Some(json::main(tool, &arguments));
             }
         }
-        return Some(find(tool)?(arguments));
+        let code = find(tool)?(arguments);
+        return Some(if tool_exit::has_failed() { ExitCode::FAILURE } else { code });
     }
     Some(find(name)?(arguments))
 }

@@ -1,6 +1,20 @@
 //! The result of a tool that ends before its work is complete.
 
 use std::process::ExitCode;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// A process runs one tool, so one flag is enough.
+static HAS_FAILED: AtomicBool = AtomicBool::new(false);
+
+/// Records a failure after which Kafka's tool still exits with 0. A short form then exits with 1.
+pub fn note_failure() {
+    HAS_FAILED.store(true, Ordering::Relaxed);
+}
+
+/// Whether the tool has called `note_failure`.
+pub fn has_failed() -> bool {
+    HAS_FAILED.load(Ordering::Relaxed)
+}
 
 /// The last output of the tool, and its exit code.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -37,6 +37,9 @@ pub async fn run(admin: &Admin, text: &str, preserve_throttles: bool) -> Result<
     say!("Status of partition reassignment:");
     for state in &states {
         say!("{}", state.text());
+        if state.done && state.current != state.target {
+            crate::tool_exit::note_failure();
+        }
     }
     let moves = moves(admin, &plan.directories).await?;
     let lines: Vec<&str> = moves.iter().map(|(line, _)| line.as_str()).collect();
