@@ -4,11 +4,16 @@ use std::fs::File;
 use std::io::{self, Read};
 
 use rustix::io::Errno;
+#[cfg(target_os = "linux")]
 use rustix::rand::{GetRandomFlags, getrandom};
 
 /// Fills the whole buffer with unpredictable bytes, or fails.
 pub fn fill_random(buffer: &mut [u8]) -> io::Result<()> {
-    fill_with(buffer, |rest| getrandom(rest, GetRandomFlags::empty()))
+    #[cfg(target_os = "linux")]
+    let system_call = |rest: &mut [u8]| getrandom(rest, GetRandomFlags::empty());
+    #[cfg(not(target_os = "linux"))]
+    let system_call = |_: &mut [u8]| Err(Errno::NOSYS);
+    fill_with(buffer, system_call)
 }
 
 fn fill_with(

@@ -1,10 +1,14 @@
 //! The core's only access to the operating system: time, random numbers and files. `OsFileSystem` is the real file
 //! system. `MemoryFileSystem` is that of the simulator, with crashes and faults.
+//!
+//! The client and the tools use this crate on other systems too. They need none of the parts that are only for Linux.
 
 mod entropy;
 mod file_system;
+#[cfg(target_os = "linux")]
 mod kernel;
 pub mod memory;
+#[cfg(target_os = "linux")]
 mod os;
 mod planted;
 mod random;
@@ -12,8 +16,10 @@ mod time;
 
 pub use entropy::fill_random;
 pub use file_system::{DirEntry, File, FileSlice, FileSystem, Lock, OpenMode};
+#[cfg(target_os = "linux")]
 pub use kernel::KernelVersion;
 pub use memory::MemoryFileSystem;
+#[cfg(target_os = "linux")]
 pub use os::OsFileSystem;
 #[cfg(feature = "planted")]
 pub use planted::plant;

@@ -59,6 +59,11 @@ pub trait Message: Part + Clone + Default + PartialEq + std::fmt::Debug {
 pub trait ApiRequest: Message {
     const KEY: ApiKey;
     type Response: Message;
+
+    /// The time for which the response asks the client to send nothing, because it has exceeded a quota.
+    fn throttle_time_ms(_response: &Self::Response) -> i32 {
+        0
+    }
 }
 
 macro_rules! primitive {

@@ -40,10 +40,11 @@ async fn arrival(kind: SignalKind) {
 }
 
 /// Waits until the terminal is closed. A tool that was started with `nohup` must keep running then, so for such a tool
-/// this function never returns.
+/// this function never returns. Only Linux tells whether that is the case. On other systems the tool leaves the signal
+/// alone, so `nohup` works, and without it the signal ends the tool at once.
 async fn hangup() {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    match ignores_hangup(&status) {
+    let status = std::fs::read_to_string("/proc/self/status").ok();
+    match status.is_none_or(|status| ignores_hangup(&status)) {
         true => std::future::pending().await,
         false => arrival(SignalKind::hangup()).await,
     }

@@ -8,6 +8,9 @@ use super::schema::Message;
 const FORWARDED: [i16; 22] =
     [19, 20, 30, 31, 33, 37, 38, 39, 40, 43, 44, 45, 46, 49, 51, 55, 57, 64, 67, 80, 81, 94];
 
+const THROTTLE_TIME_GETTER: &str =
+    "    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }\n";
+
 struct Api<'a> {
     name: &'a str,
     key: i16,
@@ -31,9 +34,12 @@ pub fn api_file(messages: &[Message]) -> Result<String> {
     text.push_str(&bodies("Response", &apis));
     for api in &apis {
         let name = api.name;
+        let response = messages.iter().find(|message| message.name == format!("{name}Response"));
+        let mut fields = response.iter().flat_map(|response| &response.fields);
+        let getter = if fields.any(|field| field.name == "ThrottleTimeMs") { THROTTLE_TIME_GETTER } else { "" };
         text.push_str(&format!(
             "impl ApiRequest for {name}Request {{\n    const KEY: ApiKey = ApiKey::{name};\n    type Response = \
-             {name}Response;\n}}\n"
+             {name}Response;\n{getter}}}\n"
         ));
     }
     Ok(text)

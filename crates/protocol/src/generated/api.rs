@@ -2093,54 +2093,67 @@ impl From<UnregisterControllerResponse> for Response {
 impl ApiRequest for ProduceRequest {
     const KEY: ApiKey = ApiKey::Produce;
     type Response = ProduceResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for FetchRequest {
     const KEY: ApiKey = ApiKey::Fetch;
     type Response = FetchResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for ListOffsetsRequest {
     const KEY: ApiKey = ApiKey::ListOffsets;
     type Response = ListOffsetsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for MetadataRequest {
     const KEY: ApiKey = ApiKey::Metadata;
     type Response = MetadataResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for OffsetCommitRequest {
     const KEY: ApiKey = ApiKey::OffsetCommit;
     type Response = OffsetCommitResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for OffsetFetchRequest {
     const KEY: ApiKey = ApiKey::OffsetFetch;
     type Response = OffsetFetchResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for FindCoordinatorRequest {
     const KEY: ApiKey = ApiKey::FindCoordinator;
     type Response = FindCoordinatorResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for JoinGroupRequest {
     const KEY: ApiKey = ApiKey::JoinGroup;
     type Response = JoinGroupResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for HeartbeatRequest {
     const KEY: ApiKey = ApiKey::Heartbeat;
     type Response = HeartbeatResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for LeaveGroupRequest {
     const KEY: ApiKey = ApiKey::LeaveGroup;
     type Response = LeaveGroupResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for SyncGroupRequest {
     const KEY: ApiKey = ApiKey::SyncGroup;
     type Response = SyncGroupResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for DescribeGroupsRequest {
     const KEY: ApiKey = ApiKey::DescribeGroups;
     type Response = DescribeGroupsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for ListGroupsRequest {
     const KEY: ApiKey = ApiKey::ListGroups;
     type Response = ListGroupsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for SaslHandshakeRequest {
     const KEY: ApiKey = ApiKey::SaslHandshake;
@@ -2149,38 +2162,47 @@ impl ApiRequest for SaslHandshakeRequest {
 impl ApiRequest for ApiVersionsRequest {
     const KEY: ApiKey = ApiKey::ApiVersions;
     type Response = ApiVersionsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for CreateTopicsRequest {
     const KEY: ApiKey = ApiKey::CreateTopics;
     type Response = CreateTopicsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for DeleteTopicsRequest {
     const KEY: ApiKey = ApiKey::DeleteTopics;
     type Response = DeleteTopicsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for DeleteRecordsRequest {
     const KEY: ApiKey = ApiKey::DeleteRecords;
     type Response = DeleteRecordsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for InitProducerIdRequest {
     const KEY: ApiKey = ApiKey::InitProducerId;
     type Response = InitProducerIdResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for OffsetForLeaderEpochRequest {
     const KEY: ApiKey = ApiKey::OffsetForLeaderEpoch;
     type Response = OffsetForLeaderEpochResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for AddPartitionsToTxnRequest {
     const KEY: ApiKey = ApiKey::AddPartitionsToTxn;
     type Response = AddPartitionsToTxnResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for AddOffsetsToTxnRequest {
     const KEY: ApiKey = ApiKey::AddOffsetsToTxn;
     type Response = AddOffsetsToTxnResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for EndTxnRequest {
     const KEY: ApiKey = ApiKey::EndTxn;
     type Response = EndTxnResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for WriteTxnMarkersRequest {
     const KEY: ApiKey = ApiKey::WriteTxnMarkers;
@@ -2189,34 +2211,42 @@ impl ApiRequest for WriteTxnMarkersRequest {
 impl ApiRequest for TxnOffsetCommitRequest {
     const KEY: ApiKey = ApiKey::TxnOffsetCommit;
     type Response = TxnOffsetCommitResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for DescribeAclsRequest {
     const KEY: ApiKey = ApiKey::DescribeAcls;
     type Response = DescribeAclsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for CreateAclsRequest {
     const KEY: ApiKey = ApiKey::CreateAcls;
     type Response = CreateAclsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for DeleteAclsRequest {
     const KEY: ApiKey = ApiKey::DeleteAcls;
     type Response = DeleteAclsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for DescribeConfigsRequest {
     const KEY: ApiKey = ApiKey::DescribeConfigs;
     type Response = DescribeConfigsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for AlterConfigsRequest {
     const KEY: ApiKey = ApiKey::AlterConfigs;
     type Response = AlterConfigsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for AlterReplicaLogDirsRequest {
     const KEY: ApiKey = ApiKey::AlterReplicaLogDirs;
     type Response = AlterReplicaLogDirsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for DescribeLogDirsRequest {
     const KEY: ApiKey = ApiKey::DescribeLogDirs;
     type Response = DescribeLogDirsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for SaslAuthenticateRequest {
     const KEY: ApiKey = ApiKey::SaslAuthenticate;
@@ -2225,62 +2255,77 @@ impl ApiRequest for SaslAuthenticateRequest {
 impl ApiRequest for CreatePartitionsRequest {
     const KEY: ApiKey = ApiKey::CreatePartitions;
     type Response = CreatePartitionsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for CreateDelegationTokenRequest {
     const KEY: ApiKey = ApiKey::CreateDelegationToken;
     type Response = CreateDelegationTokenResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for RenewDelegationTokenRequest {
     const KEY: ApiKey = ApiKey::RenewDelegationToken;
     type Response = RenewDelegationTokenResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for ExpireDelegationTokenRequest {
     const KEY: ApiKey = ApiKey::ExpireDelegationToken;
     type Response = ExpireDelegationTokenResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for DescribeDelegationTokenRequest {
     const KEY: ApiKey = ApiKey::DescribeDelegationToken;
     type Response = DescribeDelegationTokenResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for DeleteGroupsRequest {
     const KEY: ApiKey = ApiKey::DeleteGroups;
     type Response = DeleteGroupsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for ElectLeadersRequest {
     const KEY: ApiKey = ApiKey::ElectLeaders;
     type Response = ElectLeadersResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for IncrementalAlterConfigsRequest {
     const KEY: ApiKey = ApiKey::IncrementalAlterConfigs;
     type Response = IncrementalAlterConfigsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for AlterPartitionReassignmentsRequest {
     const KEY: ApiKey = ApiKey::AlterPartitionReassignments;
     type Response = AlterPartitionReassignmentsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for ListPartitionReassignmentsRequest {
     const KEY: ApiKey = ApiKey::ListPartitionReassignments;
     type Response = ListPartitionReassignmentsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for OffsetDeleteRequest {
     const KEY: ApiKey = ApiKey::OffsetDelete;
     type Response = OffsetDeleteResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for DescribeClientQuotasRequest {
     const KEY: ApiKey = ApiKey::DescribeClientQuotas;
     type Response = DescribeClientQuotasResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for AlterClientQuotasRequest {
     const KEY: ApiKey = ApiKey::AlterClientQuotas;
     type Response = AlterClientQuotasResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for DescribeUserScramCredentialsRequest {
     const KEY: ApiKey = ApiKey::DescribeUserScramCredentials;
     type Response = DescribeUserScramCredentialsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for AlterUserScramCredentialsRequest {
     const KEY: ApiKey = ApiKey::AlterUserScramCredentials;
     type Response = AlterUserScramCredentialsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for VoteRequest {
     const KEY: ApiKey = ApiKey::Vote;
@@ -2301,10 +2346,12 @@ impl ApiRequest for DescribeQuorumRequest {
 impl ApiRequest for AlterPartitionRequest {
     const KEY: ApiKey = ApiKey::AlterPartition;
     type Response = AlterPartitionResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for UpdateFeaturesRequest {
     const KEY: ApiKey = ApiKey::UpdateFeatures;
     type Response = UpdateFeaturesResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for EnvelopeRequest {
     const KEY: ApiKey = ApiKey::Envelope;
@@ -2313,98 +2360,122 @@ impl ApiRequest for EnvelopeRequest {
 impl ApiRequest for FetchSnapshotRequest {
     const KEY: ApiKey = ApiKey::FetchSnapshot;
     type Response = FetchSnapshotResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for DescribeClusterRequest {
     const KEY: ApiKey = ApiKey::DescribeCluster;
     type Response = DescribeClusterResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for DescribeProducersRequest {
     const KEY: ApiKey = ApiKey::DescribeProducers;
     type Response = DescribeProducersResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for BrokerRegistrationRequest {
     const KEY: ApiKey = ApiKey::BrokerRegistration;
     type Response = BrokerRegistrationResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for BrokerHeartbeatRequest {
     const KEY: ApiKey = ApiKey::BrokerHeartbeat;
     type Response = BrokerHeartbeatResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for UnregisterBrokerRequest {
     const KEY: ApiKey = ApiKey::UnregisterBroker;
     type Response = UnregisterBrokerResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for DescribeTransactionsRequest {
     const KEY: ApiKey = ApiKey::DescribeTransactions;
     type Response = DescribeTransactionsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for ListTransactionsRequest {
     const KEY: ApiKey = ApiKey::ListTransactions;
     type Response = ListTransactionsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for AllocateProducerIdsRequest {
     const KEY: ApiKey = ApiKey::AllocateProducerIds;
     type Response = AllocateProducerIdsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for ConsumerGroupHeartbeatRequest {
     const KEY: ApiKey = ApiKey::ConsumerGroupHeartbeat;
     type Response = ConsumerGroupHeartbeatResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for ConsumerGroupDescribeRequest {
     const KEY: ApiKey = ApiKey::ConsumerGroupDescribe;
     type Response = ConsumerGroupDescribeResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for ControllerRegistrationRequest {
     const KEY: ApiKey = ApiKey::ControllerRegistration;
     type Response = ControllerRegistrationResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for GetTelemetrySubscriptionsRequest {
     const KEY: ApiKey = ApiKey::GetTelemetrySubscriptions;
     type Response = GetTelemetrySubscriptionsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for PushTelemetryRequest {
     const KEY: ApiKey = ApiKey::PushTelemetry;
     type Response = PushTelemetryResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for AssignReplicasToDirsRequest {
     const KEY: ApiKey = ApiKey::AssignReplicasToDirs;
     type Response = AssignReplicasToDirsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for ListConfigResourcesRequest {
     const KEY: ApiKey = ApiKey::ListConfigResources;
     type Response = ListConfigResourcesResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for DescribeTopicPartitionsRequest {
     const KEY: ApiKey = ApiKey::DescribeTopicPartitions;
     type Response = DescribeTopicPartitionsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for ShareGroupHeartbeatRequest {
     const KEY: ApiKey = ApiKey::ShareGroupHeartbeat;
     type Response = ShareGroupHeartbeatResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for ShareGroupDescribeRequest {
     const KEY: ApiKey = ApiKey::ShareGroupDescribe;
     type Response = ShareGroupDescribeResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for ShareFetchRequest {
     const KEY: ApiKey = ApiKey::ShareFetch;
     type Response = ShareFetchResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for ShareAcknowledgeRequest {
     const KEY: ApiKey = ApiKey::ShareAcknowledge;
     type Response = ShareAcknowledgeResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for AddRaftVoterRequest {
     const KEY: ApiKey = ApiKey::AddRaftVoter;
     type Response = AddRaftVoterResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for RemoveRaftVoterRequest {
     const KEY: ApiKey = ApiKey::RemoveRaftVoter;
     type Response = RemoveRaftVoterResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for UpdateRaftVoterRequest {
     const KEY: ApiKey = ApiKey::UpdateRaftVoter;
     type Response = UpdateRaftVoterResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for InitializeShareGroupStateRequest {
     const KEY: ApiKey = ApiKey::InitializeShareGroupState;
@@ -2429,28 +2500,35 @@ impl ApiRequest for ReadShareGroupStateSummaryRequest {
 impl ApiRequest for StreamsGroupHeartbeatRequest {
     const KEY: ApiKey = ApiKey::StreamsGroupHeartbeat;
     type Response = StreamsGroupHeartbeatResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for StreamsGroupDescribeRequest {
     const KEY: ApiKey = ApiKey::StreamsGroupDescribe;
     type Response = StreamsGroupDescribeResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for DescribeShareGroupOffsetsRequest {
     const KEY: ApiKey = ApiKey::DescribeShareGroupOffsets;
     type Response = DescribeShareGroupOffsetsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for AlterShareGroupOffsetsRequest {
     const KEY: ApiKey = ApiKey::AlterShareGroupOffsets;
     type Response = AlterShareGroupOffsetsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for DeleteShareGroupOffsetsRequest {
     const KEY: ApiKey = ApiKey::DeleteShareGroupOffsets;
     type Response = DeleteShareGroupOffsetsResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for StreamsGroupTopologyDescriptionUpdateRequest {
     const KEY: ApiKey = ApiKey::StreamsGroupTopologyDescriptionUpdate;
     type Response = StreamsGroupTopologyDescriptionUpdateResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
 impl ApiRequest for UnregisterControllerRequest {
     const KEY: ApiKey = ApiKey::UnregisterController;
     type Response = UnregisterControllerResponse;
+    fn throttle_time_ms(response: &Self::Response) -> i32 { response.throttle_time_ms }
 }
