@@ -161,6 +161,10 @@ pub enum Planted {
     DeletedTopicsLoaded,
     /// An offset commit that repeats one which is not replicated yet is answered at once, and is not written.
     RepeatedCommitNotWritten,
+    /// A member of a streams group gets an active task that another member has not given up yet.
+    TaskWithTwoOwners,
+    /// A streams group accepts offsets with an old member epoch, even for a task that the member has lost since.
+    StaleTaskCommitAccepted,
     /// A flush after a new segment has begun does not sync the segments before it.
     ClosedSegmentUnsynced,
     /// A follower joins the in-sync set before it has the records from before the leader's epoch (KAFKA-7128).
