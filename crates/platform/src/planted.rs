@@ -23,6 +23,10 @@ pub enum Planted {
     HorizonIgnored,
     /// The state of producers is lost at a restart.
     ProducersForgotten,
+    /// A shard does not tell the other shards how much of a quota its clients have used.
+    QuotaUsageNotShared,
+    /// A connection is muted for as many seconds as its throttle time has milliseconds.
+    MutedTooLong,
     /// A fetch response has a high watermark one past the log end offset.
     HighWatermarkPastEnd,
     /// An offset commit is answered as soon as it is decided, but its records are never written.

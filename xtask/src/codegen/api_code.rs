@@ -15,13 +15,18 @@ struct Api<'a> {
     name: &'a str,
     key: i16,
     request: &'a Message,
+    has_throttle_time: bool,
 }
 
 pub fn api_file(messages: &[Message]) -> Result<String> {
     let mut apis = Vec::new();
     for request in messages.iter().filter(|message| message.kind == "request") {
         let name = request.name.strip_suffix("Request").context("a request's name")?;
-        apis.push(Api { name, key: request.key.context("a request needs a key")?, request });
+        let response = messages.iter().find(|message| message.name == format!("{name}Response"));
+        let mut fields = response.iter().flat_map(|response| &response.fields);
+        let has_throttle_time = fields.any(|field| field.name == "ThrottleTimeMs");
+        let key = request.key.context("a request needs a key")?;
+        apis.push(Api { name, key, request, has_throttle_time });
     }
     apis.sort_by_key(|api| api.key);
     let mut text = String::from(
@@ -34,15 +39,25 @@ pub fn api_file(messages: &[Message]) -> Result<String> {
     text.push_str(&bodies("Response", &apis));
     for api in &apis {
         let name = api.name;
-        let response = messages.iter().find(|message| message.name == format!("{name}Response"));
-        let mut fields = response.iter().flat_map(|response| &response.fields);
-        let getter = if fields.any(|field| field.name == "ThrottleTimeMs") { THROTTLE_TIME_GETTER } else { "" };
+        let getter = if api.has_throttle_time { THROTTLE_TIME_GETTER } else { "" };
         text.push_str(&format!(
             "impl ApiRequest for {name}Request {{\n    const KEY: ApiKey = ApiKey::{name};\n    type Response = \
              {name}Response;\n{getter}}}\n"
         ));
     }
+    text.push_str(&throttle_time_field(&apis));
     Ok(text)
+}
+
+fn throttle_time_field(apis: &[Api]) -> String {
+    let mut text = String::from(
+        "impl Response {\n    /// The field `throttle_time_ms`, if the response has it.\n    pub fn \
+         throttle_time_ms_mut(&mut self) -> Option<&mut i32> {\n        match self {\n",
+    );
+    for api in apis.iter().filter(|api| api.has_throttle_time) {
+        text.push_str(&format!("            Self::{}(m) => Some(&mut m.throttle_time_ms),\n", api.name));
+    }
+    text + "            _ => None,\n        }\n    }\n}\n"
 }
 
 fn rows(apis: &[Api], row: impl Fn(&Api) -> String) -> String {
