@@ -1,6 +1,7 @@
 //! Administration of a cluster: topics, configs and offsets. For everything without a method here, use `call`
 //! with a request of the protocol.
 
+mod streams_groups;
 mod transactions;
 
 use std::collections::BTreeMap;

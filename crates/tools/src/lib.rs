@@ -39,6 +39,7 @@ mod producer_perf_test;
 mod reassign;
 mod replica_verification;
 mod short_forms;
+mod streams_groups;
 mod subcommands;
 mod throttle;
 mod tool_exit;
@@ -111,6 +112,7 @@ const TOOLS: &[(&str, Main, ToolArguments)] = &[
         replica_verification::main,
         ToolArguments::Options(&replica_verification::COMMAND_LINE),
     ),
+    ("streams-groups", streams_groups::main, ToolArguments::Options(&streams_groups::COMMAND_LINE)),
     ("topics", topics::main, ToolArguments::Options(&topics::COMMAND_LINE)),
     ("transactions", transactions::main, ToolArguments::Subcommands(transactions::COMMANDS)),
 ];

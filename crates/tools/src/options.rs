@@ -85,6 +85,18 @@ pub const fn long(name: &'static str, argument: &'static str, about: &'static st
     }
 }
 
+/// Joins two lists of options. `N` is the sum of their lengths.
+pub const fn joined<const N: usize>(
+    first: &[OptionDefinition],
+    second: &[OptionDefinition],
+) -> [OptionDefinition; N] {
+    let mut all = [flag("", ""); N];
+    let (head, tail) = all.split_at_mut(first.len());
+    head.copy_from_slice(first);
+    tail.copy_from_slice(second);
+    all
+}
+
 impl OptionDefinition {
     pub const fn default_value(mut self, default: &'static str) -> OptionDefinition {
         self.default = Some(default);

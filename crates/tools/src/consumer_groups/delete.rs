@@ -35,7 +35,7 @@ pub async fn groups(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
     Ok(())
 }
 
-async fn delete(admin: &Admin, group: &str) -> Result<(), Error> {
+pub async fn delete(admin: &Admin, group: &str) -> Result<(), Error> {
     let connection = admin.cluster.coordinator(CoordinatorKind::Group, group).await?;
     let response = connection.call(&DeleteGroupsRequest { groups_names: vec![Str::from(group)] }).await?;
     response
@@ -45,14 +45,18 @@ async fn delete(admin: &Admin, group: &str) -> Result<(), Error> {
 }
 
 pub async fn offsets(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
-    let group = parsed.required("group")?;
+    offsets_of(admin, parsed.required("group")?, &parsed.values("topic")).await
+}
+
+/// Deletes the offsets of topics that are given as `topic` or `topic:0,1`, and prints the outcome of each partition.
+pub async fn offsets_of(admin: &Admin, group: &str, topics: &[&str]) -> Result<(), ToolExit> {
     // Topics that do not exist are printed after all others, one row each.
     let missing = Mutex::new(Vec::new());
     let on_missing = |topic: &str, error: Error| {
         missing.lock().map(|mut rows| rows.push((topic.to_owned(), java_text(&error)))).unwrap_or_default();
         Ok(())
     };
-    let topic_partitions = topic_partitions(admin, parsed, on_missing).await?;
+    let topic_partitions = topic_partitions(admin, topics, on_missing).await?;
     let (group_outcome, mut outcomes) =
         offsets::delete(admin, group, &topic_partitions).await.map_err(|error| java_error(&error))?;
     let some_failed = outcomes.values().any(Result::is_err);

@@ -39,7 +39,7 @@ fn types(parsed: &Parsed) -> Result<Vec<&'static str>, ToolExit> {
 
 /// The words of an option's list in their canonical spelling. If a word is not in `known`, the error contains the whole
 /// list.
-fn canonical_words(
+pub fn canonical_words(
     parsed: &Parsed,
     option: &str,
     known: &[&'static str],

@@ -1,13 +1,13 @@
 //! kafka-consumer-groups: lists, describes and deletes consumer groups, and resets and deletes their offsets.
 //! As in Kafka's tool, errors from the cluster are printed on standard output and the exit code is 0.
 
-mod delete;
+pub mod delete;
 mod describe;
-mod list;
-mod offsets;
-mod options;
-mod plan;
-mod reset;
+pub mod list;
+pub mod offsets;
+pub mod options;
+pub mod plan;
+pub mod reset;
 mod time;
 mod view;
 
@@ -67,7 +67,7 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
 }
 
 /// The cluster, with --timeout as its request timeout.
-fn cluster(parsed: &Parsed) -> Result<client::Cluster, ToolExit> {
+pub fn cluster(parsed: &Parsed) -> Result<client::Cluster, ToolExit> {
     let mut properties = crate::connecting::client_properties(parsed)?;
     let timeout = parsed.number::<i64>("timeout").map_err(|stop| match stop {
         ToolExit::Usage(text) => ToolExit::Error(text),
@@ -89,12 +89,12 @@ fn reason(error: &regex::Error) -> String {
     }
 }
 
-fn print_error(text: &str) {
+pub fn print_error(text: &str) {
     say!("\nError: {text}");
 }
 
 /// The error of a broker as Kafka's tool prints it, with the name of the exception.
-fn java_error(error: &Error) -> ToolExit {
+pub fn java_error(error: &Error) -> ToolExit {
     ToolExit::error(crate::admin::java_text(error))
 }
 
@@ -112,15 +112,15 @@ pub async fn selected_groups(admin: &Admin, parsed: &Parsed) -> Result<Vec<Strin
     Ok(names)
 }
 
-/// The partitions that the --topic options name as `topic` or `topic:0,1`. `on_missing` handles a topic that
+/// The partitions that the arguments name as `topic` or `topic:0,1`. `on_missing` handles a topic that
 /// does not exist.
-async fn topic_partitions(
+pub async fn topic_partitions(
     admin: &Admin,
-    parsed: &Parsed,
+    arguments: &[&str],
     on_missing: impl Fn(&str, Error) -> Result<(), ToolExit>,
 ) -> Result<Vec<TopicAndPartition>, ToolExit> {
     let mut topic_partitions = Vec::new();
-    for argument in parsed.values("topic") {
+    for argument in arguments {
         let (topic, partitions) = split(argument)?;
         match partitions {
             Some(partitions) => {
@@ -137,7 +137,7 @@ async fn topic_partitions(
     Ok(topic_partitions)
 }
 
-async fn partitions_of(admin: &Admin, topic: &str) -> Result<Vec<i32>, Error> {
+pub async fn partitions_of(admin: &Admin, topic: &str) -> Result<Vec<i32>, Error> {
     let metadata = admin.metadata(Some(&[topic])).await?;
     let found = metadata.topics.iter().find(|one| one.name.as_deref() == Some(topic));
     let Some(found) = found else { return Err(Error::Broker(ErrorCode::UnknownTopicOrPartition, None)) };

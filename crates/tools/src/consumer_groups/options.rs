@@ -1,13 +1,13 @@
 //! The command line of kafka-consumer-groups, and checks of which options can be combined.
 
 use crate::ToolExit;
-use crate::options::{CommandLine, OptionDefinition, Parsed, flag, long, text};
+use crate::options::{CommandLine, OptionDefinition, Parsed, flag, joined, long, text};
 
 pub const COMMAND_LINE: CommandLine = CommandLine {
     name: "consumer-groups",
     about: "This tool helps to list all consumer groups, describe a consumer group, delete consumer group info, or reset \
             consumer group offsets.",
-    options: OPTIONS,
+    options: &joined::<{ OPTIONS.len() + RESET_OPTIONS.len() }>(OPTIONS, RESET_OPTIONS),
     examples: &[
         "--bootstrap-server localhost:9092 --list --state",
         "--bootstrap-server localhost:9092 --describe --group readers",
@@ -46,6 +46,10 @@ const OPTIONS: &[OptionDefinition] = &[
     .optional(),
     text("type", "type,…", "With --list: print types too, or list only groups of the given types (classic, consumer).").optional(),
     flag("verbose", "With --describe: more columns."),
+];
+
+/// The options of --reset-offsets, which kafka-streams-groups has too.
+pub const RESET_OPTIONS: &[OptionDefinition] = &[
     flag("dry-run", "With --reset-offsets: prints the new offsets without committing them."),
     flag("execute", "With --reset-offsets: commits the new offsets."),
     flag("export", "With --reset-offsets: prints the new offsets as CSV."),
@@ -54,13 +58,21 @@ const OPTIONS: &[OptionDefinition] = &[
     flag("to-latest", "With --reset-offsets: to the end."),
     flag("to-current", "With --reset-offsets: to the committed offset."),
     long("to-offset", "offset", "With --reset-offsets: to this offset."),
-    long("shift-by", "count", "With --reset-offsets: forward by this number of records, or back if it is negative."),
+    long(
+        "shift-by",
+        "count",
+        "With --reset-offsets: forward by this number of records, or back if it is negative.",
+    ),
     text(
         "to-datetime",
         "YYYY-MM-DDThh:mm:ss.sss",
         "With --reset-offsets: to the first record at or after this time.",
     ),
-    text("by-duration", "PnDTnHnMnS", "With --reset-offsets: to the first record at or after this time before now."),
+    text(
+        "by-duration",
+        "PnDTnHnMnS",
+        "With --reset-offsets: to the first record at or after this time before now.",
+    ),
 ];
 
 const ACTIONS: [&str; 6] =
@@ -110,7 +122,7 @@ pub fn check(parsed: &Parsed) -> Result<(), ToolExit> {
 }
 
 /// Refuses an option that is only valid together with another option, if the other one is missing.
-fn check_dependent_options(parsed: &Parsed) -> Result<(), ToolExit> {
+pub fn check_dependent_options(parsed: &Parsed) -> Result<(), ToolExit> {
     let rows: [(&str, &[&str]); 5] = [
         ("verbose", &["describe"]),
         ("offsets", &["describe"]),
@@ -128,7 +140,7 @@ fn check_dependent_options(parsed: &Parsed) -> Result<(), ToolExit> {
     Ok(())
 }
 
-fn one_of(parsed: &Parsed, action: &str, options: &[&str]) -> Result<(), ToolExit> {
+pub fn one_of(parsed: &Parsed, action: &str, options: &[&str]) -> Result<(), ToolExit> {
     if options.iter().any(|option| parsed.has(option)) {
         return Ok(());
     }
@@ -136,7 +148,7 @@ fn one_of(parsed: &Parsed, action: &str, options: &[&str]) -> Result<(), ToolExi
     Err(ToolExit::usage(format!("Option [{action}] takes one of these options: {}", options.join(", "))))
 }
 
-fn check_describe(parsed: &Parsed) -> Result<(), ToolExit> {
+pub fn check_describe(parsed: &Parsed) -> Result<(), ToolExit> {
     one_of(parsed, "describe", &["all-groups", "group"])?;
     if ["members", "offsets", "state"].iter().filter(|view| parsed.has(view)).count() > 1 {
         let text = "Option [describe] takes at most one of these options: [members], [offsets], [state]";
@@ -148,7 +160,7 @@ fn check_describe(parsed: &Parsed) -> Result<(), ToolExit> {
     Ok(())
 }
 
-fn check_reset(parsed: &Parsed) -> Result<(), ToolExit> {
+pub fn check_reset(parsed: &Parsed) -> Result<(), ToolExit> {
     if parsed.has("dry-run") && parsed.has("execute") {
         return Err(ToolExit::usage("Option [reset-offsets] only accepts one of [execute] and [dry-run]"));
     }

@@ -12,10 +12,10 @@ use crate::admin::{Admin, TopicAndPartition, java_text};
 use crate::options::Parsed;
 use crate::output::say;
 
-const LATEST: i64 = -1;
-const EARLIEST: i64 = -2;
+pub const LATEST: i64 = -1;
+pub const EARLIEST: i64 = -2;
 
-type Plan = Vec<(TopicAndPartition, i64)>;
+pub type Plan = Vec<(TopicAndPartition, i64)>;
 
 pub async fn scenario(
     admin: &Admin,
@@ -50,7 +50,7 @@ pub async fn scenario(
     current(admin, topic_partitions, committed).await
 }
 
-async fn offsets_at(
+pub async fn offsets_at(
     admin: &Admin,
     topic_partitions: &[TopicAndPartition],
     sentinel: i64,

@@ -25,10 +25,7 @@ pub async fn run(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
             Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => "Empty".to_owned(),
             Err(error) => return Err(java_error(&error)),
         };
-        if !matches!(state.as_str(), "Empty" | "Dead") {
-            print_error(&format!(
-                "Assignments can only be reset if the group '{group}' is inactive, but the current state is {state}."
-            ));
+        if !check_inactive(&group, &state) {
             continue;
         }
         let plan = plan_group(admin, parsed, &group, file.as_ref()).await?;
@@ -43,6 +40,17 @@ pub async fn run(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
         show(&plans)
     }
     Ok(())
+}
+
+/// Returns whether the offsets of a group in this state may be reset, and prints an error if not.
+pub fn check_inactive(group: &str, state: &str) -> bool {
+    let is_inactive = matches!(state, "Empty" | "Dead");
+    if !is_inactive {
+        print_error(&format!(
+            "Assignments can only be reset if the group '{group}' is inactive, but the current state is {state}."
+        ));
+    }
+    is_inactive
 }
 
 async fn plan_group(
@@ -62,9 +70,14 @@ async fn plan_group(
     let topic_partitions: Vec<TopicAndPartition> = if parsed.has("all-topics") {
         committed.keys().cloned().collect()
     } else {
-        topic_partitions(admin, parsed, |_, error: Error| Err(error.into())).await?
+        topic_partitions(admin, &parsed.values("topic"), |_, error: Error| Err(error.into())).await?
     };
     check_existence(admin, &topic_partitions).await?;
+    require_scenario(parsed)?;
+    plan::scenario(admin, parsed, topic_partitions, &committed).await
+}
+
+pub fn require_scenario(parsed: &Parsed) -> Result<(), ToolExit> {
     if SCENARIOS.iter().all(|scenario| !parsed.has(scenario)) {
         let scenarios: Vec<String> = SCENARIOS.iter().map(|scenario| format!("[{scenario}]")).collect();
         let scenarios = scenarios.join(", ");
@@ -72,11 +85,11 @@ async fn plan_group(
             "Option '[reset-offsets]' requires one of the following scenarios: [{scenarios}]"
         )));
     }
-    plan::scenario(admin, parsed, topic_partitions, &committed).await
+    Ok(())
 }
 
 /// Refuses partitions that do not exist.
-async fn check_existence(admin: &Admin, topic_partitions: &[TopicAndPartition]) -> Result<(), ToolExit> {
+pub async fn check_existence(admin: &Admin, topic_partitions: &[TopicAndPartition]) -> Result<(), ToolExit> {
     let mut names: Vec<&str> = topic_partitions.iter().map(|(topic, _)| topic.as_str()).collect();
     names.dedup();
     let metadata = admin.metadata(Some(&names)).await?;
@@ -92,7 +105,7 @@ async fn check_existence(admin: &Admin, topic_partitions: &[TopicAndPartition]) 
 }
 
 /// Reads lines of `topic,partition,offset` if there is one group, or else of `group,topic,partition,offset`.
-fn read_file(path: &str, parsed: &Parsed) -> Result<BTreeMap<String, Plan>, ToolExit> {
+pub fn read_file(path: &str, parsed: &Parsed) -> Result<BTreeMap<String, Plan>, ToolExit> {
     let text = crate::json_input::file(path)
         .map_err(|words| ToolExit::error(format!("java.io.IOException: {words}")))?;
     let groups = parsed.values("group");
@@ -130,7 +143,7 @@ fn show(plans: &BTreeMap<String, Plan>) {
     }
 }
 
-fn export(plans: &BTreeMap<String, Plan>, one_group: bool) {
+pub fn export(plans: &BTreeMap<String, Plan>, one_group: bool) {
     for (group, plan) in plans {
         for ((topic, partition), offset) in plan {
             let group = if one_group { String::new() } else { format!("{group},") };

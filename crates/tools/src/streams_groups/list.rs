@@ -1,0 +1,41 @@
+//! `--list`, and the groups that the other actions work on.
+
+use protocol::messages::list_groups_response::ListedGroup;
+
+use super::options;
+use crate::ToolExit;
+use crate::admin::Admin;
+use crate::consumer_groups::{java_error, list_groups, selected_groups};
+use crate::options::Parsed;
+use crate::output::say;
+
+pub async fn run(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
+    let groups = listed(admin, parsed).await?;
+    if !parsed.has("state") {
+        groups.iter().for_each(|group| say!("{}", group.group_id));
+        return Ok(());
+    }
+    let width = super::describe::width(groups.iter().map(|group| group.group_id.as_str()));
+    say!("{:width$} STATE", "GROUP");
+    groups.iter().for_each(|group| say!("{:width$} {}", group.group_id.as_str(), group.group_state));
+    Ok(())
+}
+
+/// The streams groups in the states of --state. The states are filtered here, because Kafka's brokers do not understand
+/// `NotReady` in a filter.
+pub async fn listed(admin: &Admin, parsed: &Parsed) -> Result<Vec<ListedGroup>, ToolExit> {
+    let states = options::states(parsed)?;
+    let mut groups = list_groups(admin, &[], &["Streams"]).await.map_err(|error| java_error(&error))?;
+    // An old broker lists its classic groups without a type.
+    groups.retain(|group| !group.group_type.is_empty());
+    groups.retain(|group| states.is_empty() || states.contains(&group.group_state.as_str()));
+    Ok(groups)
+}
+
+/// The groups of all --group options, or every streams group for --all-groups.
+pub async fn selected(admin: &Admin, parsed: &Parsed) -> Result<Vec<String>, ToolExit> {
+    if !parsed.has("all-groups") {
+        return selected_groups(admin, parsed).await;
+    }
+    Ok(listed(admin, parsed).await?.into_iter().map(|group| group.group_id.into()).collect())
+}
