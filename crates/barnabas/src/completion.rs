@@ -40,7 +40,7 @@ fn refuse(text: &str) -> ExitCode {
 }
 
 /// The commands that are not tools of Kafka.
-fn own() -> [Command; 8] {
+fn own() -> [Command; 10] {
     [
         Command::new("server", &[], &["--daemon", "--help", "--override"]),
         Command::new("check-config", &[], &["--help", "--override"]),
@@ -64,6 +64,8 @@ fn own() -> [Command; 8] {
             &["--bootstrap-server", "--folder", "--json", "--node", "--nodes", "--port", "--watch"],
         ),
         Command::new("completion", &["bash", "fish", "zsh"], &["--help"]),
+        Command::new("container", &[], &["--help"]),
+        Command::new("links", &[], &["--force", "--help"]),
         Command::new("version", &[], &[]),
         Command::new("help", &[], &[]),
     ]

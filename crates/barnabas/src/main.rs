@@ -8,9 +8,13 @@ use std::process::ExitCode;
 
 mod cluster;
 mod completion;
+mod container;
 mod daemon;
+mod links;
 mod names;
 mod node;
+#[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
+mod resolver;
 mod stop;
 mod storage;
 mod zookeeper;
@@ -39,6 +43,8 @@ struct AllocatorSettings(*const std::ffi::c_char);
 unsafe impl Sync for AllocatorSettings {}
 
 fn main() -> ExitCode {
+    #[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
+    resolver::use_built_in_sources();
     let mut arguments: Vec<OsString> = std::env::args_os().collect();
     let called = arguments.first().map(|name| Path::new(name).to_owned()).unwrap_or_default();
     let called = called.file_name().unwrap_or_default().to_string_lossy().into_owned();
@@ -62,7 +68,7 @@ fn main() -> ExitCode {
 /// Runs the command with this name. `arguments` start with the name that usage texts print.
 fn run(name: &str, mut arguments: Vec<OsString>) -> ExitCode {
     let short = name.strip_prefix("kafka-").unwrap_or(name);
-    if !matches!(short, "server" | "server-start") {
+    if !matches!(short, "server" | "server-start" | "container") {
         tools::exit_when_output_closes();
     }
     match short {
@@ -71,6 +77,8 @@ fn run(name: &str, mut arguments: Vec<OsString>) -> ExitCode {
             node::start(arguments)
         }
         "check-config" => node::check_config(arguments),
+        "container" => container::run(arguments),
+        "links" => links::run(arguments),
         "server-stop" => stop::run(arguments),
         "storage" => storage::run(arguments.get(1..).unwrap_or_default()),
         "completion" => completion::run(arguments.get(1..).unwrap_or_default()),

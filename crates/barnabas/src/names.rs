@@ -11,6 +11,7 @@ Run a node:
   check-config FILE                         checks a properties file without starting a node
   server-stop                               shuts down the nodes on this machine
   storage random-uuid|info|format           describes and formats log directories
+  container                                 formats and starts a node as Kafka's container image does
 
 Try a cluster of several nodes on this machine:
   cluster start|status|stop                 for example: barnabas cluster start --nodes 3
@@ -35,7 +36,8 @@ Kafka's tools, with the same options (the prefix kafka- is optional):
   kafka-broker-api-versions  kafka-producer-perf-test
   kafka-consumer-perf-test  kafka-e2e-latency  kafka-verifiable-producer  kafka-verifiable-consumer
 
-Shell completion:
+Set up your shell:
+  links DIR                                 creates kafka-topics.sh and Kafka's other script names in DIR
   completion bash|zsh|fish                  prints a completion script, see: barnabas completion --help
 
 Every command has --help. `bin/kafka-topics.sh` and the like are these commands under their usual names.

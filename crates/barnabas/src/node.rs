@@ -62,7 +62,12 @@ pub fn start(arguments: Vec<OsString>) -> ExitCode {
         Ok(given) => given,
         Err(message) => return fail(&message),
     };
-    match server::node::run(&given) {
+    exit_code(server::node::run(&given))
+}
+
+/// Returns the exit code for the end of a node, and prints the reason of a failure.
+pub fn exit_code(end: anyhow::Result<ProcessEnd>) -> ExitCode {
+    match end {
         Ok(ProcessEnd::Stopped) => ExitCode::SUCCESS,
         Ok(ProcessEnd::Failed(reason)) => fail(&reason),
         Err(error) => fail(&format!("{error:#}")),
@@ -127,7 +132,7 @@ fn data_folder() -> PathBuf {
     data.map_or_else(|| PathBuf::from("barnabas-data"), |data| data.join("barnabas"))
 }
 
-fn fail(message: &str) -> ExitCode {
+pub fn fail(message: &str) -> ExitCode {
     eprintln!("barnabas: {message}");
     ExitCode::FAILURE
 }

@@ -80,7 +80,8 @@ fn is_node(words: &[String]) -> bool {
     let Some(program) = words.first().and_then(|word| word.rsplit('/').next()) else { return false };
     let first = words.get(1).map_or("", String::as_str);
     program.starts_with("kafka-server-start")
-        || program == "barnabas" && matches!(first, "" | "server" | "kafka-server-start" | "server-start")
+        || program == "barnabas"
+            && matches!(first, "" | "server" | "kafka-server-start" | "server-start" | "container")
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 //! `--override`; a later source overrides an earlier one. Every error names the value's source, the key and the allowed
 //! values.
 
+mod container;
 mod defaults;
 mod environment;
 mod explain;

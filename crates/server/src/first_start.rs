@@ -12,7 +12,7 @@ use platform::FileSystem;
 use crate::directories::{is_formatted, paths};
 use crate::mounts::MountFiles;
 
-const FORMAT_ON_START: &str = "barnabas.format.on.start";
+pub const FORMAT_ON_START: &str = "barnabas.format.on.start";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Formatting {

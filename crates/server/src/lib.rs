@@ -5,6 +5,7 @@ mod clock;
 pub mod configuration;
 mod connection;
 mod connections;
+pub mod container;
 mod dial;
 mod directories;
 mod disk;

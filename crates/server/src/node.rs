@@ -48,6 +48,11 @@ impl Actor for Quorum {
 /// Runs the node in this process until a signal stops it. An error before the start names the wrong value and where it
 /// was set.
 pub fn run(given: &ConfigurationValues) -> Result<ProcessEnd> {
+    run_and_report(given, || {})
+}
+
+/// Runs the node like [`run`], and calls `on_ready` when it serves requests.
+pub fn run_and_report(given: &ConfigurationValues, on_ready: impl FnOnce()) -> Result<ProcessEnd> {
     crate::logging::start();
     crate::logging::abort_on_panic();
     let config = given.check()?;
@@ -92,6 +97,7 @@ pub fn run(given: &ConfigurationValues) -> Result<ProcessEnd> {
     };
     let end = process::run(node, |addresses| {
         announce(&config, &Announcement { addresses, formatted, http_address, shards: shard_count });
+        on_ready();
     })?;
     Ok(end)
 }

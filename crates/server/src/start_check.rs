@@ -73,7 +73,7 @@ fn is_unreadable(path: &Path) -> bool {
 }
 
 /// Whether files can be created in the directory, or the directory itself if it does not exist.
-fn check_writable(path: &Path) -> io::Result<()> {
+pub(crate) fn check_writable(path: &Path) -> io::Result<()> {
     let exists = |path: &&Path| path.symlink_metadata().is_ok();
     let existing = path.ancestors().find(exists).unwrap_or(path);
     if !existing.metadata()?.is_dir() {

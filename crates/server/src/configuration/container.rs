@@ -1,0 +1,199 @@
+//! The configuration of a node in the container image. A configuration for Apache Kafka's image keeps its meaning,
+//! except that the default log directory is on the image's volume.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use platform::OsFileSystem;
+
+use super::{ConfigurationValues, Invalid, ValueSource};
+use crate::directories::is_formatted;
+use crate::start_check::check_writable;
+
+const MOUNTED_FILE: &str = "mnt/shared/config/server.properties";
+const VOLUME: &str = "var/lib/kafka/data";
+const LISTENERS: &str = "listeners";
+const ADVERTISED: &str = "advertised.listeners";
+const ZOOKEEPER: &str = "KAFKA_ZOOKEEPER_CONNECT";
+/// Variables with these prefixes configure the JVM or Log4j in Kafka's image.
+const JAVA_PREFIXES: [&str; 8] = [
+    "KAFKA_GC_LOG_OPTS",
+    "KAFKA_HEAP_OPTS",
+    "KAFKA_JMX_",
+    "KAFKA_JVM_",
+    "KAFKA_LOG4J_LOGGERS",
+    "KAFKA_LOG4J_OPTS",
+    "KAFKA_OPTS",
+    "KAFKA_TOOLS_LOG4J_",
+];
+
+impl ConfigurationValues {
+    /// Reads the mounted file and the variables, and adds the image's defaults. The image's paths start at `root`.
+    pub fn of_container(
+        root: &Path,
+        variables: BTreeMap<String, String>,
+    ) -> Result<ConfigurationValues, Invalid> {
+        let path = root.join(MOUNTED_FILE);
+        let mut given = match fs::read(&path) {
+            Ok(bytes) => ConfigurationValues::file(&path, &bytes)?,
+            Err(error) if error.kind() == ErrorKind::NotFound => ConfigurationValues {
+                source: "KAFKA_* variables".to_owned(),
+                ..ConfigurationValues::default()
+            },
+            Err(error) => {
+                return Err(Invalid { place: path.display().to_string(), message: error.to_string() });
+            }
+        };
+        given.add_container_variables(variables);
+        // Without this check, each broker of a cluster with ZooKeeper would start as a single node.
+        given.refuse_zookeeper()?;
+        given.resolve()?;
+        let is_single = !given.values.contains_key("process.roles");
+        if !["log.dirs", "log.dir"].iter().any(|key| given.values.contains_key(*key)) {
+            let of_kafka = if is_single { "tmp/kraft-combined-logs" } else { "tmp/kafka-logs" };
+            let directory = given.choose_log_directory(root.join(VOLUME), root.join(of_kafka));
+            given.add_missing("log.dirs", &directory.to_string_lossy());
+        }
+        if is_single {
+            given.add_single_node();
+        } else if let Some((advertised, _)) = given.values.get(ADVERTISED) {
+            let listeners: Vec<String> = advertised.split(',').map(on_all_addresses).collect();
+            given.add_missing(LISTENERS, &listeners.join(","));
+        }
+        Ok(given)
+    }
+
+    fn add_container_variables(&mut self, mut variables: BTreeMap<String, String>) {
+        let is_for_java = |name: &&str| JAVA_PREFIXES.iter().any(|prefix| name.starts_with(prefix));
+        let for_java: Vec<&str> = variables.keys().map(String::as_str).filter(is_for_java).collect();
+        if !for_java.is_empty() {
+            self.read_warnings
+                .push(format!("{}: no effect, because Barnabas has no JVM", for_java.join(", ")));
+        }
+        if let Some(servers) = variables.remove(ZOOKEEPER) {
+            let place = ValueSource::Environment(ZOOKEEPER.to_owned());
+            self.values.insert("zookeeper.connect".to_owned(), (servers, place));
+        }
+        // Testcontainers for .NET ends its list with a comma, and Kafka's image ignores an empty list.
+        for name in ["KAFKA_LISTENERS", "KAFKA_ADVERTISED_LISTENERS"] {
+            let list = variables.remove(name).unwrap_or_default().trim().trim_end_matches(',').to_owned();
+            if !list.is_empty() {
+                variables.insert(name.to_owned(), list);
+            }
+        }
+        self.add_environment(variables);
+    }
+
+    /// Chooses between the image's volume and the directory that Kafka's image would use. Existing data comes first.
+    fn choose_log_directory(&mut self, volume: PathBuf, of_kafka: PathBuf) -> PathBuf {
+        if let Some(formatted) =
+            [&of_kafka, &volume].into_iter().find(|path| is_formatted(&OsFileSystem, path))
+        {
+            return formatted.clone();
+        }
+        // The image does not contain Kafka's directory, so it exists only if the user has mounted it.
+        if of_kafka.exists() {
+            return of_kafka;
+        }
+        // Docker creates a missing host directory for root. Kafka starts with such a volume, because it never uses it.
+        let is_empty = fs::read_dir(&volume).is_ok_and(|mut entries| entries.next().is_none());
+        if is_empty && check_writable(&volume).is_err() {
+            self.read_warnings.push(format!(
+                "cannot write to {}, so the data is in {} and is deleted with the container. To keep data, give the \
+                 volume to user {}",
+                volume.display(),
+                of_kafka.display(),
+                rustix::process::geteuid().as_raw()
+            ));
+            return of_kafka;
+        }
+        volume
+    }
+
+    /// Adds the settings of a single node that clients reach at localhost:9092.
+    fn add_single_node(&mut self) {
+        let id = ["node.id", "broker.id"].iter().find_map(|key| self.values.get(*key));
+        let id = id.map_or_else(|| "1".to_owned(), |(id, _)| id.clone());
+        if !self.values.contains_key("controller.quorum.bootstrap.servers") {
+            self.add_missing("controller.quorum.voters", &format!("{id}@localhost:9093"));
+        }
+        for (key, value) in [
+            ("process.roles", "broker,controller"),
+            ("node.id", &id),
+            ("controller.listener.names", "CONTROLLER"),
+            (LISTENERS, "PLAINTEXT://:9092,CONTROLLER://:9093"),
+            (ADVERTISED, "PLAINTEXT://localhost:9092"),
+            ("offsets.topic.replication.factor", "1"),
+            ("transaction.state.log.replication.factor", "1"),
+            ("transaction.state.log.min.isr", "1"),
+        ] {
+            self.add_missing(key, value);
+        }
+    }
+
+    fn add_missing(&mut self, key: &str, value: &str) {
+        self.values.entry(key.to_owned()).or_insert_with(|| (value.to_owned(), ValueSource::Default));
+    }
+}
+
+/// Removes the host from a listener. An invalid listener stays as it is, and `check` reports it.
+fn on_all_addresses(listener: &str) -> String {
+    match (listener.split_once("://"), listener.rsplit_once(':')) {
+        (Some((name, _)), Some((_, port))) if port.trim().parse::<u16>().is_ok() => {
+            format!("{name}://:{port}")
+        }
+        _ => listener.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each of the files contains `num.partitions=2`.
+    fn configure(files: &[&str], variables: &str) -> Result<ConfigurationValues, Invalid> {
+        let root = tempfile::tempdir().unwrap();
+        for path in files.iter().map(|file| root.path().join(file)) {
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, "num.partitions=2").unwrap();
+        }
+        let pairs = variables.split(' ').filter_map(|pair| pair.split_once('='));
+        let variables = pairs.map(|(name, value)| (format!("KAFKA_{name}"), value.to_owned()));
+        ConfigurationValues::of_container(root.path(), variables.collect())
+    }
+
+    #[test]
+    fn variables_override_the_file_and_defaults_fill_the_gaps() {
+        let check = |files: &[&str], variables: &str, key: &str, end: &str| {
+            let value =
+                configure(files, variables).unwrap().values().remove(key).unwrap_or("unset".to_owned());
+            assert!(value.ends_with(end), "{files:?} {variables}: {key}={value}");
+        };
+        let (broker, on_volume) = ("PROCESS_ROLES=broker", "var/lib/kafka/data/meta.properties");
+        check(&[MOUNTED_FILE], "", "num.partitions", "2");
+        check(&[MOUNTED_FILE], "NUM_PARTITIONS=3", "num.partitions", "3");
+        check(&[], "BROKER_ID=7", "controller.quorum.voters", "7@localhost:9093");
+        check(&[], broker, "offsets.topic.replication.factor", "unset");
+        check(&[], "PROCESS_ROLES=controller ADVERTISED_LISTENERS=", ADVERTISED, "unset");
+        check(
+            &[],
+            "PROCESS_ROLES=broker ADVERTISED_LISTENERS=A://a:1,B://[::1]:2,",
+            LISTENERS,
+            "A://:1,B://:2",
+        );
+        check(&[], broker, "log.dirs", VOLUME);
+        check(&[], "LOG_DIR=/data", "log.dirs", "unset");
+        check(&["tmp/kafka-logs/.lock"], broker, "log.dirs", "kafka-logs");
+        check(&["tmp/kafka-logs/.lock", on_volume], broker, "log.dirs", VOLUME);
+        check(&["tmp/kafka-logs/meta.properties", on_volume], broker, "log.dirs", "kafka-logs");
+    }
+
+    #[test]
+    fn zookeeper_is_refused_and_options_of_the_jvm_are_named() {
+        assert!(configure(&[], "ZOOKEEPER_CONNECT=z:2181").unwrap_err().place.contains(ZOOKEEPER));
+        let warnings = configure(&[], "HEAP_OPTS=-Xmx1g").unwrap().warnings();
+        assert_eq!(warnings, ["KAFKA_HEAP_OPTS: no effect, because Barnabas has no JVM"]);
+    }
+}
