@@ -105,6 +105,9 @@ impl World {
             };
             let mut all = Vec::new();
             let first = segments.first().map_or(0, |segment| segment.base);
+            if death == Death::PowerLoss {
+                self.model.starts_after_power_loss.insert(id, first);
+            }
             for segment in &segments {
                 match self.files(machine).read(&segment.path) {
                     Ok(bytes) => all.extend(bytes),

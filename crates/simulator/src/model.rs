@@ -166,6 +166,9 @@ pub struct Model {
     pub settled_at: u64,
     /// Number of power losses. After one, records that were not synced may be lost.
     pub power_losses: u64,
+    /// For a single node: the offset of each log's first segment after the last power loss. The node may have forgotten
+    /// the producers of the records below it.
+    pub starts_after_power_loss: BTreeMap<TopicIdPartition, i64>,
     /// The run has several nodes. What one node reports may be older than what another one has reported.
     pub is_cluster: bool,
     /// Number of nodes at the beginning.

@@ -11,10 +11,9 @@ use crate::content;
 use crate::model::{Model, Sent};
 
 /// Records the offset of a batch. Reports a violation if the batch of an idempotent producer was found at another
-/// offset before. A batch whose records are deleted may come again: a replica that begins after them does not learn of
-/// their producer, as in Kafka.
+/// offset before. A batch whose producer may be forgotten can come again, see `forgotten_below`.
 pub fn placed(model: &mut Model, partition: TopicIdPartition, base: i64, number: u32, source: &str) {
-    let start = model.replica_progress.highest_log_start(partition);
+    let start = forgotten_below(model, partition);
     let sent = &mut model.sent[number as usize];
     match sent.offset {
         Some(other)
@@ -28,6 +27,13 @@ pub fn placed(model: &mut Model, partition: TopicIdPartition, base: i64, number:
     }
 }
 
+/// The leader may not know the producers of deleted records below this offset. A new replica never fetches those
+/// records, and a power loss can take their producer state. Both are known limits in `docs/ARCHITECTURE.md`.
+fn forgotten_below(model: &Model, partition: TopicIdPartition) -> i64 {
+    let after_power_loss = model.starts_after_power_loss.get(&partition).copied().unwrap_or(0);
+    model.replica_progress.highest_log_start(partition).max(after_power_loss)
+}
+
 fn is_deleted(sent: &Sent, base: i64, log_start: i64) -> bool {
     sent.settings.deletes_old_records && base + i64::from(sent.count) <= log_start
 }
@@ -37,7 +43,7 @@ fn is_deleted(sent: &Sent, base: i64, log_start: i64) -> bool {
 pub fn check_order(model: &mut Model, partition: TopicIdPartition, batches: &[(i64, u32)]) {
     let mut last: BTreeMap<usize, (u64, i64)> = BTreeMap::new();
     let mut found = Vec::new();
-    let start = model.replica_progress.highest_log_start(partition);
+    let start = forgotten_below(model, partition);
     for (base, number) in batches {
         let sent = &model.sent[*number as usize];
         let Some((client, place)) = sent.producer.filter(|_| !is_deleted(sent, *base, start)) else {

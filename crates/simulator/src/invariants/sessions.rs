@@ -200,7 +200,9 @@ impl SignOfLife {
         let has_moved = term.number != self.term;
         let heard = api.model.sessions.counts_from(id, self.term, self.heard, most);
         let Some(heard) = heard.filter(|_| keeps_groups(api.model) || !has_moved) else { return };
-        if heard.is_within(api.now, most) && api.model.fault_periods.clocks_until() <= self.heard.at {
+        if heard.is_within(api.now, most)
+            && api.model.fault_periods.clocks_until() <= self.heard.no_rebalance_at
+        {
             let silent = (api.now - heard.at) / 1000;
             api.model.violation(match has_moved {
                 true => format!("a member was removed only {silent} ms after another coordinator took over"),
