@@ -260,13 +260,9 @@ impl Partition {
         }
     }
 
-    /// The epoch of the last record before `fetch_offset`.
+    /// The leader epoch of the last record in the log.
     pub fn last_fetched_epoch(&self) -> LeaderEpoch {
-        let epoch = match self.log.stored.first_uncertain_offset() {
-            Some(unsure) => self.log.stored.epochs().epoch_of(unsure.plus(-1)),
-            None => self.log.stored.latest_epoch(),
-        };
-        epoch.unwrap_or(LeaderEpoch::NONE)
+        self.log.stored.latest_epoch().unwrap_or(LeaderEpoch::NONE)
     }
 
     /// True if this follower may not fetch now: either its log waits for a checkpoint, so that no records may be

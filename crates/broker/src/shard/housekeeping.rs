@@ -24,6 +24,10 @@ impl Shard {
                 let text =
                     format!("{}: retention deleted {} segments", partition.name(), retained.deleted_segments);
                 turn.log(Level::Info, text);
+                if partition.log.stored.recovery_point() < partition.log.log_start_offset() {
+                    // Only an unsynced snapshot still knows the producers of the deleted records.
+                    self.logs.disk.request_flush(partition.directory, slot);
+                }
                 self.partitions.mark_changed(slot);
             }
             Ok(_) => {}

@@ -50,6 +50,10 @@ pub struct Position {
     pub leader_epoch: LeaderEpoch,
     /// The leader epoch of the last record before `fetch_offset`; -1 if there is none.
     pub last_fetched_epoch: LeaderEpoch,
+    /// The log has records after `fetch_offset` that a crash has made uncertain. It must lose them before its first
+    /// fetch, because a fetch can bring the follower into the in-sync set. But they may be the only copy, so the
+    /// fetcher first checks that the leader answers (`Delivery::LeaderAnswers`).
+    pub has_uncertain_records: bool,
 }
 
 /// A request to the leader.
@@ -72,6 +76,8 @@ pub enum Delivery {
     LeaderEndsAt { id: TopicIdPartition, offset: Offset },
     /// The leader's log starts after the end of the follower's log, which must be emptied and start at `offset`.
     LeaderStartsAt { id: TopicIdPartition, offset: Offset },
+    /// The leader is available, so the follower can drop its uncertain records, which begin at `offset`.
+    LeaderAnswers { id: TopicIdPartition, offset: Offset },
     /// The leader has a newer epoch than this follower. The partition waits for newer metadata.
     Fenced { id: TopicIdPartition },
 }
@@ -185,7 +191,6 @@ impl Fetcher {
                     followed.failures = 0;
                 }
                 followed.position = position;
-                followed.next_request = NextRequest::Records;
                 if let Wait::Until(at) = followed.wait {
                     self.waiting.remove(&(at, id));
                 }
@@ -200,8 +205,9 @@ impl Fetcher {
                     .insert(id, FollowedPartition { topic, position, wait, next_request, failures: 0 });
             }
         }
-        self.seeking.remove(&id);
-        self.changed.insert(id);
+        let first =
+            if position.has_uncertain_records { NextRequest::LeaderEnd } else { NextRequest::Records };
+        self.set_next_request(id, first);
     }
 
     /// Stops following the partition.

@@ -89,6 +89,9 @@ impl Fetcher {
         let own_end = position.fetch_offset;
         match next_request {
             NextRequest::LeaderEnd if offset < own_end => Some(Delivery::LeaderEndsAt { id, offset }),
+            NextRequest::LeaderEnd if position.has_uncertain_records => {
+                Some(Delivery::LeaderAnswers { id, offset: own_end })
+            }
             NextRequest::LeaderEnd => {
                 self.set_next_request(id, NextRequest::LeaderStart);
                 None

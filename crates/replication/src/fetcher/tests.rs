@@ -27,6 +27,7 @@ fn at(offset: i64) -> Position {
         log_start_offset: Offset(0),
         leader_epoch: LeaderEpoch(4),
         last_fetched_epoch: LeaderEpoch(3),
+        has_uncertain_records: false,
     }
 }
 
@@ -308,4 +309,17 @@ fn a_new_position_cancels_the_wait_for_a_time() {
     fetcher.on_failed(7);
     // By this time, the pause of `retry_later` would have ended, if `set` had not cancelled it.
     assert_eq!(summary(&fetch(&mut fetcher, 3_000_000)).2, [(0, 12)]);
+}
+
+#[test]
+fn a_follower_drops_uncertain_records_before_its_first_fetch() {
+    let mut fetcher = fetcher(0);
+    fetcher.set(id(0), &"t".into(), Position { has_uncertain_records: true, ..at(10) });
+    assert!(matches!(fetcher.poll(0, 77), Some(Asked::ListOffsets(_))));
+    let partitions = vec![ListOffsetsPartitionResponse { offset: 10, ..Default::default() }];
+    let topics = vec![ListOffsetsTopicResponse { name: "t".into(), partitions }];
+    let deliveries = fetcher.on_offsets(0, &ListOffsetsResponse { topics, ..Default::default() });
+    assert_eq!(deliveries, [Delivery::LeaderAnswers { id: id(0), offset: Offset(10) }]);
+    fetcher.set(id(0), &"t".into(), at(10));
+    assert_eq!(summary(&fetch(&mut fetcher, 0)).2, [(0, 10)]);
 }

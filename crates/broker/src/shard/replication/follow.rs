@@ -125,6 +125,7 @@ impl Shard {
             log_start_offset: log.log_start_offset(),
             leader_epoch: partition.replica.leader_epoch,
             last_fetched_epoch: partition.last_fetched_epoch(),
+            has_uncertain_records: log.stored.first_uncertain_offset().is_some(),
         };
         fetcher.set(id, &partition.topic, position);
         if partition.must_wait_to_fetch() {
@@ -233,6 +234,7 @@ impl Shard {
         | Delivery::Diverged { id, .. }
         | Delivery::LeaderEndsAt { id, .. }
         | Delivery::LeaderStartsAt { id, .. }
+        | Delivery::LeaderAnswers { id, .. }
         | Delivery::Fenced { id }) = &delivery;
         let Some(slot) = self.partitions.slot(id) else { return };
         match delivery {
@@ -244,6 +246,10 @@ impl Shard {
             }
             Delivery::LeaderEndsAt { offset, .. } => self.truncate_follower_log(turn, slot, offset, DIVERGED),
             Delivery::LeaderStartsAt { offset, .. } => self.reset_follower_log(turn, slot, offset),
+            Delivery::LeaderAnswers { offset, .. } => {
+                let why = "because a crash may have lost records there; they are fetched from the leader";
+                self.truncate_follower_log(turn, slot, offset, why);
+            }
             Delivery::Fenced { .. } => {
                 let Some(partition) = self.partitions.at(slot) else { return };
                 let (name, epoch) = (partition.name(), partition.replica.leader_epoch);
@@ -268,10 +274,6 @@ impl Shard {
         let Some(partition) = self.partitions.at_mut(slot).filter(|partition| !partition.offline) else {
             return;
         };
-        if let Some(unsure) = partition.log.stored.first_uncertain_offset() {
-            let why = "because a crash may have lost records there; they are fetched from the leader";
-            return self.truncate_follower_log(turn, slot, unsure, why);
-        }
         if !bytes.is_empty() {
             let epoch = partition.replica.leader_epoch;
             match partition.log.stored.append_as_follower(&bytes, epoch, turn.now.wall_ms) {
