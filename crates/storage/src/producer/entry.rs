@@ -86,7 +86,12 @@ impl ProducerEntry {
         if header.producer_epoch() != self.epoch {
             return None;
         }
-        let (first, last) = (header.base_sequence(), header.last_sequence());
+        // Nearly every batch continues the sequence, and then no search is needed.
+        let first = header.base_sequence();
+        if first == self.last_sequence().wrapping_add(1) {
+            return None;
+        }
+        let last = header.last_sequence();
         self.batches().iter().find(|batch| batch.last_sequence == last && batch.first_sequence() == first)
     }
 
@@ -139,7 +144,7 @@ impl ProducerEntry {
         let before = if follows { self.consecutive_sequences } else { 0 };
         self.consecutive_sequences = before.saturating_add(length).min(CONSECUTIVE_MAX);
         if usize::from(self.count) == BATCHES_MAX {
-            self.batches.rotate_left(1);
+            self.batches.copy_within(1.., 0);
             self.count -= 1;
         }
         if let Some(place) = self.batches.get_mut(usize::from(self.count)) {
