@@ -62,6 +62,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         ],
     ),
     ("client", &["types", "text", "settings", "records", "protocol"]),
+    ("barnabas-client", &["client"]),
     (
         "tools",
         &[

@@ -31,6 +31,7 @@ const BROKER_RESOURCES: [i8; 2] = [4, 8];
 /// Administers a cluster. A clone uses the same cluster.
 #[derive(Clone, Debug)]
 pub struct Admin {
+    /// The cluster that gets the requests.
     pub cluster: Cluster,
 }
 
@@ -45,6 +46,7 @@ impl Admin {
         self.cluster.any().await?.call(request).await
     }
 
+    /// Sends a request to the node with this id.
     pub async fn call_node<R: ApiRequest>(&self, id: i32, request: &R) -> Result<R::Response, Error> {
         self.cluster.node(NodeId(id)).await?.call(request).await
     }

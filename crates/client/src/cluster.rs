@@ -64,7 +64,9 @@ const COORDINATOR_SUFFIX: &str = " coordinator";
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(i8)]
 pub enum CoordinatorKind {
+    /// The coordinator of a group. The key is the group id.
     Group = 0,
+    /// The coordinator of a transactional producer. The key is the transactional id.
     Transaction = 1,
 }
 
@@ -94,6 +96,7 @@ impl Cluster {
         }
     }
 
+    /// The configuration with which the cluster was created.
     pub fn config(&self) -> &ClientConfig {
         &self.inner.config
     }
@@ -201,6 +204,7 @@ impl Cluster {
         state.connections.get(&address).filter(|c| !c.is_closed()).cloned()
     }
 
+    /// The shared connection to `host:port`, which is opened if necessary.
     pub async fn connect(&self, address: &str) -> Result<Connection, Error> {
         self.connect_as(address.to_owned(), address).await
     }

@@ -7,6 +7,7 @@ use crate::keys::check_protection;
 use crate::properties::{Properties, PropertyReader, resolved};
 use crate::random::SHARED;
 
+/// How a `Cluster` connects to brokers. The defaults are those of Kafka's Java client.
 #[derive(Clone, Debug)]
 pub struct ClientConfig {
     /// `bootstrap.servers`: `host:port`, tried in order until one answers.

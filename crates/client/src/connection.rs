@@ -18,9 +18,11 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, timeout};
 
+use crate::throttle::Throttle;
 use crate::{ClientConfig, Error};
 
-/// A connection that clones share. Several requests can be in flight.
+/// A connection that clones share. Several requests can be in flight. After a response with a throttle time, requests
+/// wait for that time before they are sent.
 #[derive(Clone, Debug)]
 pub struct Connection {
     inner: Arc<Inner>,
@@ -37,6 +39,7 @@ struct Inner {
     tasks: [AbortHandle; 2],
     waiting: Weak<PendingResponses>,
     versions: ApiVersionsResponse,
+    throttle: Throttle,
 }
 
 #[derive(Debug)]
@@ -57,11 +60,21 @@ struct PendingResponse {
     reply: oneshot::Sender<Result<Bytes, Error>>,
     /// The time from which the response is overdue.
     until: Instant,
+    time_limit: Duration,
 }
 
 /// The pending responses to all written requests, in the order of the requests. None once the connection has ended.
 type PendingResponses = Mutex<Option<VecDeque<PendingResponse>>>;
 type Waiting = Arc<PendingResponses>;
+
+/// What the writing task and the reading task have in common.
+#[derive(Clone)]
+struct Shared {
+    waiting: Waiting,
+    closed: Arc<AtomicBool>,
+    throttle: Throttle,
+    address: String,
+}
 
 /// The least time between a response and the moment when the next one is overdue. A broker sends responses in order, so
 /// the earlier response may have delayed the next one.
@@ -83,8 +96,15 @@ impl Connection {
         let waiting = Waiting::new(Mutex::new(Some(VecDeque::new())));
         let replies = Arc::downgrade(&waiting);
         let closed = Arc::new(AtomicBool::new(false));
-        let write = write(writing, queue, Arc::clone(&waiting), Arc::clone(&closed), address.to_owned());
-        let read = read(reading, waiting, Arc::clone(&closed), address.to_owned(), config.frame_bytes_max);
+        let throttle = Throttle::default();
+        let shared = Shared {
+            waiting,
+            closed: Arc::clone(&closed),
+            throttle: throttle.clone(),
+            address: address.to_owned(),
+        };
+        let write = write(writing, queue, shared.clone());
+        let read = read(reading, shared, config.frame_bytes_max);
         let tasks = [tokio::spawn(write).abort_handle(), tokio::spawn(read).abort_handle()];
         let client_id = Some(Str::from(config.client_id.clone()));
         let mut inner = Inner {
@@ -96,11 +116,13 @@ impl Connection {
             tasks,
             waiting: replies,
             versions: ApiVersionsResponse::default(),
+            throttle,
         };
         inner.versions = inner.fetch_versions().await?;
         Ok(Connection { inner: Arc::new(inner) })
     }
 
+    /// The broker's `host:port`.
     pub fn address(&self) -> &str {
         &self.inner.address
     }
@@ -144,6 +166,7 @@ impl Connection {
         self.call_version(request, version).await
     }
 
+    /// Like `call`, in exactly this version.
     pub async fn call_version<R: ApiRequest>(&self, request: &R, version: i16) -> Result<R::Response, Error> {
         self.call_within(request, version, self.inner.request_timeout).await
     }
@@ -189,9 +212,9 @@ impl Connection {
         self.inner.send(Outgoing { frame, reply: Reply::None(sender) })?;
         let inner = Arc::clone(&self.inner);
         Ok(async move {
-            match timeout(inner.request_timeout, written).await {
-                Ok(written) => written.map_err(|_| disconnected(&inner.address)),
-                Err(_) => {
+            match inner.throttle.timeout(inner.request_timeout, written).await {
+                Some(written) => written.map_err(|_| disconnected(&inner.address)),
+                None => {
                     inner.close();
                     let (address, ms) = (&inner.address, inner.request_timeout.as_millis());
                     Err(Error::TimedOut(format!("{address}: a request could not be written within {ms} ms")))
@@ -251,7 +274,10 @@ impl Inner {
         let frame = self.frame(request, version)?;
         let (reply, answer) = oneshot::channel();
         let until = Instant::now() + time_limit;
-        self.send(Outgoing { frame, reply: Reply::PendingResponse(PendingResponse { reply, until }) })?;
+        self.send(Outgoing {
+            frame,
+            reply: Reply::PendingResponse(PendingResponse { reply, until, time_limit }),
+        })?;
         Ok(answer)
     }
 
@@ -281,6 +307,7 @@ impl Inner {
     ) -> Result<R::Response, Error> {
         let frame = self.wait(answer, time_limit).await?;
         decode::<R>(frame, version)
+            .inspect(|response| self.throttle.on_response(R::throttle_time_ms(response)))
     }
 
     /// Waits for a response. If it is overdue, the connection is closed, as in Kafka's clients, and the next request
@@ -291,11 +318,10 @@ impl Inner {
         answer: oneshot::Receiver<Result<Bytes, Error>>,
         time_limit: Duration,
     ) -> Result<Bytes, Error> {
-        let outcome = timeout(time_limit, answer).await;
-        match outcome {
-            Ok(Ok(frame)) => frame,
-            Ok(Err(_)) => Err(disconnected(&self.address)),
-            Err(_) => {
+        match self.throttle.timeout(time_limit, answer).await {
+            Some(Ok(frame)) => frame,
+            Some(Err(_)) => Err(disconnected(&self.address)),
+            None => {
                 // The broker may hold back an older response, such as that of a join, and all later ones with it. So
                 // the connection is closed only if the next response in order is overdue.
                 if self.next_deadline().is_none_or(|until| until <= Instant::now()) {
@@ -311,7 +337,8 @@ impl Inner {
     fn next_deadline(&self) -> Option<Instant> {
         let waiting = self.waiting.upgrade()?;
         let waiting = waiting.lock().ok()?;
-        Some(waiting.as_ref()?.front()?.until)
+        let next = waiting.as_ref()?.front()?;
+        Some(self.throttle.postpone(next.until, next.time_limit))
     }
 }
 
@@ -325,22 +352,17 @@ fn disconnected(address: &str) -> Error {
     Error::Disconnected(format!("{address}: the connection is closed"))
 }
 
-async fn write(
-    mut socket: OwnedWriteHalf,
-    mut queue: mpsc::UnboundedReceiver<Outgoing>,
-    waiting: Waiting,
-    closed: Arc<AtomicBool>,
-    address: String,
-) {
+async fn write(mut socket: OwnedWriteHalf, mut queue: mpsc::UnboundedReceiver<Outgoing>, shared: Shared) {
     let mut buffer = BytesMut::new();
     let mut unanswered = Vec::new();
     while let Some(first) = queue.recv().await {
+        shared.throttle.wait().await;
         let mut next = Some(first);
         // Everything that is queued is sent in one write.
         while let Some(Outgoing { frame, reply }) = next {
             buffer.extend_from_slice(&(frame.len() as u32).to_be_bytes());
             buffer.extend_from_slice(&frame);
-            match (reply, waiting.lock().as_deref_mut()) {
+            match (reply, shared.waiting.lock().as_deref_mut()) {
                 (Reply::PendingResponse(awaited), Ok(Some(waiting))) => waiting.push_back(awaited),
                 (Reply::None(written), Ok(Some(_))) => unanswered.push(written),
                 // The broker has closed the connection. The socket might still accept bytes, but their loss
@@ -357,16 +379,10 @@ async fn write(
             let _ = written.send(());
         }
     }
-    fail_pending(&waiting, &closed, &address);
+    fail_pending(&shared);
 }
 
-async fn read(
-    mut socket: OwnedReadHalf,
-    waiting: Waiting,
-    closed: Arc<AtomicBool>,
-    address: String,
-    frame_max: usize,
-) {
+async fn read(mut socket: OwnedReadHalf, shared: Shared, frame_max: usize) {
     while let Ok(size) = socket.read_i32().await {
         let Ok(size) = usize::try_from(size) else { break };
         if size > frame_max {
@@ -378,11 +394,11 @@ async fn read(
             frame.reserve((size - frame.len()).min(1 << 20));
             let missing = (size - frame.len()) as u64;
             match (&mut socket).take(missing).read_buf(&mut frame).await {
-                Ok(0) | Err(_) => return fail_pending(&waiting, &closed, &address),
+                Ok(0) | Err(_) => return fail_pending(&shared),
                 Ok(_) => {}
             }
         }
-        let answered = waiting.lock().ok().and_then(|mut waiting| {
+        let answered = shared.waiting.lock().ok().and_then(|mut waiting| {
             let waiting = waiting.as_mut()?;
             let answered = waiting.pop_front();
             if let Some(next) = waiting.front_mut() {
@@ -395,13 +411,14 @@ async fn read(
             None => break,
         }
     }
-    fail_pending(&waiting, &closed, &address);
+    fail_pending(&shared);
 }
 
 /// Fails all pending requests of a connection that has ended.
-fn fail_pending(waiting: &Waiting, closed: &AtomicBool, address: &str) {
+fn fail_pending(Shared { waiting, closed, throttle, address }: &Shared) {
     closed.store(true, Ordering::Release);
     let waiting = waiting.lock().ok().and_then(|mut waiting| waiting.take());
+    throttle.lift();
     for next in waiting.into_iter().flatten() {
         let _ = next.reply.send(Err(disconnected(address)));
     }
@@ -430,6 +447,17 @@ mod tests {
             let answer = connection.call(&ApiVersionsRequest::default()).await;
             assert!(matches!(answer, Err(Error::Disconnected(_))), "{answer:?}");
         }
+    }
+
+    #[tokio::test]
+    async fn throttled_requests_wait_and_do_not_time_out() {
+        let broker = TestBroker::start();
+        let connection = broker.cluster().any().await.unwrap();
+        broker.state().throttle_time_ms = 2500;
+        let (request, start) = (protocol::messages::MetadataRequest::default(), Instant::now());
+        connection.call(&request).await.unwrap();
+        connection.call_within(&request, 9, Duration::from_secs(2)).await.unwrap();
+        assert!(start.elapsed() >= Duration::from_millis(2500));
     }
 
     /// Each caller gives up before `request.timeout.ms` is over, as `send` does with a shorter

@@ -7,9 +7,12 @@ mod config;
 mod fetched;
 mod fetcher;
 mod group;
+mod membership;
 mod offsets;
+mod ownership;
 mod positions;
 mod rebalances;
+mod reconciliation;
 mod session;
 mod sticky;
 mod subscription;
@@ -27,9 +30,9 @@ use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout};
 use types::TopicPartition;
 
-pub use assignor::Assignor;
-pub use config::{ConsumerConfig, IsolationLevel, OffsetReset};
-pub use offsets::{Committed, EARLIEST, LATEST, ListedOffset, list as list_offsets};
+pub use assignor::{Assignments, Assignor, Member};
+pub use config::{ConsumerConfig, GroupProtocol, IsolationLevel, OffsetReset};
+pub use offsets::{Committed, EARLIEST, LATEST, Listed, ListedOffset, list as list_offsets};
 pub use rebalances::Rebalance;
 pub use subscription::Pattern;
 pub use transactions::GroupMetadata;
@@ -39,6 +42,7 @@ use fetcher::{Fetcher, PartitionError};
 use group::{Group, Identity, Joined};
 use positions::{Lookup, LookupResult, Position, reset_of};
 use rebalances::Rebalances;
+use reconciliation::RunningMembership;
 use subscription::Subscription;
 
 /// Reads partitions that the program or a group assigns.
@@ -67,6 +71,8 @@ pub struct Consumer {
     assigned_as: Option<Identity>,
     /// Heartbeats, and the group leader's check for new topics. They end with the generation.
     member_tasks: JoinSet<()>,
+    /// Only in the consumer protocol.
+    membership: Option<RunningMembership>,
     fetcher: Fetcher,
     /// Records of a batch that did not fit into the last poll.
     rest: VecDeque<ConsumerRecord>,
@@ -87,6 +93,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(700);
 
 impl Consumer {
+    /// Creates a consumer. It connects at the first `poll` after `assign` or `subscribe`.
     pub fn new(cluster: Cluster, config: ConsumerConfig) -> Consumer {
         config.warnings.iter().for_each(|warning| (cluster.config().warn)(warning));
         let group = config.group_id.as_deref();
@@ -106,6 +113,7 @@ impl Consumer {
             joined: false,
             assigned_as: None,
             member_tasks: JoinSet::new(),
+            membership: None,
             rest: VecDeque::new(),
             revoked: BTreeMap::new(),
             rebalances: Rebalances::default(),
@@ -119,6 +127,7 @@ impl Consumer {
     /// Reads these partitions. The consumer does not join a group for them.
     pub fn assign(&mut self, partitions: impl IntoIterator<Item = TopicPartition>) {
         self.subscription = Subscription::Assigned;
+        self.membership = None;
         self.positions = partitions.into_iter().map(|p| (p, Position::default())).collect();
     }
 
@@ -132,6 +141,21 @@ impl Consumer {
         self.subscribe_to(Subscription::Pattern(pattern))
     }
 
+    /// Like `subscribe_pattern`, but the broker finds the topics. The regular expression has the syntax of RE2 and must
+    /// match the whole name. If it is invalid, `poll` returns the error. This needs `group.protocol=consumer`.
+    pub fn subscribe_regex(&mut self, regex: &str) -> Result<(), Error> {
+        let refused = |text: &str| Err(Error::Config(text.to_owned()));
+        if self.config.group_protocol == GroupProtocol::Classic {
+            return refused(
+                "subscribe_regex needs group.protocol=consumer. With the classic protocol, use subscribe_pattern.",
+            );
+        }
+        if regex.is_empty() {
+            return refused("Topic pattern to subscribe to cannot be empty");
+        }
+        self.subscribe_to(Subscription::Regex(regex.to_owned()))
+    }
+
     /// The group of this consumer. Without `group.id` there is none.
     fn group(&self) -> Result<Arc<Group>, Error> {
         self.group.clone().ok_or_else(|| {
@@ -141,7 +165,10 @@ impl Consumer {
     }
 
     fn subscribe_to(&mut self, subscription: Subscription) -> Result<(), Error> {
-        self.group()?.request_rejoin();
+        let group = self.group()?;
+        if self.config.group_protocol == GroupProtocol::Classic {
+            group.request_rejoin();
+        }
         self.subscription = subscription;
         self.subscription_is_new = true;
         if let Some(task) = self.preparing.take() {
@@ -151,6 +178,7 @@ impl Consumer {
         Ok(())
     }
 
+    /// The partitions that the consumer reads now, in sorted order.
     pub fn assignment(&self) -> impl Iterator<Item = &TopicPartition> {
         self.positions.keys()
     }
@@ -180,6 +208,7 @@ impl Consumer {
         self.positions.get(partition)?.offset
     }
 
+    /// Makes `poll` continue at this offset. Does nothing if the partition is not assigned.
     pub fn seek(&mut self, partition: &TopicPartition, offset: i64) {
         self.move_to(partition, |position| position.offset = Some(offset));
     }
@@ -207,6 +236,7 @@ impl Consumer {
         self.rest.retain(|record| record.partition != partition.partition || record.topic != partition.topic);
     }
 
+    /// Stops or resumes the reading of an assigned partition. The consumer keeps the partition meanwhile.
     pub fn pause(&mut self, partition: &TopicPartition, paused: bool) {
         if let Some(position) = self.positions.get_mut(partition) {
             position.paused = paused;
@@ -216,9 +246,6 @@ impl Consumer {
     /// Returns records as soon as there are some, at most `max.poll.records`, or none after `wait`. It
     /// returns earlier without records if the assignment has changed and the program uses `take_rebalances`.
     pub async fn poll(&mut self, wait: Duration) -> Result<Vec<ConsumerRecord>, Error> {
-        if let Some(group) = &self.group {
-            group.on_poll();
-        }
         self.revoked.clear();
         let outcome = timeout(wait, self.next_records()).await;
         self.rebalances.on_poll_end();
@@ -227,6 +254,10 @@ impl Consumer {
 
     async fn next_records(&mut self) -> Result<Vec<ConsumerRecord>, Error> {
         loop {
+            // A program that waits in a long poll is alive, so `max.poll.interval.ms` starts again in each round.
+            if let Some(group) = &self.group {
+                group.on_poll();
+            }
             if self.subscription.is_group() {
                 self.maintain_membership().await?;
             }
@@ -409,12 +440,15 @@ impl Consumer {
         retry::within(config, config.request_timeout, || offsets::committed(&group, partitions)).await
     }
 
+    fn is_committing(&self) -> bool {
+        self.committing.as_ref().is_some_and(|running| !running.is_finished())
+    }
+
     fn auto_commit(&mut self) {
         // The coordinator refuses commits during a rebalance, so none is started then.
         let can = self.config.auto_commit && self.joining.is_none();
         let Some(group) = self.group.clone().filter(|_| can) else { return };
-        let running = self.committing.as_ref().is_some_and(|running| !running.is_finished());
-        if running || self.last_commit.elapsed() < self.config.auto_commit_interval {
+        if self.is_committing() || self.last_commit.elapsed() < self.config.auto_commit_interval {
             return;
         }
         self.last_commit = Instant::now();
@@ -427,7 +461,7 @@ impl Consumer {
             let outcome = offsets::commit(&group, &offsets).await;
             // After a retriable error, the next commit includes these offsets, so no warning is needed.
             if let Err(error) = &outcome
-                && !error.is_retriable()
+                && !offsets::can_retry(error)
             {
                 warn(&format!("Asynchronous auto-commit of offsets failed: {error}"));
             }
@@ -459,7 +493,14 @@ impl Consumer {
         self.member_tasks = JoinSet::new();
         let time_limit = self.cluster.config().request_timeout;
         let is_member = self.subscription.is_group();
-        is_member.then_some(async move { drop(timeout(time_limit, group.leave(reason)).await) })
+        let membership = self.membership.take().map(|running| Arc::clone(&running.shared));
+        is_member.then_some(async move {
+            if let Some(membership) = membership {
+                let _ = membership.leave().await;
+            } else if group.config.group_protocol == GroupProtocol::Classic {
+                let _ = timeout(time_limit, group.leave(reason)).await;
+            }
+        })
     }
 }
 

@@ -2,6 +2,7 @@
 
 use protocol::{ApiKey, DecodeError, EncodeError, ErrorCode};
 
+/// Why a call has failed. `is_retriable` says whether another attempt may succeed.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Error {
     /// The configuration cannot work.

@@ -13,8 +13,11 @@ use crate::{Error, Properties};
 /// The kind of client that settings are for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClientKind {
+    /// A `Producer` or a `TransactionalProducer`.
     Producer,
+    /// A `Consumer`.
     Consumer,
+    /// An `Admin`.
     Admin,
 }
 
@@ -73,7 +76,22 @@ pub(crate) fn check(kinds: &[ClientKind], properties: &Properties) -> Result<Vec
             ));
         }
     }
+    if kinds.contains(&ClientKind::Consumer) {
+        warnings.extend(of_other_group_protocol(properties));
+    }
     Ok(warnings)
+}
+
+/// Warnings about settings that the chosen group protocol does not use. Kafka's consumer refuses them. This one has
+/// always accepted them, and it needs those of the classic protocol if the cluster has no other.
+fn of_other_group_protocol(properties: &Properties) -> impl Iterator<Item = String> {
+    let chosen = properties.get("group.protocol").map_or("classic", |name| name.trim()).to_lowercase();
+    let unused: &[&str] = match chosen.as_str() {
+        "consumer" => &["heartbeat.interval.ms", "partition.assignment.strategy", "session.timeout.ms"],
+        _ => &["group.remote.assignor"],
+    };
+    let given = unused.iter().filter(|name| properties.contains_key(**name));
+    given.map(move |name| format!("The configuration '{name}' has no effect with group.protocol={chosen}."))
 }
 
 fn unknown(name: &str) -> Option<String> {
@@ -256,6 +274,9 @@ mod tests {
             (ClientKind::Consumer, "reconnect.backoff.ms=70", Some("has no effect")),
             (ClientKind::Consumer, "reconnect.backoff.ms=50", None),
             (ClientKind::Consumer, "isolaton.level=read_committed", Some("Did you mean 'isolation.level'?")),
+            (ClientKind::Consumer, "group.protocol=CONSUMER\ngroup.remote.assignor=range", None),
+            (ClientKind::Consumer, "group.remote.assignor=range", Some("with group.protocol=classic")),
+            (ClientKind::Consumer, "group.protocol=Consumer\nsession.timeout.ms=9000", Some("=consumer")),
             (ClientKind::Admin, "acks=all", Some("another kind of client")),
             (ClientKind::Producer, "my.own=1", Some("isn't a known config.")),
         ] {
@@ -274,12 +295,12 @@ mod tests {
     #[test]
     fn settings_that_one_of_several_clients_uses_are_not_reported() {
         let kinds = [ClientKind::Consumer, ClientKind::Producer];
-        let text = "acks=all\nfetch.min.bytes=1\ngroup.protocol=consumer\nsend.buffer.bytes=1";
+        let text = "acks=all\nfetch.min.bytes=1\ninterceptor.classes=a\nsend.buffer.bytes=1";
         let idle =
             |name| format!("The configuration '{name}' has no effect: this client does not support it yet.");
         for kinds in [kinds, [kinds[1], kinds[0]]] {
             let warnings = check_properties(&kinds, &given(text)).unwrap();
-            assert_eq!(warnings, [idle("group.protocol"), idle("send.buffer.bytes")]);
+            assert_eq!(warnings, [idle("interceptor.classes"), idle("send.buffer.bytes")]);
         }
     }
 
@@ -289,7 +310,7 @@ mod tests {
     async fn client_warns_once_about_its_properties() {
         let warn = |text: &str| WARNINGS.lock().unwrap().push(text.to_owned());
         let cluster = Cluster::new(ClientConfig { warn, ..Default::default() });
-        let properties = given("group.id=g\ngroup.protocol=consumer");
+        let properties = given("group.id=g\ngroup.remote.assignor=range");
         // The consumer gives the same warnings if the program has checked the properties before.
         let checked = check_properties(&[ClientKind::Consumer], &properties).unwrap();
         let mut config = ConsumerConfig::from_properties(&properties).unwrap();

@@ -1,5 +1,9 @@
 //! A Kafka client for Rust: producer, consumer and admin, on tokio. `Cluster` knows the brokers and the leaders of
 //! partitions. Producer, consumer and admin send their requests through it.
+//!
+//! Other projects use this crate under the name `barnabas-client`.
+
+#![deny(missing_docs, unnameable_types)]
 
 mod admin;
 mod cluster;
@@ -7,6 +11,7 @@ mod config;
 mod connection;
 mod consumer;
 mod coordinator;
+mod duration;
 mod error;
 #[cfg(test)]
 mod fuzz;
@@ -23,15 +28,17 @@ mod retry;
 mod tables;
 #[cfg(test)]
 mod test_broker;
+mod throttle;
 
 pub use admin::Admin;
 pub use cluster::{Cluster, CoordinatorKind};
 pub use config::ClientConfig;
 pub use connection::Connection;
 pub use consumer::{
-    Assignor, Committed, Consumer, ConsumerConfig, EARLIEST, GroupMetadata, IsolationLevel, LATEST,
-    ListedOffset, OffsetReset, Pattern, Rebalance, list_offsets,
+    Assignments, Assignor, Committed, Consumer, ConsumerConfig, EARLIEST, GroupMetadata, GroupProtocol,
+    IsolationLevel, LATEST, Listed, ListedOffset, Member, OffsetReset, Pattern, Rebalance, list_offsets,
 };
+pub use duration::iso_duration;
 pub use error::Error;
 pub use keys::{ClientKind, check_properties};
 pub use metadata::{Broker, Metadata, PartitionMetadata, TopicMetadata};
@@ -41,4 +48,9 @@ pub use producer::{
 };
 pub use properties::{Properties, parse_properties};
 pub use record::{ConsumerRecord, Header, ProducerRecord, RecordMetadata};
-pub use records::TimestampType;
+
+// The functions above take and return these types of other crates. A program needs no dependency of its own for them.
+pub use bytes::Bytes;
+pub use protocol::{self, ApiKey, ApiRequest, ErrorCode, Str, messages};
+pub use records::{Codec, Compression, TimestampType};
+pub use types::{NodeId, TopicPartition, Uuid};

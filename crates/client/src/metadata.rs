@@ -8,11 +8,16 @@ use protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use protocol::messages::{DescribeClusterResponse, MetadataResponse};
 use types::{NodeId, Uuid};
 
+/// A broker, with the address that it advertises to this client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Broker {
+    /// Its `node.id`.
     pub id: NodeId,
+    /// A host name or an IP address.
     pub host: String,
+    /// The TCP port.
     pub port: i32,
+    /// Its `broker.rack`, if it has one.
     pub rack: Option<String>,
 }
 
@@ -27,40 +32,57 @@ impl Broker {
     }
 }
 
+/// The leader and the replicas of a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionMetadata {
+    /// The number of the partition, from 0.
     pub partition: i32,
+    /// `ErrorCode::None`, or the reason why the partition cannot be used.
     pub error: ErrorCode,
     /// None while the partition has no leader.
     pub leader: Option<NodeId>,
+    /// Rises with each change of the leader. -1 if the broker does not send it.
     pub leader_epoch: i32,
+    /// The brokers that store the partition. The first one is the preferred leader.
     pub replicas: Vec<NodeId>,
+    /// The replicas that keep up with the leader, and the leader itself.
     pub in_sync_replicas: Vec<NodeId>,
+    /// The replicas whose broker or log directory is down.
     pub offline_replicas: Vec<NodeId>,
 }
 
+/// A topic with its partitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TopicMetadata {
+    /// The name of the topic.
     pub name: String,
     /// Zero if the broker does not send it.
     pub id: Uuid,
+    /// `ErrorCode::None`, or the reason why the topic cannot be used.
     pub error: ErrorCode,
+    /// Whether the brokers keep their own data in the topic, as in `__consumer_offsets`.
     pub is_internal: bool,
     /// Sorted by partition.
     pub partitions: Vec<PartitionMetadata>,
 }
 
 impl TopicMetadata {
+    /// The partition with this number, if the topic has it.
     pub fn partition(&self, partition: i32) -> Option<&PartitionMetadata> {
         self.partitions.iter().find(|p| p.partition == partition)
     }
 }
 
+/// What a `Cluster` has learned from the brokers so far.
 #[derive(Clone, Debug, Default)]
 pub struct Metadata {
+    /// None before the first response.
     pub cluster_id: Option<String>,
+    /// The node that takes admin requests. With `bootstrap.controllers` it is the active controller.
     pub controller: Option<NodeId>,
+    /// The live brokers, or the controllers with `bootstrap.controllers`.
     pub brokers: BTreeMap<NodeId, Broker>,
+    /// The topics that this client has asked about, by name.
     pub topics: BTreeMap<String, Arc<TopicMetadata>>,
 }
 

@@ -73,6 +73,7 @@ impl Delivery {
         (Box::new(move |outcome| drop(sender.send(outcome))), Delivery(receiver))
     }
 
+    /// Waits until the record is acknowledged, or has failed after all retries.
     pub async fn wait(self) -> Result<RecordMetadata, Error> {
         self.0.await.unwrap_or_else(|_| Err(Error::Disconnected("the producer is closed".to_owned())))
     }

@@ -11,6 +11,7 @@ use text::variables::{self, Environment};
 
 use crate::Error;
 
+/// Settings under Kafka's names, with their values as text.
 pub type Properties = BTreeMap<String, String>;
 
 /// Parses a properties file with `text::properties`. If a key occurs twice, its last value counts.

@@ -8,42 +8,59 @@ use records::TimestampType;
 /// A name and a value. Names may repeat.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Header {
+    /// The name.
     pub key: String,
+    /// None is a null value, which differs from an empty one.
     pub value: Option<Bytes>,
 }
 
 /// A record to send.
 #[derive(Clone, Debug, Default)]
 pub struct ProducerRecord {
+    /// The name of the topic.
     pub topic: Arc<str>,
     /// None: the producer chooses the partition by the key. Without a key, it chooses so that batches fill up.
     pub partition: Option<i32>,
     /// Milliseconds since 1970. None: the current time.
     pub timestamp: Option<i64>,
+    /// By default, records with the same key go to the same partition.
     pub key: Option<Bytes>,
+    /// None is a tombstone: it deletes the key from a compacted topic.
     pub value: Option<Bytes>,
+    /// Consumers get the headers in this order.
     pub headers: Vec<Header>,
 }
 
 /// Where a record was written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecordMetadata {
+    /// The partition that has the record.
     pub partition: i32,
     /// -1 if the broker does not send it (acks=0).
     pub offset: i64,
+    /// Milliseconds since 1970. This is the broker's time if the topic uses `LogAppendTime`.
     pub timestamp: i64,
 }
 
 /// A record that was read.
 #[derive(Clone, Debug)]
 pub struct ConsumerRecord {
+    /// The name of the topic.
     pub topic: Arc<str>,
+    /// The partition that has the record.
     pub partition: i32,
+    /// The record's place in its partition. Compaction and transactions leave gaps between offsets.
     pub offset: i64,
+    /// Milliseconds since 1970.
     pub timestamp: i64,
+    /// Whether the producer or the broker has set the timestamp.
     pub timestamp_type: TimestampType,
+    /// The epoch of the leader that wrote the record, if it is known.
     pub leader_epoch: Option<i32>,
+    /// None if the record has no key.
     pub key: Option<Bytes>,
+    /// None for a tombstone.
     pub value: Option<Bytes>,
+    /// The headers, in the producer's order.
     pub headers: Vec<Header>,
 }

@@ -66,6 +66,8 @@ pub struct State {
     pub partitions_added: i32,
     /// The added partitions have no leader.
     pub lacks_leaders: bool,
+    /// The throttle time in Metadata responses.
+    pub throttle_time_ms: i32,
     /// The delay of each response.
     pub answer_time: Duration,
     /// The committed offset of partition 0.
@@ -347,7 +349,12 @@ impl State {
             partitions: (0..=self.partitions_added).map(partition).collect(),
             ..Default::default()
         };
-        MetadataResponse { brokers: vec![broker], topics: vec![topic], ..Default::default() }
+        MetadataResponse {
+            throttle_time_ms: self.throttle_time_ms,
+            brokers: vec![broker],
+            topics: vec![topic],
+            ..Default::default()
+        }
     }
 
     fn fetch(&self, request: &FetchRequest) -> FetchResponse {

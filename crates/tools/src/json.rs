@@ -138,6 +138,9 @@ async fn describe_groups(admin: &Admin, parsed: &Parsed) -> Result<Value, ToolEx
                 "instance": member.instance,
                 "client": member.client,
                 "host": member.host,
+                "epoch": member.epoch,
+                "upgraded": member.upgraded,
+                "target": member.target.as_ref().map(|all| all.iter().map(topic_partition).collect::<Vec<_>>()),
                 "assigned": member.assigned.iter().map(topic_partition).collect::<Vec<_>>(),
             })
         };
@@ -154,6 +157,8 @@ async fn describe_groups(admin: &Admin, parsed: &Parsed) -> Result<Value, ToolEx
         found.push(json!({
             "group": name,
             "state": group.state,
+            "epoch": group.epochs.map(|(epoch, _)| epoch),
+            "target_epoch": group.epochs.map(|(_, target)| target),
             "assignor": group.assignor,
             "coordinator": group.coordinator.1,
             "members": group.members.iter().map(member).collect::<Vec<_>>(),

@@ -16,11 +16,11 @@ use crate::{ToolExit, connecting, java};
 
 const ARGUMENTS: &[Argument] = &[
     value("--topic", "TOPIC", "The topic to read.").required(),
-    value("--group-protocol", "GROUP-PROTOCOL", "classic; consumer is not supported yet."),
+    value("--group-protocol", "GROUP-PROTOCOL", "classic or consumer. Default: classic."),
     value(
         "--group-remote-assignor",
         "GROUP-REMOTE-ASSIGNOR",
-        "Assignor of the consumer protocol, which is not supported yet.",
+        "The assignor that the broker uses in the consumer protocol: uniform or range.",
     ),
     value("--group-id", "GROUP-ID", "The consumer group.").required(),
     value(
@@ -77,9 +77,9 @@ fn run(arguments: &Arguments) -> Result<(), ToolExit> {
         return Err(ToolExit::usage("one of the arguments --bootstrap-server is required"));
     };
     let in_main = |text: String| ToolExit::error(format!("Exception in thread \"main\" {text}"));
-    match arguments.value("--group-protocol").unwrap_or("classic").to_uppercase().as_str() {
-        "CLASSIC" => {}
-        "CONSUMER" => return Err(in_main("the consumer group protocol is not supported yet".to_owned())),
+    let protocol = arguments.value("--group-protocol").unwrap_or("classic").to_uppercase();
+    match protocol.as_str() {
+        "CLASSIC" | "CONSUMER" => {}
         other => {
             let class = "org.apache.kafka.clients.consumer.GroupProtocol";
             return Err(in_main(format!(
@@ -89,14 +89,21 @@ fn run(arguments: &Arguments) -> Result<(), ToolExit> {
     }
     let auto_commit = arguments.has("--enable-autocommit");
     let mut properties = file_properties(arguments, "--consumer.config")?;
-    connecting::check(ClientKind::Consumer, &properties).map_err(|error| in_main(java::thrown(&error)))?;
     let range = "org.apache.kafka.clients.consumer.RangeAssignor";
     let mut put = |key: &str, value: &str| drop(properties.insert(key.to_owned(), value.to_owned()));
     put("bootstrap.servers", servers);
     put("group.id", arguments.value("--group-id").unwrap_or_default());
     put("enable.auto.commit", if auto_commit { "true" } else { "false" });
     put("auto.offset.reset", arguments.value("--reset-policy").unwrap_or("earliest"));
-    put("partition.assignment.strategy", arguments.value("--assignment-strategy").unwrap_or(range));
+    put("group.protocol", &protocol);
+    if let Some(strategy) =
+        arguments.value("--assignment-strategy").or((protocol == "CLASSIC").then_some(range))
+    {
+        put("partition.assignment.strategy", strategy);
+    }
+    if let Some(assignor) = arguments.value("--group-remote-assignor") {
+        put("group.remote.assignor", assignor);
+    }
     if let Some(instance) = arguments.value("--group-instance-id") {
         put("group.instance.id", instance);
     }
@@ -104,6 +111,7 @@ fn run(arguments: &Arguments) -> Result<(), ToolExit> {
         put("session.timeout.ms", &timeout.to_string());
     }
     let thrown = |error: Error| in_main(java::thrown(&error));
+    connecting::check(ClientKind::Consumer, &properties).map_err(thrown)?;
     let cluster = Cluster::new(connecting::client_config(&properties).map_err(thrown)?);
     let config = connecting::consumer_config(&properties).map_err(thrown)?;
     let settings = Settings {

@@ -28,11 +28,15 @@ pub enum Assignor {
 /// A member as the leader of its group sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
+    /// The id that the coordinator gave to the member.
     pub id: Str,
+    /// The `group.instance.id` of a static member.
     pub instance_id: Option<Str>,
+    /// The topics that the member subscribes to.
     pub topics: Vec<String>,
-    /// The partitions that the member still had when it joined, and the generation in which it got them.
+    /// The partitions that the member still had when it joined.
     pub owned: Vec<TopicPartition>,
+    /// The generation in which the member got the partitions in `owned`, or -1.
     pub generation: i32,
 }
 
@@ -42,6 +46,7 @@ pub type Assignments = BTreeMap<Str, Vec<TopicPartition>>;
 const ALL: [Assignor; 3] = [Assignor::Range, Assignor::RoundRobin, Assignor::CooperativeSticky];
 
 impl Assignor {
+    /// The name under which members offer this assignor to their group, such as `range`.
     pub fn name(self) -> &'static str {
         match self {
             Assignor::Range => "range",
@@ -50,6 +55,7 @@ impl Assignor {
         }
     }
 
+    /// The assignor with this `name`, if this client has it.
     pub fn named(name: &str) -> Option<Assignor> {
         ALL.into_iter().find(|assignor| assignor.name() == name)
     }

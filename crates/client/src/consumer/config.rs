@@ -10,7 +10,9 @@ use crate::properties::{Properties, PropertyReader, invalid, resolved_with_warni
 /// Where the consumer starts to read a partition without a committed offset, or if its offset is out of range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OffsetReset {
+    /// At the oldest record.
     Earliest,
+    /// At the end, so that only new records are read.
     Latest,
     /// At the first record that is not older than this duration.
     By(Duration),
@@ -18,36 +20,69 @@ pub enum OffsetReset {
     None,
 }
 
+/// Which records of transactions a consumer reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IsolationLevel {
+    /// All records, also those of open and aborted transactions.
     ReadUncommitted = 0,
+    /// Skips aborted transactions, and waits at the first record of an open one.
     ReadCommitted = 1,
 }
 
+/// How the members of a group get their partitions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum GroupProtocol {
+    /// All members join again at each change, and one of them computes the assignment.
+    Classic,
+    /// The broker computes the assignment, and only the partitions that move are interrupted (KIP-848). If the cluster
+    /// does not have this protocol, the consumer warns and uses the classic one.
+    Consumer,
+}
+
+/// The settings of a `Consumer`. The defaults are those of Kafka's Java client.
 #[derive(Clone, Debug)]
 pub struct ConsumerConfig {
     /// `group.id`: required to subscribe and to commit.
     pub group_id: Option<String>,
     /// `group.instance.id`: makes this a static member, which keeps its place in the group over a restart.
     pub group_instance_id: Option<String>,
+    /// `group.protocol`.
+    pub group_protocol: GroupProtocol,
+    /// `group.remote.assignor`: `uniform` or `range`, for the consumer protocol. None leaves the choice to the broker.
+    pub remote_assignor: Option<String>,
+    /// `session.timeout.ms`: the group removes a classic member that sends no heartbeat for this time.
     pub session_timeout: Duration,
+    /// `heartbeat.interval.ms`, for the classic protocol. In the consumer protocol the broker decides.
     pub heartbeat_interval: Duration,
     /// A member that does not poll for this time leaves its group.
     pub max_poll_interval: Duration,
+    /// `max.poll.records`: the most records that one `poll` returns.
     pub max_poll_records: usize,
+    /// `enable.auto.commit`: `poll` and `close` commit the offsets of the records that earlier polls returned.
     pub auto_commit: bool,
+    /// `auto.commit.interval.ms`: the time between two automatic commits.
     pub auto_commit_interval: Duration,
+    /// `auto.offset.reset`.
     pub offset_reset: OffsetReset,
+    /// `isolation.level`.
     pub isolation_level: IsolationLevel,
+    /// `fetch.min.bytes`: the broker waits until it can answer with this many bytes.
     pub fetch_min_bytes: i32,
+    /// `fetch.max.bytes`: the limit of one response. A larger first batch is still returned.
     pub fetch_max_bytes: i32,
+    /// `fetch.max.wait.ms`: how long the broker waits for `fetch_min_bytes`.
     pub fetch_max_wait: Duration,
+    /// `max.partition.fetch.bytes`: the limit for each partition in one response.
     pub max_partition_fetch_bytes: i32,
+    /// `check.crcs`: whether the checksum of each batch is verified.
     pub check_crcs: bool,
+    /// `allow.auto.create.topics`: whether the broker may create a topic that the consumer asks for.
     pub allow_auto_create_topics: bool,
     /// Whether patterns skip internal topics.
     pub exclude_internal_topics: bool,
+    /// `partition.assignment.strategy`, for the classic protocol. The preferred assignor comes first.
     pub assignors: Vec<Assignor>,
+    /// `client.rack`: lets the broker name a replica in this rack to read from. Empty for none.
     pub client_rack: String,
     /// Warnings about properties without effect, from `from_properties`. `Consumer::new` passes them to
     /// `ClientConfig::warn`.
@@ -59,6 +94,8 @@ impl Default for ConsumerConfig {
         ConsumerConfig {
             group_id: None,
             group_instance_id: None,
+            group_protocol: GroupProtocol::Classic,
+            remote_assignor: None,
             session_timeout: Duration::from_secs(45),
             heartbeat_interval: Duration::from_secs(3),
             max_poll_interval: Duration::from_secs(300),
@@ -86,7 +123,11 @@ const ISOLATION: &[(&str, IsolationLevel)] = &[
     ("read_uncommitted", IsolationLevel::ReadUncommitted),
 ];
 
+const PROTOCOLS: &[(&str, GroupProtocol)] =
+    &[("classic", GroupProtocol::Classic), ("consumer", GroupProtocol::Consumer)];
+
 impl ConsumerConfig {
+    /// Reads Kafka's consumer properties. An invalid value gives `Error::Config`.
     pub fn from_properties(properties: &Properties) -> Result<ConsumerConfig, Error> {
         let (properties, mut warnings) = resolved_with_warnings(properties)?;
         let properties = &*properties;
@@ -95,6 +136,9 @@ impl ConsumerConfig {
         let reader = PropertyReader(properties);
         config.group_id = properties.get("group.id").cloned();
         config.group_instance_id = properties.get("group.instance.id").cloned();
+        reader.choice("group.protocol", PROTOCOLS, &mut config.group_protocol)?;
+        let assignor = properties.get("group.remote.assignor").map(|name| name.trim().to_owned());
+        config.remote_assignor = assignor.filter(|name| !name.is_empty());
         reader.duration("session.timeout.ms", &mut config.session_timeout)?;
         reader.duration("heartbeat.interval.ms", &mut config.heartbeat_interval)?;
         reader.duration("max.poll.interval.ms", &mut config.max_poll_interval)?;

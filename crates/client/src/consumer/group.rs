@@ -1,5 +1,5 @@
-//! Membership of a group in the classic protocol. One task joins and synchronizes, another one sends
-//! heartbeats.
+//! A consumer's group: its coordinator and the member's identity in both protocols, and the requests of the classic
+//! protocol. There one task joins and synchronizes, and another one sends heartbeats:
 //!
 //! not a member -> joining (JoinGroup, SyncGroup) -> member -> joining again, if the response to a heartbeat or a
 //! commit requires it.
@@ -17,17 +17,18 @@ use protocol::messages::{
 use protocol::{ApiKey, ErrorCode, Str};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
-use types::TopicPartition;
+use types::{TopicPartition, Uuid};
 
 use super::assignor::{self, Assignor, Claim, Member};
-use super::config::ConsumerConfig;
+use super::config::{ConsumerConfig, GroupProtocol};
+use crate::random::SHARED;
 use crate::{Cluster, Connection, CoordinatorKind, Error};
 
 /// The member id and the generation that this consumer sends to the coordinator.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Identity {
     pub member_id: Str,
-    /// -1 while this consumer is not in the group.
+    /// -1 while this consumer is not in the group. In the consumer protocol this is the latest member epoch.
     pub generation: i32,
 }
 
@@ -43,13 +44,17 @@ pub struct Joined {
 /// Shared by the consumer and the group's tasks.
 #[derive(Debug)]
 pub struct Group {
-    cluster: Cluster,
+    pub cluster: Cluster,
     pub id: Str,
     instance_id: Option<Str>,
-    config: ConsumerConfig,
+    /// In the consumer protocol the consumer chooses its member id, and keeps it for its whole life (KIP-1082).
+    pub own_member_id: Str,
+    pub config: ConsumerConfig,
     state: Mutex<State>,
     /// Notified when a heartbeat has changed the state.
     pub changes: Notify,
+    /// Makes a member of the consumer protocol send its next heartbeat at once.
+    pub heartbeat_is_due: Notify,
 }
 
 #[derive(Debug)]
@@ -82,6 +87,8 @@ impl Group {
             config,
             state: Mutex::new(state),
             changes: Notify::new(),
+            heartbeat_is_due: Notify::new(),
+            own_member_id: Uuid::from_halves(SHARED.next() as i64, SHARED.next() as i64).to_string().into(),
         }
     }
 
@@ -120,6 +127,25 @@ impl Group {
         self.state().last_poll = Instant::now();
     }
 
+    /// None if the program has not polled for `max.poll.interval.ms`.
+    pub fn time_left_to_poll(&self) -> Option<Duration> {
+        self.config.max_poll_interval.checked_sub(self.state().last_poll.elapsed())
+    }
+
+    /// Takes over the identity that a heartbeat of the consumer protocol has confirmed.
+    pub fn on_member_epoch(&self, identity: Identity) {
+        let mut state = self.state();
+        (state.identity, state.must_join) = (identity, false);
+    }
+
+    /// Ends a membership of the consumer protocol. The old identity stays, so that the coordinator refuses late
+    /// commits. It would accept a commit without an identity if the group is empty.
+    pub fn on_membership_lost(&self) {
+        let mut state = self.state();
+        (state.lost, state.must_join) = (true, true);
+        self.changes.notify_one();
+    }
+
     pub fn needs_join(&self) -> bool {
         self.state().must_join
     }
@@ -148,8 +174,14 @@ impl Group {
     pub fn on_error(&self, code: ErrorCode) {
         let mut state = self.state();
         match code {
-            ErrorCode::RebalanceInProgress => state.must_join = true,
             ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable => state.coordinator = None,
+            // In the consumer protocol, only the response to a heartbeat changes the membership.
+            _ if self.config.group_protocol == GroupProtocol::Consumer => {
+                if matches!(code, ErrorCode::UnknownMemberId | ErrorCode::StaleMemberEpoch) {
+                    self.heartbeat_is_due.notify_one();
+                }
+            }
+            ErrorCode::RebalanceInProgress => state.must_join = true,
             ErrorCode::UnknownMemberId | ErrorCode::IllegalGeneration => {
                 if code == ErrorCode::UnknownMemberId {
                     state.identity.member_id = Str::default();
@@ -311,8 +343,7 @@ impl Group {
             if identity.generation < 0 {
                 return;
             }
-            let idle = self.state().last_poll.elapsed();
-            if idle > self.config.max_poll_interval {
+            if self.time_left_to_poll().is_none() {
                 self.leave("consumer poll timeout has expired.").await;
                 self.on_error(ErrorCode::UnknownMemberId);
                 self.changes.notify_one();
@@ -362,6 +393,6 @@ impl Group {
     }
 }
 
-fn millis(duration: Duration) -> i32 {
+pub fn millis(duration: Duration) -> i32 {
     i32::try_from(duration.as_millis()).unwrap_or(i32::MAX)
 }

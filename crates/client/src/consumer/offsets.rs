@@ -28,18 +28,24 @@ pub const EARLIEST: i64 = -2;
 pub struct ListedOffset {
     /// -1 if no record matches.
     pub offset: i64,
+    /// The record's timestamp in milliseconds since 1970. -1 for the start and the end of a log.
     pub timestamp: i64,
+    /// The leader epoch of the offset, or -1 if it is unknown.
     pub leader_epoch: i32,
 }
 
 /// A committed offset.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Committed {
+    /// The offset of the next record to read: that of the last processed record plus one.
     pub offset: i64,
+    /// The leader epoch of the last processed record, if it is known.
     pub leader_epoch: Option<i32>,
+    /// Any text that the program stores with the offset.
     pub metadata: String,
 }
 
+/// The outcome of `list_offsets` for each partition.
 pub type Listed = BTreeMap<TopicPartition, Result<ListedOffset, Error>>;
 
 /// Offsets by timestamp, or by `LATEST`, `EARLIEST` and the other sentinels. The result contains each
@@ -216,12 +222,18 @@ pub async fn commit_with_retries(
     let deadline = Instant::now() + config.request_timeout;
     for tries in 0.. {
         match commit(group, offsets).await {
-            Err(error) if error.is_retriable() && !group.needs_join() && Instant::now() < deadline => {}
+            Err(error) if can_retry(&error) && !group.needs_join() && Instant::now() < deadline => {}
             outcome => return outcome,
         }
         sleep(config.backoff(tries)).await;
     }
     unreachable!("the loop ends by returning")
+}
+
+/// Whether a commit may succeed when it is sent again. A member epoch is stale if a heartbeat has overtaken the commit.
+/// The next attempt then has the new epoch.
+pub fn can_retry(error: &Error) -> bool {
+    error.is_retriable() || error.code() == Some(ErrorCode::StaleMemberEpoch)
 }
 
 fn check(group: &Group, code: i16) -> Result<(), Error> {

@@ -8,6 +8,7 @@ use types::TopicPartition;
 /// A change of the consumer's assignment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Rebalance {
+    /// The consumer has got these partitions in addition to those that it kept. The list can be empty.
     Assigned(Vec<TopicPartition>),
     /// Other members get these partitions once the consumer is polled again. Until then their offsets can be committed.
     Revoked(Vec<TopicPartition>),

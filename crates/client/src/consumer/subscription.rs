@@ -1,4 +1,4 @@
-//! The topics that a consumer reads as a member of a group, and how it joins the group.
+//! The topics that a consumer reads as a member of a group, and how it joins the group in the classic protocol.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 use types::TopicPartition;
 
 use super::group::{Group, Joined};
-use super::{Consumer, ConsumerConfig, PAUSE, Position, Rebalance, committable, offsets};
+use super::{Consumer, ConsumerConfig, GroupProtocol, PAUSE, Position, Rebalance, committable, offsets};
 use crate::{Cluster, Error};
 
 /// Selects topics by their names.
@@ -19,10 +19,12 @@ use crate::{Cluster, Error};
 pub struct Pattern(Arc<dyn Fn(&str) -> bool + Send + Sync>);
 
 impl Pattern {
+    /// Selects the topics for whose names the function returns true.
     pub fn new(matches: impl Fn(&str) -> bool + Send + Sync + 'static) -> Pattern {
         Pattern(Arc::new(matches))
     }
 
+    /// Whether the topic with this name is selected.
     pub fn matches(&self, topic: &str) -> bool {
         (self.0)(topic)
     }
@@ -40,15 +42,26 @@ pub enum Subscription {
     Assigned,
     Topics(Vec<String>),
     Pattern(Pattern),
+    /// The coordinator finds the topics of this regular expression.
+    Regex(String),
 }
 
 impl Subscription {
     pub fn is_group(&self) -> bool {
-        matches!(self, Subscription::Topics(_) | Subscription::Pattern(_))
+        matches!(self, Subscription::Topics(_) | Subscription::Pattern(_) | Subscription::Regex(_))
+    }
+
+    /// False if the consumer knows, without the coordinator, that this topic is not subscribed.
+    pub fn may_include(&self, topic: &str) -> bool {
+        match self {
+            Subscription::Topics(topics) => topics.iter().any(|name| name == topic),
+            Subscription::Pattern(pattern) => pattern.matches(topic),
+            _ => true,
+        }
     }
 
     /// The names of the subscribed topics at the moment.
-    async fn topics(&self, cluster: &Cluster, config: &ConsumerConfig) -> Result<Vec<String>, Error> {
+    pub async fn topics(&self, cluster: &Cluster, config: &ConsumerConfig) -> Result<Vec<String>, Error> {
         match self {
             Subscription::Topics(topics) => {
                 check_topics(topics, cluster, config).await?;
@@ -78,6 +91,9 @@ impl Consumer {
     /// Joins the group if that is due, and takes over the new assignment.
     pub(super) async fn maintain_membership(&mut self) -> Result<(), Error> {
         let Some(group) = self.group.clone() else { return Ok(()) };
+        if self.config.group_protocol == GroupProtocol::Consumer {
+            return self.reconcile(&group);
+        }
         if let Some(failure) = group.take_failure() {
             return Err(failure);
         }
@@ -217,7 +233,7 @@ impl Consumer {
     }
 
     /// Stops reading these partitions.
-    fn revoke(&mut self, partitions: Vec<TopicPartition>) {
+    pub(super) fn revoke(&mut self, partitions: Vec<TopicPartition>) {
         if partitions.is_empty() {
             return;
         }
@@ -231,7 +247,7 @@ impl Consumer {
     }
 
     /// Revokes all partitions before a join (the eager protocol), or because the membership was lost.
-    fn revoke_all(&mut self, lost: bool) {
+    pub(super) fn revoke_all(&mut self, lost: bool) {
         if !self.joined {
             return;
         }

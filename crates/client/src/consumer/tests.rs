@@ -57,6 +57,18 @@ async fn records_are_returned_if_rebalances_are_not_taken() {
 }
 
 #[tokio::test]
+async fn the_classic_protocol_is_used_if_the_broker_has_no_other() {
+    let broker = TestBroker::start();
+    produce(&broker, "a").await;
+    let config = ConsumerConfig { group_protocol: GroupProtocol::Consumer, ..config(Assignor::Range) };
+    let mut consumer = Consumer::new(broker.cluster(), config);
+    consumer.subscribe(vec!["t".to_owned()]).unwrap();
+    assert_eq!(consumer.poll(TIMEOUT).await.unwrap().len(), 1);
+    consumer.close().await;
+    assert_eq!(broker.state().group, ["join", "leave"]);
+}
+
+#[tokio::test]
 async fn poll_without_records_sleeps() {
     let broker = TestBroker::start();
     let mut consumer = consumer(&broker, Assignor::Range);

@@ -2,7 +2,7 @@
 
 use protocol::Str;
 
-use super::{Consumer, Position};
+use super::{Consumer, GroupProtocol, Position};
 use crate::Error;
 
 /// The membership under which a consumer has read its records. With it, the group's coordinator refuses the offsets of
@@ -25,9 +25,15 @@ impl Consumer {
                 "A consumer whose offsets are committed in transactions needs enable.auto.commit=false.";
             return Err(Error::Config(text.to_owned()));
         }
-        // The group's current identity would be wrong. It is empty after the member was removed, and a coordinator
-        // accepts offsets with an empty identity without any check.
-        let member = self.assigned_as.as_ref().filter(|_| self.subscription.is_group());
+        let member = match self.config.group_protocol {
+            // The group's current identity would be wrong. It is empty after the member was removed, and a coordinator
+            // accepts offsets with an empty identity without any check.
+            GroupProtocol::Classic => self.assigned_as.clone(),
+            // The epoch can rise between two polls. The member keeps its partitions then, because only a poll releases
+            // partitions or joins again.
+            GroupProtocol::Consumer => Some(group.identity()).filter(|member| member.generation >= 0),
+        };
+        let member = member.as_ref().filter(|_| self.subscription.is_group());
         Ok(GroupMetadata {
             group_id: group.id.clone(),
             generation: member.map_or(-1, |member| member.generation),

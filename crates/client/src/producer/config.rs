@@ -11,8 +11,11 @@ use crate::properties::{Properties, PropertyReader, invalid, resolved_with_warni
 /// How many replicas must have a record before it counts as sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Acks {
+    /// `acks=0`: the broker does not answer, so records can be lost without an error.
     None,
+    /// `acks=1`: the leader has written the records.
     Leader,
+    /// `acks=all`: all in-sync replicas have the records.
     All,
 }
 
@@ -25,8 +28,10 @@ pub enum Partitioning {
     RoundRobin,
 }
 
+/// The settings of a `Producer`. The defaults are those of Kafka's Java client.
 #[derive(Clone, Debug)]
 pub struct ProducerConfig {
+    /// `acks`: when a record counts as delivered.
     pub acks: Acks,
     /// `batch.size`.
     pub batch_bytes: usize,
@@ -36,14 +41,21 @@ pub struct ProducerConfig {
     pub buffer_bytes_max: usize,
     /// `max.block.ms`: how long `send` waits for metadata and memory.
     pub max_block: Duration,
+    /// `max.request.size`: a larger record is refused.
     pub max_request_bytes: usize,
+    /// `max.in.flight.requests.per.connection`: the most requests that wait for one broker's answer.
     pub max_in_flight: usize,
+    /// `retries`: how often a batch is sent again after a retriable error.
     pub retries: u32,
+    /// `delivery.timeout.ms`: a record fails if it is not acknowledged within this time.
     pub delivery_timeout: Duration,
     /// `request.timeout.ms`, which requests pass to the broker.
     pub request_timeout: Duration,
+    /// `compression.type`, with the level of the codec.
     pub compression: Compression,
+    /// `enable.idempotence`: retries neither duplicate nor reorder records.
     pub idempotence: bool,
+    /// `partitioner.class`: how a record without a partition gets one.
     pub partitioning: Partitioning,
     /// `partitioner.ignore.keys`.
     pub ignore_keys: bool,
@@ -78,6 +90,7 @@ const ACKS: &[(&str, Acks)] =
     &[("all", Acks::All), ("-1", Acks::All), ("0", Acks::None), ("1", Acks::Leader)];
 
 impl ProducerConfig {
+    /// Reads Kafka's producer properties. An invalid value gives `Error::Config`.
     pub fn from_properties(properties: &Properties) -> Result<ProducerConfig, Error> {
         let config = ProducerConfig::read(properties)?;
         if properties.contains_key("transactional.id") {

@@ -164,33 +164,34 @@ fn assignment(topic_partitions: &[TopicAndPartition]) -> String {
 
 fn members(name: &str, group: &Group, verbose: bool) -> Vec<String> {
     let members = &group.members;
-    let group_width = name.chars().count().max(15);
-    let id_width = width(members.iter().map(|one| one.id.as_str()), 15);
-    let with_instance = members.iter().any(|one| one.instance.is_some());
-    let instance_width = width(members.iter().filter_map(|one| one.instance.as_deref()), 17);
-    let host_width = width(members.iter().map(|one| one.host.as_str()), 15);
-    let client_width = width(members.iter().map(|one| one.client.as_str()), 15);
-    let line = |group: &str, id: &str, instance: &str, host: &str, client: &str, rest: [&str; 5]| {
-        let instance = if with_instance { format!(" {instance:instance_width$}") } else { String::new() };
-        let [count, epoch, assigned, target_epoch, target] = rest;
-        let more = format!("{epoch:15} {assigned:20} {target_epoch:15} {target:20}");
-        let more = if verbose { more } else { String::new() };
-        format!(
-            "{group:group_width$} {id:id_width$}{instance} {host:host_width$} {client:client_width$} {count:15} {more}"
-        )
+    let mut lines = vec![String::new(); members.len() + 1];
+    // Appends a column to all lines. A column without a minimum width is not padded.
+    let mut column = |title: &str, minimum: usize, cell: &dyn Fn(&Member) -> String| {
+        let cells: Vec<String> = std::iter::once(title.to_owned()).chain(members.iter().map(cell)).collect();
+        let width = if minimum == 0 { 0 } else { width(cells.iter().map(String::as_str), minimum) };
+        lines.iter_mut().zip(cells).for_each(|(line, cell)| line.push_str(&format!("{cell:width$} ")));
     };
-    let rest = ["#PARTITIONS", "CURRENT-EPOCH", "CURRENT-ASSIGNMENT", "TARGET-EPOCH", "TARGET-ASSIGNMENT"];
-    let head = line("GROUP", "CONSUMER-ID", "GROUP-INSTANCE-ID", "HOST", "CLIENT-ID", rest);
-    let mut lines = vec![format!("\n{head}")];
-    for one in members {
-        let (count, epoch, assigned) =
-            (one.assigned.len().to_string(), or_dash(one.epoch), assignment(&one.assigned));
-        let target_epoch = or_dash(group.epochs.map(|(_, target)| target));
-        let target = one.target.as_ref().map_or_else(|| "-".to_owned(), |target| assignment(target));
-        let instance = one.instance.as_deref().unwrap_or("");
-        let rest = [&count, &epoch, &assigned, &target_epoch, &target].map(String::as_str);
-        lines.push(line(name, &one.id, instance, &one.host, &one.client, rest));
+    column("GROUP", 15, &|_| name.to_owned());
+    column("CONSUMER-ID", 15, &|one| one.id.clone());
+    if members.iter().any(|one| one.instance.is_some()) {
+        column("GROUP-INSTANCE-ID", 17, &|one| one.instance.clone().unwrap_or_default());
     }
+    column("HOST", 15, &|one| one.host.clone());
+    column("CLIENT-ID", 15, &|one| one.client.clone());
+    column("#PARTITIONS", 15, &|one| one.assigned.len().to_string());
+    if verbose {
+        column("CURRENT-EPOCH", 15, &|one| or_dash(one.epoch));
+        column("CURRENT-ASSIGNMENT", 20, &|one| assignment(&one.assigned));
+        column("TARGET-EPOCH", 15, &|_| or_dash(group.epochs.map(|(_, target)| target)));
+        column("TARGET-ASSIGNMENT", 20, &|one| assignment(one.target.as_deref().unwrap_or_default()));
+        let has_member = |upgraded| members.iter().any(|one| one.upgraded == Some(upgraded));
+        if has_member(true) && has_member(false) {
+            column("UPGRADED", 0, &|one| or_dash(one.upgraded));
+        }
+        // Kafka's tool ends only the short lines with a space.
+        lines.iter_mut().for_each(|line| line.truncate(line.len() - 1));
+    }
+    lines.insert(0, String::new());
     lines
 }
 

@@ -31,6 +31,8 @@ pub struct Member {
     pub assigned: Vec<TopicAndPartition>,
     /// The partitions that the member is going to have. None in the classic protocol.
     pub target: Option<Vec<TopicAndPartition>>,
+    /// Whether the member uses the consumer protocol. None in a classic group, and if the broker does not say it.
+    pub upgraded: Option<bool>,
 }
 
 /// Describes a group. Its coordinator is first asked for a group of the consumer protocol, then for a classic group.
@@ -88,6 +90,7 @@ fn consumer(member: &ConsumerMember) -> Member {
         epoch: Some(member.member_epoch),
         assigned: topic_partitions(&member.assignment),
         target: Some(topic_partitions(&member.target_assignment)),
+        upgraded: (member.member_type >= 0).then_some(member.member_type == 1),
     }
 }
 
@@ -109,6 +112,7 @@ fn classic(member: &DescribedGroupMember) -> Member {
         epoch: None,
         assigned: classic_partitions(member),
         target: None,
+        upgraded: None,
     }
 }
 

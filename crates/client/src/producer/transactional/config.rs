@@ -5,6 +5,7 @@ use std::time::Duration;
 use crate::properties::{PropertyReader, resolved};
 use crate::{Acks, Error, ProducerConfig, Properties};
 
+/// The settings of a `TransactionalProducer`.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct TransactionalConfig {
@@ -26,6 +27,7 @@ impl TransactionalConfig {
         }
     }
 
+    /// Reads Kafka's producer properties, which must include `transactional.id`.
     pub fn from_properties(properties: &Properties) -> Result<TransactionalConfig, Error> {
         let producer = ProducerConfig::read(properties)?;
         let mut config = TransactionalConfig { producer, ..TransactionalConfig::new("") };

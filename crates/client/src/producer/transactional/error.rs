@@ -18,8 +18,10 @@ pub struct FatalError(pub Error);
 /// An error inside a transaction.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum TransactionError {
+    /// The program aborts the transaction, and can then repeat it.
     #[error(transparent)]
     Abortable(#[from] AbortableError),
+    /// The program needs a new producer.
     #[error(transparent)]
     Fatal(#[from] FatalError),
 }

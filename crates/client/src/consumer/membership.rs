@@ -1,0 +1,228 @@
+//! One membership in the consumer protocol (KIP-848), from the join until the member leaves or is removed. One task
+//! sends heartbeats, another one looks up topics. They never join again by themselves: the consumer must first give up
+//! its partitions, and then it starts a new membership.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
+use protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
+use protocol::{ApiKey, ErrorCode, Str};
+use tokio::sync::Notify;
+use tokio::time::{sleep, timeout};
+
+use super::PAUSE;
+use super::group::{Group, Identity, millis};
+use super::ownership::{Ownership, PartitionId};
+use super::subscription::Subscription;
+use crate::{Error, retry};
+
+const JOIN_EPOCH: i32 = 0;
+const LEAVE_EPOCH: i32 = -1;
+/// A static member leaves with this epoch. The group keeps its partitions for it until its session expires.
+const STATIC_LEAVE_EPOCH: i32 = -2;
+
+/// The subscription as the coordinator gets it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Topics {
+    names: Vec<String>,
+    /// Empty if the member has no regular expression.
+    regex: String,
+}
+
+/// The parts of a heartbeat that are sent only when they have changed.
+#[derive(Debug, PartialEq, Eq)]
+struct Report {
+    topics: Topics,
+    owned: BTreeSet<PartitionId>,
+}
+
+#[derive(Debug, Default)]
+pub struct State {
+    pub ownership: Ownership,
+    /// None until the topics were looked up.
+    topics: Option<Topics>,
+}
+
+/// Shared by the consumer and the two tasks.
+#[derive(Debug)]
+pub struct Membership {
+    group: Arc<Group>,
+    state: Mutex<State>,
+    lookup_is_due: Notify,
+}
+
+impl Membership {
+    pub fn new(group: Arc<Group>) -> Membership {
+        Membership { group, state: Mutex::default(), lookup_is_due: Notify::new() }
+    }
+
+    pub fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Keeps the subscribed topics and the names of assigned topics up to date, until the task is aborted.
+    pub async fn follow_topics(self: Arc<Self>, subscription: Subscription) {
+        let config = self.group.cluster.config();
+        let mut tries = 0u32;
+        loop {
+            let outcome = self.look_up_topics(&subscription).await;
+            let is_complete = outcome.is_ok() && !self.state().ownership.lacks_names();
+            if let Err(error) = outcome
+                && !error.is_retriable()
+            {
+                self.group.fail(error);
+            }
+            if is_complete {
+                tries = 0;
+                let _ = timeout(config.metadata_max_age.max(PAUSE), self.lookup_is_due.notified()).await;
+            } else {
+                sleep(config.backoff(tries).max(PAUSE)).await;
+                tries = tries.saturating_add(1);
+            }
+        }
+    }
+
+    async fn look_up_topics(&self, subscription: &Subscription) -> Result<(), Error> {
+        let Group { cluster, config, .. } = &*self.group;
+        let mut topics = Topics { names: subscription.topics(cluster, config).await?, regex: String::new() };
+        topics.names.sort();
+        if let Subscription::Regex(regex) = subscription {
+            topics.regex.clone_from(regex);
+            if self.state().ownership.lacks_names() {
+                cluster.refresh(None).await?;
+            }
+        }
+        let known = cluster.metadata().topics.into_iter();
+        let mut state = self.state();
+        state.ownership.on_names(known.map(|(name, topic)| (topic.id, name.into())).collect());
+        if state.topics.replace(topics) != state.topics {
+            self.group.heartbeat_is_due.notify_one();
+        }
+        self.group.changes.notify_one();
+        Ok(())
+    }
+
+    /// Joins, and sends heartbeats until the membership ends.
+    pub async fn run(self: Arc<Self>) {
+        let outcome = self.send_heartbeats().await;
+        self.state().ownership = Ownership::default();
+        self.group.on_membership_lost();
+        if let Err(error) = outcome {
+            self.group.fail(error);
+        }
+        // The coordinator may still have the member. Its partitions would then wait for the session timeout.
+        let _ = self.leave().await;
+    }
+
+    /// Returns without an error if the member can join again.
+    async fn send_heartbeats(&self) -> Result<(), Error> {
+        let group = &self.group;
+        let (mut epoch, mut tries) = (JOIN_EPOCH, 0u32);
+        let mut acknowledged: Option<Report> = None;
+        while let Some(time_left) = group.time_left_to_poll() {
+            let Some(report) = self.report() else {
+                group.heartbeat_is_due.notified().await;
+                continue;
+            };
+            let is_known = acknowledged.take().as_ref() == Some(&report);
+            let error = match self.heartbeat(epoch, (!is_known).then_some(&report)).await {
+                Ok(response) => {
+                    (epoch, tries, acknowledged) = (response.member_epoch, 0, Some(report));
+                    self.on_response(&response);
+                    if self.report() == acknowledged {
+                        let interval = Duration::from_millis(response.heartbeat_interval_ms.max(1) as u64);
+                        let _ = timeout(interval.min(time_left), group.heartbeat_is_due.notified()).await;
+                    }
+                    continue;
+                }
+                Err(error) => error,
+            };
+            match error.code() {
+                Some(ErrorCode::FencedMemberEpoch | ErrorCode::UnknownMemberId) => return Ok(()),
+                // The group has removed the member. After that it was deleted, or it has become a classic group.
+                Some(ErrorCode::GroupIdNotFound) if epoch != JOIN_EPOCH => return Ok(()),
+                // If the response to a join was lost, this member holds the instance id itself. Only then can it leave.
+                Some(ErrorCode::UnreleasedInstanceId) if self.leave().await.is_ok() => {}
+                _ if error.is_retriable() => {}
+                _ => return Err(error),
+            }
+            sleep(group.cluster.config().backoff(tries)).await;
+            tries = tries.saturating_add(1);
+        }
+        (group.cluster.config().warn)(
+            "The consumer leaves its group: it was not polled for max.poll.interval.ms.",
+        );
+        Ok(())
+    }
+
+    fn report(&self) -> Option<Report> {
+        let state = self.state();
+        Some(Report { topics: state.topics.clone()?, owned: state.ownership.owned() })
+    }
+
+    fn on_response(&self, response: &ConsumerGroupHeartbeatResponse) {
+        let member_id = self.group.own_member_id.clone();
+        self.group.on_member_epoch(Identity { member_id, generation: response.member_epoch });
+        let Some(assignment) = &response.assignment else { return };
+        let topics = assignment.topic_partitions.iter();
+        let partitions =
+            topics.flat_map(|topic| topic.partitions.iter().map(|number| (topic.topic_id, *number)));
+        let mut state = self.state();
+        state.ownership.on_assignment(partitions.collect());
+        if state.ownership.lacks_names() {
+            self.lookup_is_due.notify_one();
+        }
+        self.group.changes.notify_one();
+    }
+
+    pub async fn leave(&self) -> Result<(), Error> {
+        let epoch = if self.group.instance_id().is_some() { STATIC_LEAVE_EPOCH } else { LEAVE_EPOCH };
+        let config = self.group.cluster.config();
+        retry::within(config, config.request_timeout, || self.heartbeat(epoch, None)).await.map(drop)
+    }
+
+    async fn heartbeat(
+        &self,
+        member_epoch: i32,
+        report: Option<&Report>,
+    ) -> Result<ConsumerGroupHeartbeatResponse, Error> {
+        let group = &self.group;
+        let connection = group.coordinator().await?;
+        let version = connection.version(ApiKey::ConsumerGroupHeartbeat)?;
+        let mut request = ConsumerGroupHeartbeatRequest {
+            group_id: group.id.clone(),
+            member_id: group.own_member_id.clone(),
+            member_epoch,
+            instance_id: group.instance_id(),
+            ..Default::default()
+        };
+        if let Some(Report { topics, owned }) = report {
+            let config = &group.config;
+            request.rack_id = (!config.client_rack.is_empty()).then(|| Str::from(&config.client_rack));
+            request.rebalance_timeout_ms = millis(config.max_poll_interval);
+            request.server_assignor = config.remote_assignor.as_ref().map(Str::from);
+            request.subscribed_topic_names = Some(topics.names.iter().map(Str::from).collect());
+            // An empty expression removes an earlier one. Version 0 has no such field, so it cannot encode any.
+            let has_regex = version >= 1 || !topics.regex.is_empty();
+            request.subscribed_topic_regex = has_regex.then(|| Str::from(&topics.regex));
+            request.topic_partitions = Some(by_topic(owned));
+        }
+        let response = connection.call_version(&request, version).await?;
+        match response.error_code.into() {
+            ErrorCode::UnsupportedVersion => return Err(Error::Unsupported(ApiKey::ConsumerGroupHeartbeat)),
+            code @ (ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable) => group.on_error(code),
+            _ => {}
+        }
+        Error::check(response.error_code, response.error_message.as_ref()).map(|()| response)
+    }
+}
+
+fn by_topic(partitions: &BTreeSet<PartitionId>) -> Vec<TopicPartitions> {
+    let mut topics: BTreeMap<_, Vec<i32>> = BTreeMap::new();
+    for &(topic_id, number) in partitions {
+        topics.entry(topic_id).or_default().push(number);
+    }
+    topics.into_iter().map(|(topic_id, partitions)| TopicPartitions { topic_id, partitions }).collect()
+}

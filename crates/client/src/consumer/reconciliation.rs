@@ -1,0 +1,144 @@
+//! How `poll` follows the coordinator's assignment in the consumer protocol (KIP-848). Nothing here waits, so the
+//! consumer continues to read the partitions that it keeps, and a cancelled poll loses no step.
+
+use std::sync::Arc;
+
+use protocol::ApiKey;
+use tokio::runtime::Handle;
+use tokio::task::AbortHandle;
+use types::TopicPartition;
+
+use super::group::Group;
+use super::membership::Membership;
+use super::ownership::Step;
+use super::subscription::Subscription;
+use super::{Consumer, GroupProtocol, Position, Rebalance, committable, offsets};
+use crate::Error;
+
+/// A membership with its tasks. They end when this is dropped.
+pub struct RunningMembership {
+    pub shared: Arc<Membership>,
+    heartbeats: AbortHandle,
+    lookups: AbortHandle,
+}
+
+impl RunningMembership {
+    fn start(group: &Arc<Group>, subscription: Subscription) -> RunningMembership {
+        let shared = Arc::new(Membership::new(Arc::clone(group)));
+        let heartbeats = tokio::spawn(Arc::clone(&shared).run()).abort_handle();
+        let lookups = tokio::spawn(Arc::clone(&shared).follow_topics(subscription)).abort_handle();
+        RunningMembership { shared, heartbeats, lookups }
+    }
+
+    fn subscribe(&mut self, subscription: Subscription) {
+        self.lookups.abort();
+        self.lookups = tokio::spawn(Arc::clone(&self.shared).follow_topics(subscription)).abort_handle();
+        self.shared.state().ownership.on_subscription();
+    }
+}
+
+impl Drop for RunningMembership {
+    fn drop(&mut self) {
+        self.heartbeats.abort();
+        self.lookups.abort();
+    }
+}
+
+impl Consumer {
+    /// Joins the group if that is due, and takes the next steps towards the assignment.
+    pub(super) fn reconcile(&mut self, group: &Arc<Group>) -> Result<(), Error> {
+        self.membership.take_if(|running| running.heartbeats.is_finished());
+        if group.take_lost() || self.membership.is_none() {
+            self.lose_partitions();
+        }
+        if let Some(failure) = group.take_failure() {
+            return self.on_failure(group, failure);
+        }
+        if self.rebalances.end_poll() {
+            // The program hears of the last step first, so that it can commit its work or discard it.
+            return Ok(());
+        }
+        let membership = self.current_membership(group);
+        loop {
+            let mut state = membership.state();
+            if state.ownership.is_revoking() {
+                if self.rebalances.end_poll() || self.is_committing() {
+                    return Ok(());
+                }
+                self.revoked.clear();
+                state.ownership.release();
+                group.heartbeat_is_due.notify_one();
+            }
+            match state.ownership.next_step(|topic| self.subscription.may_include(topic)) {
+                Some(Step::Revoke(partitions)) => self.revoke_and_commit(group, partitions),
+                Some(Step::Add(partitions)) => {
+                    self.positions.extend(partitions.iter().map(|one| (one.clone(), Position::default())));
+                    self.rebalances.push(Rebalance::Assigned(partitions));
+                    self.joined = true;
+                }
+                None => return Ok(()),
+            }
+        }
+    }
+
+    /// Starts a membership if none is running, and passes a new subscription on to it.
+    fn current_membership(&mut self, group: &Arc<Group>) -> Arc<Membership> {
+        if std::mem::take(&mut self.subscription_is_new)
+            && let Some(running) = &mut self.membership
+        {
+            running.subscribe(self.subscription.clone());
+        }
+        let running = self.membership.get_or_insert_with(|| {
+            self.runtime = Some(Handle::current());
+            RunningMembership::start(group, self.subscription.clone())
+        });
+        Arc::clone(&running.shared)
+    }
+
+    fn lose_partitions(&mut self) {
+        // A retry of this commit would use the epoch of the next membership. It could then overwrite the offsets of the
+        // member that had the partitions in between.
+        if let Some(commit) = self.committing.take() {
+            commit.abort();
+        }
+        self.revoke_all(true);
+        self.positions.clear();
+        self.revoked.clear();
+    }
+
+    /// Changes to the classic protocol if the cluster has no other one. Returns all other errors.
+    fn on_failure(&mut self, group: &Group, failure: Error) -> Result<(), Error> {
+        let is_unsupported = matches!(failure, Error::Unsupported(ApiKey::ConsumerGroupHeartbeat));
+        if !is_unsupported || matches!(self.subscription, Subscription::Regex(_)) {
+            return Err(failure);
+        }
+        (self.cluster.config().warn)(
+            "The cluster does not support group.protocol=consumer, so the consumer uses the classic protocol.",
+        );
+        self.lose_partitions();
+        self.membership = None;
+        self.config.group_protocol = GroupProtocol::Classic;
+        self.group = Some(Arc::new(Group::new(self.cluster.clone(), self.config.clone(), &group.id)));
+        Ok(())
+    }
+
+    fn revoke_and_commit(&mut self, group: &Arc<Group>, partitions: Vec<TopicPartition>) {
+        self.revoke(partitions);
+        let offsets = committable(&self.revoked);
+        if !self.config.auto_commit || offsets.is_empty() {
+            return;
+        }
+        let (group, earlier) = (Arc::clone(group), self.committing.take());
+        self.committing = Some(tokio::spawn(async move {
+            if let Some(earlier) = earlier {
+                let _ = earlier.await;
+            }
+            let config = group.cluster.config();
+            let outcome = offsets::commit_with_retries(&group, config, &offsets).await;
+            group.changes.notify_one();
+            outcome.inspect_err(|error| {
+                (config.warn)(&format!("Auto-commit of revoked partitions failed: {error}"))
+            })
+        }));
+    }
+}

@@ -1,0 +1,53 @@
+//! The pause that a broker demands of a client that has exceeded a quota (KIP-219). The broker answers at once, and
+//! then reads nothing from the connection for the throttle time. So the client holds its requests back for that time,
+//! and the pause does not count towards their timeouts.
+
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout_at};
+
+/// The end of the latest pause of one connection. Clones share it.
+#[derive(Clone, Debug, Default)]
+pub struct Throttle(watch::Sender<Option<Instant>>);
+
+impl Throttle {
+    pub fn on_response(&self, throttle_time_ms: i32) {
+        if let Ok(ms @ 1..) = u64::try_from(throttle_time_ms) {
+            let end = Some(Instant::now() + Duration::from_millis(ms));
+            self.0.send_modify(|known| *known = end.max(*known));
+        }
+    }
+
+    /// Ends the pause, so that requests on a closed connection fail at once.
+    pub fn lift(&self) {
+        self.0.send_replace(None);
+    }
+
+    fn end(&self) -> Option<Instant> {
+        *self.0.borrow()
+    }
+
+    /// Moves a deadline, so that the broker has the whole `time_limit` after the pause.
+    pub fn postpone(&self, deadline: Instant, time_limit: Duration) -> Instant {
+        self.end().and_then(|end| end.checked_add(time_limit)).map_or(deadline, |later| later.max(deadline))
+    }
+
+    /// Waits until requests may be sent.
+    pub async fn wait(&self) {
+        while let Some(end) = self.end().filter(|end| *end > Instant::now()) {
+            let _ = timeout_at(end, self.0.subscribe().wait_for(Option::is_none)).await;
+        }
+    }
+
+    /// Waits for the future for `time_limit` after the latest pause. Returns None if that time is over.
+    pub async fn timeout<F: Future + Unpin>(&self, time_limit: Duration, mut future: F) -> Option<F::Output> {
+        let mut deadline = Instant::now() + time_limit;
+        loop {
+            if let Ok(output) = timeout_at(deadline, &mut future).await {
+                return Some(output);
+            }
+            deadline = Some(self.postpone(deadline, time_limit)).filter(|later| *later > deadline)?;
+        }
+    }
+}
