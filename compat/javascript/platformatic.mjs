@@ -167,7 +167,9 @@ class Platformatic {
   }
 
   async member (groupId, topic, count) {
-    const settings = { groupId, sessionTimeout: 6000, rebalanceTimeout: 10000, heartbeatInterval: 500 }
+    const settings = process.env.COMPAT_GROUP_PROTOCOL === 'consumer'
+      ? { groupId, groupProtocol: 'consumer' }
+      : { groupId, sessionTimeout: 6000, rebalanceTimeout: 10000, heartbeatInterval: 500 }
     const members = Array.from({ length: Number(count) }, () => this.consumer(settings))
     const committing = new Map()
     let stopping = false

@@ -1,4 +1,5 @@
 """Runs confluent-kafka, a wrapper of librdkafka. The contract is in compat/README.md."""
+import os
 import threading
 
 import confluent_kafka
@@ -204,7 +205,10 @@ class Confluent:
             thread.join()
 
     def one_member(self, group, topic, stopping):
-        consumer = self.consumer(group_id=group, auto_offset_reset="earliest", session_timeout_ms=6000, heartbeat_interval_ms=500)
+        protocol = {"session_timeout_ms": 6000, "heartbeat_interval_ms": 500}
+        if os.environ.get("COMPAT_GROUP_PROTOCOL") == "consumer":
+            protocol = {"group_protocol": "consumer"}
+        consumer = self.consumer(group_id=group, auto_offset_reset="earliest", **protocol)
         consumer.subscribe([topic])
         while not stopping:
             messages = [m for m in consumer.consume(500, 0.2) if not m.error()]

@@ -40,6 +40,7 @@ pub fn test() -> Result<()> {
     cargo(&["xtask", "storage-referee"])?;
     cargo(&["xtask", "metadata-referee"])?;
     cargo(&["build", "--release", "--package", "barnabas"])?;
+    cargo(&["xtask", "library", "--check"])?;
     // real clients test the release binary; only those that install quickly run here
     cargo(&["xtask", "compat"])?;
     // two of these clients test three nodes, and each node is killed while the clients are busy

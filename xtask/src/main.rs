@@ -12,6 +12,7 @@ mod exactly_once;
 mod full;
 mod fuzz;
 mod install;
+mod library;
 mod metadata_referee;
 mod model;
 mod node_log;
@@ -52,6 +53,8 @@ enum Command {
     Fuzz(fuzz::Fuzz),
     /// Test real clients against the release binary, or against Apache Kafka as the control
     Compat(compat::Compat),
+    /// Build the examples of barnabas-client in a separate project, by path and by git, and run them
+    Library(library::Library),
     /// Check Barnabas' logs with Apache Kafka's own tool
     StorageReferee(storage_referee::StorageReferee),
     /// Check that Apache Kafka and Barnabas read each other's metadata logs
@@ -82,6 +85,7 @@ fn main() -> Result<()> {
         Command::Full(full) => full.run(),
         Command::Fuzz(fuzz) => fuzz.run(),
         Command::Compat(compat) => compat.run(),
+        Command::Library(library) => library.run(),
         Command::StorageReferee(referee) => referee.run(),
         Command::MetadataReferee(referee) => referee.run(),
         Command::Model(model) => model.run(),

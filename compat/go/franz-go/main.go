@@ -188,9 +188,13 @@ func (f franz) Flow(topic string, stop <-chan struct{}) (int, error) {
 }
 
 func (f franz) Member(group, topic string, stop <-chan struct{}) error {
-	client, err := f.client(kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.SessionTimeout(6*time.Second),
-		kgo.HeartbeatInterval(500*time.Millisecond), kgo.BlockRebalanceOnPoll())
+	options := []kgo.Opt{kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.SessionTimeout(6 * time.Second),
+		kgo.HeartbeatInterval(500 * time.Millisecond), kgo.BlockRebalanceOnPoll()}
+	if os.Getenv("COMPAT_GROUP_PROTOCOL") == "consumer" {
+		options = append(options, kgo.ServerSideBalancer())
+	}
+	client, err := f.client(options...)
 	if err != nil {
 		return err
 	}

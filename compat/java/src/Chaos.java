@@ -28,6 +28,8 @@ final class Chaos {
     private static final int SEEK_EVERY_MS = 5000;
     private static final int SEEK_BACK = 300;
     private static final int MEMBERS = 2;
+    private static final int VISIT_MS = 15_000;
+    private static final int ABSENCE_MS = 3000;
     private static final String PADDING = "x".repeat(160);
 
     private final String bootstrap;
@@ -47,6 +49,7 @@ final class Chaos {
             case "writer" -> chaos.write(arguments[2], arguments[3], Integer.parseInt(arguments[4]), Integer.parseInt(arguments[5]));
             case "reader" -> chaos.read(arguments[2], Integer.parseInt(arguments[3]));
             case "group" -> chaos.join(arguments[2], arguments[3]);
+            case "mixed-group" -> chaos.joinWithBothProtocols(arguments[2], arguments[3]);
             default -> throw new IllegalArgumentException(arguments[1]);
         }
         chaos.output.flush();
@@ -109,8 +112,11 @@ final class Chaos {
         AtomicInteger outstanding = new AtomicInteger();
         AtomicInteger failed = new AtomicInteger();
         Properties settings = settings("acks", "all", "enable.idempotence", true, "linger.ms", 5, "delivery.timeout.ms", 600_000,
-            "max.block.ms", 600_000);
+            "max.block.ms", 600_000, "client.id", name.substring(0, name.lastIndexOf('.')));
         try (var producer = new KafkaProducer<>(settings, new ByteArraySerializer(), new ByteArraySerializer())) {
+            var throttle = producer.metrics().values().stream()
+                .filter(metric -> metric.metricName().name().equals("produce-throttle-time-max")).findAny().orElseThrow();
+            long longestThrottle = 0;
             while (!stopping && failed.get() == 0) {
                 for (int i = 0; i < rate * TICK_MS / 1000 && outstanding.get() < OUTSTANDING_MAX; i++) {
                     long at = sequence++;
@@ -126,6 +132,11 @@ final class Chaos {
                             say("F", now(), name, partition, at, brief(error));
                         }
                     });
+                }
+                long throttled = ((Double) throttle.metricValue()).longValue();
+                if (throttled > longestThrottle) {
+                    longestThrottle = throttled;
+                    say("T", now(), throttled);
                 }
                 flush();
                 Thread.sleep(TICK_MS);
@@ -204,19 +215,36 @@ final class Chaos {
         List<Thread> threads = new ArrayList<>();
         for (int i = 0; i < MEMBERS; i++) {
             String name = "" + i;
-            Thread thread = new Thread(() -> member(group, topic, name));
+            Thread thread = new Thread(() -> classicMember(group, topic, name));
             thread.start();
             threads.add(thread);
         }
         for (Thread thread : threads) thread.join();
     }
 
-    private void member(String group, String topic, String name) {
-        try (var consumer = consumer("group.id", group, "auto.offset.reset", "earliest", "enable.auto.commit", false,
-            "session.timeout.ms", 10_000, "heartbeat.interval.ms", 1000, "default.api.timeout.ms", 10_000,
-            "partition.assignment.strategy", "org.apache.kafka.clients.consumer.RangeAssignor")) {
+    /** A classic member stays, and a member of the consumer protocol comes and goes. So the group migrates both ways. */
+    private void joinWithBothProtocols(String group, String topic) throws Exception {
+        Thread classic = new Thread(() -> classicMember(group, topic, "classic"));
+        classic.start();
+        while (!stopping) {
+            member(group, topic, "consumer", now() + VISIT_MS, List.of("group.protocol", "consumer"));
+            if (!stopping) Thread.sleep(ABSENCE_MS);
+        }
+        classic.join();
+    }
+
+    private void classicMember(String group, String topic, String name) {
+        member(group, topic, name, Long.MAX_VALUE, List.of("session.timeout.ms", 10_000, "heartbeat.interval.ms", 1000,
+            "partition.assignment.strategy", "org.apache.kafka.clients.consumer.RangeAssignor"));
+    }
+
+    private void member(String group, String topic, String name, long until, List<Object> protocol) {
+        List<Object> settings = new ArrayList<>(protocol);
+        settings.addAll(List.of("group.id", group, "auto.offset.reset", "earliest", "enable.auto.commit", false,
+            "default.api.timeout.ms", 10_000));
+        try (var consumer = consumer(settings.toArray())) {
             consumer.subscribe(List.of(topic), new Assigned(consumer, name));
-            while (!stopping) {
+            while (!stopping && now() < until) {
                 try {
                     turn(consumer, name);
                 } catch (KafkaException e) {
@@ -224,6 +252,9 @@ final class Chaos {
                 }
                 flush();
             }
+        } catch (KafkaException e) {
+            // A member may fail to leave while its coordinator is down. Its session then expires.
+            say("M", now(), name, brief(e));
         }
     }
 

@@ -73,8 +73,10 @@ final class Members {
     }
 
     private void one(String group, String topic) {
-        try (var consumer = checks.consumer("group.id", group, "auto.offset.reset", "earliest", "enable.auto.commit", false,
-            "session.timeout.ms", 6000, "heartbeat.interval.ms", 500)) {
+        List<Object> settings = new ArrayList<>(List.of("group.id", group, "auto.offset.reset", "earliest", "enable.auto.commit", false));
+        if ("consumer".equals(System.getenv("COMPAT_GROUP_PROTOCOL"))) settings.addAll(List.of("group.protocol", "consumer"));
+        else settings.addAll(List.of("session.timeout.ms", 6000, "heartbeat.interval.ms", 500));
+        try (var consumer = checks.consumer(settings.toArray())) {
             consumer.subscribe(List.of(topic));
             while (!stopping) turn(consumer);
         } catch (WakeupException e) {

@@ -232,12 +232,12 @@ impl Client {
     }
 
     fn member(&self, group: &str, topic: &str, stopping: &Arc<AtomicBool>) -> Result<()> {
-        let consumer = self.consumer(&[
-            ("group.id", group),
-            ("auto.offset.reset", "earliest"),
-            ("session.timeout.ms", "6000"),
-            ("heartbeat.interval.ms", "500"),
-        ])?;
+        let mut settings = vec![("group.id", group), ("auto.offset.reset", "earliest")];
+        match std::env::var("COMPAT_GROUP_PROTOCOL").as_deref() {
+            Ok("consumer") => settings.push(("group.protocol", "consumer")),
+            _ => settings.extend([("session.timeout.ms", "6000"), ("heartbeat.interval.ms", "500")]),
+        }
+        let consumer = self.consumer(&settings)?;
         consumer.subscribe(&[topic])?;
         while !stopping.load(Ordering::Relaxed) {
             let mut lines = String::new();

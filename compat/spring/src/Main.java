@@ -1,4 +1,5 @@
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -123,8 +124,10 @@ public final class Main {
     }
 
     private DefaultKafkaConsumerFactory<byte[], byte[]> consumers(String group) {
-        Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap, "group.id", group, "auto.offset.reset", "earliest",
-            "session.timeout.ms", 6000, "heartbeat.interval.ms", 500, "enable.auto.commit", false);
+        Map<String, Object> settings = new HashMap<>(Map.of("bootstrap.servers", bootstrap, "group.id", group, "auto.offset.reset", "earliest",
+            "enable.auto.commit", false));
+        if ("consumer".equals(System.getenv("COMPAT_GROUP_PROTOCOL"))) settings.put("group.protocol", "consumer");
+        else settings.putAll(Map.of("session.timeout.ms", 6000, "heartbeat.interval.ms", 500));
         return new DefaultKafkaConsumerFactory<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer());
     }
 

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use anyhow::Result;
 
 use super::history::{Contents, Event, Name, Producers, read_events};
-use super::workload::Client;
+use super::workload::{Client, MIXED_GROUP};
 
 /// How many violations of one kind are printed in full.
 const PRINTED_MAX: usize = 5;
@@ -21,6 +21,7 @@ pub struct Checker {
     pub read: u64,
     pub commits: u64,
     pub refused_commits: u64,
+    pub longest_throttle_ms: i64,
 }
 
 /// The longest time without an acknowledgement for a writer, and when it began.
@@ -122,6 +123,9 @@ impl Checker {
                     times.push(ms);
                     self.acknowledged_record(writer.topic, partition, offset, name);
                 }
+                Event::Throttled { for_ms } => {
+                    self.longest_throttle_ms = self.longest_throttle_ms.max(for_ms)
+                }
                 Event::Failed { why } => self.violation("refused record", format!("{}: {why}", writer.name)),
                 _ => {}
             }
@@ -196,6 +200,9 @@ impl Checker {
     /// Checks that no member of a group starts or commits below an offset that was committed before its request.
     pub fn group(&mut self, group: &Client, end: &Client) -> Result<()> {
         let mut events = self.events_of(group)?;
+        if group.name == MIXED_GROUP {
+            self.check_both_protocols(&events);
+        }
         events.extend(self.events_of(end)?);
         let mut due: BTreeMap<(String, usize), i64> = BTreeMap::new();
         // for each partition, commits as (acknowledged at, offset) and claims as (requested at, offset, action)
@@ -233,6 +240,15 @@ impl Checker {
             self.check_commits(&group.name, partition, &commits, &claims);
         }
         Ok(())
+    }
+
+    /// The members of the mixed group have the names of their protocols.
+    fn check_both_protocols(&mut self, events: &[Event]) {
+        for protocol in ["classic", "consumer"] {
+            if !events.iter().any(|event| matches!(event, Event::Got { member, .. } if member == protocol)) {
+                self.violation("idle member", format!("{MIXED_GROUP}: the {protocol} member got no record"));
+            }
+        }
     }
 
     /// Compares the offsets at which members start or commit with the commits that were acknowledged before.

@@ -41,6 +41,7 @@ pub enum Event {
     Got { member: String, partition: usize, offset: i64 },
     Committed { asked_ms: i64, partition: usize, offset: i64, ms: i64 },
     Refused,
+    Throttled { for_ms: i64 },
 }
 
 /// Calls `each` for every line of a file, in order.
@@ -87,6 +88,7 @@ fn event(line: &str, producers: &mut Producers) -> Result<Event> {
         "C" => {
             Event::Committed { asked_ms: ms, partition: partition(3)?, offset: number(4)?, ms: number(5)? }
         }
+        "T" => Event::Throttled { for_ms: number(2)? },
         "M" => Event::Refused,
         other => anyhow::bail!("unknown kind of line: {other}"),
     })

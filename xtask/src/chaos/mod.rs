@@ -33,11 +33,13 @@ use checker::Checker;
 use cluster::{Cluster, now_ms};
 use faults::{FaultInjector, FaultPlan, Kind};
 use node::Shape;
-use workload::{Client, Programs, TOPICS, Workload};
+use workload::{Client, Programs, THROTTLED_WRITER, TOPICS, Workload};
 
 const END_LIMIT: Duration = Duration::from_secs(120);
 /// Time before the first fault, so that all nodes and clients are connected.
 const CALM: Duration = Duration::from_secs(5);
+/// A third of what the throttled writer tries to send.
+const QUOTA: &str = "producer_byte_rate=20000";
 const DISK_MIB: u64 = 384;
 const DISK_MIB_A_MINUTE: f64 = 64.0;
 
@@ -169,6 +171,7 @@ impl Chaos {
         create_topics(cluster)?;
         let bootstrap = cluster.bootstrap();
         cluster.heal()?;
+        alter_quota(cluster, ["--add-config", QUOTA])?;
         let ready_ms = now_ms();
         let mut workload = cluster.place(programs, folder, &bootstrap).workload()?;
         std::thread::sleep(CALM);
@@ -184,6 +187,8 @@ impl Chaos {
         let text = format!("the faults are over; all replicas in sync after {:.1} s", healed.as_secs_f64());
         cluster.timeline.note(&text);
         workload.check()?;
+        // Without its quota, the throttled writer sends its last records at once.
+        alter_quota(cluster, ["--delete-config", "producer_byte_rate"])?;
         workload::end(&mut workload.writers, END_LIMIT)?;
         workload::end(&mut workload.readers, END_LIMIT)?;
         workload::end(&mut workload.groups, END_LIMIT)?;
@@ -249,6 +254,13 @@ fn create_topics(cluster: &mut Cluster) -> Result<()> {
     Ok(())
 }
 
+fn alter_quota(cluster: &Cluster, change: [&str; 2]) -> Result<()> {
+    let bootstrap = cluster.bootstrap();
+    let arguments =
+        ["kafka-configs", "--bootstrap-server", &bootstrap, "--alter", "--client", THROTTLED_WRITER];
+    cluster.tool(&[&arguments[..], &change].concat()).map(drop)
+}
+
 /// Checks the output of all clients.
 fn check(workload: &Workload, last: &[Client], committed: &[Client], cluster: &Cluster) -> Result<Checker> {
     let mut checker = Checker::default();
@@ -263,6 +275,10 @@ fn check(workload: &Workload, last: &[Client], committed: &[Client], cluster: &C
             ),
             None => checker.violation("idle writer", writer.name.clone()),
         }
+    }
+    match checker.longest_throttle_ms {
+        0 => checker.violation("quota without effect", format!("{THROTTLED_WRITER} was never throttled")),
+        ms => println!("{THROTTLED_WRITER}: longest throttle time {ms} ms"),
     }
     for reader in &workload.readers {
         checker.reader(reader)?;

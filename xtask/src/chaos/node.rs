@@ -70,6 +70,8 @@ impl Node {
              broker.session.timeout.ms={}\nbroker.heartbeat.interval.ms={}\n\
              default.replication.factor=3\nmin.insync.replicas=2\noffsets.topic.replication.factor=3\n\
              offsets.topic.num.partitions=6\ngroup.initial.rebalance.delay.ms=500\n\
+             group.consumer.session.timeout.ms=10000\ngroup.consumer.min.session.timeout.ms=10000\n\
+             group.consumer.heartbeat.interval.ms=1000\ngroup.consumer.min.heartbeat.interval.ms=1000\n\
              log.segment.bytes=16777216\nlog.retention.ms=-1\nauto.create.topics.enable=false\n",
             self.id,
             controllers.join(","),

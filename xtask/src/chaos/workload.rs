@@ -16,12 +16,18 @@ use crate::shell::root;
 /// Name and partitions of each topic.
 pub const TOPICS: &[(&str, usize)] = &[("letters", 6), ("orders", 3), ("single", 1)];
 
+/// The writer that exceeds its quota. Its name is also its client id.
+pub const THROTTLED_WRITER: &str = "throttled-writer";
+/// The group with members of both protocols. Its name is also the command of its program.
+pub const MIXED_GROUP: &str = "mixed-group";
+
 /// Writers: name, language, index of the topic, records per second.
 const WRITERS: &[(&str, Language, usize, u64)] = &[
     ("java-writer", Language::Java, 0, 500),
     ("python-writer", Language::Python, 1, 400),
     ("go-writer", Language::Go, 2, 500),
     ("go-second", Language::Go, 0, 300),
+    (THROTTLED_WRITER, Language::Java, 2, 300),
 ];
 /// Readers: name, language, index of the topic.
 const READERS: &[(&str, Language, usize)] = &[
@@ -34,6 +40,7 @@ const GROUPS: &[(&str, Language, usize)] = &[
     ("java-group", Language::Java, 2),
     ("python-group", Language::Python, 0),
     ("go-group", Language::Go, 1),
+    (MIXED_GROUP, Language::Java, 0),
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -134,7 +141,8 @@ impl ClientSetup<'_> {
             )?);
         }
         for (name, language, at) in GROUPS {
-            all.groups.push(self.start(name, *language, *at, &["group", name, TOPICS[*at].0])?);
+            let command = if *name == MIXED_GROUP { MIXED_GROUP } else { "group" };
+            all.groups.push(self.start(name, *language, *at, &[command, name, TOPICS[*at].0])?);
         }
         Ok(all)
     }

@@ -13,6 +13,10 @@ const COMMON: &[(&str, &str)] = &[
     ("log.cleaner.backoff.ms", "500"),
     ("log.retention.ms", "-1"),
     ("group.initial.rebalance.delay.ms", "500"),
+    ("group.consumer.session.timeout.ms", "6000"),
+    ("group.consumer.min.session.timeout.ms", "6000"),
+    ("group.consumer.heartbeat.interval.ms", "500"),
+    ("group.consumer.min.heartbeat.interval.ms", "500"),
 ];
 
 pub const THREE: &[(&str, &str)] = &[

@@ -1,24 +1,23 @@
 //! A consumer group with two to eight members, while records flow. Two members join, two more, then four more; two
 //! are killed and four leave. The remaining members must have got every record, and every commit must be kept.
 
-use std::path::Path;
+use std::process::Command;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 
 use super::clients::Program;
 use super::members::Scenario;
+use crate::{install, subject};
 
-/// Runs the scenario. Returns a summary.
-pub fn run(
-    program: &Program,
-    java: &Program,
-    reads_commits: bool,
-    bootstrap: &str,
-    folder: &Path,
-) -> Result<String> {
-    let mut scenario = Scenario::new(program, java, "group", bootstrap, folder)?;
+/// Runs the scenario. `reader` reads the committed offsets at the end. Returns a summary.
+pub fn run(mut scenario: Scenario, reader: &Program, protocol: &str) -> Result<String> {
     let sent = play(&mut scenario)?;
-    scenario.all_committed(if reads_commits { program } else { java })?;
+    scenario.all_committed(reader)?;
+    // Some clients silently use the classic protocol if the broker refuses the other one.
+    let list = ["kafka-groups", "--bootstrap-server", scenario.bootstrap, "--list", "--group-type", protocol];
+    let listed = install::quietly(Command::new(subject::binary()?).args(list))?;
+    let is_listed = listed.split_whitespace().any(|word| word == scenario.group);
+    ensure!(is_listed, "the group has not used the {protocol} protocol");
     Ok(format!("{sent} records, 2 to 8 members, 2 killed, 4 left"))
 }
 

@@ -75,7 +75,7 @@ pub struct Scenario<'a> {
     program: &'a Program,
     pub bootstrap: &'a str,
     pub topic: String,
-    group: String,
+    pub group: String,
     folder: &'a Path,
     pub seen: Seen,
 }

@@ -25,7 +25,7 @@ use checks::Row;
 use clients::{CLIENTS, Client, Program};
 use cluster::Cluster;
 use report::Run;
-use session::Session;
+use session::{Selection, Session};
 
 #[derive(Args)]
 pub struct Compat {
@@ -59,6 +59,9 @@ pub struct Compat {
     /// Only run the checks of transactions and compacted topics
     #[arg(long, conflicts_with = "write")]
     transactions: bool,
+    /// Only run the groups with group.protocol=consumer (KIP-848), which otherwise need --all or --write
+    #[arg(long, conflicts_with_all = ["write", "transactions"])]
+    consumer_protocol: bool,
     /// Only install the clients
     #[arg(long)]
     install: bool,
@@ -108,7 +111,20 @@ impl Compat {
             [] => self.all || client.quick,
             names => client.name == "java" || names.iter().any(|name| name == client.name),
         };
-        Ok(CLIENTS.iter().filter(wanted).collect())
+        Ok(CLIENTS
+            .iter()
+            .filter(wanted)
+            .filter(|client| client.consumer_protocol || !self.consumer_protocol)
+            .collect())
+    }
+
+    fn selection(&self) -> Selection {
+        let others = !self.transactions && !self.consumer_protocol;
+        Selection {
+            transactions: !self.consumer_protocol,
+            consumer_protocol: self.consumer_protocol || (others && (self.all || self.write)),
+            others,
+        }
     }
 
     fn folder(&self) -> PathBuf {
@@ -153,10 +169,10 @@ impl Compat {
         let programs: Vec<Program> =
             programs.iter().map(|program| program.clone().with("COMPAT_REPLICATION", nodes)).collect();
         let mut cluster = Cluster::start(self.subject, &folder, nodes, shards, self.port)?;
-        let session = Session::new(cluster.bootstrap(), &folder, self.transactions);
+        let session = Session::new(cluster.bootstrap(), &folder, self.selection());
         session.play(clients, &programs, self.jobs)?;
         if let Cluster::Several(nodes) = &mut cluster
-            && !self.transactions
+            && self.selection().others
         {
             session.failover(nodes, clients, &programs, self.jobs)?;
         }
@@ -178,7 +194,7 @@ impl Compat {
         for failure in &failures {
             println!("{failure}");
         }
-        if self.subject == Kind::Barnabas && (self.all || self.write) && !self.transactions {
+        if self.subject == Kind::Barnabas && (self.all || self.write) && self.selection().others {
             fs::write(&page, &text)?;
         }
         let checks: usize = runs.iter().map(|run| run.rows.len()).sum();

@@ -15,7 +15,8 @@ const COLUMNS: &[(&str, &str)] = &[
     ("from time", "time"),
     ("Java reads its records", "by-java."),
     ("reads Java's records", "of-java."),
-    ("group", "group"),
+    ("group", "classic-group"),
+    ("KIP-848 group", "consumer-group"),
     ("failover", "failover"),
     ("commit, abort", "commit-abort"),
     ("fencing", "fencing"),
@@ -46,6 +47,7 @@ pub fn document(subject: &str, clients: &[&Client], runs: &[Run], before: &str) 
          client produces and reads\nback 10,000 records with each codec that it has, and every byte is compared; `group` is two \
          to eight members that join, leave and\nare killed while records flow. `compat/README.md` says what each check is. \
          A codec's name stands where a client has not all five.\n\
+         `KIP-848 group` is `group` with `group.protocol=consumer`.\n\
          `compacted` is two cleaned topics, one written in transactions; a client without transactions reads only the `plain` one.\n"
     );
     for (heading, nodes) in [(ONE, 1), (THREE, 3)] {

@@ -9,19 +9,28 @@ use anyhow::{Context, Result, anyhow};
 
 use super::checks::{self, Outcome, Row};
 use super::clients::{Client, Program};
+use super::members::Scenario;
 use super::{failover, group, transactions};
 use crate::quorum_nodes::Nodes;
+
+/// The checks that a session runs.
+#[derive(Clone, Copy)]
+pub struct Selection {
+    pub transactions: bool,
+    pub consumer_protocol: bool,
+    pub others: bool,
+}
 
 pub struct Session<'a> {
     bootstrap: String,
     folder: &'a Path,
-    only_transactions: bool,
+    selection: Selection,
     rows: Mutex<Vec<Row>>,
 }
 
 impl<'a> Session<'a> {
-    pub fn new(bootstrap: String, folder: &'a Path, only_transactions: bool) -> Session<'a> {
-        Session { bootstrap, folder, only_transactions, rows: Mutex::new(Vec::new()) }
+    pub fn new(bootstrap: String, folder: &'a Path, selection: Selection) -> Session<'a> {
+        Session { bootstrap, folder, selection, rows: Mutex::new(Vec::new()) }
     }
 
     pub fn rows(self) -> Result<Vec<Row>> {
@@ -34,7 +43,9 @@ impl<'a> Session<'a> {
         let java = programs.first().context("no Java")?;
         let pairs: Vec<(&Client, &Program)> = clients.iter().copied().zip(programs).collect();
         let (first, others) = pairs.split_first().context("no clients")?;
-        transactions::prepare_compacted(java, &self.bootstrap, self.folder)?;
+        if self.selection.transactions {
+            transactions::prepare_compacted(java, &self.bootstrap, self.folder)?;
+        }
         self.client(first.0, first.1, java)?;
         let waiting = Mutex::new(others.iter());
         thread::scope(|scope| {
@@ -56,8 +67,14 @@ impl<'a> Session<'a> {
 
     fn client(&self, client: &Client, program: &Program, java: &Program) -> Result<()> {
         let start = Instant::now();
-        let mut rows = transactions::run(client, program, &self.bootstrap, self.folder)?;
-        if !self.only_transactions {
+        let mut rows = Vec::new();
+        if self.selection.transactions {
+            rows.extend(transactions::run(client, program, &self.bootstrap, self.folder)?);
+        }
+        if self.selection.consumer_protocol && client.consumer_protocol {
+            rows.push(self.group(client, program, java, "consumer"));
+        }
+        if self.selection.others {
             rows.extend(self.other_checks(client, program, java)?);
         }
         let failed = rows.iter().filter(|row| row.outcome == Outcome::Fail).count();
@@ -79,17 +96,19 @@ impl<'a> Session<'a> {
                 reads.into_iter().map(|row| Row { check: kind_of_read(&row.check, "of-java"), ..row }),
             );
         }
-        rows.push(self.group(client, program, java));
+        rows.push(self.group(client, program, java, "classic"));
         Ok(rows)
     }
 
-    fn group(&self, client: &Client, program: &Program, java: &Program) -> Row {
-        let (client_name, check) = (client.name.to_owned(), "group".to_owned());
-        let (outcome, detail) =
-            match group::run(program, java, client.reads_commits, &self.bootstrap, self.folder) {
-                Ok(detail) => (Outcome::Ok, detail),
-                Err(error) => (Outcome::Fail, format!("{error:#}")),
-            };
+    fn group(&self, client: &Client, program: &Program, java: &Program, protocol: &str) -> Row {
+        let (client_name, check) = (client.name.to_owned(), format!("{protocol}-group"));
+        let program = program.clone().with("COMPAT_GROUP_PROTOCOL", protocol);
+        let reader = if client.reads_commits { &program } else { java };
+        let scenario = Scenario::new(&program, java, &check, &self.bootstrap, self.folder);
+        let (outcome, detail) = match scenario.and_then(|scenario| group::run(scenario, reader, protocol)) {
+            Ok(detail) => (Outcome::Ok, detail),
+            Err(error) => (Outcome::Fail, format!("{error:#}")),
+        };
         Row { client: client_name, check, outcome, detail }
     }
 

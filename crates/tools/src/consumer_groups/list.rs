@@ -58,7 +58,7 @@ pub async fn run(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
         }
         return Ok(());
     }
-    let width = groups.iter().map(|group| group.group_id.chars().count()).max().unwrap_or(0).max(25);
+    let width = groups.iter().map(|group| group.group_id.chars().count()).max().unwrap_or(0).max(15) + 10;
     let line = |id: &str, kind: &str, state: &str| {
         let mut cells = vec![format!("{id:width$}")];
         cells.extend(with_type.then(|| format!("{kind:20}")));
