@@ -5,6 +5,8 @@
 mod defaults;
 mod environment;
 mod explain;
+mod flags;
+mod likely_mistakes;
 mod resolve_values;
 
 use std::collections::BTreeMap;
@@ -36,6 +38,8 @@ pub enum ValueSource {
     File(PathBuf, usize),
     Environment(String),
     Override,
+    /// `--port` or `--data`.
+    Flag(&'static str),
     /// The built-in configuration of a node that is started without a file.
     Default,
 }
@@ -48,6 +52,7 @@ impl ValueSource {
             ValueSource::File(..) => 1,
             ValueSource::Environment(_) => 2,
             ValueSource::Override => 3,
+            ValueSource::Flag(_) => 4,
         }
     }
 }
@@ -58,6 +63,7 @@ impl fmt::Display for ValueSource {
             ValueSource::File(path, line) => write!(f, "{}:{line}", path.display()),
             ValueSource::Environment(name) => write!(f, "environment variable {name}"),
             ValueSource::Override => write!(f, "--override"),
+            ValueSource::Flag(name) => write!(f, "{name}"),
             ValueSource::Default => write!(f, "default configuration"),
         }
     }
@@ -172,15 +178,24 @@ impl ConfigurationValues {
     /// Refuses a configuration for a Kafka that needs ZooKeeper (before version 4), and one of ZooKeeper itself.
     fn refuse_zookeeper(&self) -> Result<(), Invalid> {
         let is_given = |key: &str| self.values.contains_key(key);
-        match ["zookeeper.connect", "clientPort", "dataDir"].into_iter().find(|key| is_given(key)) {
-            Some(key) if !is_given("process.roles") => {
-                let message = "ZooKeeper is no longer supported. Set process.roles, node.id, controller.listener.names \
-                               and controller.quorum.bootstrap.servers as in config/server.properties, or start without \
-                               a file";
-                Err(self.invalid(key, format!("{key}: {message}")))
-            }
-            _ => Ok(()),
+        if is_given("process.roles") {
+            return Ok(());
         }
+        if is_given("zookeeper.connect") {
+            let message = "zookeeper.connect: ZooKeeper is no longer supported. Set process.roles, node.id, \
+                           controller.listener.names and controller.quorum.bootstrap.servers as in \
+                           config/server.properties, or start without a file";
+            return Err(self.invalid("zookeeper.connect", message.to_owned()));
+        }
+        if is_given("clientPort") || is_given("dataDir") || self.source.ends_with("zookeeper.properties") {
+            let message = format!(
+                "this file is for ZooKeeper, and there is no ZooKeeper any more: the nodes store the cluster's metadata \
+                 themselves. Start a node with server.properties instead, or without a file: {} server",
+                crate::example_commands::program()
+            );
+            return Err(Invalid { place: self.source.clone(), message });
+        }
+        Ok(())
     }
 
     /// The source that the error names if the values with these names contradict each other. The source with the
@@ -199,17 +214,28 @@ impl ConfigurationValues {
     /// Returns warnings of one line each, about unknown names, settings that have no effect, and valid values that are
     /// probably a mistake.
     pub fn warnings(&self) -> Vec<String> {
+        // The error about ZooKeeper says it all. Its settings would only be listed as unknown.
+        if self.refuse_zookeeper().is_err() {
+            return Vec::new();
+        }
         let unknown = unknown_names(&self.values()).into_iter().map(|(name, meant)| {
             let place = self.values.get(&name).map_or_else(String::new, |(_, place)| place.to_string());
             let hint = meant.map_or_else(String::new, |meant| format!(" (did you mean {meant}?)"));
             format!("{place}: unknown configuration {name}{hint}")
         });
         let checked = StaticConfig::parse(&self.values()).ok();
-        let heartbeats = checked.and_then(|config| config.heartbeat_warning());
+        let heartbeats = checked.as_ref().and_then(|config| config.heartbeat_warning());
         let place = self.place_text(Some(HEARTBEAT_INTERVAL));
         let heartbeats = heartbeats.map(|text| format!("{place}: {text}"));
         let read_warnings = self.read_warnings.iter().cloned();
-        read_warnings.chain(unknown).chain(self.without_effect()).chain(heartbeats).collect()
+        let mistakes =
+            checked.iter().flat_map(|config| [self.stale_addresses(config), self.too_many_replicas(config)]);
+        read_warnings
+            .chain(unknown)
+            .chain(self.without_effect())
+            .chain(heartbeats)
+            .chain(mistakes.flatten())
+            .collect()
     }
 
     /// Warnings about settings without effect, one line for each reason. Values of the built-in configuration are

@@ -10,6 +10,7 @@ use metadata::configs::StaticConfig;
 use platform::FileSystem;
 
 use crate::directories::{is_formatted, paths};
+use crate::example_commands::{program, quoted};
 use crate::mounts::MountFiles;
 
 const FORMAT_ON_START: &str = "barnabas.format.on.start";
@@ -110,8 +111,9 @@ fn format_command(config: &StaticConfig, file: &str) -> String {
     // controller.
     let has_dynamic_quorum = config.roles.controller && config.voters.is_empty();
     let option = if has_dynamic_quorum { " --standalone" } else { "" };
+    let (tool, file) = (format!("{} kafka-storage", program()), quoted(Path::new(file)));
     if is_only_controller(config) {
-        return format!("kafka-storage format -t \"$(kafka-storage random-uuid)\" -c {file}{option}");
+        return format!("{tool} format -t \"$({tool} random-uuid)\" -c {file}{option}");
     }
     let joining = match has_dynamic_quorum {
         true => {
@@ -120,8 +122,8 @@ fn format_command(config: &StaticConfig, file: &str) -> String {
         false => "",
     };
     format!(
-        "kafka-storage format -t \"$ID\" -c {file}{option}. The ID is the same for all nodes of the cluster. Make it \
-         once: ID=$(kafka-storage random-uuid){joining}"
+        "{tool} format -t \"$ID\" -c {file}{option}. The ID is the same for all nodes of the cluster. Make it \
+         once: ID=$({tool} random-uuid){joining}"
     )
 }
 

@@ -9,6 +9,7 @@ mod dial;
 mod directories;
 mod disk;
 mod dynamic_listeners;
+pub mod example_commands;
 mod first_start;
 pub mod format;
 mod frames;

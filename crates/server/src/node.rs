@@ -1,6 +1,6 @@
 //! Creates and runs a node from its configuration.
 
-use std::io::Write;
+use std::io::{ErrorKind, IsTerminal, Write};
 use std::net::{SocketAddr, TcpListener, ToSocketAddrs};
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use broker::{Directories, Shard, ShardLogs, ShardOptions};
 use metadata::configs::StaticConfig;
 use platform::{FileSystem, OsFileSystem, Random, Time};
 use quorum::{Quorum, QuorumOptions};
-use storage::LogDirectory;
+use storage::{LogDirectory, OpenError};
 
 use crate::acceptor::{Acceptor, ConnectionOwner, ListenerOptions};
 use crate::clock::Clock;
@@ -60,9 +60,10 @@ pub fn run(given: &ConfigurationValues) -> Result<ProcessEnd> {
     open_files::raise();
     let limits = Arc::new(ConnectionLimits::default());
     limits.set(connection_bounds(&config)?);
-    let listeners = Listeners::bind(&config, &limits)?;
+    let listeners = Listeners::bind(&config, &limits).map_err(advise_second_node)?;
     require_formatting(&config, given.file_name(), &*file_system, &MountFiles::of_system())?;
-    let opened = directories::open(&config, &file_system, &mut random, clock.now())?;
+    let opened =
+        directories::open(&config, &file_system, &mut random, clock.now()).map_err(advise_second_node)?;
     let formatted = opened.formatted;
     let config = Arc::new(config);
     let options = ActorOptions {
@@ -94,6 +95,20 @@ pub fn run(given: &ConfigurationValues) -> Result<ProcessEnd> {
         announce(&config, &Announcement { addresses, formatted, http_address, shards: shard_count });
     })?;
     Ok(end)
+}
+
+/// Adds the flags for a second node to an error about a port or a directory that is in use.
+fn advise_second_node(error: anyhow::Error) -> anyhow::Error {
+    if error.downcast_ref::<std::io::Error>().is_some_and(|error| error.kind() == ErrorKind::AddrInUse) {
+        return anyhow::anyhow!(
+            "{error:#}. Stop the program that has this port, or choose another with --port PORT (a single node also \
+             uses PORT+1). A second node needs its own --data DIR too"
+        );
+    }
+    match error.downcast_ref() {
+        Some(OpenError::Locked { .. }) => anyhow::anyhow!("{error:#} A second node needs its own --data DIR"),
+        _ => error,
+    }
 }
 
 fn seed() -> Result<u64> {
@@ -250,12 +265,12 @@ impl Actors {
 }
 
 /// Writes a warning to stderr. Nothing happens if stderr is closed.
-fn warn(text: &str) {
+pub fn warn(text: &str) {
     let _ = writeln!(std::io::stderr(), "barnabas: warning: {text}");
 }
 
-/// Binds the listener for metrics. If the port of the default configuration is in use, the node only warns and
-/// starts without metrics.
+/// Binds the listener for metrics. If the port of the default configuration is in use, as for a second node, the
+/// system chooses a port. The start prints it.
 fn bind_metrics_listener(config: &StaticConfig, given: &ConfigurationValues) -> Result<Option<TcpListener>> {
     let address = config.str("barnabas.metrics.listener").unwrap_or_default();
     if address.is_empty() {
@@ -263,9 +278,9 @@ fn bind_metrics_listener(config: &StaticConfig, given: &ConfigurationValues) -> 
     }
     match TcpListener::bind(address) {
         Ok(listener) => Ok(Some(listener)),
-        Err(error) if given.place("barnabas.metrics.listener") == Some(&ValueSource::Default) => {
-            warn(&format!("metrics are not served: cannot listen on {address}: {error}"));
-            Ok(None)
+        Err(_) if given.place("barnabas.metrics.listener") == Some(&ValueSource::Default) => {
+            let bound = TcpListener::bind("127.0.0.1:0");
+            Ok(bound.inspect_err(|error| warn(&format!("metrics are not served: {error}"))).ok())
         }
         Err(error) => Err(error).with_context(|| format!("barnabas.metrics.listener={address}")),
     }
@@ -300,11 +315,15 @@ fn announce(config: &StaticConfig, announcement: &Announcement<'_>) {
         text += &format!("  metrics   http://{address}/metrics\n");
     }
     if let Some(first) = announcement.addresses.first() {
-        text += &format!(
-            "  try       bin/kafka-topics.sh --create --topic quickstart-events --bootstrap-server localhost:{}\n\
-             \x20 stop      Ctrl-C\n",
-            first.port()
-        );
+        let server = if first.ip().is_unspecified() {
+            format!("localhost:{}", first.port())
+        } else {
+            first.to_string()
+        };
+        text += &crate::example_commands::first_steps(&server);
+    }
+    if std::io::stdout().is_terminal() {
+        text += "  stop      Ctrl-C\n";
     }
     // The node serves even if stdout is closed.
     let _ = std::io::stdout().write_all(text.as_bytes());

@@ -5,24 +5,25 @@ use std::path::Path;
 
 use super::{ConfigurationValues, ValueSource};
 
-const LISTENERS: &str = "listeners";
-const ADVERTISED: &str = "advertised.listeners";
+pub const LISTENERS: &str = "listeners";
+pub const ADVERTISED: &str = "advertised.listeners";
 const CONTROLLER_NAMES: &str = "controller.listener.names";
-const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
+pub const VOTERS: &str = "controller.quorum.voters";
+pub const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
 const ROLES: &str = "process.roles";
 const CLIENTS: &str = "PLAINTEXT://localhost:9092";
 
 /// One entry of `listeners`.
 #[derive(Clone, Copy, Debug)]
-struct Address<'a> {
-    name: &'a str,
+pub struct Address<'a> {
+    pub name: &'a str,
     /// An IPv6 address is in brackets.
     host: &'a str,
-    port: u16,
+    pub port: u16,
 }
 
 impl<'a> Address<'a> {
-    fn parse(text: &'a str) -> Option<Address<'a>> {
+    pub fn parse(text: &'a str) -> Option<Address<'a>> {
         let (name, address) = text.trim().split_once("://")?;
         let (host, port) = address.rsplit_once(':')?;
         Some(Address { name, host, port: port.parse().ok()? })
@@ -59,6 +60,9 @@ impl ConfigurationValues {
             ("transaction.state.log.min.isr", "1"),
             ("share.coordinator.state.topic.replication.factor", "1"),
             ("share.coordinator.state.topic.min.isr", "1"),
+            // The first consumer gets its records at once, instead of waiting for more members.
+            ("group.initial.rebalance.delay.ms", "0"),
+            ("group.streams.initial.rebalance.delay.ms", "0"),
             ("barnabas.metrics.listener", "127.0.0.1:9464"),
         ] {
             given.set_default(key, value.to_owned());

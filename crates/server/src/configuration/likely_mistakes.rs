@@ -1,0 +1,117 @@
+//! Warnings about valid values with which a node starts, but probably cannot serve its clients.
+
+use std::net::IpAddr;
+
+use metadata::configs::StaticConfig;
+
+use super::defaults::{ADVERTISED, BOOTSTRAP_SERVERS, LISTENERS, VOTERS};
+use super::{ConfigurationValues, ValueSource};
+use crate::first_start::is_only_controller;
+
+/// The replication factors, each with what fails if there are fewer brokers. The minimums of in-sync replicas are not
+/// listed, because a partition never requires more replicas than it has.
+const FACTORS: [(&str, &str); 3] = [
+    ("offsets.topic.replication.factor", "consumer groups"),
+    ("transaction.state.log.replication.factor", "transactions"),
+    ("default.replication.factor", "new topics without a factor of their own"),
+];
+
+impl ConfigurationValues {
+    /// Warns a single node of replication factors above 1. This is no error, because other brokers may join later.
+    pub(super) fn too_many_replicas(&self, config: &StaticConfig) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for (key, users) in FACTORS {
+            let factor = config.i64(key);
+            if factor > 1 && config.roles.broker && is_only_controller(config) {
+                let default = if config.is_given(key) { "" } else { " by default" };
+                warnings.push(format!(
+                    "{}: {key} is {factor}{default}, so {users} need {factor} brokers. For a single node, set it to 1",
+                    self.place_text(Some(key))
+                ));
+            }
+        }
+        warnings
+    }
+
+    /// Warns of settings that name this node with a port that `listeners` does not have. This is no error, because the
+    /// port may be forwarded.
+    pub(super) fn stale_addresses(&self, config: &StaticConfig) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for (key, name, host, port) in own_addresses(config) {
+            let Some(listener) = config.listeners.iter().find(|one| one.name == name) else { continue };
+            let is_local = host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
+            let rank = |key| self.place(key).map(ValueSource::rank);
+            // Containers advertise other ports on purpose, and they set them in the environment.
+            let is_left_behind = rank(key) < rank(LISTENERS)
+                || is_local && matches!(self.place(key), Some(ValueSource::File(..)));
+            if is_left_behind && port != listener.port && port != 0 && listener.port != 0 {
+                let purpose = if key == BOOTSTRAP_SERVERS { "another controller's" } else { "forwarded" };
+                warnings.push(format!(
+                    "{}: {key} still names port {port}, but {LISTENERS} has {name} on port {}. Change it too, unless \
+                     port {port} is {purpose}",
+                    self.place_text(Some(key)),
+                    listener.port
+                ));
+            }
+        }
+        warnings
+    }
+}
+
+/// The addresses that probably mean this node: the setting, the name of the listener, the host and the port.
+fn own_addresses(config: &StaticConfig) -> Vec<(&'static str, &str, &str, u16)> {
+    let advertised = config.advertised_listeners.iter().chain(&config.advertised_controller_listeners);
+    let mut all: Vec<_> = advertised.map(|one| (ADVERTISED, &*one.name, &*one.host, one.port)).collect();
+    let Some(name) = config.controller_listener_names.first() else { return all };
+    if let Some(voter) = config.voters.iter().find(|voter| voter.id == config.node_id) {
+        all.push((VOTERS, name, &voter.host, voter.port));
+    }
+    if let [(host, port)] = config.bootstrap_servers.as_slice() {
+        all.push((BOOTSTRAP_SERVERS, name, host, *port));
+    }
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+
+    fn check(line: &str, overrides: &[&str], expected: &[&str]) {
+        let text = format!(
+            "process.roles=broker,controller\nnode.id=1\ncontroller.listener.names=C\nlisteners=PLAINTEXT://:1,C://:2\n\
+             controller.quorum.voters=1@localhost:2\noffsets.topic.replication.factor=1\n{line}"
+        );
+        let mut given = ConfigurationValues::file(Path::new("f"), text.as_bytes()).unwrap();
+        overrides.iter().for_each(|text| given.add_override(text).unwrap());
+        given.check().unwrap();
+        let warnings = given.warnings();
+        assert_eq!(warnings.len(), expected.len(), "{warnings:?}");
+        assert!(warnings.iter().zip(expected).all(|(text, start)| text.starts_with(start)), "{warnings:?}");
+    }
+
+    const ONE: &str = "transaction.state.log.replication.factor=1";
+
+    #[test]
+    fn a_single_node_is_warned_of_more_than_one_replica() {
+        check(ONE, &[], &[]);
+        check("", &[], &["f: transaction.state.log.replication.factor is 3 by default, so transactions"]);
+        check("default.replication.factor=2", &[ONE], &["f:7: default.replication.factor is 2, so"]);
+        check(ONE, &["offsets.topic.replication.factor=2"], &["--override: offsets.topic.replication"]);
+        check("controller.quorum.voters=1@localhost:2,2@localhost:4", &[], &[]);
+    }
+
+    #[test]
+    fn a_setting_with_the_old_port_is_named() {
+        const OTHER_PORT: &str = "advertised.listeners=PLAINTEXT://localhost:7";
+        check(
+            ONE,
+            &["listeners=PLAINTEXT://:7,C://:8"],
+            &["f:5: controller.quorum.voters still names port 2"],
+        );
+        check(OTHER_PORT, &[ONE], &["f:7: advertised.listeners still names port 7"]);
+        check(ONE, &[OTHER_PORT], &[]);
+        check("advertised.listeners=PLAINTEXT://proxy:443", &[ONE], &[]);
+    }
+}

@@ -1,0 +1,33 @@
+//! The commands that messages suggest. A user can paste them into a shell, wherever the binary is installed.
+
+use std::path::Path;
+
+/// The word that starts this program: `barnabas` if the shell finds this binary under that name, or else its path.
+pub fn program() -> String {
+    const NAME: &str = "barnabas";
+    let Ok(own) = std::env::current_exe() else { return NAME.to_owned() };
+    let folders = std::env::var_os("PATH").unwrap_or_default();
+    let found = std::env::split_paths(&folders).map(|folder| folder.join(NAME)).find(|path| path.is_file());
+    let is_own = found.is_some_and(|path| path.canonicalize().is_ok_and(|path| path == own));
+    if is_own { NAME.to_owned() } else { quoted(&own) }
+}
+
+/// A path as one word of a shell's command line.
+pub fn quoted(path: &Path) -> String {
+    let text = path.display().to_string();
+    let is_plain = text.chars().all(|c| c.is_ascii_alphanumeric() || "/._-+".contains(c));
+    if is_plain { text } else { format!("'{}'", text.replace('\'', r"'\''")) }
+}
+
+/// Three lines that create a topic, write a record and read it. `server` is the `host:port` of a broker.
+pub fn first_steps(server: &str) -> String {
+    let program = program();
+    // A shell would take the brackets of an IPv6 address for a pattern.
+    let quote = if server.contains('[') { "'" } else { "" };
+    let server = format!("--bootstrap-server {quote}{server}{quote}");
+    format!(
+        "  try       {program} topics create quickstart-events --if-not-exists {server}\n\
+         \x20           echo hello | {program} console-producer --topic quickstart-events {server}\n\
+         \x20           {program} console-consumer --topic quickstart-events --from-beginning {server}\n"
+    )
+}
