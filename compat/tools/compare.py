@@ -84,6 +84,10 @@ def settled(text, names, said=False):
     text = re.sub(r'\d+ ms ago', 'N ms ago', text)
     text = re.sub(r'\b1[6-9]\d{11}\b', 'TIME', text)
     text = re.sub(r'\.+ Enable debug logging for additional detail\.', '.', text)
+    # after a misspelled word, our tools add a hint and print no usage
+    text, hints = re.subn(r' \((did you mean \S+\?|see --help)\)', '', text)
+    if hints and ': error: ' in text:
+        text = 'usage:\n' + text
     lines = []
     for line in text.split('\n'):
         if HELP.match(line) and lines or line.startswith('usage:'):

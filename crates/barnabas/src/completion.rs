@@ -3,10 +3,15 @@
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-use tools::completion::{Command, script};
+use tools::completion::{Command, candidates, script};
+
+use crate::{arguments, cluster, node, stop, storage};
+
+const SHELLS: [&str; 3] = ["bash", "fish", "zsh"];
 
 const HELP: &str = "\
-Prints a script that lets a shell complete the commands of barnabas and their options.
+Prints a script that lets a shell complete commands, options and their values. The names of topics and groups come
+from the --bootstrap-server on the command line, or else from localhost:9092.
 
 Usage: barnabas completion bash|zsh|fish
 
@@ -23,12 +28,17 @@ pub fn run(arguments: &[OsString]) -> ExitCode {
             print!("{HELP}");
             ExitCode::SUCCESS
         }
-        [shell] => match script(shell, &own()) {
+        // The scripts call this with the words up to the cursor.
+        [separator, line @ ..] if separator == "--" => {
+            candidates(line, &own()).iter().for_each(|word| println!("{word}"));
+            ExitCode::SUCCESS
+        }
+        [shell] => match script(shell) {
             Some(text) => {
                 print!("{text}");
                 ExitCode::SUCCESS
             }
-            None => refuse(&format!("unsupported shell '{shell}': choose bash, zsh or fish")),
+            None => refuse(&format!("unsupported shell '{shell}' {}", tools::spelling::hint(shell, SHELLS))),
         },
         _ => refuse("name one shell: bash, zsh or fish"),
     }
@@ -39,31 +49,27 @@ fn refuse(text: &str) -> ExitCode {
     ExitCode::from(2)
 }
 
+/// The subcommands and flags of a command that clap parses.
+pub fn of_clap<T: clap::CommandFactory>(name: &str) -> Command {
+    let root = T::command();
+    Command {
+        name: name.to_owned(),
+        subcommands: root.get_subcommands().map(|command| command.get_name().to_owned()).collect(),
+        options: root.get_subcommands().chain([&root]).flat_map(arguments::flags).collect(),
+    }
+}
+
 /// The commands that are not tools of Kafka.
-fn own() -> [Command; 8] {
-    [
-        Command::new("server", &[], &["--daemon", "--help", "--override"]),
-        Command::new("check-config", &[], &["--help", "--override"]),
-        Command::new("server-stop", &[], &["--help", "--node-id", "--process-role"]),
-        Command::new(
-            "storage",
-            &["feature-dependencies", "format", "info", "random-uuid", "version-mapping"],
-            &[
-                "--cluster-id",
-                "--config",
-                "--feature",
-                "--help",
-                "--ignore-formatted",
-                "--release-version",
-                "--standalone",
-            ],
-        ),
-        Command::new(
-            "cluster",
-            &["start", "status", "stop"],
-            &["--bootstrap-server", "--folder", "--json", "--node", "--nodes", "--port", "--watch"],
-        ),
-        Command::new("completion", &["bash", "fish", "zsh"], &["--help"]),
+pub fn own() -> Vec<Command> {
+    vec![
+        of_clap::<node::Start>("server"),
+        of_clap::<node::Start>("server-start"),
+        of_clap::<node::Check>("check-config"),
+        of_clap::<stop::Arguments>("server-stop"),
+        of_clap::<cluster::Arguments>("cluster"),
+        Command::new("storage", &storage::COMMANDS, &storage::flags()),
+        Command::new("run-class", &[], &["--help"]),
+        Command::new("completion", &SHELLS, &["--help"]),
         Command::new("version", &[], &[]),
         Command::new("help", &[], &[]),
     ]

@@ -1,20 +1,24 @@
-//! `-daemon`: starts the same command again, detached from the terminal.
+//! Starts a node in the background, for `-daemon` and for `barnabas cluster start`.
 
 use std::ffi::OsString;
-use std::fs::OpenOptions;
-use std::io;
 use std::os::unix::process::CommandExt;
-use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
 
-/// Starts this program again with the arguments and returns at once. The output goes to `LOG_DIR` (or
-/// `logs`).
-pub fn start(arguments: &[OsString]) -> io::Result<u32> {
-    let folder = std::env::var_os("LOG_DIR").map_or_else(|| PathBuf::from("logs"), PathBuf::from);
-    std::fs::create_dir_all(&folder)?;
-    let log = OpenOptions::new().create(true).append(true).open(folder.join("kafkaServer.out"))?;
+use anyhow::{Context, Result};
+
+/// The log file that Kafka's `-daemon` uses.
+pub fn default_log() -> PathBuf {
+    std::env::var_os("LOG_DIR").map_or_else(|| PathBuf::from("logs"), PathBuf::from).join("kafkaServer.out")
+}
+
+/// Starts `barnabas server` with the arguments, detached from the terminal, and returns at once.
+pub fn start(arguments: &[OsString], log: &Path) -> Result<Child> {
+    // The node has no place to report that it cannot open its log, so this process tries it first.
+    crate::log_file::open(log).with_context(|| format!("cannot write to {}", log.display()))?;
     let mut command = Command::new(std::env::current_exe()?);
-    command.arg("server").args(arguments).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
+    command.arg("server").arg("--log-file").arg(std::path::absolute(log)?).args(arguments);
+    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     // SAFETY: setsid is async-signal-safe and nothing else runs between fork and exec
     unsafe {
         command.pre_exec(|| {
@@ -22,5 +26,5 @@ pub fn start(arguments: &[OsString]) -> io::Result<u32> {
             Ok(())
         });
     }
-    Ok(command.spawn()?.id())
+    Ok(command.spawn()?)
 }

@@ -6,11 +6,15 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitCode;
 
+mod arguments;
 mod cluster;
 mod completion;
 mod daemon;
+mod log_file;
+mod missing_tools;
 mod names;
 mod node;
+mod run_class;
 mod stop;
 mod storage;
 mod zookeeper;
@@ -47,14 +51,11 @@ fn main() -> ExitCode {
         called.to_owned()
     } else {
         arguments.remove(0);
-        match arguments.first() {
-            // without arguments, as after a plain `cargo run --release`, a node is started
-            None => {
-                arguments = vec!["barnabas server".into()];
-                "server".to_owned()
-            }
-            Some(first) => first.to_string_lossy().into_owned(),
+        // Without a command, as after a plain `cargo run --release`, a node is started.
+        if arguments.first().is_none_or(|first| names::is_server_flag(&first.to_string_lossy())) {
+            arguments.insert(0, "server".into());
         }
+        command_name(&arguments[0])
     };
     run(&name, arguments)
 }
@@ -71,6 +72,7 @@ fn run(name: &str, mut arguments: Vec<OsString>) -> ExitCode {
             node::start(arguments)
         }
         "check-config" => node::check_config(arguments),
+        "run-class" => run_class::run(&arguments[1..]),
         "server-stop" => stop::run(arguments),
         "storage" => storage::run(arguments.get(1..).unwrap_or_default()),
         "completion" => completion::run(arguments.get(1..).unwrap_or_default()),
@@ -84,14 +86,47 @@ fn run(name: &str, mut arguments: Vec<OsString>) -> ExitCode {
             println!("barnabas {}", env!("CARGO_PKG_VERSION"));
             ExitCode::SUCCESS
         }
+        "help" if arguments.len() > 1 => help(arguments.split_off(1)),
         "-h" | "--help" | "help" => {
             print!("{}", names::HELP);
             ExitCode::SUCCESS
         }
         // A tool does not get its own name as an argument.
-        _ => tools::run(name, arguments.split_off(1)).unwrap_or_else(|| {
-            eprintln!("barnabas: unknown command '{name}'. To list all commands: barnabas --help");
-            ExitCode::from(2)
-        }),
+        _ => tools::run(name, arguments.split_off(1)).unwrap_or_else(|| refuse(name)),
     }
+}
+
+fn command_name(word: &OsString) -> String {
+    let word = word.to_string_lossy();
+    word.strip_suffix(".sh").unwrap_or(&word).to_owned()
+}
+
+/// `barnabas help COMMAND [VERB]`. `arguments` start with the command.
+fn help(mut arguments: Vec<OsString>) -> ExitCode {
+    let name = command_name(&arguments[0]);
+    // Flags are dropped. One of them could take `--help` as its value, and the command would then run.
+    let verb = arguments.drain(1..).next().filter(|word| !word.to_string_lossy().starts_with('-'));
+    arguments.extend(verb.into_iter().chain(["--help".into()]));
+    if let Some(text) = tools::help(&name) {
+        print!("{text}");
+        return ExitCode::SUCCESS;
+    }
+    run(&name, arguments)
+}
+
+/// Says in one line why there is no command of this name.
+fn refuse(name: &str) -> ExitCode {
+    if let Some(text) = missing_tools::explain(name) {
+        eprintln!("{text}");
+        return ExitCode::FAILURE;
+    }
+    let (prefix, short) = name.strip_prefix("kafka-").map_or(("", name), |short| ("kafka-", short));
+    let known = tools::completion::command_names(&completion::own());
+    let hint = match tools::spelling::closest(short, known.iter().map(String::as_str)) {
+        _ if name.ends_with(".properties") => format!("did you mean barnabas server {name}?"),
+        Some(meant) => format!("did you mean {prefix}{meant}?"),
+        None => "see barnabas --help".to_owned(),
+    };
+    eprintln!("barnabas: unknown command '{name}' ({hint})");
+    ExitCode::from(2)
 }

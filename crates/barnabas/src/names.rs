@@ -8,6 +8,7 @@ Usage: barnabas [COMMAND] [ARGUMENTS]
 Run a node:
   server [FILE] [--override KEY=VALUE]...   starts a node. Without FILE, it listens on 127.0.0.1:9092 and
                                             keeps its data in the user's data folder, as plain `barnabas` does
+         [--port PORT] [--data DIR]         another port and another folder, as a second node needs
   check-config FILE                         checks a properties file without starting a node
   server-stop                               shuts down the nodes on this machine
   storage random-uuid|info|format           describes and formats log directories
@@ -19,13 +20,14 @@ Try a cluster of several nodes on this machine:
 Short forms for topics and groups:
   topics list|create|describe|alter|delete  for example: barnabas topics create orders --partitions 3
   groups list|describe|reset|delete
-                                            list and describe accept --json, for programs
 
 Short forms for replicas:
   leaders elect                             elects the preferred leader of every partition
   reassignments list|generate|execute|verify|cancel
                                             for example: barnabas reassignments execute plan.json
   quorum describe|replicas                  describes the leader and the replicas of the metadata log
+
+Short forms that list or describe accept --json, for programs.
 
 Kafka's tools, with the same options (the prefix kafka- is optional):
   kafka-topics  kafka-configs  kafka-consumer-groups  kafka-groups  kafka-get-offsets  kafka-delete-records
@@ -34,6 +36,7 @@ Kafka's tools, with the same options (the prefix kafka- is optional):
   kafka-metadata-shell  kafka-replica-verification  kafka-transactions
   kafka-broker-api-versions  kafka-producer-perf-test
   kafka-consumer-perf-test  kafka-e2e-latency  kafka-verifiable-producer  kafka-verifiable-consumer
+  kafka-run-class
 
 Shell completion:
   completion bash|zsh|fish                  prints a completion script, see: barnabas completion --help
@@ -42,11 +45,20 @@ Every command has --help. `bin/kafka-topics.sh` and the like are these commands 
 
 Examples:
   barnabas                                                    runs a single node in the foreground
+  barnabas --port 19092 --data second                         runs a second one
+  barnabas help topics                                        the verbs of a command
   barnabas server config/server.properties                    Kafka's own file, unchanged
   barnabas check-config config/server.properties
 ";
 
 /// Whether the program was started under the name of one of Kafka's scripts.
 pub fn is_tool(name: &str) -> bool {
-    name.starts_with("kafka-") || name.starts_with("zookeeper-")
+    name.starts_with("kafka-")
+        || name.starts_with("zookeeper-")
+        || crate::missing_tools::names().any(|tool| tool == name)
+}
+
+/// Whether a first argument is a flag for `barnabas server`, as in `barnabas --port 19092`.
+pub fn is_server_flag(word: &str) -> bool {
+    word.starts_with('-') && !matches!(word, "-h" | "--help" | "-V" | "--version")
 }

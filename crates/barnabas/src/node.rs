@@ -1,32 +1,56 @@
 //! `barnabas server`, which runs a node, and `barnabas check-config`.
 
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::fs::File;
+use std::io::Write;
+use std::os::fd::AsFd;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use anyhow::Context;
 use clap::Parser;
 use server::configuration::ConfigurationValues;
 use server::process::ProcessEnd;
 use server::start_check::{self, Startable};
 
+use crate::{daemon, log_file};
+
 /// Starts a node in the foreground. Ctrl-C, SIGTERM or SIGHUP shuts it down cleanly.
 #[derive(Parser)]
 #[command(after_help = "Examples:
   barnabas server
-  barnabas server --override listeners=PLAINTEXT://127.0.0.1:19092
+  barnabas server --port 19092 --data second
   barnabas server config/server.properties
   barnabas server config/server.properties --override log.dirs=/data --override num.partitions=3
 
 Environment: KAFKA_LOG_DIRS sets log.dirs, BARNABAS_SHARDS sets barnabas.shards, and so on. BARNABAS_LOG=info logs more.")]
-struct Start {
+#[command(version, group = clap::ArgGroup::new("to_file").multiple(true))]
+pub struct Start {
     /// A properties file, as for Kafka. Without one, a single node starts on 127.0.0.1:9092
     file: Option<PathBuf>,
+    #[command(flatten)]
+    overrides: Overrides,
+    /// Runs in the background. The default log file is $LOG_DIR/kafkaServer.out
+    #[arg(long, group = "to_file")]
+    daemon: bool,
+    /// Writes the output to this file, which is rotated when it is full and at midnight UTC
+    #[arg(long, value_name = "FILE", group = "to_file", overrides_with = "log_file")]
+    log_file: Option<PathBuf>,
+    #[command(flatten)]
+    log_limits: log_file::Limits,
+}
+
+#[derive(clap::Args)]
+struct Overrides {
+    /// The port for clients. The controller of a single node takes the next port
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
+    port: Option<u16>,
+    /// The directory for the node's data (log.dirs)
+    #[arg(long, value_name = "DIR")]
+    data: Option<String>,
     /// Overrides a value of the file; can be repeated
     #[arg(long = "override", value_name = "KEY=VALUE")]
-    overrides: Vec<String>,
-    /// Run in the background, with the output in $LOG_DIR/kafkaServer.out
-    #[arg(long)]
-    daemon: bool,
+    values: Vec<String>,
 }
 
 /// Checks a properties file for errors and unknown names. Exit code 1 if a node would not start with it.
@@ -34,43 +58,48 @@ struct Start {
 #[command(after_help = "Examples:
   barnabas check-config config/server.properties
   barnabas check-config config/server.properties --override num.partitions=3")]
-struct Check {
+pub struct Check {
     /// The properties file
     file: PathBuf,
-    /// Overrides a value of the file; can be repeated
-    #[arg(long = "override", value_name = "KEY=VALUE")]
-    overrides: Vec<String>,
+    #[command(flatten)]
+    overrides: Overrides,
 }
 
 pub fn start(arguments: Vec<OsString>) -> ExitCode {
     // Kafka's script accepts -daemon with one dash, and clap does not.
-    let arguments =
-        arguments.into_iter().map(|word| if word == "-daemon" { "--daemon".into() } else { word });
-    let Start { file, overrides, daemon } = Start::parse_from(arguments);
-    if daemon {
-        let again: Vec<OsString> = file
-            .iter()
-            .map(|file| file.clone().into_os_string())
-            .chain(overrides.iter().flat_map(|text| ["--override".into(), OsString::from(text)]))
-            .collect();
-        return match crate::daemon::start(&again) {
-            Ok(_) => ExitCode::SUCCESS,
-            Err(error) => fail(&error.to_string()),
-        };
-    }
-    let given = match given(file.as_ref(), &overrides) {
-        Ok(given) => given,
-        Err(message) => return fail(&message),
+    let mut arguments: Vec<OsString> =
+        arguments.into_iter().map(|word| if word == "-daemon" { "--daemon".into() } else { word }).collect();
+    let start: Start = crate::arguments::parse(arguments.clone());
+    let outcome = if start.daemon {
+        arguments.retain(|word| word != "--daemon");
+        let log = start.log_file.unwrap_or_else(daemon::default_log);
+        daemon::start(&arguments[1..], &log).map(drop)
+    } else if let Some(path) = &start.log_file {
+        run_with_log_file(&start, path)
+    } else {
+        run(&start)
     };
-    match server::node::run(&given) {
-        Ok(ProcessEnd::Stopped) => ExitCode::SUCCESS,
-        Ok(ProcessEnd::Failed(reason)) => fail(&reason),
-        Err(error) => fail(&format!("{error:#}")),
+    outcome.map_or_else(|error| fail(&format!("{error:#}")), |()| ExitCode::SUCCESS)
+}
+
+fn run(start: &Start) -> anyhow::Result<()> {
+    let given = given(start.file.as_ref(), &start.overrides).map_err(anyhow::Error::msg)?;
+    match server::node::run(&given)? {
+        ProcessEnd::Stopped => Ok(()),
+        ProcessEnd::Failed(reason) => anyhow::bail!(reason),
     }
 }
 
+/// The error that ends the node also goes to the original standard error, so that a failed start is not silent.
+fn run_with_log_file(start: &Start, path: &Path) -> anyhow::Result<()> {
+    let mut original = File::from(std::io::stderr().as_fd().try_clone_to_owned()?);
+    log_file::redirect_output(path, start.log_limits)
+        .with_context(|| format!("cannot write to {}", path.display()))?;
+    run(start).inspect_err(|error| drop(writeln!(original, "barnabas: {error:#}")))
+}
+
 pub fn check_config(arguments: Vec<OsString>) -> ExitCode {
-    let Check { file, overrides } = Check::parse_from(arguments);
+    let Check { file, overrides } = crate::arguments::parse(arguments);
     let given = match given(Some(&file), &overrides) {
         Ok(given) => given,
         Err(message) => return fail(&message),
@@ -102,7 +131,7 @@ fn describe(file: &str, startable: &Startable) -> String {
     format!("{warnings}{file}: {verdict}")
 }
 
-fn given(file: Option<&PathBuf>, overrides: &[String]) -> Result<ConfigurationValues, String> {
+fn given(file: Option<&PathBuf>, overrides: &Overrides) -> Result<ConfigurationValues, String> {
     let mut given = match file {
         Some(path) => {
             let bytes = std::fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?;
@@ -111,10 +140,16 @@ fn given(file: Option<&PathBuf>, overrides: &[String]) -> Result<ConfigurationVa
         None => ConfigurationValues::standard(&data_folder()),
     };
     given.add_environment(std::env::vars());
-    for text in overrides {
+    for text in &overrides.values {
         given.add_override(text).map_err(|error| error.to_string())?;
     }
+    if let Some(folder) = &overrides.data {
+        given.set_data(folder).map_err(|error| error.to_string())?;
+    }
     given.resolve().map_err(|error| error.to_string())?;
+    if let Some(port) = overrides.port {
+        given.set_port(port).map_err(|error| error.to_string())?;
+    }
     Ok(given)
 }
 

@@ -15,7 +15,7 @@ use rustix::process::{Pid, Signal, kill_process};
   kafka-server-stop.sh
   kafka-server-stop.sh --node-id 1"
 )]
-struct Arguments {
+pub struct Arguments {
     /// Only nodes whose properties file has this node.id
     #[arg(long, value_name = "ID")]
     node_id: Option<i32>,
@@ -25,7 +25,7 @@ struct Arguments {
 }
 
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
-    let arguments = Arguments::parse_from(arguments);
+    let arguments: Arguments = crate::arguments::parse(arguments);
     let selected = nodes().into_iter().filter(|(pid, line)| is_selected(*pid, line, &arguments));
     let nodes: Vec<i32> = selected.map(|(pid, _)| pid).collect();
     if nodes.is_empty() {
@@ -78,9 +78,10 @@ fn nodes() -> Vec<(i32, Vec<String>)> {
 
 fn is_node(words: &[String]) -> bool {
     let Some(program) = words.first().and_then(|word| word.rsplit('/').next()) else { return false };
-    let first = words.get(1).map_or("", String::as_str);
+    let first = words.get(1).map_or("", |word| word.trim_end_matches(".sh"));
     program.starts_with("kafka-server-start")
         || program == "barnabas" && matches!(first, "" | "server" | "kafka-server-start" | "server-start")
+        || program == "barnabas" && crate::names::is_server_flag(first)
 }
 
 #[cfg(test)]
@@ -88,6 +89,19 @@ mod tests {
     use std::process::{Command, Stdio};
 
     use super::*;
+
+    #[test]
+    fn nodes_are_recognized_by_their_command_lines() {
+        for (line, expected) in [
+            ("/bin/barnabas --port 19092", true),
+            ("barnabas kafka-server-start.sh f", true),
+            ("barnabas --help", false),
+            ("barnabas topics list", false),
+            ("other --port 19092", false),
+        ] {
+            assert_eq!(is_node(&line.split(' ').map(String::from).collect::<Vec<_>>()), expected, "{line}");
+        }
+    }
 
     #[test]
     fn properties_file_is_found_from_the_directory_of_the_node() {

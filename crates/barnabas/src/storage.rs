@@ -9,7 +9,7 @@ use server::configuration::ConfigurationValues;
 use server::format::{self, FirstVoters, Wanted};
 
 const PROGRAM: &str = "kafka-storage";
-const COMMANDS: &str = "'info', 'format', 'version-mapping', 'feature-dependencies', 'random-uuid'";
+pub const COMMANDS: [&str; 5] = ["info", "format", "version-mapping", "feature-dependencies", "random-uuid"];
 
 const HELP: &str = "\
 usage: kafka-storage [-h] {info,format,version-mapping,feature-dependencies,random-uuid} ...
@@ -49,6 +49,11 @@ const OPTIONS: &[(&str, &str, bool)] = &[
     ("--no-initial-controllers", "-N", false),
 ];
 
+/// The long names of the options.
+pub fn flags() -> Vec<&'static str> {
+    OPTIONS.iter().map(|(long, ..)| *long).chain(["--help"]).collect()
+}
+
 pub fn run(arguments: &[OsString]) -> ExitCode {
     let words: Vec<String> = arguments.iter().map(|word| word.to_string_lossy().into_owned()).collect();
     if words.iter().any(|word| word == "-h" || word == "--help") {
@@ -62,10 +67,10 @@ pub fn run(arguments: &[OsString]) -> ExitCode {
             return ExitCode::SUCCESS;
         }
         "info" | "format" | "version-mapping" | "feature-dependencies" => Words::parse(rest),
-        other => Err(format!("invalid choice: '{other}' (choose from {COMMANDS})")),
+        other => Err(tools::spelling::invalid_choice(other, &COMMANDS)),
     };
     match outcome {
-        Err(message) => refuse(&message),
+        Err(message) => fail(&format!("{PROGRAM}: error: {message}")),
         Ok(words) if command == "info" => info(&words),
         Ok(words) if command == "version-mapping" => {
             exit_code(tools::print_version_mapping(words.one("--release-version")))
@@ -110,7 +115,7 @@ impl Words {
             };
             let option = OPTIONS.iter().find(|(long, short, _)| *long == name || *short == name);
             let Some((long, short, takes_value)) = option else {
-                return Err(format!("unrecognized arguments: '{word}'"));
+                return Err(tools::spelling::unrecognized(word, flags()));
             };
             let value = match (takes_value, inline) {
                 (false, _) => String::new(),

@@ -4,7 +4,9 @@ use std::process::ExitCode;
 
 pub fn run() -> ExitCode {
     println!(
-        "Nothing to start or stop: the nodes store the cluster's metadata themselves, without ZooKeeper."
+        "Nothing to start or stop: there is no ZooKeeper any more, the nodes store the cluster's metadata themselves. \
+         Skip this step. To start a node: {} server",
+        server::example_commands::program()
     );
     ExitCode::SUCCESS
 }

@@ -100,7 +100,11 @@ pub fn parse_and_run(
         println!("{}", help(line));
         return ExitCode::SUCCESS;
     }
-    match Arguments::parse(line.arguments, arguments).and_then(|arguments| run(&arguments)) {
+    let parsed = Arguments::parse(line.arguments, arguments);
+    if let Err(ToolExit::Error(text)) = &parsed {
+        return error_line(line.program, text);
+    }
+    match parsed.and_then(|arguments| run(&arguments)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(ToolExit::Usage(text)) => usage_error(line.program, &usage(line), &text),
         Err(stop) => stop.report(String::new),
@@ -109,9 +113,17 @@ pub fn parse_and_run(
 
 /// Prints the usage, and then the error in the command line. kafka-features prints only the error.
 pub fn usage_error(program: &str, usage: &str, text: &str) -> ExitCode {
+    if program != "kafka-features" {
+        eprintln!("{usage}");
+    }
+    error_line(program, text)
+}
+
+/// Prints an error in the command line without the usage, as a misspelled word needs no more.
+pub fn error_line(program: &str, text: &str) -> ExitCode {
     match program {
         "kafka-features" => eprintln!("Command line error: {text}. Type --help for help."),
-        _ => eprintln!("{usage}\n{program}: error: {text}"),
+        _ => eprintln!("{program}: error: {text}"),
     }
     ExitCode::FAILURE
 }
@@ -219,7 +231,7 @@ fn find<'a>(table: &'a [Argument], name: &str, whole: &str) -> Result<&'a Argume
     let candidates: Vec<&Argument> = table.iter().filter(is_abbreviated).collect();
     match candidates.as_slice() {
         [one] => Ok(one),
-        [] => Err(ToolExit::usage(format!("unrecognized arguments: '{whole}'"))),
+        [] => Err(ToolExit::Error(crate::spelling::unrecognized(whole, table.iter().map(|one| one.name)))),
         several => {
             let names: Vec<&str> = several.iter().map(|argument| argument.name).collect();
             Err(ToolExit::usage(format!("ambiguous option: {name} could match {}", names.join(", "))))
@@ -317,12 +329,13 @@ mod tests {
         for (line, words) in [
             ("--acks 1", "argument --topic is required"),
             ("--topic", "argument --topic: expected one argument"),
-            ("--topic t --nope", "unrecognized arguments: '--nope'"),
             ("--topic t --num 1", "ambiguous option: --num could match --num-records, --num-headers"),
             ("--topic t --acks 5", "argument --acks: invalid choice: '5' (choose from {0,1,-1})"),
         ] {
             assert_eq!(parse(line).unwrap_err(), ToolExit::usage(words), "{line}");
         }
+        let words = "unrecognized arguments: '--akcs' (did you mean --acks?)";
+        assert_eq!(parse("--topic t --akcs").unwrap_err(), ToolExit::error(words));
         let parsed = parse("--topic t --num-records x --verbose").unwrap();
         let words = "argument --num-records: could not convert 'x' to Long (For input string: \"x\")";
         assert_eq!(parsed.long("--num-records").unwrap_err(), ToolExit::usage(words));

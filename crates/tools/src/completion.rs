@@ -1,8 +1,8 @@
-//! Completion scripts for `barnabas` and for the names of Kafka's tools, one for each supported shell.
+//! Shell completion. The script of a shell passes the words up to the cursor to the binary, and `candidates` answers.
 
-use std::fmt::Write;
+mod values;
 
-use crate::{TOOLS, ToolArguments, short_forms};
+use crate::{flags, short_forms};
 
 /// A command with its subcommands and its options; options include their dashes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -17,106 +17,89 @@ impl Command {
         let owned = |subcommands: &[&str]| subcommands.iter().map(|word| (*word).to_owned()).collect();
         Command { name: name.to_owned(), subcommands: owned(subcommands), options: owned(options) }
     }
-
-    fn all(&self) -> String {
-        let all: Vec<&str> = self.subcommands.iter().chain(&self.options).map(String::as_str).collect();
-        all.join(" ")
-    }
 }
 
-/// Every tool by its name without `kafka-`, with the verbs of its short forms.
-fn tools() -> Vec<Command> {
-    let mut all = Vec::new();
-    for (name, _, line) in TOOLS {
-        let mut one = Command::new(name, &short_forms::verbs(name), &["--help"]);
-        match line {
-            ToolArguments::Options(line) => {
-                one.options.extend(line.options.iter().map(|option| format!("--{}", option.name)));
-                one.options.push("--version".to_owned());
-            }
-            ToolArguments::Arguments(line) => {
-                one.options.extend(line.arguments.iter().map(|argument| argument.name.to_owned()));
-            }
-            ToolArguments::Subcommands(commands) => {
-                one.subcommands.extend(commands.iter().map(|command| command.name.to_owned()));
-                let arguments = commands.iter().flat_map(|command| command.line.arguments);
-                one.options.extend(arguments.map(|argument| argument.name.to_owned()));
-            }
-        }
-        if crate::json::NOUNS.contains(name) {
-            one.options.push("--json".to_owned());
-        }
-        one.options.sort_unstable();
-        one.options.dedup();
-        all.push(one);
-    }
-    // Nouns of short forms that are not also the name of a tool.
-    for noun in short_forms::nouns().into_iter().filter(|noun| TOOLS.iter().all(|(name, ..)| name != noun)) {
-        all.push(Command::new(noun, &short_forms::verbs(noun), &["--bootstrap-server", "--help"]));
-    }
-    all
-}
-
-/// The completion script for a shell, or None if the shell is not supported. `own` holds the commands of `barnabas`
-/// that are not tools of Kafka.
-pub fn script(shell: &str, own: &[Command]) -> Option<String> {
-    let mut all = own.to_vec();
-    for tool in tools() {
-        match all.iter_mut().find(|one| one.name == tool.name) {
-            Some(one) => {
-                one.subcommands.extend(tool.subcommands);
-                one.options.extend(tool.options);
-                one.options.sort_unstable();
-                one.options.dedup();
-            }
-            None => all.push(tool),
-        }
-    }
-    all.sort_by(|a, b| a.name.cmp(&b.name));
-    Some(match shell {
-        "bash" => bash(&all),
-        "zsh" => format!("#compdef barnabas\nautoload -U +X bashcompinit && bashcompinit\n{}", bash(&all)),
-        "fish" => fish(&all),
+/// The completion script for a shell, or None if the shell is not supported.
+pub fn script(shell: &str) -> Option<String> {
+    let script = match shell {
+        "bash" => include_str!("completion/script.bash"),
+        "zsh" => include_str!("completion/script.zsh"),
+        "fish" => include_str!("completion/script.fish"),
         _ => return None,
-    })
+    };
+    let tools = crate::names().chain(["server-start", "server-stop", "storage"]);
+    let tools: Vec<String> = tools.map(|name| format!("kafka-{name} kafka-{name}.sh")).collect();
+    Some(script.replace("@COMMANDS@", &format!("barnabas {}", tools.join(" "))))
 }
 
-fn bash(all: &[Command]) -> String {
-    let names: Vec<&str> = all.iter().map(|one| one.name.as_str()).collect();
-    let mut out = String::from(
-        "_barnabas() {\n  local word=${COMP_WORDS[COMP_CWORD]} command=${COMP_WORDS[0]##*/} words\n  command=${command%.sh}\n  \
-         if [ \"$command\" = barnabas ]; then\n    if [ \"$COMP_CWORD\" -le 1 ]; then command=; else command=${COMP_WORDS[1]}; fi\n  \
-         fi\n  case ${command#kafka-} in\n",
-    );
-    let _ = writeln!(out, "    '') words='{}' ;;", names.join(" "));
-    for one in all {
-        let _ = writeln!(out, "    {}) words='{}' ;;", one.name, one.all());
-    }
-    out.push_str("    *) words= ;;\n  esac\n  COMPREPLY=($(compgen -W \"$words\" -- \"$word\"))\n}\n");
-    let tools: Vec<String> =
-        TOOLS.iter().flat_map(|(name, ..)| [format!("kafka-{name}"), format!("kafka-{name}.sh")]).collect();
-    let _ = writeln!(out, "complete -o default -F _barnabas barnabas {}", tools.join(" "));
-    out
+/// The names of all commands. `own` holds the commands of `barnabas` that are not in this crate.
+pub fn command_names(own: &[Command]) -> Vec<String> {
+    let others = short_forms::nouns().into_iter().chain(crate::names()).map(String::from);
+    own.iter().map(|command| command.name.clone()).chain(others).collect()
 }
 
-fn fish(all: &[Command]) -> String {
-    let mut out = String::new();
-    for one in all {
-        let name = &one.name;
-        let _ = writeln!(out, "complete -c barnabas -n __fish_use_subcommand -a {name}");
-        let seen = format!("__fish_seen_subcommand_from {name} kafka-{name}");
-        if !one.subcommands.is_empty() {
-            let _ = writeln!(out, "complete -c barnabas -n '{seen}' -a '{}'", one.subcommands.join(" "));
+/// The words that can replace the last word of `line`, sorted. The first word is the program. If there are none, the
+/// shell offers files.
+pub fn candidates(line: &[String], own: &[Command]) -> Vec<String> {
+    let [program, words @ .., typed] = line else { return Vec::new() };
+    let program = program.rsplit('/').next().unwrap_or(program);
+    let words = match words {
+        [first, rest @ ..] if first == "help" => rest,
+        words => words,
+    };
+    let mut found = match words.split_first() {
+        _ if program.starts_with("kafka-") => of_command(program, words, typed, own),
+        _ if words.first().unwrap_or(typed).starts_with('-') => of_command("server", words, typed, own),
+        Some((command, rest)) => of_command(command, rest, typed, own),
+        None if typed.starts_with('k') => crate::names().map(|name| format!("kafka-{name}")).collect(),
+        None => command_names(own),
+    };
+    // The name of a group can contain control characters, which must not reach the terminal.
+    found.retain(|word| word.starts_with(typed) && !word.contains(char::is_control));
+    found.sort_unstable();
+    found.dedup();
+    found
+}
+
+/// `words` are the arguments between the command and the word that is being typed.
+fn of_command(called: &str, words: &[String], typed: &str, own: &[Command]) -> Vec<String> {
+    let called = called.trim_end_matches(".sh");
+    let name = called.trim_start_matches("kafka-");
+    let own = own.iter().find(|command| command.name == name && called != "kafka-cluster");
+    let form = short_forms::find(name, words);
+    let tool = form.map_or(name, |form| form.tool);
+    let flags = form.map_or_else(|| flags::of_tool(tool, words), short_forms::Form::all_flags);
+    let find = |name: &str| flags.iter().find(|flag| flag.name == name);
+    let values = |flag: &str, typed: &str| match find(flag).map(|flag| flag.choices) {
+        Some(choices @ [_, ..]) => choices.iter().map(|word| (*word).to_owned()).collect(),
+        _ => values::of_flag(tool, flag, words, typed),
+    };
+    if typed.starts_with('-') {
+        if let Some((flag, start)) = typed.split_once('=') {
+            return values(flag, start).iter().map(|value| format!("{flag}={value}")).collect();
         }
-        for option in &one.options {
-            let option = option.trim_start_matches('-');
-            let _ = writeln!(out, "complete -c barnabas -n '{seen}' -l {option}");
-            if TOOLS.iter().any(|(tool, ..)| tool == name) {
-                let _ = writeln!(out, "complete -c kafka-{name} -c kafka-{name}.sh -l {option}");
-            }
-        }
+        let own = own.into_iter().flat_map(|command| command.options.clone());
+        return flags.iter().map(|flag| flag.name.clone()).chain(own).chain(["--help".to_owned()]).collect();
     }
-    out
+    if let Some(last) = words.last()
+        && last.starts_with("--")
+        && !last.contains('=')
+        && find(last).is_none_or(|flag| flag.takes_value)
+    {
+        return values(last, typed);
+    }
+    if let Some(form) = form {
+        let needs_existing_name = form.verb != "create" && form.name_index(&words[1..]).is_none();
+        return form
+            .name_flag()
+            .filter(|_| needs_existing_name)
+            .map_or_else(Vec::new, |flag| values(flag, typed));
+    }
+    let short = if words.is_empty() { short_forms::verbs(name) } else { Vec::new() };
+    let mut verbs: Vec<String> =
+        short.into_iter().chain(crate::subcommand_names(name)).map(String::from).collect();
+    verbs.extend(own.into_iter().flat_map(|command| command.subcommands.clone()));
+    if verbs.iter().any(|verb| words.contains(verb)) { Vec::new() } else { verbs }
 }
 
 #[cfg(test)]
@@ -124,24 +107,31 @@ mod tests {
     use super::*;
 
     #[test]
-    fn scripts_complete_commands_and_their_options() {
+    fn commands_verbs_flags_and_values_are_completed() {
         let own = [Command::new("server", &[], &["--override"])];
-        let bash = script("bash", &own).unwrap();
-        for line in [
-            "    server) words='--override' ;;",
-            "complete -o default -F _barnabas barnabas kafka-console-consumer ",
+        for (line, expected) in [
+            ("barnabas", ""),
+            ("barnabas to", "topics"),
+            ("barnabas kafka-to", "kafka-topics"),
+            ("barnabas help quorum ", "describe replicas"),
+            ("barnabas --ov", "--override"),
+            ("barnabas server ", ""),
+            ("barnabas --override auto.create.topics.enable=f", "auto.create.topics.enable=false"),
+            ("barnabas topics de", "delete describe"),
+            ("barnabas topics list --j", "--json"),
+            ("barnabas topics create --j", ""),
+            ("barnabas topics create t --config clean", "cleanup.policy="),
+            ("barnabas topics create t --config=cleanup.policy=c", "--config=cleanup.policy=compact"),
+            ("barnabas groups reset g --to-e", "--to-earliest"),
+            ("barnabas reassignments execute ", ""),
+            ("bin/kafka-features.sh --bootstrap-server h:1 up", "upgrade"),
+            ("kafka-features upgrade --dr", "--dry-run"),
+            ("kafka-features describe --dr", ""),
+            ("kafka-leader-election --election-type ", "preferred unclean"),
+            ("kafka-configs --entity-type topics --delete-config retention.m", "retention.ms"),
         ] {
-            assert!(bash.contains(line), "{line} in {bash}");
+            let words: Vec<String> = line.split(' ').map(String::from).collect();
+            assert_eq!(candidates(&words, &own).join(" "), expected, "{line}");
         }
-        let topics = bash.lines().find(|line| line.starts_with("    topics) ")).unwrap();
-        for word in ["list", "create", "--json", "--bootstrap-server", "--partitions"] {
-            assert!(topics.split(['\'', ' ']).any(|found| found == word), "{word} in {topics}");
-        }
-        let features = bash.lines().find(|line| line.starts_with("    features) ")).unwrap();
-        assert!(features.contains("upgrade") && features.contains("--dry-run"), "{features}");
-        let fish = script("fish", &own).unwrap();
-        assert!(fish.contains("complete -c barnabas -n __fish_use_subcommand -a topics\n"), "{fish}");
-        assert!(script("zsh", &own).unwrap().starts_with("#compdef barnabas\n"));
-        assert_eq!(script("csh", &own), None);
     }
 }

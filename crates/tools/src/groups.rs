@@ -37,7 +37,8 @@ pub fn main(arguments: Vec<String>) -> ExitCode {
     crate::options::main(&COMMAND_LINE, arguments, run)
 }
 
-fn run(parsed: &Parsed) -> Result<(), ToolExit> {
+/// Checks the command line, and returns whether it selects a group.
+pub fn filter(parsed: &Parsed) -> Result<impl Fn(&ListedGroup) -> bool, ToolExit> {
     if !parsed.has("list") {
         return Err(ToolExit::usage("Command must include exactly one action: --list."));
     }
@@ -49,17 +50,22 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     parsed.check_invalid("share", &["consumer", "group-type", "protocol", "streams"])?;
     parsed.check_invalid("streams", &["consumer", "group-type", "protocol", "share"])?;
     let protocol = parsed.value("protocol")?;
+    Ok(move |group: &ListedGroup| {
+        let kind = group.group_type.to_ascii_lowercase();
+        wanted.as_ref().is_none_or(|wanted| *wanted == kind)
+            && protocol.is_none_or(|protocol| group.protocol_type == protocol)
+            && (!parsed.has("consumer") || is_consumer_group(group, &kind))
+            && (!parsed.has("share") || kind == "share")
+            && (!parsed.has("streams") || kind == "streams")
+    })
+}
+
+fn run(parsed: &Parsed) -> Result<(), ToolExit> {
+    let is_selected = filter(parsed)?;
     let outcome = block_on(async {
         let admin = crate::admin::connect(parsed, "listGroups").await?;
         let mut groups = list_groups(&admin, &[], &[]).await?;
-        groups.retain(|group| {
-            let kind = group.group_type.to_ascii_lowercase();
-            wanted.as_ref().is_none_or(|wanted| *wanted == kind)
-                && protocol.is_none_or(|protocol| group.protocol_type == protocol)
-                && (!parsed.has("consumer") || is_consumer_group(group, &kind))
-                && (!parsed.has("share") || kind == "share")
-                && (!parsed.has("streams") || kind == "streams")
-        });
+        groups.retain(is_selected);
         Ok(groups)
     });
     match outcome {

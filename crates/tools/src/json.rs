@@ -9,14 +9,7 @@ use crate::admin::Admin;
 use crate::connecting::block_on;
 use crate::options::Parsed;
 use crate::output::say;
-use crate::{ToolExit, connecting, consumer_groups, groups, topics};
-
-/// Nouns whose short forms support `--json`.
-pub const NOUNS: &[&str] = &["topics", "groups"];
-
-const TOPIC: i8 = 2;
-/// Maximum number of partitions in one response.
-const PARTITIONS_MAX: i32 = 2000;
+use crate::{ToolExit, connecting, consumer_groups, groups, metadata_quorum, reassign, topics};
 
 /// Runs a tool with `--json`. `arguments` are those of Kafka's tool.
 pub fn main(tool: &str, arguments: &[String]) -> ExitCode {
@@ -35,24 +28,38 @@ pub fn main(tool: &str, arguments: &[String]) -> ExitCode {
 
 fn run(tool: &str, arguments: &[String]) -> Result<Value, ToolExit> {
     let line = match tool {
+        "metadata-quorum" => return metadata_quorum::json::describe(&arguments[1..]),
+        "reassign-partitions" => reassign::COMMAND_LINE,
         "topics" => topics::COMMAND_LINE,
         "groups" => groups::COMMAND_LINE,
         _ => consumer_groups::COMMAND_LINE,
     };
     let parsed = Parsed::parse(line.options, arguments)?;
-    if !parsed.has("list") && !parsed.has("describe") {
-        return Err(ToolExit::error("--json is only supported for list and describe"));
-    }
     let cluster = connecting::cluster(&parsed)?;
     block_on(async {
         let admin = crate::admin::connect_to(cluster, "describeCluster").await?;
         match (tool, parsed.has("describe")) {
+            ("reassign-partitions", _) => list_reassignments(&admin, &parsed).await,
             ("topics", false) => list_topics(&admin, &parsed).await,
             ("topics", true) => describe_topics(&admin, &parsed).await,
-            ("groups", _) => list_groups(&admin).await,
+            ("groups", _) => list_groups(&admin, &parsed).await,
             _ => describe_groups(&admin, &parsed).await,
         }
     })
+}
+
+async fn list_reassignments(admin: &Admin, parsed: &Parsed) -> Result<Value, ToolExit> {
+    reassign::check(parsed)?;
+    let rows = reassign::ongoing(admin, None).await?.into_iter().map(|((topic, partition), one)| {
+        json!({
+            "topic": topic,
+            "partition": partition,
+            "replicas": one.replicas,
+            "adding": one.adding,
+            "removing": one.removing,
+        })
+    });
+    Ok(rows.collect())
 }
 
 async fn list_topics(admin: &Admin, parsed: &Parsed) -> Result<Value, ToolExit> {
@@ -76,14 +83,9 @@ async fn list_topics(admin: &Admin, parsed: &Parsed) -> Result<Value, ToolExit> 
 
 async fn describe_topics(admin: &Admin, parsed: &Parsed) -> Result<Value, ToolExit> {
     topics::check(parsed)?;
-    let metadata = admin.metadata(None).await?;
-    let names = topics::existing(&metadata, parsed)?;
-    let mut configs = admin.configs(TOPIC, &names, false).await?;
     let mut found = Vec::new();
-    for topic in topics::topics(admin, &metadata, &names, PARTITIONS_MAX).await? {
-        let own = configs.iter_mut().find(|one| one.resource_name == topic.name.as_str());
-        let own = own.map(|one| std::mem::take(&mut one.configs)).unwrap_or_default();
-        let set = own.iter().filter(|config| config.config_source == TOPIC_CONFIG);
+    for topic in topics::selected(admin, parsed).await? {
+        let set = topic.configs.iter().filter(|config| config.config_source == TOPIC_CONFIG);
         let configs: serde_json::Map<String, Value> =
             set.map(|config| (config.name.to_string(), json!(config.value.as_deref()))).collect();
         let partition = |one: &topics::Partition| {
@@ -109,8 +111,9 @@ async fn describe_topics(admin: &Admin, parsed: &Parsed) -> Result<Value, ToolEx
 /// The number of the source of configs that are set on the topic itself.
 const TOPIC_CONFIG: i8 = 1;
 
-async fn list_groups(admin: &Admin) -> Result<Value, ToolExit> {
-    let groups = consumer_groups::list_groups(admin, &[], &[]).await?;
+async fn list_groups(admin: &Admin, parsed: &Parsed) -> Result<Value, ToolExit> {
+    let mut groups = consumer_groups::list_groups(admin, &[], &[]).await?;
+    groups.retain(groups::filter(parsed)?);
     let row = |group: &protocol::messages::list_groups_response::ListedGroup| {
         json!({
             "group": group.group_id.as_str(),

@@ -15,11 +15,12 @@ mod console_consumer;
 mod console_producer;
 mod consumer_groups;
 mod consumer_perf_test;
-mod dates;
+pub mod dates;
 mod delete_records;
 mod dump_log;
 mod e2e_latency;
 mod features;
+mod flags;
 mod get_offsets;
 mod groups;
 pub mod health;
@@ -39,6 +40,7 @@ mod producer_perf_test;
 mod reassign;
 mod replica_verification;
 mod short_forms;
+pub mod spelling;
 mod subcommands;
 mod throttle;
 mod tool_exit;
@@ -123,18 +125,37 @@ pub fn run(called: &str, arguments: Vec<OsString>) -> Option<ExitCode> {
     if let Some(ended) = short_forms::print_help(called, &arguments) {
         return Some(ended);
     }
-    if let Some((tool, mut arguments)) = short_forms::expand(name, &arguments) {
-        if json::NOUNS.contains(&name) {
-            let before = arguments.len();
-            arguments.retain(|argument| argument != "--json");
-            if arguments.len() < before {
-                return Some(json::main(tool, &arguments));
-            }
-        }
-        let code = find(tool)?(arguments);
-        return Some(if tool_exit::has_failed() { ExitCode::FAILURE } else { code });
+    if let Some(form) = short_forms::find(name, &arguments) {
+        return form.run(&arguments[1..]);
+    }
+    // `barnabas features` shows its verbs. `kafka-features` prints Kafka's error.
+    if arguments.is_empty() && !subcommand_names(called).is_empty() {
+        find(name)?(vec!["--help".to_owned()]);
+        return Some(ExitCode::FAILURE);
     }
     Some(find(name)?(arguments))
+}
+
+/// The text for `barnabas help TOOL`. None if the command has verbs, because it then prints its help itself.
+pub fn help(called: &str) -> Option<String> {
+    match arguments_of(called.strip_prefix("kafka-").unwrap_or(called))? {
+        _ if short_forms::nouns().contains(&called) => None,
+        ToolArguments::Options(line) => Some(format!("{}\n{}", line.about, options::help_text(line))),
+        ToolArguments::Arguments(line) => Some(argparse::help(line)),
+        ToolArguments::Subcommands(_) => None,
+    }
+}
+
+/// The subcommands of a tool, which is named without `kafka-`.
+pub fn subcommand_names(tool: &str) -> Vec<&'static str> {
+    match arguments_of(tool) {
+        Some(ToolArguments::Subcommands(commands)) => commands.iter().map(|command| command.name).collect(),
+        _ => Vec::new(),
+    }
+}
+
+fn arguments_of(tool: &str) -> Option<&'static ToolArguments> {
+    TOOLS.iter().find(|(name, ..)| *name == tool).map(|(.., arguments)| arguments)
 }
 
 fn find(name: &str) -> Option<Main> {

@@ -7,7 +7,7 @@ mod parse;
 
 use std::process::ExitCode;
 
-pub use help::syntax as option_syntax;
+pub use help::{syntax as option_syntax, text as help_text};
 pub use parse::{Parsed, cannot_parse};
 
 use crate::{ToolExit, output::say};

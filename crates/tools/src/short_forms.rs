@@ -3,18 +3,25 @@
 
 mod help;
 
+use std::process::ExitCode;
+
 pub use help::print_help;
+
+use crate::flags::{self, Flag};
+use crate::{json, spelling, tool_exit};
+
+pub const DEFAULT_SERVER: &str = "localhost:9092";
 
 type Words = &'static [&'static str];
 
 /// A noun and a verb, and the command line that they stand for.
-struct Form {
+pub struct Form {
     noun: &'static str,
-    verb: &'static str,
-    tool: &'static str,
+    pub verb: &'static str,
+    pub tool: &'static str,
     /// Arguments for the tool; `{}` stands for the name that follows the verb.
     options: Words,
-    /// The label of the name that follows the verb, in brackets if the name is optional. Only the help shows it.
+    /// The label of the name that follows the verb, in brackets if the name is optional.
     name: &'static str,
     about: &'static str,
     /// Options that are often added, without their dashes. The help lists them.
@@ -73,13 +80,13 @@ const FORMS: &[Form] = &[
     form("leaders", "elect", "leader-election", &["--election-type", "preferred", "--all-topic-partitions"])
         .about("Elects the preferred leader of every partition.", &[]),
     form("quorum", "describe", "metadata-quorum", &["describe", "--status"])
-        .about("Shows the leader and the voters of the metadata quorum.", &[]),
+        .about("Shows the leader and the voters of the metadata quorum.", &["json"]),
     form("quorum", "replicas", "metadata-quorum", &["describe", "--replication"]).about(
         "Shows the log end offset and the lag of each replica of the metadata log.",
-        &["human-readable"],
+        &["human-readable", "json"],
     ),
     form("reassignments", "list", "reassign-partitions", &["--list"])
-        .about("Lists the reassignments that are in progress.", &[]),
+        .about("Lists the reassignments that are in progress.", &["json"]),
     form(
         "reassignments",
         "generate",
@@ -105,33 +112,105 @@ const FORMS: &[Form] = &[
         .about("Cancels the reassignments in FILE that are still in progress.", &["preserve-throttles"]),
 ];
 
-/// The tool and its arguments, if the words are a short form. The default server is `localhost:9092`. If an optional
-/// name is missing, the command applies to all topics or groups.
-pub fn expand(noun: &str, arguments: &[String]) -> Option<(&'static str, Vec<String>)> {
-    let (verb, rest) = arguments.split_first()?;
-    let Form { tool, options, .. } = FORMS.iter().find(|form| form.noun == noun && form.verb == verb)?;
-    let named = rest.split_first().filter(|(name, _)| !name.starts_with("--"));
-    let mut out: Vec<String> = Vec::new();
-    let mut remaining = rest;
-    match (options, named) {
-        ([options @ .., "{}"], Some((name, others))) => {
-            out.extend(options.iter().map(|option| (*option).to_owned()));
-            let is_pattern = *tool == "topics" && verb != "create";
-            out.push(if is_pattern { exact_name(name) } else { name.clone() });
-            remaining = others;
+/// The short form whose verb is the first argument.
+pub fn find(noun: &str, arguments: &[String]) -> Option<&'static Form> {
+    let verb = arguments.first()?;
+    FORMS.iter().find(|form| form.noun == noun && form.verb == verb)
+}
+
+impl Form {
+    /// Runs the tool. Here and below, `words` are the arguments after the verb.
+    pub fn run(&self, words: &[String]) -> Option<ExitCode> {
+        if let Err(text) = self.check(words) {
+            eprintln!("barnabas {} {}: {text}", self.noun, self.verb);
+            return Some(ExitCode::FAILURE);
         }
-        ([action, .., "{}"], None) => {
-            out.push((*action).to_owned());
-            out.extend((*tool == "consumer-groups" && verb == "describe").then(|| "--all-groups".to_owned()));
+        let mut arguments = self.expand(words);
+        if arguments.extract_if(.., |word| word == "--json").count() > 0 {
+            return Some(json::main(self.tool, &arguments));
         }
-        (options, _) => out.extend(options.iter().map(|option| (*option).to_owned())),
+        let code = crate::find(self.tool)?(arguments);
+        Some(if tool_exit::has_failed() { ExitCode::FAILURE } else { code })
     }
-    let has_server = remaining.iter().any(|word| word.starts_with("--bootstrap-"));
-    if !has_server {
-        out.extend(["--bootstrap-server".to_owned(), "localhost:9092".to_owned()]);
+
+    /// Finds the mistakes that the tool cannot explain, because it knows neither `--json` nor the name after the verb.
+    fn check(&self, words: &[String]) -> Result<(), String> {
+        let flags = self.all_flags();
+        for (_, word) in flags::without_values(words, &flags) {
+            if word == "--json" && !self.flags.contains(&"json") {
+                return Err("--json is only supported for list and describe".to_owned());
+            }
+            let meant = spelling::closest(word, flags.iter().map(|flag| flag.name.as_str()));
+            if word.starts_with("--") && word != "--json" && meant == Some("--json") {
+                return Err(format!("unknown argument '{word}' (did you mean --json?)"));
+            }
+        }
+        let is_required = self.name_flag().is_some() && !self.name.starts_with('[');
+        let asks_for_version = words.iter().any(|word| word == "--version");
+        if is_required
+            && self.name_index(words).is_none()
+            && !self.is_named_by_flag(words)
+            && !asks_for_version
+        {
+            return Err(format!("{} is missing (see --help)", self.name));
+        }
+        Ok(())
     }
-    out.extend(remaining.iter().cloned());
-    Some((tool, out))
+
+    /// The flags of the tool, and `--json` if this form has it.
+    pub fn all_flags(&self) -> Vec<Flag> {
+        let mut flags = flags::of_tool(self.tool, &[self.options[0].to_owned()]);
+        if self.flags.contains(&"json") {
+            flags.push(Flag { name: "--json".to_owned(), takes_value: false, choices: &[] });
+        }
+        flags
+    }
+
+    /// The flag of the tool that gets the name after the verb.
+    pub fn name_flag(&self) -> Option<&'static str> {
+        self.options.strip_suffix(&["{}"])?.last().copied()
+    }
+
+    /// Whether one of the tool's own flags takes the place of the name.
+    fn is_named_by_flag(&self, words: &[String]) -> bool {
+        let names = [self.name_flag().unwrap_or_default().trim_start_matches('-'), "all-groups"];
+        let given = words.iter().filter(|word| word.starts_with('-'));
+        given
+            .filter_map(|word| word.trim_start_matches('-').split('=').next())
+            .any(|flag| names.contains(&flag))
+    }
+
+    /// The position of the name, which may stand before, between or after the flags.
+    pub fn name_index(&self, words: &[String]) -> Option<usize> {
+        self.name_flag()?;
+        if !words.first()?.starts_with("--") {
+            return Some(0);
+        }
+        let rest = flags::without_values(words, &self.all_flags());
+        let (index, _) = rest.into_iter().find(|(_, word)| !word.starts_with('-'))?;
+        (!self.is_named_by_flag(words)).then_some(index)
+    }
+
+    /// The arguments for the tool. If an optional name is missing, the command applies to all topics or groups.
+    fn expand(&self, words: &[String]) -> Vec<String> {
+        let mut out: Vec<String> = self.options.iter().map(|option| (*option).to_owned()).collect();
+        let mut rest = words.to_vec();
+        if let Some(index) = self.name_index(words) {
+            let name = rest.remove(index);
+            let is_pattern = self.tool == "topics" && self.verb != "create";
+            out.pop();
+            out.push(if is_pattern { exact_name(&name) } else { name });
+        } else if self.name_flag().is_some() {
+            out.truncate(1);
+            if (self.noun, self.verb) == ("groups", "describe") && !self.is_named_by_flag(words) {
+                out.push("--all-groups".to_owned());
+            }
+        }
+        if !rest.iter().any(|word| word.starts_with("--bootstrap-")) {
+            out.extend(["--bootstrap-server", DEFAULT_SERVER].map(String::from));
+        }
+        [out, rest].concat()
+    }
 }
 
 /// kafka-topics takes a regular expression, in which a dot stands for any character. So the dots in a topic's name are
@@ -198,11 +277,26 @@ mod tests {
                 "replicas --human-readable",
                 Some(("metadata-quorum", format!("describe --replication {HERE} --human-readable"))),
             ),
+            (
+                "topics",
+                "create --partitions 3 t",
+                Some(("topics", format!("--create --topic t {HERE} --partitions 3"))),
+            ),
+            (
+                "topics",
+                "delete --topic t stray",
+                Some(("topics", format!("--delete {HERE} --topic t stray"))),
+            ),
+            (
+                "groups",
+                "describe --group g",
+                Some(("consumer-groups", format!("--describe {HERE} --group g"))),
+            ),
             ("topics", "--list", None),
             ("topics", "", None),
         ] {
             let words: Vec<String> = line.split_whitespace().map(String::from).collect();
-            let found = expand(noun, &words).map(|(tool, words)| (tool, words.join(" ")));
+            let found = find(noun, &words).map(|form| (form.tool, form.expand(&words[1..]).join(" ")));
             assert_eq!(found, expected, "{noun} {line}");
         }
     }

@@ -30,14 +30,10 @@ pub fn main(program: &str, commands: &[Subcommand], mut arguments: Vec<String>) 
             let previous = index.checked_sub(1).and_then(|before| arguments.get(before));
             !argument.starts_with('-') && previous.is_none_or(|before| !before.starts_with('-'))
         });
-        let reason = match stray {
-            Some((_, word)) => {
-                let quoted: Vec<String> = names.iter().map(|name| format!("'{name}'")).collect();
-                format!("invalid choice: '{word}' (choose from {})", quoted.join(", "))
-            }
-            None => "too few arguments".to_owned(),
+        return match stray {
+            Some((_, word)) => argparse::error_line(program, &crate::spelling::invalid_choice(word, &names)),
+            None => argparse::usage_error(program, &usage, "too few arguments"),
         };
-        return argparse::usage_error(program, &usage, &reason);
     };
     arguments.remove(index);
     argparse::parse_and_run(command.line, &arguments, command.run)

@@ -95,7 +95,8 @@ impl Folder {
                  controller.listener.names=CONTROLLER\ninter.broker.listener.name=PLAINTEXT\n\
                  log.dirs={}\n\
                  default.replication.factor={replicas}\noffsets.topic.replication.factor={replicas}\n\
-                 transaction.state.log.replication.factor={replicas}\n",
+                 transaction.state.log.replication.factor={replicas}\n\
+                 group.initial.rebalance.delay.ms=0\n",
                 folder.data(id).display()
             );
             fs::write(self.properties(id), text)?;

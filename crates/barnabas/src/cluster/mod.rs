@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
+use server::example_commands::{first_steps, program, quoted};
 
 use folder::Folder;
 
@@ -28,7 +29,7 @@ const DEFAULT_FOLDER: &str = "barnabas-cluster";
 
 kafka-cluster's own commands (cluster-id, unregister, list-endpoints) are available too."
 )]
-struct Arguments {
+pub struct Arguments {
     #[command(subcommand)]
     command: Command,
     /// The folder for the files of the nodes
@@ -44,7 +45,7 @@ enum Command {
         #[arg(long, value_parser = clap::value_parser!(u16).range(1..=7))]
         nodes: Option<u16>,
         /// Client port of the first node to create. Every node uses two ports, one after the other [default:
-        /// 9092]
+        /// 9092, or the next free ports]
         #[arg(long)]
         port: Option<u16>,
     },
@@ -72,18 +73,40 @@ enum Command {
 pub fn is_cluster_command(arguments: &[OsString]) -> bool {
     let first = arguments.first().and_then(|first| first.to_str()).unwrap_or("--help");
     matches!(first, "start" | "status" | "stop" | "help" | "-h" | "--help" | "--folder")
+        || !tools::subcommand_names("cluster").iter().any(|name| arguments.iter().any(|word| word == name))
+}
+
+fn print_first_steps(folder: &Folder) -> anyhow::Result<()> {
+    let nodes = folder.existing_nodes()?;
+    print!("\n{}", first_steps(&nodes::servers(&nodes[..1])));
+    println!("  stop      {} cluster stop --folder {}", program(), quoted(&folder.path().canonicalize()?));
+    Ok(())
 }
 
 /// Runs the command. `arguments` do not include its name.
 pub fn run(arguments: &[OsString]) -> ExitCode {
     let name = OsString::from("barnabas cluster");
-    let arguments = Arguments::parse_from(std::iter::once(&name).chain(arguments));
+    let command = crate::completion::of_clap::<Arguments>("cluster");
+    let verbs = || command.subcommands.iter().map(String::as_str).chain(["help"]);
+    if let Some(word) = arguments.first().and_then(|word| word.to_str())
+        && !word.starts_with('-')
+        && verbs().all(|verb| verb != word)
+    {
+        let mut known: Vec<&str> = tools::subcommand_names("cluster");
+        known.extend(verbs());
+        eprintln!("barnabas cluster: unknown command '{word}' {}", tools::spelling::hint(word, known));
+        return ExitCode::from(2);
+    }
+    let arguments: Arguments = crate::arguments::parse(std::iter::once(&name).chain(arguments).cloned());
     let folder = Folder::new(arguments.folder);
     let outcome = match arguments.command {
         Command::Start { nodes, port } => {
             // `start` succeeds once all nodes serve. Replicas that are not in sync again yet are printed, but
             // are no failure.
-            nodes::start(&folder, nodes, port).and_then(|()| status::print(&folder)).map(|_| true)
+            nodes::start(&folder, nodes, port)
+                .and_then(|()| status::print(&folder))
+                .and_then(|_| print_first_steps(&folder))
+                .map(|()| true)
         }
         Command::Status { watch: false, json: false, bootstrap_server: None } => status::print(&folder),
         Command::Status { watch, json, bootstrap_server } => {

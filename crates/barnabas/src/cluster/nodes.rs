@@ -1,11 +1,9 @@
 //! Starts and stops the processes of the nodes.
 
-use std::collections::BTreeSet;
-use std::fs::OpenOptions;
+use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::net::TcpListener;
-use std::os::unix::process::CommandExt;
-use std::process::{Command, Stdio};
+use std::process::{Child, Command};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -17,6 +15,7 @@ use super::folder::{Folder, Node};
 
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 const START_TIMEOUT: Duration = Duration::from_secs(30);
+const ABANDON_TIMEOUT: Duration = Duration::from_secs(3);
 const PORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 const DEFAULT_COUNT: u16 = 3;
@@ -26,7 +25,8 @@ const DEFAULT_PORT: u16 = 9092;
 pub fn start(folder: &Folder, count: Option<u16>, port: Option<u16>) -> Result<()> {
     let existing = folder.nodes()?;
     if existing.is_empty() {
-        let (count, port) = (count.unwrap_or(DEFAULT_COUNT), port.unwrap_or(DEFAULT_PORT));
+        let count = count.unwrap_or(DEFAULT_COUNT);
+        let port = port.map_or_else(|| choose_port(DEFAULT_PORT, count), Ok)?;
         check_ports((0..count * 2).filter_map(|at| port.checked_add(at)))?;
         folder.create(count, port)?;
         format(folder)?;
@@ -36,24 +36,34 @@ pub fn start(folder: &Folder, count: Option<u16>, port: Option<u16>) -> Result<(
     let nodes = folder.existing_nodes()?;
     let stopped = nodes.iter().filter(|node| folder.running_pid(node.id).is_none());
     check_ports(stopped.flat_map(|node| [node.port, node.port.saturating_add(1)]))?;
-    let servers = servers(&nodes);
-    let mut launched = BTreeSet::new();
+    let mut launched = BTreeMap::new();
+    let outcome = launch_and_wait(folder, &nodes, &mut launched);
+    if outcome.is_err() {
+        abandon(launched);
+    }
+    outcome.context("the start has failed, so the nodes that it launched were stopped")
+}
+
+fn launch_and_wait(folder: &Folder, nodes: &[Node], launched: &mut BTreeMap<u16, Child>) -> Result<()> {
+    let servers = servers(nodes);
     let end = Instant::now() + START_TIMEOUT;
     loop {
         // The loop checks all nodes again, because one that was just killed may still run at the first check.
-        for node in nodes.iter().filter(|node| folder.running_pid(node.id).is_none()) {
-            if !launched.insert(node.id) {
-                bail!(
-                    "node {} has exited. The last lines of its log:\n{}The other nodes are still running, see: barnabas \
-                     cluster status",
-                    node.id,
-                    last_lines(folder, node.id)
-                );
+        for &Node { id, .. } in nodes {
+            if let Some(child) = launched.get_mut(&id) {
+                if child.try_wait()?.is_some() {
+                    bail!(
+                        "node {id} has exited. The last lines of its log:\n{}",
+                        last_lines(folder, id).trim_end()
+                    );
+                }
+            } else if folder.running_pid(id).is_none() {
+                let child = crate::daemon::start(&[folder.properties(id).into()], &folder.log(id))?;
+                folder.write_pid(id, launched.entry(id).or_insert(child).id())?;
             }
-            folder.write_pid(node.id, launch(folder, node)?)?;
         }
         let health = tools::health::health(&servers, Duration::from_secs(1));
-        if health.is_ok_and(|health| all_serve(&health, &nodes)) {
+        if health.is_ok_and(|health| all_serve(&health, nodes)) {
             return Ok(());
         }
         if Instant::now() > end {
@@ -63,12 +73,31 @@ pub fn start(folder: &Folder, count: Option<u16>, port: Option<u16>) -> Result<(
     }
 }
 
+/// The first port from `wanted` on where there are enough free ports for this many nodes.
+fn choose_port(wanted: u16, count: u16) -> Result<u16> {
+    let has_room = |first: &u16| (*first..first + count * 2).all(|port| try_port(port).is_ok());
+    let port =
+        (wanted..=u16::MAX - count * 2).step_by(2).find(has_room).context("there are no free ports")?;
+    if port != wanted {
+        println!("Not all ports from {wanted} on are free, so the cluster starts at port {port}.\n");
+    }
+    Ok(port)
+}
+
+/// Tries both addresses of `localhost`. A machine without IPv6 is no error.
+fn try_port(port: u16) -> std::io::Result<()> {
+    match TcpListener::bind(("::1", port)) {
+        Err(error) if error.kind() == ErrorKind::AddrInUse => Err(error),
+        _ => TcpListener::bind(("127.0.0.1", port)).map(drop),
+    }
+}
+
 /// Fails if another program listens on one of the ports. Otherwise the nodes would exit, and the other program could
 /// answer in their place. A node that was just killed gets a moment to release its ports.
 fn check_ports(ports: impl Iterator<Item = u16>) -> Result<()> {
     let end = Instant::now() + PORT_TIMEOUT;
     for port in ports {
-        while let Err(error) = TcpListener::bind(("127.0.0.1", port)) {
+        while let Err(error) = try_port(port) {
             if error.kind() != ErrorKind::AddrInUse || Instant::now() > end {
                 bail!(
                     "port {port} is not free: {error}. Stop the node or program that uses it, or create the cluster with \
@@ -130,21 +159,23 @@ fn format(folder: &Folder) -> Result<()> {
     Ok(())
 }
 
-fn launch(folder: &Folder, node: &Node) -> Result<u32> {
-    let log = folder.log(node.id);
-    let file =
-        OpenOptions::new().create(true).append(true).open(&log).with_context(|| log.display().to_string())?;
-    let mut command = Command::new(std::env::current_exe()?);
-    command.arg("server").arg(folder.properties(node.id));
-    command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file);
-    // SAFETY: setsid is async-signal-safe and nothing else runs between fork and exec
-    unsafe {
-        command.pre_exec(|| {
-            rustix::process::setsid()?;
-            Ok(())
-        });
+/// Ends the nodes of a start that has failed. A node that does not shut down in time is killed, because it may be
+/// waiting for the others.
+fn abandon(launched: BTreeMap<u16, Child>) {
+    let is_running = |child: &mut Child| matches!(child.try_wait(), Ok(None));
+    let mut children: Vec<Child> = launched.into_values().collect();
+    children.retain_mut(is_running);
+    for child in &children {
+        let _ = kill_process(Pid::from_child(child), Signal::TERM);
     }
-    Ok(command.spawn()?.id())
+    let end = Instant::now() + ABANDON_TIMEOUT;
+    while !children.is_empty() && Instant::now() < end {
+        thread::sleep(Duration::from_millis(20));
+        children.retain_mut(is_running);
+    }
+    for mut child in children {
+        let _ = child.kill().and_then(|()| child.wait());
+    }
 }
 
 pub fn stop(folder: &Folder, only: Option<u16>) -> Result<()> {
@@ -211,6 +242,15 @@ mod tests {
         assert!(refused.starts_with(&format!("port {port} is not free")), "{refused}");
         drop(other);
         check_ports([port].into_iter()).unwrap();
+    }
+
+    #[test]
+    fn new_clusters_avoid_ports_that_are_in_use() {
+        let other = TcpListener::bind("127.0.0.1:0").unwrap();
+        let taken = other.local_addr().unwrap().port();
+        for wanted in [taken, taken - 5] {
+            assert!(choose_port(wanted, 3).unwrap() > taken);
+        }
     }
 
     #[test]

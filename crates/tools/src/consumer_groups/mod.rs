@@ -90,6 +90,7 @@ fn reason(error: &regex::Error) -> String {
 }
 
 fn print_error(text: &str) {
+    crate::tool_exit::note_failure();
     say!("\nError: {text}");
 }
 

@@ -1,13 +1,14 @@
 //! kafka-metadata-quorum: describes the metadata quorum, and adds and removes its voters.
 
 mod add;
+pub mod json;
 
 use std::process::ExitCode;
 
 use client::Error;
 use protocol::Str;
 use protocol::messages::describe_quorum_request::{PartitionData as Wanted, TopicData};
-use protocol::messages::describe_quorum_response::{Node, PartitionData, ReplicaState};
+use protocol::messages::describe_quorum_response::{Listener, Node, PartitionData, ReplicaState};
 use protocol::messages::{DescribeQuorumRequest, RemoveRaftVoterRequest};
 
 use crate::ToolExit;
@@ -84,6 +85,16 @@ pub fn main(arguments: Vec<String>) -> ExitCode {
 }
 
 fn describe(arguments: &Arguments) -> Result<(), ToolExit> {
+    let (cluster_id, partition, nodes) = query(arguments)?;
+    match cluster_id {
+        Some(cluster_id) => show_status(&cluster_id, &partition, &nodes),
+        None => show_replication(&partition, arguments.has("--human-readable")),
+    }
+    Ok(())
+}
+
+/// Returns the cluster's id, the state of the metadata log and the controllers. Only `--status` asks for the id.
+fn query(arguments: &Arguments) -> Result<(Option<String>, PartitionData, Vec<Node>), ToolExit> {
     let (status, replication) = (arguments.has("--status"), arguments.has("--replication"));
     let human = arguments.has("--human-readable");
     let cluster = subcommands::cluster(arguments)?;
@@ -117,16 +128,14 @@ fn describe(arguments: &Arguments) -> Result<(), ToolExit> {
             partition.ok_or_else(|| ToolExit::error("the response does not describe the metadata log"))?;
         Error::check(partition.error_code, partition.error_message.as_ref())?;
         if replication {
-            show_replication(&partition, human);
-            return Ok(());
+            return Ok((None, partition, response.nodes));
         }
         let describe = protocol::messages::DescribeClusterRequest {
             endpoint_type: if arguments.has("--bootstrap-controller") { 2 } else { 1 },
             ..Default::default()
         };
         let cluster_id = admin.call(&describe).await?.cluster_id;
-        show_status(&cluster_id, &partition, &response.nodes);
-        Ok(())
+        Ok((Some(cluster_id.to_string()), partition, response.nodes))
     })
 }
 
@@ -167,19 +176,23 @@ fn replicas_text(replicas: &[ReplicaState], nodes: &[Node]) -> String {
         if !replica.replica_directory_id.is_zero() {
             text.push_str(&format!(", \"directoryId\": \"{}\"", replica.replica_directory_id));
         }
-        let node = nodes.iter().find(|node| node.node_id == replica.replica_id);
-        if let Some(node) = node.filter(|node| !node.listeners.is_empty()) {
-            let endpoint = |listener: &protocol::messages::describe_quorum_response::Listener| {
-                let (host, port) = (&listener.host, listener.port);
-                let host = if host.contains(':') { format!("[{host}]") } else { host.to_string() };
-                format!("\"{}://{host}:{port}\"", listener.name)
-            };
-            let endpoints: Vec<String> = node.listeners.iter().map(endpoint).collect();
-            text.push_str(&format!(", \"endpoints\": [{}]", endpoints.join(", ")));
+        let endpoints = endpoints(replica, nodes);
+        if !endpoints.is_empty() {
+            text.push_str(&format!(", \"endpoints\": [\"{}\"]", endpoints.join("\", \"")));
         }
         text + "}"
     };
     format!("[{}]", replicas.iter().map(one).collect::<Vec<_>>().join(", "))
+}
+
+/// The listeners of a replica's node, each as `NAME://host:port`.
+fn endpoints(replica: &ReplicaState, nodes: &[Node]) -> Vec<String> {
+    let endpoint = |Listener { name, host, port, .. }: &Listener| match host.contains(':') {
+        true => format!("{name}://[{host}]:{port}"),
+        false => format!("{name}://{host}:{port}"),
+    };
+    let node = nodes.iter().find(|node| node.node_id == replica.replica_id);
+    node.into_iter().flat_map(|node| &node.listeners).map(endpoint).collect()
 }
 
 fn show_replication(partition: &PartitionData, human: bool) {

@@ -54,7 +54,7 @@ const SHORT_NAMES: &[(&str, &str)] = &[("-s", "--snapshot")];
 pub fn main(arguments: Vec<String>) -> ExitCode {
     let (options, command) = match split_command(&arguments) {
         Ok(parts) => parts,
-        Err(text) => return argparse::refuse_arguments(&COMMAND_LINE, &text),
+        Err(text) => return argparse::error_line(COMMAND_LINE.program, &text),
     };
     if options.help {
         println!("{}", argparse::help(&COMMAND_LINE));
@@ -99,7 +99,8 @@ fn split_command(arguments: &[String]) -> Result<(Options, Vec<String>), String>
         };
         let name = SHORT_NAMES.iter().find(|(short, _)| *short == name).map_or(name, |(_, long)| long);
         let known = COMMAND_LINE.arguments.iter().find(|argument| argument.name == name);
-        let known = known.ok_or_else(|| format!("unrecognized arguments: '{word}'"))?;
+        let names = COMMAND_LINE.arguments.iter().map(|argument| argument.name);
+        let known = known.ok_or_else(|| crate::spelling::unrecognized(word, names))?;
         let value = inline.or_else(|| rest.next().cloned());
         let value = value.ok_or_else(|| format!("argument {}: expected one argument", known.name))?;
         options.given.push((known.name, value));
@@ -327,7 +328,7 @@ mod tests {
             ("ls -s f /", Ok((file.clone(), "ls /".to_owned()))),
             ("--snapshot=f", Ok((file, String::new()))),
             ("--snapshot", Err("argument --snapshot: expected one argument".to_owned())),
-            ("--snapshot f ls -l", Err("unrecognized arguments: '-l'".to_owned())),
+            ("--snapshot f ls -l", Err("unrecognized arguments: '-l' (see --help)".to_owned())),
         ] {
             assert_eq!(separated(line), expected, "{line}");
         }

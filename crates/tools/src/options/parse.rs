@@ -125,7 +125,12 @@ fn find<'a>(
     }
     // After a single dash, each letter is an option, so the error names only the first unknown letter.
     let unknown = if long { name } else { name.get(..1).unwrap_or(name) };
-    Err(ToolExit::Usage(format!("{unknown} is not a recognized option")))
+    let known = options.iter().map(|option| option.name).chain(["help", "version"]);
+    let known: Vec<String> = known.map(|name| format!("--{name}")).collect();
+    // Old instructions name the cluster with options that Kafka has removed.
+    let name = if matches!(name, "zookeeper" | "broker-list") { "bootstrap-server" } else { name };
+    let hint = crate::spelling::hint(name, known.iter().map(String::as_str));
+    Err(ToolExit::Error(format!("{unknown} is not a recognized option {hint}")))
 }
 
 fn take_value(
@@ -201,11 +206,15 @@ mod tests {
     fn invalid_command_lines_get_the_errors_of_joptsimple() {
         for (line, words) in [
             ("--list", "Missing required option(s) [topic]"),
-            ("--topi t", "topi is not a recognized option"),
-            ("-xy", "x is not a recognized option"),
             ("--topic", "Option topic requires an argument"),
         ] {
             assert_eq!(parse(line).unwrap_err(), ToolExit::usage(words), "{line}");
+        }
+        for (line, words) in [
+            ("--topi t", "topi is not a recognized option (did you mean --topic?)"),
+            ("-xy", "x is not a recognized option (see --help)"),
+        ] {
+            assert_eq!(parse(line).unwrap_err(), ToolExit::error(words), "{line}");
         }
         let duplicates = parse("--topic a --topic b").unwrap();
         let words = "Found multiple arguments for option topic, but you asked for only one";

@@ -25,7 +25,8 @@ use crate::connecting::block_on;
 use crate::options::Parsed;
 use crate::output::say;
 
-pub use options::COMMAND_LINE;
+pub use cluster::ongoing;
+pub use options::{COMMAND_LINE, check};
 
 pub fn main(arguments: Vec<String>) -> ExitCode {
     crate::options::main(&COMMAND_LINE, arguments, run)

@@ -21,14 +21,20 @@ pub fn print_help(called: &str, arguments: &[String]) -> Option<ExitCode> {
     }
     let is_tool = TOOLS.iter().any(|(name, ..)| *name == noun);
     let asks_for_help = arguments.is_empty() || is_help(&arguments[0]);
-    if forms.is_empty() || is_tool && (called != noun || !asks_for_help) {
+    // Kafka's tool ignores a word that is no option, so a line with one of its actions is valid.
+    let has_action = forms.iter().any(|form| arguments.iter().any(|word| word == form.options[0]));
+    let is_for_tool = called != noun || !asks_for_help && (first.starts_with('-') || has_action);
+    if forms.is_empty() || is_tool && is_for_tool {
         return None;
     }
-    if arguments.is_empty() || arguments.iter().any(is_help) {
+    if asks_for_help || first == "help" || first.starts_with('-') && arguments.iter().any(is_help) {
         print!("{}", noun_help(noun, &forms));
         return Some(if arguments.is_empty() { ExitCode::FAILURE } else { ExitCode::SUCCESS });
     }
-    eprint!("barnabas {noun}: unknown command '{first}'.\n\n{}", noun_help(noun, &forms));
+    eprintln!(
+        "barnabas {noun}: unknown command '{first}' {}",
+        crate::spelling::hint(first, super::verbs(noun))
+    );
     Some(ExitCode::from(2))
 }
 
@@ -71,8 +77,7 @@ fn flag_help(tool: &str, flag: &str) -> Option<(String, String)> {
     if flag == "json" {
         return Some(("--json".to_owned(), "Prints one JSON value, for programs.".to_owned()));
     }
-    let (.., line) = TOOLS.iter().find(|(name, ..)| *name == tool)?;
-    match line {
+    match crate::arguments_of(tool)? {
         ToolArguments::Options(line) => {
             let option = line.options.iter().find(|option| option.name == flag)?;
             Some((options::option_syntax(option), option.about.to_owned()))

@@ -27,6 +27,7 @@ pub struct Topic {
     pub name: String,
     pub id: Uuid,
     pub partitions: Vec<Partition>,
+    pub configs: Vec<DescribeConfigsResourceResult>,
 }
 
 #[derive(Debug, Default)]
@@ -47,6 +48,21 @@ struct Reassignment {
 }
 
 pub async fn run(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
+    let topics = named(admin, parsed).await?;
+    let reassigned = if topics.is_empty() { BTreeMap::new() } else { reassignments(admin).await };
+    for topic in &filter(parsed, topics, &reassigned) {
+        show(parsed, topic, &reassigned);
+    }
+    Ok(())
+}
+
+/// The topics and partitions that the command line selects.
+pub async fn selected(admin: &Admin, parsed: &Parsed) -> Result<Vec<Topic>, ToolExit> {
+    Ok(filter(parsed, named(admin, parsed).await?, &reassignments(admin).await))
+}
+
+/// The topics that --topic or --topic-id name, with their configs.
+async fn named(admin: &Admin, parsed: &Parsed) -> Result<Vec<Topic>, ToolExit> {
     let metadata = admin.metadata(None).await?;
     let names = match parsed.value("topic-id")?.map(topic_id).transpose()? {
         Some(id) if !id.is_zero() => match metadata.topics.iter().find(|topic| topic.topic_id == id) {
@@ -57,24 +73,23 @@ pub async fn run(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
         _ => existing(&metadata, parsed)?,
     };
     if names.is_empty() {
-        return Ok(());
+        return Ok(Vec::new());
     }
     let limit = parsed.number("partition-size-limit-per-response")?.unwrap_or(2000);
-    let topics = topics(admin, &metadata, &names, limit).await?;
+    let mut topics = topics(admin, &metadata, &names, limit).await?;
     let mut configs = BTreeMap::new();
     for result in admin.configs(TOPIC, &names, false).await? {
         configs.insert(result.resource_name.to_string(), result.configs);
     }
-    let reassigned = reassignments(admin).await;
-    for topic in &topics {
-        show(parsed, topic, configs.get(&topic.name).map_or(&[], Vec::as_slice), &reassigned);
+    for topic in &mut topics {
+        topic.configs = configs.remove(&topic.name).unwrap_or_default();
     }
-    Ok(())
+    Ok(topics)
 }
 
 /// The partitions of topics. If the broker does not support DescribeTopicPartitions, they come from the metadata and
 /// lack eligible leader replicas.
-pub async fn topics(
+async fn topics(
     admin: &Admin,
     metadata: &MetadataResponse,
     names: &[String],
@@ -112,7 +127,12 @@ pub async fn topics(
             });
             match found.last_mut().filter(|last| last.name == name) {
                 Some(last) => last.partitions.extend(partitions),
-                None => found.push(Topic { name, id: topic.topic_id, partitions: partitions.collect() }),
+                None => found.push(Topic {
+                    name,
+                    id: topic.topic_id,
+                    partitions: partitions.collect(),
+                    configs: Vec::new(),
+                }),
             }
         }
         let Some(next) = response.next_cursor else { return Ok(found) };
@@ -128,7 +148,7 @@ fn from_metadata(metadata: &MetadataResponse, names: &[String]) -> Vec<Topic> {
         };
         let mut partitions: Vec<Partition> = topic.partitions.iter().map(partition_of_metadata).collect();
         partitions.sort_by_key(|partition| partition.index);
-        found.push(Topic { name: name.to_string(), id: topic.topic_id, partitions });
+        found.push(Topic { name: name.to_string(), id: topic.topic_id, partitions, configs: Vec::new() });
     }
     found.sort_by(|a, b| a.name.cmp(&b.name));
     found
@@ -161,32 +181,49 @@ async fn reassignments(admin: &Admin) -> BTreeMap<(String, i32), Reassignment> {
     found
 }
 
-fn show(
+fn overrides(topic: &Topic) -> Vec<String> {
+    let set = topic.configs.iter().filter(|config| config.config_source != DEFAULT_CONFIG);
+    set.map(|config| format!("{}={}", config.name, config.value.as_deref().unwrap_or("null"))).collect()
+}
+
+fn has_state_filter(parsed: &Parsed) -> bool {
+    STATE_FILTERS.iter().any(|filter| parsed.has(filter))
+}
+
+/// Removes the topics and partitions that do not match the filters of the command line.
+fn filter(
     parsed: &Parsed,
-    topic: &Topic,
-    configs: &[DescribeConfigsResourceResult],
+    mut topics: Vec<Topic>,
     reassigned: &BTreeMap<(String, i32), Reassignment>,
-) {
-    let overrides: Vec<String> = configs
-        .iter()
-        .filter(|config| config.config_source != DEFAULT_CONFIG)
-        .map(|config| format!("{}={}", config.name, config.value.as_deref().unwrap_or("null")))
-        .collect();
-    let filtered = STATE_FILTERS.iter().any(|filter| parsed.has(filter));
-    let only_overrides = parsed.has("topics-with-overrides");
-    if !filtered && (!only_overrides || !overrides.is_empty()) {
-        say!("{}", head(topic, &overrides));
+) -> Vec<Topic> {
+    if parsed.has("topics-with-overrides") {
+        topics.retain(|topic| !overrides(topic).is_empty());
     }
-    if only_overrides {
+    if has_state_filter(parsed) {
+        for topic in &mut topics {
+            let min_in_sync = topic.configs.iter().find(|config| config.name == "min.insync.replicas");
+            let min_in_sync =
+                min_in_sync.and_then(|config| config.value.as_deref()?.parse().ok()).unwrap_or(1);
+            topic.partitions.retain(|partition| {
+                let moving = reassigned.get(&(topic.name.clone(), partition.index));
+                matches_filter(parsed, partition, moving, min_in_sync)
+            });
+        }
+        topics.retain(|topic| !topic.partitions.is_empty());
+    }
+    topics
+}
+
+fn show(parsed: &Parsed, topic: &Topic, reassigned: &BTreeMap<(String, i32), Reassignment>) {
+    if !has_state_filter(parsed) {
+        say!("{}", head(topic, &overrides(topic)));
+    }
+    if parsed.has("topics-with-overrides") {
         return;
     }
-    let min_in_sync = configs.iter().find(|config| config.name == "min.insync.replicas");
-    let min_in_sync = min_in_sync.and_then(|config| config.value.as_deref()?.parse().ok()).unwrap_or(1);
     for partition in &topic.partitions {
         let moving = reassigned.get(&(topic.name.clone(), partition.index));
-        if !filtered || matches_filter(parsed, partition, moving, min_in_sync) {
-            say!("{}", line(&topic.name, partition, moving));
-        }
+        say!("{}", line(&topic.name, partition, moving));
     }
 }
 

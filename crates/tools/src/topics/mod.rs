@@ -16,7 +16,7 @@ use crate::connecting::block_on;
 use crate::options::Parsed;
 use crate::output::say;
 
-pub use describe::{Partition, topics};
+pub use describe::{Partition, selected};
 pub use options::{COMMAND_LINE, check};
 
 pub fn main(arguments: Vec<String>) -> ExitCode {

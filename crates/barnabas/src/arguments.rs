@@ -1,0 +1,31 @@
+//! Parses the command lines that clap describes. A misspelled word gets one line, as in all other commands.
+
+use std::ffi::OsString;
+
+use clap::Parser;
+use clap::error::{ContextKind, ErrorKind};
+
+/// Returns the parsed arguments. After `--help` or an error, the process exits. The first argument is the name of the
+/// command.
+pub fn parse<T: Parser>(arguments: impl IntoIterator<Item = OsString>) -> T {
+    let arguments: Vec<OsString> = arguments.into_iter().collect();
+    T::try_parse_from(&arguments).unwrap_or_else(|error| {
+        let (ErrorKind::UnknownArgument, Some(word)) = (error.kind(), error.get(ContextKind::InvalidArg))
+        else {
+            error.exit()
+        };
+        let root = T::command();
+        let subcommand = arguments.iter().skip(1).find_map(|word| root.find_subcommand(word));
+        let known: Vec<String> = [&root].into_iter().chain(subcommand).flat_map(flags).collect();
+        let hint = tools::spelling::hint(&word.to_string(), known.iter().map(String::as_str));
+        eprintln!("barnabas: unknown argument '{word}' {hint}");
+        std::process::exit(error.exit_code())
+    })
+}
+
+/// The flags of a command with their dashes, without those of its subcommands.
+pub fn flags(command: &clap::Command) -> Vec<String> {
+    let names = command.get_arguments().filter_map(clap::Arg::get_long);
+    let version = command.get_version().map(|_| "version");
+    names.chain(["help"]).chain(version).map(|name| format!("--{name}")).collect()
+}

@@ -1,0 +1,35 @@
+//! The scripts of Apache Kafka that Barnabas does not have. Each says which feature is missing.
+
+const SHARE_GROUPS: &str = "Barnabas has no share groups (KIP-932) yet. Use a consumer group";
+const CONNECT: &str =
+    "Barnabas has no Kafka Connect of its own yet. Run Apache Kafka's script against this cluster";
+
+const MISSING: &[(&str, &str)] = &[
+    ("connect-distributed", CONNECT),
+    ("connect-mirror-maker", CONNECT),
+    ("connect-plugin-path", CONNECT),
+    ("connect-standalone", CONNECT),
+    ("kafka-acls", "Barnabas has no authorization (ACLs) yet. Every client may do everything"),
+    ("kafka-console-share-consumer", SHARE_GROUPS),
+    ("kafka-delegation-tokens", "Barnabas has no authentication (SASL) yet, which delegation tokens need"),
+    ("kafka-jmx", "Barnabas has no JMX. It serves Prometheus metrics at barnabas.metrics.listener"),
+    ("kafka-share-consumer-perf-test", SHARE_GROUPS),
+    ("kafka-share-groups", SHARE_GROUPS),
+    (
+        "kafka-streams-application-reset",
+        "Barnabas has no Kafka Streams of its own yet. Run Apache Kafka's script against this cluster",
+    ),
+    ("kafka-verifiable-share-consumer", SHARE_GROUPS),
+];
+
+/// The names of the scripts, without `.sh`.
+pub fn names() -> impl Iterator<Item = &'static str> {
+    MISSING.iter().map(|(name, _)| *name)
+}
+
+/// The message for a missing tool. The prefix `kafka-` is optional.
+pub fn explain(called: &str) -> Option<String> {
+    let is_called = |name: &str| name == called || name.strip_prefix("kafka-") == Some(called);
+    let (name, reason) = MISSING.iter().find(|(name, _)| is_called(name))?;
+    Some(format!("{name} is not available: {reason}."))
+}

@@ -1,0 +1,113 @@
+//! A user with an empty home directory and a shell.
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+use tempfile::TempDir;
+
+use crate::nodes::{PROGRAM, free_ports};
+
+/// The directory of the binary. A suggested command must quote this name.
+const BIN: &str = "user's bin";
+
+pub struct User(TempDir);
+
+/// A node that is killed when this is dropped.
+pub struct Node {
+    process: Child,
+    pub port: u16,
+    /// What the start has printed.
+    pub output: String,
+}
+
+impl User {
+    pub fn new() -> User {
+        let user = User(TempDir::new().unwrap());
+        fs::create_dir(user.path(BIN)).unwrap();
+        let binary = user.path(BIN).join("barnabas");
+        // Another process makes the copy. A file that a thread of this one writes cannot be started reliably.
+        if fs::hard_link(PROGRAM, &binary).is_err() {
+            assert!(Command::new("cp").arg(PROGRAM).arg(binary).status().unwrap().success());
+        }
+        user
+    }
+
+    pub fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    pub fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.path(name)).unwrap_or_default()
+    }
+
+    fn shell(&self, line: &str) -> Command {
+        let mut command = Command::new("bash");
+        command.args(["-c", &format!("exec 2>&1; {line}")]).current_dir(self.0.path()).stdin(Stdio::null());
+        command.env_clear().env("HOME", self.0.path()).env("BIN", self.path(BIN));
+        command.env("PATH", format!("{}:/usr/bin:/bin", self.path(BIN).display()));
+        command.env("BARNABAS_METRICS_LISTENER", "").env("BARNABAS_SHARDS", "1");
+        command.env("KAFKA_OFFSETS_TOPIC_NUM_PARTITIONS", "1");
+        command
+    }
+
+    /// Runs a line, checks its exit code, and returns both of its outputs.
+    #[track_caller]
+    pub fn run(&self, code: i32, line: &str) -> String {
+        let output = self.shell(line).output().unwrap();
+        let text = String::from_utf8(output.stdout).unwrap();
+        assert_eq!(output.status.code(), Some(code), "{line}: {text}");
+        text
+    }
+
+    #[track_caller]
+    pub fn expect(&self, code: i32, line: &str, part: &str) -> String {
+        let text = self.run(code, line);
+        assert!(text.contains(part), "{line}: {text}");
+        text
+    }
+
+    /// Starts a node on a free port and waits until it serves.
+    pub fn start(&self, line: &str) -> Node {
+        let port = unused_ports();
+        let process = self.shell(&format!("exec {line} --port {port} > {port}.out 2>&1")).spawn().unwrap();
+        let mut node = Node { process, port, output: String::new() };
+        wait_until(|| {
+            let has_exited = node.process.try_wait().unwrap().is_some();
+            node.output = self.read(&format!("{port}.out"));
+            assert!(!has_exited, "{line}: {}", node.output);
+            node.output.contains("--from-beginning")
+        });
+        node
+    }
+}
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        let _ = self.process.kill().and_then(|()| self.process.wait());
+    }
+}
+
+/// The first of six free ports that no other test of this process has got.
+pub fn unused_ports() -> u16 {
+    static GIVEN: Mutex<Vec<u16>> = Mutex::new(Vec::new());
+    let mut given = GIVEN.lock().unwrap();
+    loop {
+        let port = free_ports(6);
+        if given.iter().all(|other| other.abs_diff(port) >= 6) {
+            given.push(port);
+            return port;
+        }
+    }
+}
+
+#[track_caller]
+pub fn wait_until(mut holds: impl FnMut() -> bool) {
+    let end = Instant::now() + Duration::from_secs(120);
+    while !holds() {
+        assert!(Instant::now() < end, "the condition did not become true in time");
+        std::thread::sleep(Duration::from_millis(20));
+    }
+}

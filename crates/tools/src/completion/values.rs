@@ -1,0 +1,116 @@
+//! The values that a flag can have: fixed words, the names of configs, or names that the cluster knows.
+
+use std::time::Duration;
+
+use metadata::configs::{Kind, Scope, definition::Check, lookup, registry};
+
+use crate::admin::Admin;
+use crate::options::{Parsed, text};
+use crate::short_forms::DEFAULT_SERVER;
+use crate::{ToolExit, connecting, consumer_groups};
+
+/// The shell is blocked while the cluster is asked.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+const FIXED: &[(&str, &str)] = &[
+    ("--bootstrap-server", DEFAULT_SERVER),
+    ("--compression-codec", "none gzip snappy lz4 zstd"),
+    ("--election-type", "preferred unclean"),
+    ("--entity-type", "topics clients users brokers broker-loggers ips client-metrics groups"),
+    ("--group-protocol", "classic consumer"),
+    ("--group-type", "classic consumer share streams"),
+    ("--isolation-level", "read_committed read_uncommitted"),
+    ("--offset", "earliest latest"),
+    ("--process-role", "broker controller"),
+    ("--producer-acks", "1 all"),
+    ("--request-required-acks", "0 1 all"),
+    ("--reset-policy", "earliest latest none"),
+    ("--time", "earliest latest max-timestamp"),
+    ("--type", "classic consumer"),
+];
+
+/// The values of a flag. `words` are the earlier arguments, and `typed` is the start of the value.
+pub fn of_flag(tool: &str, flag: &str, words: &[String], typed: &str) -> Vec<String> {
+    match (flag, entity(words)) {
+        ("--topic" | "--topic-list", _) => cluster_names(Scope::Topic, words),
+        ("--group" | "--group-id", _) => cluster_names(Scope::Group, words),
+        ("--broker" | "--broker-id" | "--broker-logger", _) => cluster_names(Scope::Broker, words),
+        ("--entity-name", Some(scope)) => cluster_names(scope, words),
+        ("--override", _) => configs(Scope::Broker, typed),
+        ("--config", _) if tool == "topics" => configs(Scope::Topic, typed),
+        ("--add-config", Some(scope)) => configs(scope, typed),
+        ("--delete-config", Some(scope)) => config_names(scope).map(String::from).collect(),
+        _ => {
+            let rows = FIXED.iter().filter(|(name, _)| *name == flag);
+            rows.flat_map(|(_, values)| values.split(' ')).map(String::from).collect()
+        }
+    }
+}
+
+/// The last value that the words give to a flag.
+fn value_of<'a>(words: &'a [String], flag: &str) -> Option<&'a str> {
+    words.iter().enumerate().rev().find_map(|(index, word)| match word.strip_prefix(flag)? {
+        "" => words.get(index + 1).map(String::as_str),
+        rest => rest.strip_prefix('='),
+    })
+}
+
+/// The kind of entity that a command line of kafka-configs is about.
+fn entity(words: &[String]) -> Option<Scope> {
+    let kinds = [
+        ("topics", "--topic", Scope::Topic),
+        ("groups", "--group", Scope::Group),
+        ("brokers", "--broker", Scope::Broker),
+    ];
+    let named = value_of(words, "--entity-type");
+    let found =
+        kinds.into_iter().find(|(name, flag, _)| named == Some(name) || value_of(words, flag).is_some());
+    found.map(|(.., scope)| scope)
+}
+
+fn config_names(scope: Scope) -> impl Iterator<Item = &'static str> {
+    registry::all(scope).filter(|config| !config.internal).map(|config| config.name)
+}
+
+/// Completes `key=value`: first the key, then its value.
+fn configs(scope: Scope, typed: &str) -> Vec<String> {
+    let Some((key, _)) = typed.split_once('=') else {
+        return config_names(scope).map(|name| format!("{name}=")).collect();
+    };
+    let values: &[&str] = match lookup(scope, key).map(|config| (config.kind, config.check)) {
+        Some((_, Check::OneOf(values) | Check::OneOfIgnoringCase(values) | Check::Items(values, _))) => {
+            values
+        }
+        Some((Kind::Boolean, _)) => &["false", "true"],
+        _ => &[],
+    };
+    values.iter().map(|value| format!("{key}={value}")).collect()
+}
+
+/// The names of the topics or groups, or the ids of the brokers. Empty if the cluster does not answer in time.
+fn cluster_names(scope: Scope, words: &[String]) -> Vec<String> {
+    let ask = async {
+        let admin = admin(words)?;
+        // This fails at once if no broker is running.
+        admin.cluster.any().await?;
+        Ok(match scope {
+            Scope::Topic => crate::topics::names(&admin.metadata(None).await?, &Parsed::default())?,
+            Scope::Group => {
+                let groups = consumer_groups::list_groups(&admin, &[], &[]).await?;
+                groups.iter().map(|group| group.group_id.to_string()).collect()
+            }
+            _ => admin.brokers().await?.iter().map(i32::to_string).collect(),
+        })
+    };
+    let in_time = async { tokio::time::timeout(TIMEOUT, ask).await.unwrap_or(Ok(Vec::new())) };
+    connecting::block_on(in_time).unwrap_or_default()
+}
+
+/// A client for the cluster that the words name. Their other flags are left out, because they may be incomplete.
+fn admin(words: &[String]) -> Result<Admin, ToolExit> {
+    let server = value_of(words, "--bootstrap-server").unwrap_or(DEFAULT_SERVER);
+    let mut line = vec![format!("--bootstrap-server={}", server.trim_matches(['"', '\'']))];
+    line.extend(value_of(words, "--command-config").map(|file| format!("--command-config={file}")));
+    let options = [text("bootstrap-server", "", ""), text("command-config", "", "")];
+    Ok(Admin::new(connecting::cluster(&Parsed::parse(&options, &line)?)?))
+}
