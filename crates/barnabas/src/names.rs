@@ -12,6 +12,7 @@ Run a node:
   check-config FILE                         checks a properties file without starting a node
   server-stop                               shuts down the nodes on this machine
   storage random-uuid|info|format           describes and formats log directories
+  container                                 formats and starts a node as Kafka's container image does
 
 Try a cluster of several nodes on this machine:
   cluster start|status|stop                 for example: barnabas cluster start --nodes 3
@@ -33,12 +34,13 @@ Kafka's tools, with the same options (the prefix kafka- is optional):
   kafka-topics  kafka-configs  kafka-consumer-groups  kafka-groups  kafka-get-offsets  kafka-delete-records
   kafka-console-producer  kafka-console-consumer  kafka-log-dirs  kafka-dump-log  kafka-storage  kafka-cluster
   kafka-features  kafka-metadata-quorum  kafka-leader-election  kafka-reassign-partitions
-  kafka-metadata-shell  kafka-replica-verification  kafka-transactions
+  kafka-metadata-shell  kafka-replica-verification  kafka-transactions  kafka-streams-groups
   kafka-broker-api-versions  kafka-producer-perf-test
   kafka-consumer-perf-test  kafka-e2e-latency  kafka-verifiable-producer  kafka-verifiable-consumer
   kafka-run-class
 
-Shell completion:
+Set up your shell:
+  links DIR                                 creates kafka-topics.sh and Kafka's other script names in DIR
   completion bash|zsh|fish                  prints a completion script, see: barnabas completion --help
 
 Every command has --help. `bin/kafka-topics.sh` and the like are these commands under their usual names.

@@ -79,12 +79,22 @@ pub fn start(arguments: Vec<OsString>) -> ExitCode {
     } else {
         run(&start)
     };
+    exit_code(outcome)
+}
+
+/// Returns the exit code of a start, and prints the reason of a failure.
+pub fn exit_code(outcome: anyhow::Result<()>) -> ExitCode {
     outcome.map_or_else(|error| fail(&format!("{error:#}")), |()| ExitCode::SUCCESS)
 }
 
 fn run(start: &Start) -> anyhow::Result<()> {
     let given = given(start.file.as_ref(), &start.overrides).map_err(anyhow::Error::msg)?;
-    match server::node::run(&given)? {
+    check_end(server::node::run(&given)?)
+}
+
+/// Turns the end of a node that has failed into an error.
+pub fn check_end(end: ProcessEnd) -> anyhow::Result<()> {
+    match end {
         ProcessEnd::Stopped => Ok(()),
         ProcessEnd::Failed(reason) => anyhow::bail!(reason),
     }
@@ -162,7 +172,7 @@ fn data_folder() -> PathBuf {
     data.map_or_else(|| PathBuf::from("barnabas-data"), |data| data.join("barnabas"))
 }
 
-fn fail(message: &str) -> ExitCode {
+pub fn fail(message: &str) -> ExitCode {
     eprintln!("barnabas: {message}");
     ExitCode::FAILURE
 }

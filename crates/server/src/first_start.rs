@@ -13,7 +13,7 @@ use crate::directories::{is_formatted, paths};
 use crate::example_commands::{program, quoted};
 use crate::mounts::MountFiles;
 
-const FORMAT_ON_START: &str = "barnabas.format.on.start";
+pub const FORMAT_ON_START: &str = "barnabas.format.on.start";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Formatting {
