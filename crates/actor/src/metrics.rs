@@ -99,10 +99,41 @@ impl PartitionRow {
     }
 }
 
+/// What the group coordinators of a shard have done.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct GroupCounts {
+    pub classic_rebalances: u64,
+    pub consumer_rebalances: u64,
+    pub streams_rebalances: u64,
+    pub offset_commits: u64,
+    pub offset_expirations: u64,
+    pub offset_deletions: u64,
+    /// Partitions of `__consumer_offsets` whose groups are served.
+    pub active_partitions: u64,
+    pub loading_partitions: u64,
+    pub load_ms_max: u64,
+}
+
+impl GroupCounts {
+    fn add(&mut self, other: &GroupCounts) {
+        self.classic_rebalances += other.classic_rebalances;
+        self.consumer_rebalances += other.consumer_rebalances;
+        self.streams_rebalances += other.streams_rebalances;
+        self.offset_commits += other.offset_commits;
+        self.offset_expirations += other.offset_expirations;
+        self.offset_deletions += other.offset_deletions;
+        self.active_partitions += other.active_partitions;
+        self.loading_partitions += other.loading_partitions;
+        self.load_ms_max = self.load_ms_max.max(other.load_ms_max);
+    }
+}
+
 /// One group that this node coordinates.
 #[derive(Clone, Debug)]
 pub struct GroupRow {
     pub group: Str,
+    /// The group type, for example `consumer`.
+    pub protocol: &'static str,
     /// The state as in DescribeGroups, for example `Stable`.
     pub state: &'static str,
     pub members: u64,
@@ -207,6 +238,7 @@ pub struct Metrics {
     pub fetch_session_evictions: u64,
     pub partitions: Vec<PartitionRow>,
     pub groups: Vec<GroupRow>,
+    pub group_counts: GroupCounts,
     pub quorum: Option<QuorumRow>,
 }
 
@@ -247,6 +279,7 @@ impl Metrics {
         self.fetch_session_evictions += other.fetch_session_evictions;
         self.partitions.append(&mut other.partitions);
         self.groups.append(&mut other.groups);
+        self.group_counts.add(&other.group_counts);
         self.quorum = self.quorum.take().or(other.quorum);
     }
 

@@ -9,7 +9,7 @@ use actor::fetch_part::TopicKey;
 use metadata::configs::topic::validate_name;
 use metadata::configs::{ConfigLayers, Scope, TopicConfig, lookup};
 use metadata::features::KRAFT_VERSION;
-use metadata::image::{self, ConfigResource, MetadataImage};
+use metadata::image::{self, ConfigResource, Delta, MetadataImage};
 use protocol::{ErrorCode, Str};
 use replication::ActiveBrokers;
 use types::{LeaderEpoch, NodeId, TopicIdPartition, Uuid};
@@ -79,13 +79,25 @@ pub(crate) struct Cluster {
     pub dynamic: DynamicConfigs,
     /// The finalized `kraft.version`, which is not in the metadata image.
     pub kraft_version: i16,
+    /// The offset of the last image in which a topic or a broker changed.
+    pub topics_changed_offset: i64,
+    /// The offset of the last image in which a topic was new.
+    pub topic_created_offset: i64,
     offset: i64,
 }
 
 impl Cluster {
     pub fn new(node: Arc<NodeConfig>) -> Cluster {
         let (image, dynamic) = (Arc::default(), DynamicConfigs::default());
-        Cluster { node, image, dynamic, kraft_version: 0, offset: -1 }
+        Cluster {
+            node,
+            image,
+            dynamic,
+            kraft_version: 0,
+            topics_changed_offset: -1,
+            topic_created_offset: -1,
+            offset: -1,
+        }
     }
 
     pub fn replace(&mut self, image: Arc<MetadataImage>, offset: i64) -> Arc<MetadataImage> {
@@ -98,6 +110,20 @@ impl Cluster {
             self.dynamic = DynamicConfigs::new(&image, &self.node);
         }
         std::mem::replace(&mut self.image, image)
+    }
+
+    /// Notes whether the new image has changed topics. Groups look at their topics again only after such a change.
+    pub fn note_topic_changes(&mut self, changes: &Delta) {
+        if !(changes.partitions.is_empty()
+            && changes.topics_created.is_empty()
+            && changes.topics_deleted.is_empty()
+            && changes.brokers.is_empty())
+        {
+            self.topics_changed_offset = self.offset;
+        }
+        if !changes.topics_created.is_empty() {
+            self.topic_created_offset = self.offset;
+        }
     }
 
     /// The last offset of the metadata log that is in the image.

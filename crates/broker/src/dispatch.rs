@@ -66,6 +66,8 @@ const SERVED: ServedApis = ServedApis::new(
         ApiKey::UnregisterBroker,
         ApiKey::DescribeTransactions,
         ApiKey::ListTransactions,
+        ApiKey::ConsumerGroupHeartbeat,
+        ApiKey::ConsumerGroupDescribe,
         ApiKey::ListConfigResources,
         ApiKey::DescribeTopicPartitions,
         ApiKey::AddRaftVoter,
@@ -126,6 +128,12 @@ pub(crate) fn dispatch(shard: &mut Shard, turn: &mut Turn, call: Call, request: 
         }
         Request::DescribeAcls(_) => handlers::empty::describe_acls(shard, &call),
         Request::FindCoordinator(request) => handlers::find_coordinator::handle(shard, turn, call, request),
+        Request::ConsumerGroupHeartbeat(request) => {
+            handlers::consumer_groups::heartbeat(shard, turn, call, request)
+        }
+        Request::ConsumerGroupDescribe(request) => {
+            handlers::consumer_groups::describe(shard, turn, call, request)
+        }
         Request::ListGroups(request) => handlers::groups::list(shard, turn, call, request),
         Request::DescribeGroups(request) => handlers::groups::describe(shard, turn, call, request),
         Request::DeleteGroups(request) => handlers::groups::delete(shard, turn, call, request),

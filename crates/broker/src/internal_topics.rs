@@ -86,9 +86,7 @@ fn config(name: &'static str, value: impl Into<Str>) -> CreatableTopicConfig {
 /// The absolute value of Java's `String.hashCode`, modulo the number of partitions, as in Kafka. The hash is over
 /// UTF-16 units. The smallest integer has no absolute value and counts as 0.
 fn partition_of_key(key: &str, partitions: i32) -> i32 {
-    let hash =
-        key.encode_utf16().fold(0i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
-    hash.checked_abs().unwrap_or(0) % partitions
+    coordinator::group::string_hash(key).checked_abs().unwrap_or(0) % partitions
 }
 
 #[cfg(test)]

@@ -1,5 +1,7 @@
 //! Runs the scenarios of groups: requests to one coordinator, with the replies and records that follow.
 
+#[path = "harness/consumer_text.rs"]
+mod consumer_text;
 mod harness;
 mod scenario;
 #[path = "harness/text.rs"]
@@ -26,6 +28,7 @@ fn run_command(line: &str, driver: &mut Driver, aliases: &mut Aliases) -> Vec<St
         "last-failed" => driver.fail_last(ErrorCode::NotEnoughReplicas),
         "advance" => driver.advance(words.0[0].parse().expect("milliseconds")),
         "reload" => driver.reload(),
+        "partitions" => driver.set_partitions(words.0[0].parse().expect("a count")),
         "create-topic" => driver.create_topic(words.0[0]),
         "delete-topic" => driver.delete_topic(words.0[0]),
         "marker" => driver.marker(words.number("producer", 1), !words.has("abort")),
@@ -49,6 +52,10 @@ fn configure(words: &Words, driver: &mut Driver) {
     let config = &mut driver.config;
     config.max_size = words.number("max_size", config.max_size);
     config.initial_rebalance_delay_ms = words.number("delay", config.initial_rebalance_delay_ms);
+    config.consumer.max_size = config.max_size;
+    config.consumer.defaults.assignment_interval_ms = words.number("interval", 0);
+    config.may_upgrade = !words.has("no-upgrade");
+    config.may_downgrade = !words.has("no-downgrade");
     config.write_timeout_ms = words.number("write_timeout", config.write_timeout_ms);
     config.offset_metadata_max = words.number("metadata", config.offset_metadata_max);
     config.offsets_retention_ms = words.number("retention", config.offsets_retention_ms);

@@ -131,6 +131,8 @@ const WHILE_RUNNING: &[&str] = &[
     "config.providers",
     "cordoned.log.dirs",
     "follower.replication.throttled.rate",
+    "group.consumer.assignment.interval.ms",
+    "group.streams.assignment.interval.ms",
     "leader.replication.throttled.rate",
     "listener.security.protocol.map",
     "listeners",

@@ -183,6 +183,12 @@ pub enum Planted {
     GapForgottenInMove,
     /// The high watermark does not wait for a replica that is about to join the in-sync set.
     JoiningNotAwaited,
+    /// A member of a consumer group gets a partition that another member has not given up yet.
+    HeldPartitionAssigned,
+    /// A consumer group accepts a commit with an old member epoch for a partition that the member has lost.
+    StaleEpochCommitted,
+    /// A classic group that becomes a consumer group forgets which partitions its members hold.
+    UpgradeLosesAssignment,
 }
 
 impl Planted {

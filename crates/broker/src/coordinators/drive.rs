@@ -40,6 +40,7 @@ impl Shard {
             version: context.api_version,
             client_id: Str::from(context.client_id.as_deref().unwrap_or_default()),
             client_host: Str::from(format!("/{}", context.peer.ip())),
+            principal: context.principal.clone(),
         };
         self.drive::<C>(turn, slot, |coordinator, context, effects| {
             coordinator.command(&caller, command, context, effects);

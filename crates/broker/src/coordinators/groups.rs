@@ -48,7 +48,7 @@ pub(super) fn compression(settings: &Settings) -> Compression {
 /// How a reply depends on what the client's principal may do.
 pub(crate) enum GroupReplyOptions {
     Unchanged,
-    /// DescribeGroups: adds the operations on each group that the principal may do.
+    /// Requests that describe groups: adds the operations on each group that the principal may do.
     AuthorizedOperations(Arc<str>),
     /// OffsetFetch: hides the offsets of topics that the principal may not describe.
     DescribedTopics {
@@ -61,6 +61,9 @@ impl GroupReplyOptions {
     fn new(request: &Request, context: &RequestContext) -> GroupReplyOptions {
         match request {
             Request::DescribeGroups(request) if request.include_authorized_operations => {
+                GroupReplyOptions::AuthorizedOperations(context.principal.clone())
+            }
+            Request::ConsumerGroupDescribe(request) if request.include_authorized_operations => {
                 GroupReplyOptions::AuthorizedOperations(context.principal.clone())
             }
             Request::OffsetFetch(request) if is_configured() => GroupReplyOptions::DescribedTopics {
@@ -97,6 +100,15 @@ impl HostedCoordinator for GroupCoordinator {
                 for group in response.groups.iter_mut().filter(|group| group.error_code == 0) {
                     let resource = Resource::Group(&group.group_id);
                     group.authorized_operations = authorized_operations(&principal, resource);
+                }
+            }
+            (
+                Response::ConsumerGroupDescribe(response),
+                GroupReplyOptions::AuthorizedOperations(principal),
+            ) => {
+                for group in response.groups.iter_mut().filter(|group| group.error_code == 0) {
+                    group.authorized_operations =
+                        authorized_operations(&principal, Resource::Group(&group.group_id));
                 }
             }
             (
@@ -212,6 +224,8 @@ fn command(request: Request) -> Option<Command> {
         Request::ListGroups(request) => Command::ListGroups(request),
         Request::DescribeGroups(request) => Command::DescribeGroups(request),
         Request::DeleteGroups(request) => Command::DeleteGroups(request),
+        Request::ConsumerGroupHeartbeat(request) => Command::ConsumerGroupHeartbeat(request),
+        Request::ConsumerGroupDescribe(request) => Command::ConsumerGroupDescribe(request),
         _ => return None,
     })
 }
@@ -229,5 +243,7 @@ fn response(reply: GroupResponse) -> Response {
         GroupResponse::ListGroups(reply) => Response::ListGroups(reply),
         GroupResponse::DescribeGroups(reply) => Response::DescribeGroups(reply),
         GroupResponse::DeleteGroups(reply) => Response::DeleteGroups(reply),
+        GroupResponse::ConsumerGroupHeartbeat(reply) => Response::ConsumerGroupHeartbeat(reply),
+        GroupResponse::ConsumerGroupDescribe(reply) => Response::ConsumerGroupDescribe(reply),
     }
 }

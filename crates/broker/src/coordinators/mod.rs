@@ -3,6 +3,7 @@
 //! its request are committed. The decisions are made in crate `coordinator`.
 
 mod drive;
+mod group_configs;
 mod groups;
 mod load;
 mod partition;
@@ -11,15 +12,20 @@ mod transactions;
 pub(crate) use groups::refuse_group_request;
 pub(crate) use transactions::refuse_transaction_request;
 
+use std::sync::Arc;
+
+use actor::authorizer::{Operation, Resource};
 use actor::config::NodeConfig;
 use coordinator::group::GroupCoordinator;
 use coordinator::runtime::{Coordinator, Topics};
 use coordinator::transaction::TransactionCoordinator;
 use metadata::features::TRANSACTION_VERSION;
+use metadata::image::MetadataImage;
 use protocol::{Response, Str};
 use records::Compression;
 use types::Uuid;
 
+use crate::authorizer::authorize;
 use crate::cluster::Cluster;
 use crate::internal_topics::InternalTopic;
 use crate::partitions::Slot;
@@ -41,8 +47,11 @@ impl Coordinators {
         }
     }
 
-    /// Applies the feature levels of a new metadata image.
-    pub fn on_image(&mut self, cluster: &Cluster) {
+    /// Applies the feature levels and the configs of a new metadata image.
+    pub fn on_image(&mut self, cluster: &Cluster, old: &MetadataImage) {
+        if !Arc::ptr_eq(&cluster.image.configs, &old.configs) || cluster.image.features != old.features {
+            group_configs::update(&mut self.groups.config, cluster);
+        }
         self.transactions.config.transaction_version = cluster.image.feature_level(TRANSACTION_VERSION);
     }
 
@@ -92,6 +101,9 @@ impl Shard {
 
     /// Drops the coordinator of a partition that this node no longer leads or can no longer write to.
     pub(crate) fn abandon_coordinator(&mut self, turn: &mut Turn, slot: Slot) {
+        if self.coordinators.groups.partitions.contains_key(&slot) {
+            self.collect_group_counts();
+        }
         self.abandon::<GroupCoordinator>(turn, slot);
         self.abandon::<TransactionCoordinator>(turn, slot);
     }
@@ -120,7 +132,29 @@ impl Topics for Cluster {
         self.topic_by_id(id).map(|topic| topic.name().clone())
     }
 
-    fn has_partition(&self, name: &str, partition: i32) -> bool {
-        self.topic_by_name(name).is_some_and(|topic| topic.state(partition).is_some())
+    fn partition_count(&self, name: &str) -> Option<i32> {
+        self.topic_by_name(name).map(|topic| topic.partition_count())
+    }
+
+    fn racks(&self, name: &str, partition: i32) -> Vec<Str> {
+        let state = self.topic_by_name(name).and_then(|topic| topic.state(partition));
+        let replicas = state.into_iter().flat_map(|state| state.replicas.iter());
+        replicas.filter_map(|node| self.image.cluster.broker(*node)?.rack.clone()).collect()
+    }
+
+    fn find(&self, principal: &str, matches: &dyn Fn(&str) -> bool) -> Vec<Str> {
+        let names = self.topics().map(|topic| topic.name()).filter(|name| matches(name));
+        names
+            .filter(|name| authorize(principal, Operation::Describe, Resource::Topic(name)))
+            .cloned()
+            .collect()
+    }
+
+    fn version(&self) -> i64 {
+        self.topics_changed_offset
+    }
+
+    fn last_creation_version(&self) -> i64 {
+        self.topic_created_offset
     }
 }

@@ -3,8 +3,8 @@
 use actor::call::Call;
 use actor::served_apis::ListedFeatures;
 use metadata::features::{
-    ELIGIBLE_LEADER_REPLICAS_VERSION, KRAFT_VERSION, METADATA_VERSION, TRANSACTION_VERSION,
-    supported_features,
+    ELIGIBLE_LEADER_REPLICAS_VERSION, GROUP_VERSION, KRAFT_VERSION, METADATA_VERSION, STREAMS_VERSION,
+    TRANSACTION_VERSION, supported_features,
 };
 use protocol::Str;
 use protocol::messages::api_versions_request::ApiVersionsRequest;
@@ -14,8 +14,14 @@ use crate::shard::{Answer, Shard};
 
 /// The features whose APIs are all served (KIP-584). In a data directory of Kafka, other features may be finalized too.
 /// They are not listed, because clients would call APIs that this broker does not serve.
-const FEATURES: [&str; 4] =
-    [ELIGIBLE_LEADER_REPLICAS_VERSION, KRAFT_VERSION, METADATA_VERSION, TRANSACTION_VERSION];
+const FEATURES: [&str; 6] = [
+    ELIGIBLE_LEADER_REPLICAS_VERSION,
+    GROUP_VERSION,
+    KRAFT_VERSION,
+    METADATA_VERSION,
+    STREAMS_VERSION,
+    TRANSACTION_VERSION,
+];
 
 pub(crate) fn handle(shard: &Shard, call: &Call, request: &ApiVersionsRequest) -> Answer {
     Answer::Response(served_with(&shard.node.settings).answer(request, call.api_version, || features(shard)))

@@ -5,6 +5,7 @@ pub(crate) mod add_partitions_to_txn;
 pub(crate) mod alter_configs;
 pub(crate) mod alter_replica_log_dirs;
 pub(crate) mod api_versions;
+pub(crate) mod consumer_groups;
 pub(crate) mod controller;
 pub(crate) mod delete_records;
 pub(crate) mod describe_cluster;

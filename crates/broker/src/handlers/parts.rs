@@ -90,6 +90,9 @@ pub(crate) fn merge(response: &mut Response, part: Response) {
             keep_first_error(&mut all.error_code, part.error_code);
         }
         (Response::DescribeGroups(all), Response::DescribeGroups(part)) => all.groups.extend(part.groups),
+        (Response::ConsumerGroupDescribe(all), Response::ConsumerGroupDescribe(part)) => {
+            all.groups.extend(part.groups)
+        }
         (Response::DeleteGroups(all), Response::DeleteGroups(part)) => all.results.extend(part.results),
         (Response::OffsetFetch(all), Response::OffsetFetch(part)) if !part.groups.is_empty() => {
             all.groups.extend(part.groups);
@@ -134,6 +137,9 @@ pub(crate) fn finished(shard: &mut Shard, call: &Call, acks: i16, response: Resp
         }
         Response::ListGroups(response) => {
             Answer::Response(handlers::groups::finish_list(shard, call, response))
+        }
+        Response::ConsumerGroupDescribe(response) => {
+            handlers::consumer_groups::finish_describe(shard, call, response).into()
         }
         Response::TxnOffsetCommit(response) => {
             handlers::txn_offset_commit::finish(call.api_version, response).into()

@@ -10,6 +10,7 @@ use crate::partition::Partition;
 
 impl Shard {
     pub(crate) fn on_read_metrics(&mut self, turn: &mut Turn) {
+        self.collect_group_counts();
         let mut metrics = self.metrics.clone();
         let lost = self.logs.disk.failed.len() + self.node.unusable_log_directories.len();
         metrics.offline_log_directories = lost as u64;
@@ -51,10 +52,27 @@ impl Shard {
             self.partitions.iter().map(|at| at.log.stored.producers().entries().len() as u64).sum();
     }
 
+    /// Moves the counts of the group coordinators to the shard, where they outlast a change of leader.
+    pub(crate) fn collect_group_counts(&mut self) {
+        let (set, total) = (&mut self.coordinators.groups, &mut self.metrics.group_counts);
+        for counts in set.partitions.values_mut().map(|partition| partition.coordinator.take_counts()) {
+            total.classic_rebalances += counts.classic_rebalances;
+            total.consumer_rebalances += counts.consumer_rebalances;
+            total.streams_rebalances += counts.streams_rebalances;
+            total.offset_commits += counts.offset_commits;
+            total.offset_expirations += counts.offset_expirations;
+            total.offset_deletions += counts.offset_deletions;
+        }
+        total.active_partitions = set.loaded().count() as u64;
+        total.loading_partitions = set.partitions.len() as u64 - total.active_partitions;
+        total.load_ms_max = set.load_us_max / 1000;
+    }
+
     fn group_rows(&self) -> Vec<GroupRow> {
         let views = self.coordinators.groups.loaded().flat_map(|coordinator| coordinator.views());
         let row = |view: coordinator::group::GroupView<'_>| GroupRow {
             group: view.id.clone(),
+            protocol: view.protocol,
             state: view.state,
             members: view.members as u64,
             offsets: view.offsets().map(|(topic, at, offset)| (topic.clone(), at, offset)).collect(),

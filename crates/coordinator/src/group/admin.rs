@@ -10,9 +10,12 @@ use protocol::{ErrorCode, Str};
 
 use super::classic::{ClassicGroup, Member, State};
 use super::entry::Group;
+use super::groups::Groups;
+use super::io::Response;
 use super::offsets::tombstone;
-use super::pending::Change;
-use crate::runtime::WriteRecord;
+use super::pending::Completion;
+use super::turn::GroupTurn;
+use crate::runtime::Token;
 
 /// The first DescribeGroups version that reports an unknown group as an error. Earlier versions report a group in the
 /// state Dead.
@@ -20,7 +23,7 @@ const GROUP_ID_NOT_FOUND_SINCE: i16 = 6;
 
 pub(crate) fn list(groups: &BTreeMap<Str, Group>, request: &ListGroupsRequest) -> ListGroupsResponse {
     let is_selected = |filter: &[Str], name: &str| {
-        filter.is_empty() || filter.iter().any(|wanted| wanted.eq_ignore_ascii_case(name))
+        filter.is_empty() || filter.iter().any(|wanted| wanted.trim().eq_ignore_ascii_case(name))
     };
     let groups = groups
         .iter()
@@ -44,8 +47,8 @@ pub(crate) fn describe(
 ) -> DescribeGroupsResponse {
     let described = request.groups.iter().map(|id| match groups.get(id) {
         None => describe_unknown(id, version, format!("Group {id} not found.")),
-        Some(Group { classic: Some(classic), .. }) => describe_classic(id, classic),
-        Some(Group { unsupported: Some(_), .. }) => {
+        Some(group) if let Some(classic) = group.classic() => describe_classic(id, classic),
+        Some(group) if group.modern().is_some() => {
             describe_unknown(id, version, format!("Group {id} is not a classic group."))
         }
         Some(_) => DescribedGroup {
@@ -95,15 +98,12 @@ fn describe_classic(id: &Str, classic: &ClassicGroup) -> DescribedGroup {
     }
 }
 
-/// Returns the reply, and the tombstones that must be committed before the reply is sent.
-pub(crate) fn delete(
-    groups: &BTreeMap<Str, Group>,
-    request: &DeleteGroupsRequest,
-) -> (DeleteGroupsResponse, Vec<(WriteRecord, Change)>) {
-    let mut records = Vec::new();
+/// Deletes the groups that have no members, with their offsets.
+pub(crate) fn delete(groups: &mut Groups, token: Token, request: &DeleteGroupsRequest, turn: &mut GroupTurn) {
+    let (mut records, mut deleted) = (Vec::new(), Vec::new());
     let mut response = DeleteGroupsResponse::default();
     for id in &request.groups_names {
-        let error = match groups.get(id) {
+        let error = match groups.by_id.get(id) {
             None => ErrorCode::GroupIdNotFound,
             Some(group) if group.has_members() => ErrorCode::NonEmptyGroup,
             Some(group) => {
@@ -114,7 +114,7 @@ pub(crate) fn delete(
                 for (topic, partition, _) in group.offsets.iter().chain(transactional) {
                     records.push(tombstone(id, topic, partition));
                 }
-                group.append_tombstones(id, &mut records);
+                deleted.push(id.clone());
                 ErrorCode::None
             }
         };
@@ -124,5 +124,11 @@ pub(crate) fn delete(
             ..Default::default()
         });
     }
-    (response, records)
+    groups.counts.offset_deletions += records.len() as u64;
+    groups.write_deletions(
+        records,
+        &deleted,
+        Completion::Reply(token, Response::DeleteGroups(response)),
+        turn,
+    );
 }

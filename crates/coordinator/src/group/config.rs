@@ -1,5 +1,11 @@
 //! The configuration of the group coordinator, with Kafka's defaults.
 
+use std::collections::BTreeMap;
+
+use protocol::Str;
+
+use super::Assignor;
+
 /// Kafka's `group.*` and `offset*` configs. Durations are in milliseconds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupConfig {
@@ -21,6 +27,18 @@ pub struct GroupConfig {
     pub offsets_retention_ms: i64,
     /// `offsets.retention.check.interval.ms`
     pub offsets_retention_check_interval_ms: i64,
+    /// `group.consumer.*`
+    pub consumer: ProtocolConfig,
+    /// `group.streams.*`
+    pub streams: ProtocolConfig,
+    /// `group.consumer.assignors`. The first one is the default.
+    pub assignors: Vec<Assignor>,
+    /// Whether `group.consumer.migration.policy` lets a classic group with members become a consumer group.
+    pub may_upgrade: bool,
+    /// Whether that policy lets a consumer group with members become a classic group.
+    pub may_downgrade: bool,
+    /// `group.consumer.regex.refresh.interval.ms`
+    pub regex_refresh_interval_ms: u64,
 }
 
 impl Default for GroupConfig {
@@ -35,6 +53,54 @@ impl Default for GroupConfig {
             offset_metadata_max: 4_096,
             offsets_retention_ms: 7 * 24 * 60 * 60 * 1000,
             offsets_retention_check_interval_ms: 600_000,
+            consumer: ProtocolConfig::default(),
+            streams: ProtocolConfig::default(),
+            assignors: vec![Assignor::Uniform, Assignor::Range],
+            may_upgrade: true,
+            may_downgrade: true,
+            regex_refresh_interval_ms: 600_000,
         }
+    }
+}
+
+/// The configuration of all consumer groups, or of all streams groups.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ProtocolConfig {
+    /// Whether the protocol's feature is finalized and `group.coordinator.rebalance.protocols` lists the protocol.
+    pub is_enabled: bool,
+    pub max_size: usize,
+    pub defaults: GroupSettings,
+    /// The settings of the groups that have configs of their own.
+    pub by_group: BTreeMap<Str, GroupSettings>,
+}
+
+/// The settings that each group can change with its own configs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct GroupSettings {
+    pub session_timeout_ms: i32,
+    pub heartbeat_interval_ms: i32,
+    pub assignment_interval_ms: i32,
+    /// Only streams groups use this.
+    pub initial_rebalance_delay_ms: i32,
+    /// Only streams groups use this.
+    pub standby_replicas: i32,
+}
+
+impl ProtocolConfig {
+    pub fn of(&self, group_id: &str) -> GroupSettings {
+        *self.by_group.get(group_id).unwrap_or(&self.defaults)
+    }
+}
+
+impl Default for ProtocolConfig {
+    fn default() -> ProtocolConfig {
+        let defaults = GroupSettings {
+            session_timeout_ms: 45_000,
+            heartbeat_interval_ms: 5_000,
+            assignment_interval_ms: 1_000,
+            initial_rebalance_delay_ms: 3_000,
+            standby_replicas: 0,
+        };
+        ProtocolConfig { is_enabled: true, max_size: i32::MAX as usize, defaults, by_group: BTreeMap::new() }
     }
 }

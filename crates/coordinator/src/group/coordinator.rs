@@ -10,15 +10,16 @@ use protocol::{ErrorCode, Str};
 use types::{Offset, ProducerId, Uuid};
 
 use super::GroupConfig;
-use super::admin;
 use super::groups::Groups;
 use super::io::{Command, Context, Effects, Response};
+use super::journal::Edit;
 use super::member_requests::{classic, heartbeat, join, leave, remove_unwritten_group, sync};
 use super::offsets::{self, CommittedOffset, Sweep};
 use super::pending::{Completion, PendingWrite, PendingWrites};
 use super::refusal;
 use super::turn::{GroupTurn, TOMBSTONES_MAX};
 use super::validation::validate;
+use super::{admin, consumer};
 use crate::runtime::{Caller, Coordinator, ReplayError, ReplayRecord, WriteId};
 
 /// The most groups that one turn checks for expired offsets.
@@ -79,7 +80,11 @@ impl Coordinator for GroupCoordinator {
         let mut turn = GroupTurn::new(context, effects, &mut self.writes);
         let mut loaded = Vec::new();
         for (id, group) in &mut self.groups.by_id {
-            let Some(classic) = &mut group.classic else { continue };
+            if let Some(modern) = group.modern_mut().filter(|modern| modern.member_count() > 0) {
+                modern.on_loaded(&turn);
+                loaded.push(id.clone());
+            }
+            let Some(classic) = group.classic_mut() else { continue };
             let members: Vec<Str> = classic.members.keys().cloned().collect();
             // The log does not contain sessions, so every member gets a new one.
             for member in &members {
@@ -153,7 +158,7 @@ impl Coordinator for GroupCoordinator {
             }
             Command::OffsetDelete(request) => {
                 let group = groups.by_id.get(&request.group_id);
-                offsets::delete(group, caller.token, request, &mut turn);
+                groups.counts.offset_deletions += offsets::delete(group, caller.token, request, &mut turn);
                 None
             }
             Command::OffsetFetch(_) | Command::ListGroups(_) | Command::DescribeGroups(_) => {
@@ -161,9 +166,15 @@ impl Coordinator for GroupCoordinator {
                 None
             }
             Command::DeleteGroups(request) => {
-                let (response, tombstones) = admin::delete(&groups.by_id, request);
-                let completion = Completion::Reply(caller.token, Response::DeleteGroups(response));
-                turn.write_tombstones(tombstones, completion);
+                admin::delete(groups, caller.token, request, &mut turn);
+                None
+            }
+            Command::ConsumerGroupHeartbeat(request) => {
+                consumer::heartbeat(groups, caller, request, &mut turn);
+                Some(&request.group_id)
+            }
+            Command::ConsumerGroupDescribe(request) => {
+                consumer::describe(groups, caller.token, request, &mut turn);
                 None
             }
         };
@@ -183,9 +194,11 @@ impl Coordinator for GroupCoordinator {
         let PendingWrite { changes, producer, completion, .. } = self.writes.take_committed(write);
         for (index, change) in changes.into_iter().enumerate() {
             let record_offset = base_offset.plus(i64::try_from(index).unwrap_or(i64::MAX));
+            self.groups.counts.offset_commits += u64::from(change.committing_group().is_some());
             self.groups.apply(change, record_offset, producer);
         }
         self.finish(completion, Ok(()), context, effects);
+        self.groups.on_edits_committed(write, &mut GroupTurn::new(context, effects, &mut self.writes));
         self.schedule_sweep(context);
     }
 
@@ -198,12 +211,17 @@ impl Coordinator for GroupCoordinator {
     ) {
         let failed = self.writes.take_failed(write);
         self.finish(failed.completion, Err(error), context, effects);
+        let mut turn = GroupTurn::new(context, effects, &mut self.writes);
+        for id in self.groups.on_edits_failed(write, error, &mut turn) {
+            self.update_timer(&id);
+        }
     }
 
     fn next_deadline(&self) -> Option<u64> {
         let timer = self.timers.first().map(|(at, _)| *at);
         let fetch = self.waiting_fetches.first().map(|fetch| fetch.deadline_us);
-        [timer, self.sweep.next_at, self.writes.next_deadline(), fetch].into_iter().flatten().min()
+        let held = self.groups.journal.next_deadline();
+        [timer, self.sweep.next_at, held, self.writes.next_deadline(), fetch].into_iter().flatten().min()
     }
 
     fn on_timer(&mut self, context: &mut Context<'_>, effects: &mut Effects) {
@@ -213,8 +231,12 @@ impl Coordinator for GroupCoordinator {
             let mut turn = GroupTurn::new(context, effects, &mut self.writes);
             if let Some(group) = self.groups.by_id.get_mut(&id) {
                 group.scheduled_timer_us = None;
-                if let Some(classic) = &mut group.classic {
+                if let Some(classic) = group.classic_mut() {
                     classic.on_timer(&mut turn);
+                } else if let Some(modern) = group.modern_mut() {
+                    let mut edit = Edit::default();
+                    modern.on_timer(&mut edit, &mut turn);
+                    self.groups.write_edit(&id, edit, None, &mut turn);
                 }
             }
             self.update_timer(&id);
@@ -233,9 +255,10 @@ impl Coordinator for GroupCoordinator {
                 turn.reply(token, refusal::fail(response, error));
             }
         }
+        self.groups.journal.refuse_held(u64::MAX, error, &mut turn);
         self.waiting_fetches.drain(..).for_each(|fetch| fetch.refuse(error, &mut turn));
         for group in self.groups.by_id.values_mut() {
-            if let Some(classic) = &mut group.classic {
+            if let Some(classic) = group.classic_mut() {
                 classic.abandon(error, &mut turn);
             }
         }
@@ -278,7 +301,8 @@ impl GroupCoordinator {
         };
         let tombstones = offsets::tombstones_of_deleted_topics(&self.groups.by_id, turn.writes, is_deleted);
         if !tombstones.is_empty() {
-            turn.write_tombstones(tombstones, Completion::Nothing);
+            self.groups.counts.offset_deletions += tombstones.len() as u64;
+            turn.write_tombstones(tombstones, Vec::new(), Completion::Nothing);
         }
     }
 
@@ -287,14 +311,14 @@ impl GroupCoordinator {
     fn answer_overdue_writes(&mut self, context: &mut Context<'_>, effects: &mut Effects) {
         let now = context.now.monotonic_us;
         while let Some(completion) = self.writes.take_overdue(now) {
-            // A join that created or converted a group gets no error, because it waits for other members and not for
-            // the group's records.
-            if !matches!(completion, Completion::NewGroup { .. } | Completion::ConvertedGroup { .. }) {
+            // A join that created a group gets no error, because it waits for other members and not for the record.
+            if !matches!(completion, Completion::NewGroup { .. }) {
                 self.finish(completion, Err(ErrorCode::RequestTimedOut), context, effects);
             }
         }
         let late = self.waiting_fetches.partition_point(|fetch| fetch.deadline_us <= now);
         let mut turn = GroupTurn::new(context, effects, &mut self.writes);
+        self.groups.journal.refuse_held(now, ErrorCode::RequestTimedOut, &mut turn);
         for fetch in self.waiting_fetches.drain(..late) {
             // NOT_COORDINATOR is the only error after which consumers before 3.9 try again.
             fetch.refuse(ErrorCode::NotCoordinator, &mut turn);
@@ -321,6 +345,7 @@ impl GroupCoordinator {
                 None
             }
             Completion::Assign { group, generation, assignments } => {
+                self.groups.counts.classic_rebalances += u64::from(result.is_ok());
                 if let Some(classic) = classic(&mut self.groups, &group) {
                     classic.on_assignment_written(generation, assignments, result, &mut turn);
                 }
@@ -329,13 +354,6 @@ impl GroupCoordinator {
             Completion::NewGroup { group } => {
                 if let Err(error) = result {
                     remove_unwritten_group(&mut self.groups, &group, error, &mut turn);
-                }
-                Some(group)
-            }
-            Completion::ConvertedGroup { group, before } => {
-                if let Err(error) = result {
-                    remove_unwritten_group(&mut self.groups, &group, error, &mut turn);
-                    self.groups.entry(&group).unsupported = Some(before);
                 }
                 Some(group)
             }
@@ -376,7 +394,7 @@ impl GroupCoordinator {
     /// Updates the group's entry in `timers` if the group's `timer_us` has changed. Most commands do not change it.
     fn update_timer(&mut self, id: &Str) {
         let Some((id, group)) = self.groups.by_id.get_key_value(id) else { return };
-        let timer_us = group.classic.as_ref().and_then(|classic| classic.timer_us);
+        let timer_us = group.timer_us();
         let scheduled_timer_us = group.scheduled_timer_us;
         if timer_us == scheduled_timer_us {
             return;
@@ -415,15 +433,16 @@ impl GroupCoordinator {
         let changes = turn.writes.iter().flat_map(|write| &write.changes);
         let committing: BTreeSet<Str> =
             changes.filter_map(|change| change.committing_group().cloned()).collect();
-        let mut tombstones = Vec::new();
+        let (mut tombstones, mut unused) = (Vec::new(), Vec::new());
         let mut last_checked = None;
         let mut checked = 0;
         for (id, group) in self.groups.by_id.range::<Str, _>((after, std::ops::Bound::Unbounded)) {
-            if !committing.contains(id) {
-                tombstones.extend(group.expire(id, &turn));
+            let is_busy = committing.contains(id) || self.groups.journal.has_uncommitted(id);
+            if !is_busy && group.expire(id, &mut tombstones, &turn) {
+                unused.push(id.clone());
             }
             checked += 1;
-            if checked >= SWEEP_GROUPS_MAX || tombstones.len() >= TOMBSTONES_MAX {
+            if checked >= SWEEP_GROUPS_MAX || tombstones.len() + unused.len() >= TOMBSTONES_MAX {
                 last_checked = Some(id.clone());
                 break;
             }
@@ -431,8 +450,9 @@ impl GroupCoordinator {
         // An unfinished sweep continues in the next turn, which follows at once.
         self.sweep.next_at = Some(if last_checked.is_some() { turn.now.monotonic_us } else { next_sweep });
         self.sweep.resume_after = last_checked;
-        if !tombstones.is_empty() {
-            turn.write_tombstones(tombstones, Completion::Nothing);
+        if !tombstones.is_empty() || !unused.is_empty() {
+            self.groups.counts.offset_expirations += tombstones.len() as u64;
+            self.groups.write_deletions(tombstones, &unused, Completion::Nothing, &mut turn);
         }
     }
 }

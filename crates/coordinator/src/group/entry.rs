@@ -1,5 +1,4 @@
-//! Everything stored under one group id: a classic group, or the records of a group of another protocol, or only
-//! offsets (a simple group).
+//! Everything stored under one group id: the members, in the form that their protocol needs, and the offsets.
 
 use std::collections::BTreeMap;
 
@@ -7,6 +6,9 @@ use protocol::Str;
 use types::ProducerId;
 
 use super::classic::{ClassicGroup, State};
+use super::consumer::ConsumerGroup;
+use super::journal::{Edit, Undo};
+use super::modern::ModernGroup;
 use super::offsets::Offsets;
 use super::pending::Change;
 use super::records;
@@ -14,21 +16,76 @@ use super::turn::GroupTurn;
 use super::unserved_group::UnsupportedGroup;
 use crate::runtime::WriteRecord;
 
+/// The type of a group and its members. The offsets of a group stay when its type changes.
+#[derive(Debug, Default)]
+pub(crate) enum Membership {
+    /// The group has only offsets. Kafka calls it a simple group.
+    #[default]
+    None,
+    Classic(Box<ClassicGroup>),
+    Consumer(Box<ConsumerGroup>),
+    Unserved(Box<UnsupportedGroup>),
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Group {
-    pub classic: Option<Box<ClassicGroup>>,
-    pub unsupported: Option<UnsupportedGroup>,
+    pub membership: Membership,
     pub offsets: Offsets,
     /// Offsets of open transactions. A fetch does not see them before the commit marker.
     pub pending_transactional_offsets: BTreeMap<ProducerId, Offsets>,
     /// The time under which the group stands in the coordinator's `timers`.
     pub scheduled_timer_us: Option<u64>,
+    /// After a failed write, no timer of the group runs before this time.
+    pub timers_paused_until_us: u64,
 }
 
 impl Group {
+    pub fn classic(&self) -> Option<&ClassicGroup> {
+        if let Membership::Classic(classic) = &self.membership { Some(classic) } else { None }
+    }
+
+    pub fn classic_mut(&mut self) -> Option<&mut ClassicGroup> {
+        if let Membership::Classic(classic) = &mut self.membership { Some(classic) } else { None }
+    }
+
+    pub fn modern(&self) -> Option<&dyn ModernGroup> {
+        match &self.membership {
+            Membership::None | Membership::Classic(_) => None,
+            Membership::Consumer(group) => Some(&**group),
+            Membership::Unserved(group) => Some(&**group),
+        }
+    }
+
+    pub fn modern_mut(&mut self) -> Option<&mut dyn ModernGroup> {
+        match &mut self.membership {
+            Membership::None | Membership::Classic(_) => None,
+            Membership::Consumer(group) => Some(&mut **group),
+            Membership::Unserved(group) => Some(&mut **group),
+        }
+    }
+
+    /// Changes the type of the group. The edit gets the tombstones of the old type, but no records of the new one.
+    pub fn replace_membership(&mut self, id: &Str, new: Membership, edit: &mut Edit) {
+        if let Some(modern) = self.modern() {
+            modern.append_tombstones(&mut edit.records);
+        } else if self.classic().is_some() {
+            edit.records.push(records::group_tombstone(id));
+        }
+        edit.undo.push(Undo::Membership(std::mem::replace(&mut self.membership, new)));
+    }
+
+    /// When the group's timer is due, in monotonic microseconds.
+    pub fn timer_us(&self) -> Option<u64> {
+        let due_us = match self.classic() {
+            Some(classic) => classic.timer_us?,
+            None => self.modern()?.timer_us()?,
+        };
+        Some(due_us.max(self.timers_paused_until_us))
+    }
+
     /// An offset commit counts as a heartbeat, except while the group waits for its members' SyncGroups.
     pub fn restart_session_on_commit(&mut self, member_id: &str, turn: &GroupTurn) {
-        if let Some(classic) = &mut self.classic
+        if let Some(classic) = self.classic_mut()
             && matches!(classic.state, State::Stable | State::PreparingRebalance)
         {
             classic.restart_session(member_id, turn);
@@ -45,73 +102,66 @@ impl Group {
     }
 
     pub fn is_subscribed_to(&self, topic: &str) -> bool {
-        match (&self.classic, &self.unsupported) {
-            (Some(classic), _) => classic.is_subscribed_to(topic),
-            // The subscriptions in a group of another protocol are not known here, so every topic counts as subscribed.
-            (None, Some(unsupported)) => unsupported.has_members(),
-            (None, None) => false,
+        match self.classic() {
+            Some(classic) => classic.is_subscribed_to(topic),
+            None => self.modern().is_some_and(|modern| modern.is_subscribed_to(topic)),
+        }
+    }
+
+    pub fn member_count(&self) -> usize {
+        match self.classic() {
+            Some(classic) => classic.members.len(),
+            None => self.modern().map_or(0, ModernGroup::member_count),
         }
     }
 
     pub fn has_members(&self) -> bool {
-        self.classic.as_ref().is_some_and(|classic| classic.state != State::Empty)
-            || self.unsupported.as_ref().is_some_and(UnsupportedGroup::has_members)
+        self.classic().map_or_else(|| self.member_count() > 0, |classic| classic.state != State::Empty)
     }
 
     /// Whether the group has no members, and no client is about to join with a member id that it was given.
     pub fn is_idle(&self) -> bool {
-        !self.has_members() && self.classic.as_ref().is_none_or(|classic| classic.pending_members.is_empty())
+        !self.has_members() && self.classic().is_none_or(|classic| classic.pending_members.is_empty())
     }
 
     /// Whether the entry holds nothing and can be removed.
     pub fn is_unused(&self) -> bool {
-        self.classic.is_none()
-            && self.unsupported.as_ref().is_none_or(UnsupportedGroup::is_unused)
+        matches!(self.membership, Membership::None)
             && self.offsets.is_empty()
             && self.pending_transactional_offsets.is_empty()
     }
 
     pub fn state_name(&self) -> &'static str {
-        match (&self.classic, &self.unsupported) {
-            (Some(classic), _) => classic.state.name(),
-            (None, Some(unsupported)) if unsupported.has_members() => State::Stable.name(),
-            _ => State::Empty.name(),
+        match self.classic() {
+            Some(classic) => classic.state.name(),
+            None => self.modern().map_or(State::Empty.name(), ModernGroup::state_name),
         }
     }
 
     pub fn type_name(&self) -> &'static str {
-        match (&self.classic, &self.unsupported) {
-            (None, Some(unsupported)) => unsupported.group_type.name(),
-            _ => "classic",
-        }
+        self.modern().map_or("classic", ModernGroup::type_name)
     }
 
     pub fn protocol_type(&self) -> Str {
-        match (&self.classic, &self.unsupported) {
-            (Some(classic), _) => classic.protocol_type.clone().unwrap_or_default(),
-            (None, Some(unsupported)) => Str::from_static(unsupported.group_type.protocol_type()),
-            (None, None) => Str::default(),
+        match self.classic() {
+            Some(classic) => classic.protocol_type.clone().unwrap_or_default(),
+            None => Str::from_static(self.modern().map_or("", ModernGroup::type_name)),
         }
     }
 
-    /// Appends the tombstones of the group itself, without those of its offsets.
-    pub fn append_tombstones(&self, id: &Str, records: &mut Vec<(WriteRecord, Change)>) {
-        if let (None, Some(unsupported)) = (&self.classic, &self.unsupported) {
-            return unsupported.append_tombstones(id, records);
-        }
-        let generation = self.classic.as_ref().map_or(0, |classic| classic.generation);
-        let change = Change::GroupRemoved { group: id.clone(), generation };
-        records.push((records::group_tombstone(id), change));
+    /// The tombstone of a classic or simple group, without those of its offsets.
+    pub fn classic_tombstone(&self, id: &Str) -> (WriteRecord, Change) {
+        let generation = self.classic().map_or(0, |classic| classic.generation);
+        (records::group_tombstone(id), Change::GroupRemoved { group: id.clone(), generation })
     }
 
-    /// Called when the group's tombstone is committed. The group is removed, unless members have joined since.
+    /// Called when that tombstone is committed. The group is removed, unless members have joined since.
     pub fn on_tombstone_committed(&mut self, generation: i32) {
         if self
-            .classic
-            .as_ref()
+            .classic()
             .is_some_and(|classic| classic.state == State::Empty && classic.generation == generation)
         {
-            self.classic = None;
+            self.membership = Membership::None;
         }
     }
 }

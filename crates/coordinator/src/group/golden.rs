@@ -123,7 +123,7 @@ fn records_of_kafka_are_replayed_to_the_same_state() {
     let read = groups.by_id["group"].offsets.get("topic", 3).cloned();
     assert_eq!(read, Some(CommittedOffset { record_offset: Offset(9), ..offset(None) }));
     replay(&mut groups, "group");
-    let classic = groups.by_id["group"].classic.as_ref().expect("a group");
+    let classic = groups.by_id["group"].classic().expect("a group");
     assert_eq!((classic.state, classic.generation), (State::Stable, 5));
     assert_eq!(records::group_metadata(classic, |member| member.assignment.clone()), golden("group"));
     replay(&mut groups, "group-empty");
@@ -134,7 +134,7 @@ fn records_of_kafka_are_replayed_to_the_same_state() {
 }
 
 #[test]
-fn groups_of_other_protocols_are_kept_until_their_tombstones() {
+fn consumer_groups_are_kept_until_their_tombstones() {
     let mut groups = Groups::default();
     for name in
         ["consumer-group", "consumer-target", "consumer-current-tombstone", "consumer-member-tombstone"]
@@ -144,10 +144,11 @@ fn groups_of_other_protocols_are_kept_until_their_tombstones() {
     let group = &groups.by_id["kip848"];
     assert_eq!((group.type_name(), group.state_name()), ("consumer", "Empty"));
     let mut tombstones = Vec::new();
-    group.append_tombstones(&Str::from("kip848"), &mut tombstones);
-    assert_eq!(tombstones.len(), 2);
-    for (_, change) in tombstones {
-        groups.apply(change, Offset(10), None);
+    group.modern().expect("a consumer group").append_tombstones(&mut tombstones);
+    for WriteRecord { key, value } in tombstones {
+        groups
+            .replay(&ReplayRecord { offset: Offset(10), key, value, transaction: None })
+            .expect("a tombstone");
     }
     assert!(groups.by_id.is_empty());
 }
@@ -179,8 +180,13 @@ fn unknown_record_types_are_skipped_and_malformed_records_are_errors() {
 }
 
 fn list(coordinator: &mut GroupCoordinator, context: &mut Context<'_, GroupConfig>) -> Vec<(Str, Str)> {
-    let caller =
-        Caller { token: Token(9), version: 5, client_id: Str::default(), client_host: Str::default() };
+    let caller = Caller {
+        token: Token(9),
+        version: 5,
+        client_id: Str::default(),
+        client_host: Str::default(),
+        principal: "".into(),
+    };
     let mut effects = Effects::default();
     coordinator.command(&caller, &Command::ListGroups(Default::default()), context, &mut effects);
     let Some((_, Response::ListGroups(listed))) = effects.replies.pop() else { panic!("a list") };
@@ -205,8 +211,13 @@ fn a_classic_join_converts_an_empty_consumer_group_if_its_tombstones_are_written
         ..Default::default()
     };
     let join = Command::JoinGroup(request);
-    let caller =
-        Caller { token: Token(1), version: 3, client_id: Str::from("c"), client_host: Str::default() };
+    let caller = Caller {
+        token: Token(1),
+        version: 3,
+        client_id: Str::from("c"),
+        client_host: Str::default(),
+        principal: "".into(),
+    };
     let config = GroupConfig::default();
     let mut random = Random::new(1);
     let context = &mut Context {
@@ -223,7 +234,8 @@ fn a_classic_join_converts_an_empty_consumer_group_if_its_tombstones_are_written
     coordinator.command(&caller, &join, context, &mut effects);
     assert!(effects.replies.is_empty(), "the first rebalance waits");
     let write = effects.writes.pop().expect("tombstones");
-    assert!(write.records.len() == 2 && write.records.iter().all(|record| record.value.is_none()));
+    let has_value: Vec<bool> = write.records.iter().map(|record| record.value.is_some()).collect();
+    assert_eq!(has_value, [false, false, false, true]);
     let preparing = (Str::from("classic"), Str::from("PreparingRebalance"));
     assert_eq!(list(&mut coordinator, context), std::slice::from_ref(&preparing));
 
@@ -234,7 +246,7 @@ fn a_classic_join_converts_an_empty_consumer_group_if_its_tombstones_are_written
 
     coordinator.command(&caller, &join, context, &mut effects);
     let write = effects.writes.pop().expect("the tombstones again");
-    assert_eq!(write.records.len(), 2);
+    assert_eq!(write.records.len(), 4);
     coordinator.on_committed(write.id, Offset(2), context, &mut effects);
     assert!(effects.replies.is_empty(), "the first rebalance waits");
     assert_eq!(list(&mut coordinator, context), [preparing]);
@@ -267,8 +279,13 @@ fn offsets_without_a_topic_id_stay_valid() {
             topics: Some(vec![topic]),
             ..Default::default()
         };
-        let caller =
-            Caller { token: Token(1), version: 7, client_id: Str::default(), client_host: Str::default() };
+        let caller = Caller {
+            token: Token(1),
+            version: 7,
+            client_id: Str::default(),
+            client_host: Str::default(),
+            principal: "".into(),
+        };
         coordinator.command(&caller, &Command::OffsetFetch(request), context, &mut effects);
         let Some((_, Response::OffsetFetch(fetched))) = effects.replies.pop() else { panic!("offsets") };
         assert_eq!(fetched.topics[0].partitions[0].committed_offset, expected, "{name}");

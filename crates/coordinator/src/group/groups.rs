@@ -6,14 +6,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use protocol::Str;
 use types::{Offset, ProducerId};
 
-use super::entry::Group;
+use super::consumer::ConsumerGroup;
+use super::entry::{Group, Membership};
+use super::journal::Journal;
 use super::pending::Change;
+use super::view::Counts;
 
 /// The groups by id, and for each open transaction the groups that it has committed offsets for.
 #[derive(Debug, Default)]
 pub(crate) struct Groups {
     pub by_id: BTreeMap<Str, Group>,
     pub transactions: BTreeMap<ProducerId, BTreeSet<Str>>,
+    pub journal: Journal,
+    pub counts: Counts,
 }
 
 impl Groups {
@@ -22,6 +27,24 @@ impl Groups {
             self.by_id.insert(id.detached(), Group::default());
         }
         self.by_id.get_mut(id).expect("inserted above")
+    }
+
+    pub fn consumer(&mut self, id: &Str) -> Option<&mut ConsumerGroup> {
+        if let Membership::Consumer(group) = &mut self.by_id.get_mut(id)?.membership {
+            Some(group)
+        } else {
+            None
+        }
+    }
+
+    /// Leaves the group with only its offsets, if the condition holds. A group without offsets is then removed.
+    pub fn remove_membership_if(&mut self, id: &Str, condition: impl FnOnce(&mut Membership) -> bool) {
+        if let Some(group) = self.by_id.get_mut(id)
+            && condition(&mut group.membership)
+        {
+            group.membership = Membership::None;
+        }
+        self.remove_if_unused(id);
     }
 
     pub fn remove_if_unused(&mut self, id: &Str) {
@@ -54,15 +77,6 @@ impl Groups {
             Change::GroupRemoved { group: id, generation } => {
                 if let Some(group) = self.by_id.get_mut(&id) {
                     group.on_tombstone_committed(generation);
-                }
-                self.remove_if_unused(&id);
-            }
-            Change::UnservedRecordRemoved { group: id, key } => {
-                if let Some(group) = self.by_id.get_mut(&id) {
-                    if let Some(unsupported) = &mut group.unsupported {
-                        unsupported.remove(&key);
-                    }
-                    group.unsupported.take_if(|unsupported| unsupported.is_unused());
                 }
                 self.remove_if_unused(&id);
             }

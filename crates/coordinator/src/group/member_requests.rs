@@ -2,89 +2,111 @@
 //! may create the group. Without a group, the request is refused.
 
 use protocol::messages::leave_group_request::MemberIdentity;
-use protocol::messages::leave_group_response::MemberResponse;
+
 use protocol::messages::*;
 use protocol::{ErrorCode, Str};
 
-use super::classic::{ClassicGroup, State, join_refused};
+use super::classic::{ClassicGroup, join_refused, leave_result};
+use super::entry::{Group, Membership};
 use super::groups::Groups;
 use super::io::Response;
+use super::journal::Edit;
+use super::modern::ModernGroup;
 use super::pending::{Change, Completion};
 use super::records;
 use super::turn::GroupTurn;
-use super::unserved_group::{GroupType, UnsupportedGroup};
+
 use crate::runtime::{Caller, Token, append_error};
 
 /// The first LeaveGroup version that can name several members.
 const LEAVE_MEMBERS_SINCE: i16 = 3;
 
 pub(crate) fn classic<'a>(groups: &'a mut Groups, id: &Str) -> Option<&'a mut ClassicGroup> {
-    groups.by_id.get_mut(id)?.classic.as_deref_mut()
+    groups.by_id.get_mut(id)?.classic_mut()
 }
 
 /// Handles a JoinGroup. Only a join without a member id creates a group that does not exist, because clients get their
 /// member ids from existing groups.
 pub(crate) fn join(groups: &mut Groups, caller: &Caller, request: &JoinGroupRequest, turn: &mut GroupTurn) {
     let id = &request.group_id;
-    let is_new = !groups.by_id.contains_key(id);
-    if is_new && !request.member_id.is_empty() {
-        let response = join_refused(&request.member_id, ErrorCode::UnknownMemberId);
-        return turn.reply(caller.token, Response::JoinGroup(response));
+    let refused = |error| Response::JoinGroup(join_refused(&request.member_id, error));
+    if let Some(group) = classic(groups, id) {
+        return group.join(caller, request, turn);
     }
-    let group = groups.entry(id);
-    let must_stay = |group: &UnsupportedGroup| group.has_members() || group.group_type == GroupType::Share;
-    if group.unsupported.as_ref().is_some_and(must_stay) {
-        let response = join_refused(&request.member_id, ErrorCode::InconsistentGroupProtocol);
-        return turn.reply(caller.token, Response::JoinGroup(response));
+    if let Some(group) = groups.consumer(id).filter(|group| group.member_count() > 0) {
+        let mut edit = Edit::default();
+        let response =
+            group.classic_join(caller, request, &mut edit, turn).map_or_else(refused, Response::JoinGroup);
+        return groups.write_edit(id, edit, Some((caller.token, response)), turn);
     }
-    if let Some(before) = group.unsupported.take() {
-        // An empty group of another protocol becomes a classic one, as in Kafka.
-        let mut tombstones = Vec::new();
-        before.append_tombstones(id, &mut tombstones);
-        turn.write(tombstones, Completion::ConvertedGroup { group: id.detached(), before });
+    match groups.by_id.get(id) {
+        None if !request.member_id.is_empty() => {
+            turn.reply(caller.token, refused(ErrorCode::UnknownMemberId))
+        }
+        Some(group) if group.has_members() || group.type_name() == "share" => {
+            turn.reply(caller.token, refused(ErrorCode::InconsistentGroupProtocol))
+        }
+        _ => join_new_group(groups, caller, request, turn),
     }
-    let now = turn.now;
-    let classic = group.classic.get_or_insert_with(|| Box::new(ClassicGroup::new(id.detached(), now)));
+}
+
+/// Creates a classic group if it accepts the join. It replaces an empty consumer group or streams group, as in Kafka.
+fn join_new_group(groups: &mut Groups, caller: &Caller, request: &JoinGroupRequest, turn: &mut GroupTurn) {
+    let id = request.group_id.detached();
+    let mut classic = Box::new(ClassicGroup::new(id.clone(), turn.now));
     classic.join(caller, request, turn);
-    let is_unused =
-        classic.state == State::Empty && classic.pending_members.is_empty() && classic.generation == 0;
-    if is_unused {
-        group.classic.take_if(|classic| classic.protocol_type.is_none());
-        groups.remove_if_unused(id);
-    } else if is_new {
-        let record = records::new_group_metadata(id, now.wall_ms);
-        let id = classic.id.clone();
-        turn.write(vec![(record, Change::Nothing)], Completion::NewGroup { group: id });
+    if classic.is_untouched() {
+        return;
     }
-}
-
-/// Removes a new classic group because its first record could not be written, or because the tombstones of the group
-/// before it could not. Its members get an error after which they look for the coordinator again.
-pub(crate) fn remove_unwritten_group(groups: &mut Groups, id: &Str, error: ErrorCode, turn: &mut GroupTurn) {
-    let Some(group) = groups.by_id.get_mut(id) else { return };
-    if let Some(mut classic) = group.classic.take_if(|classic| classic.generation == 0) {
-        classic.abandon(append_error(error), turn);
-    }
-    groups.remove_if_unused(id);
-}
-
-pub(crate) fn sync(groups: &mut Groups, token: Token, request: &SyncGroupRequest, turn: &mut GroupTurn) {
-    match classic(groups, &request.group_id) {
-        Some(group) => group.sync(token, request, turn),
+    let (classic, record) =
+        (Membership::Classic(classic), records::new_group_metadata(&id, turn.now.wall_ms));
+    match groups.by_id.get_mut(&id) {
+        Some(Group { membership: simple @ Membership::None, .. }) => *simple = classic,
+        Some(_) => {
+            groups.write_edit(&id, Edit { successor: Some((classic, record)), ..Edit::default() }, None, turn)
+        }
         None => {
-            let error_code = ErrorCode::UnknownMemberId.code();
-            turn.reply(token, Response::SyncGroup(SyncGroupResponse { error_code, ..Default::default() }));
+            groups.entry(&id).membership = classic;
+            turn.write(vec![(record, Change::Nothing)], Completion::NewGroup { group: id });
         }
     }
 }
 
+/// Removes a new classic group because its first record could not be written. Its members get an error after which
+/// they look for the coordinator again.
+pub(crate) fn remove_unwritten_group(groups: &mut Groups, id: &Str, error: ErrorCode, turn: &mut GroupTurn) {
+    groups.remove_membership_if(id, |membership| match membership {
+        Membership::Classic(classic) if classic.generation == 0 => {
+            classic.abandon(append_error(error), turn);
+            true
+        }
+        _ => false,
+    });
+}
+
+pub(crate) fn sync(groups: &mut Groups, token: Token, request: &SyncGroupRequest, turn: &mut GroupTurn) {
+    let id = &request.group_id;
+    if let Some(group) = classic(groups, id) {
+        return group.sync(token, request, turn);
+    }
+    let result = groups
+        .consumer(id)
+        .map_or(Err(ErrorCode::UnknownMemberId), |group| group.classic_sync(request, turn));
+    let response =
+        result.unwrap_or_else(|error| SyncGroupResponse { error_code: error.code(), ..Default::default() });
+    groups.write_edit(id, Edit::default(), Some((token, Response::SyncGroup(response))), turn);
+}
+
 pub(crate) fn heartbeat(groups: &mut Groups, token: Token, request: &HeartbeatRequest, turn: &mut GroupTurn) {
-    let result = match classic(groups, &request.group_id) {
-        Some(group) => group.heartbeat(request, turn),
-        None => Err(ErrorCode::UnknownMemberId),
+    let mut edit = Edit::default();
+    let result = match groups.by_id.get_mut(&request.group_id).map(|group| &mut group.membership) {
+        Some(Membership::Classic(group)) => group.heartbeat(request, turn),
+        Some(Membership::Consumer(group)) => group.classic_heartbeat(request, &mut edit, turn),
+        _ => Err(ErrorCode::UnknownMemberId),
     };
     let error_code = result.err().unwrap_or(ErrorCode::None).code();
-    turn.reply(token, Response::Heartbeat(HeartbeatResponse { error_code, ..Default::default() }));
+    let response = Response::Heartbeat(HeartbeatResponse { error_code, ..Default::default() });
+    groups.write_edit(&request.group_id, edit, Some((token, response)), turn);
 }
 
 pub(crate) fn leave(groups: &mut Groups, caller: &Caller, request: &LeaveGroupRequest, turn: &mut GroupTurn) {
@@ -97,9 +119,11 @@ pub(crate) fn leave(groups: &mut Groups, caller: &Caller, request: &LeaveGroupRe
         &request.members
     };
     let first_write = turn.effects.writes.len();
-    let mut members = match classic(groups, &request.group_id) {
-        Some(group) => group.leave(leaving, turn),
-        None => leaving.iter().map(unknown_member).collect(),
+    let mut edit = None;
+    let mut members = match groups.by_id.get_mut(&request.group_id).map(|group| &mut group.membership) {
+        Some(Membership::Classic(group)) => group.leave(leaving, turn),
+        Some(Membership::Consumer(group)) => group.classic_leave(leaving, edit.insert(Edit::default()), turn),
+        _ => leaving.iter().map(|identity| leave_result(identity, Err(ErrorCode::UnknownMemberId))).collect(),
     };
     let mut response = LeaveGroupResponse::default();
     if is_single {
@@ -107,14 +131,10 @@ pub(crate) fn leave(groups: &mut Groups, caller: &Caller, request: &LeaveGroupRe
     } else {
         response.members = members;
     }
-    reply_after_write(first_write, caller.token, Response::LeaveGroup(response), turn);
-}
-
-fn unknown_member(identity: &MemberIdentity) -> MemberResponse {
-    MemberResponse {
-        member_id: identity.member_id.clone(),
-        group_instance_id: identity.group_instance_id.clone(),
-        error_code: ErrorCode::UnknownMemberId.code(),
+    let response = Response::LeaveGroup(response);
+    match edit {
+        Some(edit) => groups.write_edit(&request.group_id, edit, Some((caller.token, response)), turn),
+        None => reply_after_write(first_write, caller.token, response, turn),
     }
 }
 

@@ -2,31 +2,38 @@
 //!
 //! A command is answered at once, or its token waits inside a group, or it yields a `Write` and the reply waits for
 //! the commit of that write. Committed offsets change only at that commit, so a fetch never returns an offset that
-//! could still be lost.
+//! could still be lost. `journal` explains how consumer groups and streams groups write their changes.
 
 mod admin;
 mod classic;
 mod config;
+mod consumer;
 mod coordinator;
 mod entry;
 #[cfg(test)]
 mod golden;
 mod groups;
 mod io;
+mod java_order;
+mod journal;
 mod member_requests;
+mod modern;
 mod offsets;
 mod pending;
 mod records;
 mod refusal;
 mod replay;
 mod subscription;
+mod topic_hash;
 mod turn;
 mod unserved_group;
 mod validation;
 mod view;
 
-pub use config::GroupConfig;
+pub use config::{GroupConfig, GroupSettings, ProtocolConfig};
+pub use consumer::Assignor;
 pub use coordinator::GroupCoordinator;
 pub use io::{Command, Response};
+pub use java_order::string_hash;
 pub use offsets::CommittedOffset;
-pub use view::GroupView;
+pub use view::{Counts, GroupView};

@@ -7,7 +7,7 @@ use protocol::Str;
 
 use super::io::Response;
 use super::offsets::CommittedOffset;
-use super::unserved_group::UnsupportedGroup;
+
 use crate::runtime::{self, Token};
 
 pub(crate) type PendingWrite = runtime::PendingWrite<Change, Completion>;
@@ -35,10 +35,6 @@ pub(crate) enum Change {
         group: Str,
         generation: i32,
     },
-    UnservedRecordRemoved {
-        group: Str,
-        key: Bytes,
-    },
 }
 
 impl Change {
@@ -64,12 +60,6 @@ pub(crate) enum Completion {
     /// The first record of a group that a join has created. If it cannot be written, the group is removed.
     NewGroup {
         group: Str,
-    },
-    /// The tombstones of an empty group of another protocol, which a join has replaced by a classic group. If they
-    /// cannot be written, the log still has the old group, so `before` is restored.
-    ConvertedGroup {
-        group: Str,
-        before: UnsupportedGroup,
     },
     /// A static member rejoined and got a new member id (KIP-345).
     StaticMember(Box<StaticReplacement>),

@@ -99,7 +99,7 @@ fn group_key(group: &Str) -> Bytes {
 }
 
 /// Encodes a message behind a prefix: the record type of a key, or the version of a value.
-fn prefixed(prefix: i16, message: &impl Message, version: i16) -> Bytes {
+pub(crate) fn prefixed(prefix: i16, message: &impl Message, version: i16) -> Bytes {
     let mut writer = Writer::with_capacity(64);
     writer.i16(prefix);
     message

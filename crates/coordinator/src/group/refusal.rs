@@ -11,6 +11,7 @@ use protocol::messages::*;
 use protocol::{ErrorCode, Str};
 
 use super::classic;
+use super::consumer::{refused_description, refused_heartbeat};
 use super::io::{Command, Response};
 use super::turn::offset_append_error;
 use crate::runtime::append_error;
@@ -50,6 +51,11 @@ pub(crate) fn refuse(command: &Command, version: i16, error: ErrorCode) -> Respo
                 groups: groups.collect(),
                 ..Default::default()
             })
+        }
+        Command::ConsumerGroupHeartbeat(_) => Response::ConsumerGroupHeartbeat(refused_heartbeat(error)),
+        Command::ConsumerGroupDescribe(request) => {
+            let groups = request.group_ids.iter().map(|id| refused_description(id, error)).collect();
+            Response::ConsumerGroupDescribe(ConsumerGroupDescribeResponse { groups, ..Default::default() })
         }
         Command::DeleteGroups(request) => {
             let results = request.groups_names.iter().map(|group_id| DeletableGroupResult {
@@ -151,10 +157,19 @@ pub(crate) fn fail(response: Response, error: ErrorCode) -> Response {
             response.results.iter_mut().for_each(|result| set(&mut result.error_code, metadata_code));
         }
         Response::LeaveGroup(response) => set(&mut response.error_code, metadata_code),
+        // These replies are replaced as a whole, because they show changes that are not committed.
+        Response::ConsumerGroupHeartbeat(response) => *response = refused_heartbeat(append_error(error)),
+        Response::ConsumerGroupDescribe(response) => {
+            for group in &mut response.groups {
+                *group = refused_description(&group.group_id, append_error(error));
+            }
+        }
+        Response::JoinGroup(response) => *response = classic::join_refused("", append_error(error)),
+        Response::SyncGroup(response) => {
+            *response = SyncGroupResponse { error_code: metadata_code, ..Default::default() }
+        }
+        Response::Heartbeat(response) => response.error_code = metadata_code,
         // The replies below never wait for a write, so they are not expected here.
-        Response::JoinGroup(response) => set(&mut response.error_code, metadata_code),
-        Response::SyncGroup(response) => set(&mut response.error_code, metadata_code),
-        Response::Heartbeat(response) => set(&mut response.error_code, metadata_code),
         Response::OffsetFetch(response) => set(&mut response.error_code, metadata_code),
         Response::ListGroups(response) => set(&mut response.error_code, metadata_code),
         Response::DescribeGroups(_) => {}

@@ -8,6 +8,8 @@ use protocol::{DecodeError, Message, Reader, Str};
 use types::{LeaderEpoch, Offset};
 
 use super::classic::{ClassicGroup, Member, State};
+use super::consumer;
+use super::entry::Membership;
 use super::groups::Groups;
 use super::offsets::CommittedOffset;
 use super::pending::Change;
@@ -28,6 +30,9 @@ impl Groups {
             2 => {
                 let key = GroupMetadataKey::decode(&mut reader, 0)?;
                 self.replay_group(&key.group, record.value.as_ref())
+            }
+            other if consumer::is_record_type(other) => {
+                consumer::replay(self, other, &mut reader, record.value.as_ref())
             }
             other => {
                 if let Some((group_type, is_member)) = GroupType::of_record(other) {
@@ -57,32 +62,36 @@ impl Groups {
 
     fn replay_group(&mut self, id: &Str, value: Option<&Bytes>) -> Result<(), ReplayError> {
         match value {
-            None => {
-                if let Some(group) = self.by_id.get_mut(id) {
-                    group.classic = None;
-                }
-                self.remove_if_unused(id);
-            }
+            None => self.remove_membership_if(id, |membership| matches!(membership, Membership::Classic(_))),
             Some(value) => {
                 let classic = classic_group(id, versioned(value)?)?;
-                self.entry(id).classic = Some(Box::new(classic));
+                self.entry(id).membership = Membership::Classic(Box::new(classic));
             }
         }
         Ok(())
     }
 
     fn replay_unserved(&mut self, id: &Str, group_type: GroupType, is_member: bool, record: &ReplayRecord) {
-        if record.value.is_some() {
-            let unsupported =
-                self.entry(id).unsupported.get_or_insert_with(|| UnsupportedGroup::new(group_type));
-            return unsupported.insert(&record.key, is_member);
+        if record.value.is_none() {
+            return self.remove_membership_if(id, |membership| {
+                let Membership::Unserved(group) = membership else { return false };
+                group.remove(&record.key);
+                group.is_unused()
+            });
         }
-        let change = Change::UnservedRecordRemoved { group: id.clone(), key: record.key.clone() };
-        self.apply(change, record.offset, None);
+        match &mut self.entry(id).membership {
+            Membership::Unserved(group) => group.insert(&record.key, is_member),
+            other => {
+                let mut group = Box::new(UnsupportedGroup::new(group_type));
+                group.insert(&record.key, is_member);
+                *other = Membership::Unserved(group);
+            }
+        }
     }
 }
 
-fn versioned<M: Message>(value: &Bytes) -> Result<M, ReplayError> {
+/// Decodes a value, which begins with its version.
+pub(crate) fn versioned<M: Message>(value: &Bytes) -> Result<M, ReplayError> {
     let mut reader = Reader::new(value.clone());
     let version = reader.i16();
     reader.check()?;
@@ -148,7 +157,7 @@ fn loaded_member(member: &MemberMetadata, protocol: &Str) -> Result<Member, Repl
 }
 
 /// Copies a string, if the record version that we write can hold it.
-fn bounded(text: &Str) -> Result<Str, ReplayError> {
+pub(crate) fn bounded(text: &Str) -> Result<Str, ReplayError> {
     match text.len() <= STRING_MAX {
         true => Ok(text.detached()),
         false => Err(ReplayError(DecodeError::InvalidLength(text.len() as i64))),

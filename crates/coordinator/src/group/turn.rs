@@ -2,13 +2,13 @@
 //! writes go.
 
 use platform::{Planted, Random, Time, is_planted};
-use protocol::ErrorCode;
+use protocol::{ErrorCode, Str};
 use types::{ProducerEpoch, ProducerId};
 
 use super::GroupConfig;
 use super::io::{Context, Effects, Response};
 use super::pending::{Change, Completion, PendingWrite, PendingWrites};
-use crate::runtime::{Token, Topics, Write, WriteRecord, append_error};
+use crate::runtime::{Token, Topics, Write, WriteId, WriteRecord, append_error};
 
 /// The most tombstones in one write. A batch with this many is far below the smallest usual `max.message.bytes`.
 pub(crate) const TOMBSTONES_MAX: usize = 1_000;
@@ -67,15 +67,32 @@ impl<'a> GroupTurn<'a> {
     /// Writes tombstones, in several batches if there are many. `completion` runs after the last batch. A batch that
     /// cannot be appended is not written again, so its offsets and groups stay. The next sweep removes them if they have
     /// expired, and the next load of the log removes offsets of deleted topics. Until then OffsetFetch leaves those out.
-    pub fn write_tombstones(&mut self, mut records: Vec<(WriteRecord, Change)>, completion: Completion) {
+    /// The records in `together` all go into the last batch.
+    pub fn write_tombstones(
+        &mut self,
+        mut records: Vec<(WriteRecord, Change)>,
+        together: Vec<(WriteRecord, Change)>,
+        completion: Completion,
+    ) {
         while records.len() > TOMBSTONES_MAX {
             let rest = records.split_off(TOMBSTONES_MAX);
             self.write(std::mem::replace(&mut records, rest), Completion::Nothing);
         }
+        records.extend(together);
         match completion {
             Completion::Reply(token, response) if records.is_empty() => self.reply(token, response),
             completion => self.write(records, completion),
         }
+    }
+
+    /// The id of the write that this turn has just yielded.
+    pub fn last_write(&self) -> WriteId {
+        self.effects.writes.last().expect("the caller has written").id
+    }
+
+    /// The member id of a request to a modern group. If the request has none, this is a new one.
+    pub fn member_id_or_new(&mut self, sent: &Str) -> Str {
+        if sent.is_empty() { Str::from(self.random.uuid().to_string()) } else { sent.clone() }
     }
 
     /// The time `ms` from now, in monotonic microseconds. A negative timeout is due at once.

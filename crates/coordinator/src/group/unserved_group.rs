@@ -1,18 +1,21 @@
-//! Groups of protocols that this broker does not serve (consumer, share, streams). A log written by Apache Kafka
+//! Groups of protocols that this broker does not serve (share, streams). A log written by Apache Kafka
 //! may hold them. Only the keys of their records are kept: enough to list such a group, to leave it alone, and to
 //! delete it when it is empty.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use protocol::Str;
+use protocol::{ErrorCode, Str};
+use types::Uuid;
 
-use super::pending::Change;
+use super::journal::Edit;
+use super::modern::ModernGroup;
+use super::offsets::Committer;
+use super::turn::GroupTurn;
 use crate::runtime::WriteRecord;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum GroupType {
-    Consumer,
     Share,
     Streams,
 }
@@ -21,7 +24,6 @@ impl GroupType {
     /// The group type to which a record type belongs, and whether each such record stands for a member.
     pub fn of_record(record_type: i16) -> Option<(GroupType, bool)> {
         match record_type {
-            3..=8 | 16 => Some((GroupType::Consumer, record_type == 5)),
             10..=15 => Some((GroupType::Share, record_type == 10)),
             17..=23 => Some((GroupType::Streams, record_type == 19)),
             _ => None,
@@ -31,15 +33,6 @@ impl GroupType {
     /// The name in ListGroups.
     pub fn name(self) -> &'static str {
         match self {
-            GroupType::Consumer => "consumer",
-            GroupType::Share => "share",
-            GroupType::Streams => "streams",
-        }
-    }
-
-    pub fn protocol_type(self) -> &'static str {
-        match self {
-            GroupType::Consumer => "consumer",
             GroupType::Share => "share",
             GroupType::Streams => "streams",
         }
@@ -75,16 +68,48 @@ impl UnsupportedGroup {
     pub fn is_unused(&self) -> bool {
         self.keys.is_empty()
     }
+}
 
-    pub fn has_members(&self) -> bool {
+impl ModernGroup for UnsupportedGroup {
+    fn type_name(&self) -> &'static str {
+        self.group_type.name()
+    }
+
+    fn state_name(&self) -> &'static str {
+        if self.members > 0 { "Stable" } else { "Empty" }
+    }
+
+    fn member_count(&self) -> usize {
+        self.members
+    }
+
+    /// The subscriptions are not known, so every topic counts as subscribed.
+    fn is_subscribed_to(&self, _topic: &str) -> bool {
         self.members > 0
     }
 
-    /// Appends tombstones of all records. Members come first and the group's own record comes last.
-    pub fn append_tombstones(&self, group: &Str, records: &mut Vec<(WriteRecord, Change)>) {
-        for key in self.keys.keys().rev() {
-            let change = Change::UnservedRecordRemoved { group: group.clone(), key: key.clone() };
-            records.push((WriteRecord { key: key.clone(), value: None }, change));
-        }
+    fn append_tombstones(&self, records: &mut Vec<WriteRecord>) {
+        records.extend(self.keys.keys().rev().map(|key| WriteRecord { key: key.clone(), value: None }));
     }
+
+    fn validate_commit(&self, committer: &Committer, _version: i16) -> Result<(), ErrorCode> {
+        let is_allowed = committer.generation < 0 && (committer.is_transactional || self.members == 0);
+        if is_allowed { Ok(()) } else { Err(ErrorCode::UnknownMemberId) }
+    }
+
+    fn validate_commit_of(&self, _: &Committer, _: (&str, Uuid), _: i32) -> Result<(), ErrorCode> {
+        Ok(())
+    }
+
+    fn validate_fetch(&self, _member_id: Option<&Str>, _member_epoch: i32) -> Result<(), ErrorCode> {
+        Ok(())
+    }
+
+    fn on_loaded(&mut self, _turn: &GroupTurn) {}
+
+    fn timer_us(&self) -> Option<u64> {
+        None
+    }
+
+    fn on_timer(&mut self, _edit: &mut Edit, _turn: &mut GroupTurn) {}
 }

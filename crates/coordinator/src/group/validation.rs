@@ -26,6 +26,8 @@ pub(crate) fn validate(caller: &Caller, command: &Command, turn: &GroupTurn) -> 
         Command::OffsetFetch(_)
         | Command::ListGroups(_)
         | Command::DescribeGroups(_)
+        | Command::ConsumerGroupHeartbeat(_)
+        | Command::ConsumerGroupDescribe(_)
         | Command::DeleteGroups(_) => return Ok(()),
     };
     if group_id.is_empty() && !may_be_empty || group_id.len() > STRING_MAX {

@@ -11,7 +11,8 @@ pub struct GroupView<'a> {
     pub id: &'a Str,
     /// The name that `DescribeGroups` uses.
     pub state: &'static str,
-    /// The number of members of a classic group. Members of other protocols are not counted.
+    /// The group type: `classic`, `consumer`, `streams` or `share`.
+    pub protocol: &'static str,
     pub members: usize,
     group: &'a Group,
 }
@@ -23,13 +24,30 @@ impl<'a> GroupView<'a> {
     }
 }
 
+/// How often some things have happened, for metrics.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Counts {
+    pub classic_rebalances: u64,
+    pub consumer_rebalances: u64,
+    pub streams_rebalances: u64,
+    pub offset_commits: u64,
+    pub offset_expirations: u64,
+    pub offset_deletions: u64,
+}
+
 impl GroupCoordinator {
+    /// The counts since the last call.
+    pub fn take_counts(&mut self) -> Counts {
+        std::mem::take(&mut self.groups.counts)
+    }
+
     /// All groups of the partition, ordered by id.
     pub fn views(&self) -> impl Iterator<Item = GroupView<'_>> {
         self.groups.by_id.iter().map(|(id, group)| GroupView {
             id,
             state: group.state_name(),
-            members: group.classic.as_ref().map_or(0, |classic| classic.members.len()),
+            protocol: group.type_name(),
+            members: group.member_count(),
             group,
         })
     }

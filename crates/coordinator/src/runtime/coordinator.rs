@@ -5,6 +5,7 @@
 //! any more, it calls `abandon`.
 
 use std::convert::Infallible;
+use std::sync::Arc;
 
 use platform::{Random, Time};
 use protocol::{ErrorCode, Str};
@@ -24,13 +25,32 @@ pub struct Caller {
     pub client_id: Str,
     /// In Java's format, for example `/127.0.0.1`.
     pub client_host: Str,
+    pub principal: Arc<str>,
 }
 
 /// The topics that exist now: their names, ids and partitions.
 pub trait Topics {
     fn id(&self, name: &str) -> Option<Uuid>;
     fn name(&self, id: Uuid) -> Option<Str>;
-    fn has_partition(&self, name: &str, partition: i32) -> bool;
+    fn partition_count(&self, name: &str) -> Option<i32>;
+
+    /// The racks of the partition's replicas. Brokers without a rack are left out.
+    fn racks(&self, name: &str, partition: i32) -> Vec<Str>;
+
+    /// The sorted names of the topics that match and that the principal may describe.
+    fn find(&self, principal: &str, matches: &dyn Fn(&str) -> bool) -> Vec<Str>;
+
+    /// A number that grows whenever a topic or a rack changes. It is an offset of the metadata log.
+    fn version(&self) -> i64;
+
+    /// A version after which no topic was created.
+    fn last_creation_version(&self) -> i64 {
+        self.version()
+    }
+
+    fn has_partition(&self, name: &str, partition: i32) -> bool {
+        self.partition_count(name).is_some_and(|count| (0..count).contains(&partition))
+    }
 }
 
 /// A cluster without topics.
@@ -45,8 +65,20 @@ impl Topics for NoTopics {
         None
     }
 
-    fn has_partition(&self, _name: &str, _partition: i32) -> bool {
-        false
+    fn partition_count(&self, _name: &str) -> Option<i32> {
+        None
+    }
+
+    fn racks(&self, _name: &str, _partition: i32) -> Vec<Str> {
+        Vec::new()
+    }
+
+    fn find(&self, _principal: &str, _matches: &dyn Fn(&str) -> bool) -> Vec<Str> {
+        Vec::new()
+    }
+
+    fn version(&self) -> i64 {
+        0
     }
 }
 

@@ -73,8 +73,13 @@ impl Harness {
 
     /// Runs a command and returns all records that follow from it.
     fn run(&mut self, version: i16, command: &Command) -> Vec<WriteRecord> {
-        let caller =
-            Caller { token: Token(1), version, client_id: Str::default(), client_host: Str::default() };
+        let caller = Caller {
+            token: Token(1),
+            version,
+            client_id: Str::default(),
+            client_host: Str::default(),
+            principal: "".into(),
+        };
         let effects = self
             .call(|coordinator, context, effects| coordinator.command(&caller, command, context, effects));
         self.finish(effects)

@@ -5,39 +5,66 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use bytes::Bytes;
 use coordinator::group::*;
 use coordinator::runtime::*;
 use platform::{Random, Time};
-use protocol::{ErrorCode, Str};
+use protocol::{ErrorCode, Message, Reader, Str, Writer};
 use types::{LeaderEpoch, Offset, ProducerId, Uuid};
 
-/// The number of partitions of every topic.
-const PARTITIONS: i32 = 1_000;
-
-pub struct Names(pub Vec<(&'static str, Uuid)>);
+pub struct Names {
+    pub ids: Vec<(&'static str, Uuid)>,
+    /// The number of partitions of every topic.
+    partitions: i32,
+    version: i64,
+}
 
 impl Topics for Names {
     fn id(&self, name: &str) -> Option<Uuid> {
-        self.0.iter().find(|(known, _)| *known == name).map(|(_, id)| *id)
+        self.ids.iter().find(|(known, _)| *known == name).map(|(_, id)| *id)
     }
 
     fn name(&self, id: Uuid) -> Option<Str> {
-        self.0.iter().find(|(_, known)| *known == id).map(|(name, _)| Str::from(*name))
+        self.ids.iter().find(|(_, known)| *known == id).map(|(name, _)| Str::from(*name))
     }
 
-    fn has_partition(&self, name: &str, partition: i32) -> bool {
-        self.id(name).is_some() && (0..PARTITIONS).contains(&partition)
+    fn partition_count(&self, name: &str) -> Option<i32> {
+        self.id(name).map(|_| self.partitions)
+    }
+
+    fn racks(&self, _name: &str, _partition: i32) -> Vec<Str> {
+        Vec::new()
+    }
+
+    /// The principal `guest` may not describe the topic `baz`.
+    fn find(&self, principal: &str, matches: &dyn Fn(&str) -> bool) -> Vec<Str> {
+        let visible =
+            self.ids.iter().map(|(name, _)| *name).filter(|name| (principal, *name) != ("guest", "baz"));
+        let mut names: Vec<Str> = visible.filter(|name| matches(name)).map(Str::from).collect();
+        names.sort();
+        names
+    }
+
+    fn version(&self) -> i64 {
+        self.version
     }
 }
 
 pub fn topics() -> Names {
-    Names(
-        ["foo", "bar", "baz"]
-            .into_iter()
-            .zip(1u128..)
-            .map(|(n, i)| (n, Uuid((i << 8).to_be_bytes())))
-            .collect(),
-    )
+    let ids = ["foo", "bar", "baz"].into_iter().zip(1u128..).map(|(n, i)| (n, Uuid((i << 8).to_be_bytes())));
+    Names { ids: ids.collect(), partitions: 1_000, version: 0 }
+}
+
+/// Encodes a subscription or an assignment of a classic consumer, in version 1.
+pub fn embed(message: &impl Message) -> Bytes {
+    let mut writer = Writer::with_capacity(64);
+    writer.i16(1);
+    message.encode(&mut writer, 1).expect("a valid message");
+    writer.into_bytes().expect("plain bytes")
+}
+
+pub fn extract<M: Message>(bytes: &[u8]) -> Option<M> {
+    M::decode(&mut Reader::new(Bytes::copy_from_slice(bytes.strip_prefix(&[0, 1])?)), 1).ok()
 }
 
 pub struct Driver {
@@ -120,6 +147,7 @@ impl Driver {
             version,
             client_id: Str::from(client_id),
             client_host: Str::from_static("/127.0.0.1"),
+            principal: client_id.into(),
         };
         self.turn(|coordinator, context, effects| coordinator.command(&caller, &command, context, effects));
         token
@@ -157,13 +185,20 @@ impl Driver {
 
     /// Creates one of the usual topics again after it was deleted. It gets a new id.
     pub fn create_topic(&mut self, name: &str) {
-        let (name, _) = topics().0.into_iter().find(|(known, _)| *known == name).expect("a usual topic");
-        self.topics.0.push((name, Uuid(u128::from(self.next_token).to_be_bytes())));
+        let (name, _) = topics().ids.into_iter().find(|(known, _)| *known == name).expect("a usual topic");
+        self.topics.version += 1;
+        self.topics.ids.push((name, Uuid(u128::from(self.next_token).to_be_bytes())));
+    }
+
+    pub fn set_partitions(&mut self, count: i32) {
+        self.topics.version += 1;
+        self.topics.partitions = count;
     }
 
     pub fn delete_topic(&mut self, name: &str) {
         let id = self.topics.id(name).expect("a topic");
-        self.topics.0.retain(|(known, _)| *known != name);
+        self.topics.version += 1;
+        self.topics.ids.retain(|(known, _)| *known != name);
         let deleted = [(Str::from(name), id)];
         self.turn(|coordinator, context, effects| coordinator.on_topics_deleted(&deleted, context, effects));
     }

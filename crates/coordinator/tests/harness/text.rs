@@ -8,6 +8,7 @@ use protocol::messages::*;
 use protocol::records::group::{GroupKey, GroupValue};
 use protocol::{ErrorCode, Str};
 
+use crate::consumer_text;
 use crate::scenario::Words;
 
 #[derive(Default)]
@@ -16,7 +17,8 @@ pub struct Aliases(Vec<(String, String)>);
 impl Aliases {
     pub fn add(&mut self, id: &str) {
         // A generated id is a prefix, a dash and the 36 characters of a UUID.
-        if id.len() > 36 && !self.0.iter().any(|(known, _)| known == id) {
+        // A consumer group generates ids of 22 characters.
+        if id.len() >= 22 && !self.0.iter().any(|(known, _)| known == id) {
             let alias = ((b'A' + self.0.len() as u8) as char).to_string();
             self.0.push((id.to_owned(), alias));
         }
@@ -38,15 +40,7 @@ fn instance(words: &Words) -> Option<Str> {
 /// `s:a+b` is a subscription to the topics a and b. Other text is used as it is.
 fn metadata(text: &str) -> Bytes {
     let Some(topics) = text.strip_prefix("s:") else { return Bytes::copy_from_slice(text.as_bytes()) };
-    let topics: Vec<&str> = topics.split('+').collect();
-    let mut bytes = vec![0, 0];
-    bytes.extend((topics.len() as i32).to_be_bytes());
-    for topic in topics {
-        bytes.extend((topic.len() as i16).to_be_bytes());
-        bytes.extend(topic.as_bytes());
-    }
-    bytes.extend((-1i32).to_be_bytes());
-    Bytes::from(bytes)
+    consumer_text::subscription(topics)
 }
 
 /// Parses the places of `at=`: `foo/0@17` is topic, partition and offset. The offset may be missing.
@@ -83,6 +77,14 @@ pub fn command(name: &str, words: &Words, aliases: &Aliases, topics: &dyn Topics
         "txn-commit" => (5, Command::TxnOffsetCommit(txn_commit(words, group_id, member_id))),
         "fetch" => (words.number("version", 8), Command::OffsetFetch(fetch(words, group_id, topics))),
         "offset-delete" => (0, Command::OffsetDelete(offset_delete(words, group_id))),
+        "beat" => (1, Command::ConsumerGroupHeartbeat(consumer_text::heartbeat(words, group_id, member_id))),
+        "members" => (
+            1,
+            Command::ConsumerGroupDescribe(ConsumerGroupDescribeRequest {
+                group_ids: vec![group_id],
+                ..Default::default()
+            }),
+        ),
         "list" => {
             let filter = |name| words.list(name).into_iter().map(Str::from).collect();
             let request =
@@ -124,7 +126,7 @@ fn sync(words: &Words, group_id: Str, member_id: Str, aliases: &Aliases) -> Sync
         let (member, assignment) = given.split_once(':').expect("member:assignment");
         sync_group_request::SyncGroupRequestAssignment {
             member_id: aliases.id(member),
-            assignment: Bytes::copy_from_slice(assignment.as_bytes()),
+            assignment: consumer_text::assignment(assignment),
         }
     });
     SyncGroupRequest {
@@ -214,7 +216,8 @@ fn fetch(words: &Words, group_id: Str, topics: &dyn Topics) -> OffsetFetchReques
         partition_indexes: vec![partition],
     };
     let topics = (!words.has("all")).then(|| wanted.into_iter().map(topic).collect());
-    let group = offset_fetch_request::OffsetFetchRequestGroup { group_id, topics, ..Default::default() };
+    let (member_id, member_epoch) = (words.get("member").map(Str::from), words.number("epoch", -1));
+    let group = offset_fetch_request::OffsetFetchRequestGroup { group_id, member_id, member_epoch, topics };
     OffsetFetchRequest { groups: vec![group], require_stable, ..Default::default() }
 }
 
@@ -232,7 +235,7 @@ pub fn error(code: i16) -> &'static str {
 }
 
 fn lossy(bytes: &[u8]) -> String {
-    if bytes.starts_with(&[0, 0]) { "s".to_owned() } else { String::from_utf8_lossy(bytes).into_owned() }
+    consumer_text::assignment_text(bytes).unwrap_or_else(|| String::from_utf8_lossy(bytes).into_owned())
 }
 
 /// Gives aliases to new member ids, first to those in replies and then to those in records.
@@ -279,6 +282,11 @@ fn response_text(response: &Response) -> String {
             let parts =
                 parts.map(|(t, p)| format!(" {}/{}:{}", t.name, p.partition_index, error(p.error_code)));
             format!("txn-commit{}", parts.collect::<String>())
+        }
+        Response::ConsumerGroupHeartbeat(r) => consumer_text::heartbeat_text(r),
+        Response::ConsumerGroupDescribe(r) => r.groups.iter().map(consumer_text::describe_text).collect(),
+        Response::OffsetFetch(r) if let Some(g) = r.groups.iter().find(|g| g.error_code != 0) => {
+            format!("fetch {}", error(g.error_code))
         }
         Response::OffsetFetch(r) => fetch_text(r),
         Response::OffsetDelete(r) => {
@@ -365,6 +373,7 @@ pub fn record(record: &WriteRecord, aliases: &Aliases) -> String {
                 k.group, v.generation
             )
         }
+        _ if let Some(text) = consumer_text::record(&key, value.as_ref().map(|(value, _)| value)) => text,
         other => format!("{other:?}"),
     };
     aliases.shorten(text)

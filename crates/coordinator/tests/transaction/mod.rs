@@ -126,7 +126,13 @@ impl Driver {
     pub fn command(&mut self, version: i16, command: Command) -> Token {
         let token = Token(self.next_token);
         self.next_token += 1;
-        let caller = Caller { token, version, client_id: Str::default(), client_host: Str::default() };
+        let caller = Caller {
+            token,
+            version,
+            client_id: Str::default(),
+            client_host: Str::default(),
+            principal: "".into(),
+        };
         self.turn(|coordinator, context, effects| coordinator.command(&caller, &command, context, effects));
         self.settle();
         token

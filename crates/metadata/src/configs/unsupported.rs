@@ -11,6 +11,7 @@ use super::registry::{Scope, lookup};
 use super::static_config::StaticConfig;
 use super::synonyms::{of_broker_config, without_listener_prefix};
 
+const NO_SHARE_GROUPS: &str = "share groups are not supported yet";
 const NO_TIERED_STORAGE: &str = "tiered storage is not supported";
 
 /// The reasons for a warning, each with its broker configs. A name that ends with `*` matches all names with this
@@ -28,16 +29,7 @@ const BROKER: &[(&str, &[&str])] = &[
         ],
     ),
     ("transactions are loaded in pieces of 1 MiB", &["transaction.state.log.load.buffer.size"]),
-    (
-        "only classic groups are supported yet",
-        &[
-            "group.consumer.*",
-            "group.coordinator.rebalance.protocols",
-            "group.share.*",
-            "group.streams.*",
-            "share.*",
-        ],
-    ),
+    (NO_SHARE_GROUPS, &["group.share.*", "share.*"]),
     (
         "Barnabas reads and writes the records of groups without extra threads or buffers",
         &[
@@ -111,8 +103,7 @@ const TOPIC: &[(&str, &[&str])] = &[
     (NO_TIERED_STORAGE, &["local.retention.*", "remote.*"]),
     ("files are not preallocated", &["preallocate"]),
 ];
-const GROUP: &[(&str, &[&str])] =
-    &[("only classic groups are supported yet", &["consumer.*", "share.*", "streams.*"])];
+const GROUP: &[(&str, &[&str])] = &[(NO_SHARE_GROUPS, &["share.*"])];
 const CLIENT_METRICS: &[(&str, &[&str])] =
     &[("client metrics are not supported yet", &["interval.ms", "match", "metrics"])];
 

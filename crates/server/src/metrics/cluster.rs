@@ -2,13 +2,14 @@
 
 use std::io;
 
-use actor::metrics::{GroupRow, QuorumRow};
+use actor::metrics::{GroupCounts, GroupRow, QuorumRow};
 
 use super::Scrape;
 use super::text::Exposition;
 
 pub fn write(scrape: &Scrape, out: &mut Exposition<'_>) -> io::Result<()> {
     groups(scrape, out)?;
+    coordinators(&scrape.metrics.group_counts, out)?;
     lag(scrape, out)?;
     let nothing = QuorumRow::default();
     let row = scrape.metrics.quorum.as_ref().unwrap_or(&nothing);
@@ -27,16 +28,31 @@ const STATES: [(&str, &str); 5] = [
     ("Dead", "kafka_coordinator_group_groupmetadatamanager_numgroupsdead"),
 ];
 
+/// The protocols other than `classic`, each with the metric that counts its groups, and with its states.
+const MODERN_GROUPS: [(&str, &str, &[&str]); 2] = [
+    (
+        "consumer",
+        "kafka_server_group_coordinator_metrics_consumer_group_count",
+        &["Empty", "Assigning", "Reconciling", "Stable", "Dead"],
+    ),
+    (
+        "streams",
+        "kafka_server_group_coordinator_metrics_streams_group_count",
+        &["Empty", "NotReady", "Assigning", "Reconciling", "Stable", "Dead"],
+    ),
+];
+
 fn groups(scrape: &Scrape, out: &mut Exposition<'_>) -> io::Result<()> {
     let groups = &scrape.metrics.groups;
-    let in_state = |state: &str| groups.iter().filter(|group| group.state == state).count();
+    let of_protocol = |protocol: &'static str| groups.iter().filter(move |group| group.protocol == protocol);
+    let in_state = |state: &str| of_protocol("classic").filter(|group| group.state == state).count();
     out.gauge(
         "kafka_coordinator_group_groupmetadatamanager_numgroups",
-        "Groups that this broker coordinates.",
-        groups.len(),
+        "Classic groups that this broker coordinates.",
+        of_protocol("classic").count(),
     )?;
     for (state, name) in STATES {
-        out.gauge(name, "Groups in this state.", in_state(state))?;
+        out.gauge(name, "Classic groups in this state.", in_state(state))?;
     }
     let offsets: usize = groups.iter().map(|group| group.offsets.len()).sum();
     out.gauge(
@@ -44,15 +60,76 @@ fn groups(scrape: &Scrape, out: &mut Exposition<'_>) -> io::Result<()> {
         "Committed offsets that are stored.",
         offsets,
     )?;
-    out.family("kafka_server_group_coordinator_metrics_group_count", "gauge", "Groups by state.")?;
+    out.family("kafka_server_group_coordinator_metrics_group_count", "gauge", "Groups by protocol.")?;
     for (state, _) in STATES {
         out.sample(&[("protocol", &"classic"), ("state", &state)], in_state(state))?;
+    }
+    for (protocol, ..) in MODERN_GROUPS {
+        out.sample(&[("protocol", &protocol)], of_protocol(protocol).count())?;
+    }
+    for (protocol, name, states) in MODERN_GROUPS {
+        out.family(name, "gauge", "Groups of this protocol by state.")?;
+        for state in states {
+            out.sample(
+                &[("state", state)],
+                of_protocol(protocol).filter(|group| group.state == *state).count(),
+            )?;
+        }
     }
     out.family("kafka_consumergroup_members", "gauge", "Members of the group.")?;
     for group in groups {
         out.sample(&[("consumergroup", &group.group)], group.members)?;
     }
     Ok(())
+}
+
+fn coordinators(counts: &GroupCounts, out: &mut Exposition<'_>) -> io::Result<()> {
+    for (name, help, value) in [
+        (
+            "kafka_server_group_coordinator_metrics_group_completed_rebalance_count",
+            "Completed rebalances of classic groups.",
+            counts.classic_rebalances,
+        ),
+        (
+            "kafka_server_group_coordinator_metrics_consumer_group_rebalance_count",
+            "New epochs of consumer groups.",
+            counts.consumer_rebalances,
+        ),
+        (
+            "kafka_server_group_coordinator_metrics_streams_group_rebalance_count",
+            "New epochs of streams groups.",
+            counts.streams_rebalances,
+        ),
+        (
+            "kafka_server_group_coordinator_metrics_offset_commit_count",
+            "Offsets that were committed.",
+            counts.offset_commits,
+        ),
+        (
+            "kafka_server_group_coordinator_metrics_offset_expiration_count",
+            "Offsets that have expired.",
+            counts.offset_expirations,
+        ),
+        (
+            "kafka_server_group_coordinator_metrics_offset_deletion_count",
+            "Offsets that were deleted.",
+            counts.offset_deletions,
+        ),
+    ] {
+        out.counter(name, help, value)?;
+    }
+    out.family(
+        "kafka_server_group_coordinator_metrics_num_partitions",
+        "gauge",
+        "Partitions of __consumer_offsets that this broker leads.",
+    )?;
+    out.sample(&[("state", &"active")], counts.active_partitions)?;
+    out.sample(&[("state", &"loading")], counts.loading_partitions)?;
+    out.gauge(
+        "kafka_server_group_coordinator_metrics_partition_load_time_max",
+        "Longest time to load the groups of a partition, in milliseconds.",
+        counts.load_ms_max,
+    )
 }
 
 /// The number of records that a group has not read in a partition. `None` if another broker leads the partition.

@@ -33,6 +33,7 @@ fn scrape() -> Scrape {
     };
     metrics.all_topics = TopicCounts { messages_in: 7, bytes_in: 490, ..TopicCounts::default() };
     metrics.groups = vec![GroupRow {
+        protocol: "classic",
         group: "a \"group\"\n".into(),
         state: "Stable",
         members: 2,

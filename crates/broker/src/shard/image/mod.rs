@@ -46,13 +46,14 @@ impl Shard {
         self.image.topic_configs = None;
         self.update_peer_addresses(turn);
         self.transactions.on_image(turn, &self.cluster);
-        self.coordinators.on_image(&self.cluster);
+        self.coordinators.on_image(&self.cluster, &old);
         self.update_active_brokers(turn);
         self.recheck_deletions();
         self.update_throttles();
         if first {
             self.start_timers(turn);
             self.rename_strays(turn);
+            self.warn_of_unknown_assignors(turn);
         }
         match changes {
             Some(changes) if !first => self.apply(turn, &old, &changes),
@@ -68,6 +69,7 @@ impl Shard {
     }
 
     fn apply(&mut self, turn: &mut Turn, old: &MetadataImage, changes: &Delta) {
+        self.cluster.note_topic_changes(changes);
         for topic_id in &changes.topics_deleted {
             self.logs.moves.forget_topic(*topic_id);
             let opened = self.partitions.of_topic(*topic_id).map(|(id, _)| *id);

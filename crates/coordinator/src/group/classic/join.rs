@@ -10,7 +10,7 @@ use crate::group::turn::GroupTurn;
 use crate::runtime::Caller;
 
 /// The first JoinGroup version whose clients understand MEMBER_ID_REQUIRED (KIP-394).
-const MEMBER_ID_REQUIRED_SINCE: i16 = 4;
+pub(crate) const MEMBER_ID_REQUIRED_SINCE: i16 = 4;
 /// The first JoinGroup version whose reply may have null as the protocol name.
 const NULL_PROTOCOL_SINCE: i16 = 7;
 

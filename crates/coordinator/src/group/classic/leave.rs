@@ -10,6 +10,15 @@ use super::{ClassicGroup, Member};
 use crate::group::io::Response;
 use crate::group::turn::GroupTurn;
 
+/// The part of the reply that is about one member.
+pub(crate) fn result(identity: &MemberIdentity, result: Result<(), ErrorCode>) -> MemberResponse {
+    MemberResponse {
+        member_id: identity.member_id.clone(),
+        group_instance_id: identity.group_instance_id.clone(),
+        error_code: result.err().unwrap_or(ErrorCode::None).code(),
+    }
+}
+
 impl ClassicGroup {
     pub fn leave(&mut self, leaving: &[MemberIdentity], turn: &mut GroupTurn) -> Vec<MemberResponse> {
         let mut responses = Vec::with_capacity(leaving.len());
@@ -17,11 +26,7 @@ impl ClassicGroup {
         for identity in leaving {
             let result = self.leave_one(identity, turn);
             any_removed |= result.is_ok();
-            responses.push(MemberResponse {
-                member_id: identity.member_id.clone(),
-                group_instance_id: identity.group_instance_id.clone(),
-                error_code: result.err().unwrap_or(ErrorCode::None).code(),
-            });
+            responses.push(self::result(identity, result));
         }
         if any_removed {
             self.on_members_removed(turn);
@@ -54,6 +59,15 @@ impl ClassicGroup {
         if let Some(token) = member.waiting_sync {
             turn.reply(token, sync::refused(error));
         }
+    }
+
+    /// Tells the waiting members to join again, because a consumer group replaces this group. Their sessions start
+    /// again, because this group continues if the replacement cannot be written.
+    pub fn interrupt_rebalance(&mut self, turn: &mut GroupTurn) {
+        let waiting = self.members.values().filter(|member| member.is_waiting());
+        let ids: Vec<Str> = waiting.map(|member| member.id.clone()).collect();
+        self.abandon(ErrorCode::RebalanceInProgress, turn);
+        ids.iter().for_each(|id| self.restart_session(id, turn));
     }
 
     /// Answers all waiting requests with `error`, because this coordinator drops the group.

@@ -20,7 +20,8 @@ use platform::Time;
 use protocol::{ErrorCode, Str};
 
 use crate::group::subscription;
-pub(crate) use join::refused as join_refused;
+pub(crate) use join::{MEMBER_ID_REQUIRED_SINCE, refused as join_refused};
+pub(crate) use leave::result as leave_result;
 pub(crate) use member::Member;
 
 pub(crate) const CONSUMER: &str = "consumer";
@@ -131,6 +132,11 @@ impl ClassicGroup {
         self.previous_state = self.state;
         self.state = state;
         self.state_timestamp_ms = Some(now.wall_ms);
+    }
+
+    /// Whether no join has had any effect on the group.
+    pub fn is_untouched(&self) -> bool {
+        self.state == State::Empty && self.pending_members.is_empty() && self.generation == 0
     }
 
     pub fn is_leader(&self, member_id: &str) -> bool {

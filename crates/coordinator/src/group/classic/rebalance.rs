@@ -130,6 +130,13 @@ impl ClassicGroup {
         self.generation = next_generation_id(self.generation);
         self.protocol = None;
         self.pending_syncs.clear();
+        // A map keeps its last node when its entries are removed one by one. `clear` frees that memory.
+        self.members.clear();
+        self.members_by_protocol.clear();
+        self.static_members.clear();
+        if self.pending_members.is_empty() {
+            self.pending_members.clear();
+        }
         self.transition(State::Empty, turn.now);
         self.update_subscribed_topics();
         let record = records::group_metadata(self, |_| Bytes::new());

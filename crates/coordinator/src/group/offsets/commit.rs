@@ -25,20 +25,46 @@ const GROUP_ID_NOT_FOUND_SINCE: i16 = 9;
 const TOPIC_IDS_SINCE: i16 = 10;
 /// The first TxnOffsetCommit version that names topics only by id.
 const TXN_TOPIC_IDS_SINCE: i16 = 6;
+/// The first TxnOffsetCommit version whose clients know STALE_MEMBER_EPOCH.
+const TXN_STALE_EPOCH_SINCE: i16 = 6;
 
 /// The member that commits: the fields that OffsetCommit and TxnOffsetCommit have in common.
 pub(crate) struct Committer<'a> {
     pub member_id: &'a str,
     pub instance_id: Option<&'a Str>,
+    /// The generation of a classic group, or the member epoch.
     pub generation: i32,
     pub is_transactional: bool,
 }
 
 impl Committer<'_> {
+    /// Whether the request names a member. Tools and clients that assign their own partitions name none.
+    pub fn is_member(&self) -> bool {
+        self.generation >= 0 || !self.member_id.is_empty() || self.instance_id.is_some()
+    }
+
+    /// Checks that a member of a modern group may commit these partitions of a topic. Partitions that do not exist get
+    /// an error of their own.
+    fn validate_topic(
+        &self,
+        group: Option<&Group>,
+        (name, id): (&Str, Uuid),
+        partitions: impl Iterator<Item = i32>,
+        turn: &GroupTurn,
+    ) -> Result<(), ErrorCode> {
+        let Some(modern) = group.and_then(Group::modern) else { return Ok(()) };
+        let Ok((name, id)) = resolve(!id.is_zero(), name, id, turn) else { return Ok(()) };
+        let existing = 0..turn.topics.partition_count(&name).unwrap_or(0);
+        partitions
+            .filter(|index| existing.contains(index))
+            .try_for_each(|index| modern.validate_commit_of(self, (&name, id), index))
+    }
+
     /// Checks that the member may commit. `group` is None if the group does not exist. A commit without a generation
     /// then creates a group that has only offsets.
     pub fn validate(&self, group: Option<&Group>, version: i16) -> Result<(), ErrorCode> {
         match group {
+            Some(group) if let Some(modern) = group.modern() => modern.validate_commit(self, version),
             Some(group) => self.validate_in_group(group),
             None if self.generation < 0 => Ok(()),
             None if !self.is_transactional && version >= GROUP_ID_NOT_FOUND_SINCE => {
@@ -49,18 +75,13 @@ impl Committer<'_> {
     }
 
     fn validate_in_group(&self, group: &Group) -> Result<(), ErrorCode> {
-        let is_member = self.generation >= 0 || !self.member_id.is_empty() || self.instance_id.is_some();
-        if let Some(unsupported) = &group.unsupported {
-            let allowed = self.generation < 0 && (self.is_transactional || !unsupported.has_members());
-            return if allowed { Ok(()) } else { Err(ErrorCode::UnknownMemberId) };
-        }
-        let Some(classic) = &group.classic else {
+        let Some(classic) = group.classic() else {
             return if self.generation < 0 { Ok(()) } else { Err(ErrorCode::UnknownMemberId) };
         };
         if self.generation < 0 && classic.state == State::Empty {
             return Ok(());
         }
-        if is_member {
+        if self.is_member() {
             classic.validate_member(self.member_id, self.instance_id)?;
             if self.generation != classic.generation {
                 return Err(ErrorCode::IllegalGeneration);
@@ -89,7 +110,12 @@ pub(crate) fn commit(
         generation: request.generation_id_or_member_epoch,
         is_transactional: false,
     };
-    let verdict = committer.validate(group.as_deref(), caller.version);
+    let verdict = committer.validate(group.as_deref(), caller.version).and_then(|()| {
+        request.topics.iter().try_for_each(|topic| {
+            let partitions = topic.partitions.iter().map(|partition| partition.partition_index);
+            committer.validate_topic(group.as_deref(), (&topic.name, topic.topic_id), partitions, turn)
+        })
+    });
     if let (Some(group), Ok(())) = (group, verdict) {
         group.restart_session_on_commit(&request.member_id, turn);
     }
@@ -172,7 +198,18 @@ pub(crate) fn commit_transactional(
         generation: request.generation_id_or_member_epoch,
         is_transactional: true,
     };
-    let verdict = committer.validate(group, caller.version);
+    let verdict = committer.validate(group, caller.version).and_then(|()| {
+        request.topics.iter().try_for_each(|topic| {
+            let partitions = topic.partitions.iter().map(|partition| partition.partition_index);
+            committer.validate_topic(group, (&topic.name, topic.topic_id), partitions, turn)
+        })
+    });
+    let verdict = match verdict {
+        Err(ErrorCode::StaleMemberEpoch) if caller.version < TXN_STALE_EPOCH_SINCE => {
+            Err(ErrorCode::IllegalGeneration)
+        }
+        other => other,
+    };
     let mut records = Vec::new();
     let mut response = TxnOffsetCommitResponse::default();
     for topic in &request.topics {

@@ -16,18 +16,20 @@ use crate::group::records;
 use crate::group::turn::GroupTurn;
 use crate::runtime::{Token, WriteRecord};
 
+/// Returns the number of offsets that it deletes.
 pub(crate) fn delete(
     group: Option<&Group>,
     token: Token,
     request: &OffsetDeleteRequest,
     turn: &mut GroupTurn,
-) {
+) -> u64 {
     let group = match validate(group) {
         Ok(group) => group,
         Err(error) => {
             let error_code = error.code();
             let response = OffsetDeleteResponse { error_code, ..Default::default() };
-            return turn.reply(token, Response::OffsetDelete(response));
+            turn.reply(token, Response::OffsetDelete(response));
+            return 0;
         }
     };
     let mut tombstones = Vec::new();
@@ -51,17 +53,18 @@ pub(crate) fn delete(
         response.topics.push(OffsetDeleteResponseTopic { name: topic.name.clone(), partitions: answers });
     }
     let response = Response::OffsetDelete(response);
+    let count = tombstones.len() as u64;
     match tombstones.is_empty() {
         true => turn.reply(token, response),
         false => turn.write(tombstones, Completion::Reply(token, response)),
     }
+    count
 }
 
 fn validate(group: Option<&Group>) -> Result<&Group, ErrorCode> {
     let group = group.ok_or(ErrorCode::GroupIdNotFound)?;
     let is_active = group
-        .classic
-        .as_ref()
+        .classic()
         .is_some_and(|classic| classic.state != State::Empty && !classic.uses_consumer_protocol());
     if is_active { Err(ErrorCode::NonEmptyGroup) } else { Ok(group) }
 }

@@ -7,7 +7,7 @@ use protocol::Str;
 use super::CommittedOffset;
 use super::delete::tombstone;
 use crate::group::classic::State;
-use crate::group::entry::Group;
+use crate::group::entry::{Group, Membership};
 use crate::group::pending::Change;
 use crate::group::turn::GroupTurn;
 use crate::runtime::WriteRecord;
@@ -31,10 +31,9 @@ enum RetentionStart {
 }
 
 impl Group {
-    /// Tombstones of the expired offsets, and of the group itself if nothing is left of it.
-    pub fn expire(&self, id: &Str, turn: &GroupTurn) -> Vec<(WriteRecord, Change)> {
-        let mut records = Vec::new();
-        let Some(since) = self.retention_start() else { return records };
+    /// Appends the tombstones of the expired offsets. Returns whether nothing is left of the group.
+    pub fn expire(&self, id: &Str, records: &mut Vec<(WriteRecord, Change)>, turn: &GroupTurn) -> bool {
+        let Some(since) = self.retention_start() else { return false };
         let mut all_expired = true;
         for (topic, partition, committed) in self.offsets.iter() {
             let expired = !self.is_subscribed_to(topic)
@@ -45,16 +44,15 @@ impl Group {
                 records.push(tombstone(id, topic, partition));
             }
         }
-        if all_expired && self.pending_transactional_offsets.is_empty() && self.is_idle() {
-            self.append_tombstones(id, &mut records);
-        }
-        records
+        all_expired && self.pending_transactional_offsets.is_empty() && self.is_idle()
     }
 
     /// None if no offset may expire now, because the group rebalances or its members' subscriptions are not known.
     fn retention_start(&self) -> Option<RetentionStart> {
-        let Some(classic) = &self.classic else {
-            return self.unsupported.is_none().then_some(RetentionStart::Commit);
+        let classic = match &self.membership {
+            Membership::Classic(classic) => classic,
+            Membership::Unserved(_) => return None,
+            _ => return Some(RetentionStart::Commit),
         };
         if classic.protocol_type.is_none() {
             Some(RetentionStart::Commit)

@@ -37,13 +37,18 @@ pub(crate) fn fetch<'a>(
     let groups = request
         .groups
         .iter()
-        .map(|asked| OffsetFetchResponseGroup {
-            group_id: asked.group_id.clone(),
-            topics: match &asked.topics {
-                Some(wanted) => fetch_wanted(find(&asked.group_id), wanted, version, stable, topics),
-                None => fetch_all(find(&asked.group_id), version, stable, topics),
-            },
-            ..Default::default()
+        .map(|asked| {
+            let (group_id, group) = (asked.group_id.clone(), find(&asked.group_id));
+            if let Some(modern) = group.and_then(Group::modern)
+                && let Err(error) = modern.validate_fetch(asked.member_id.as_ref(), asked.member_epoch)
+            {
+                return OffsetFetchResponseGroup { group_id, error_code: error.code(), ..Default::default() };
+            }
+            let topics = match &asked.topics {
+                Some(wanted) => fetch_wanted(group, wanted, version, stable, topics),
+                None => fetch_all(group, version, stable, topics),
+            };
+            OffsetFetchResponseGroup { group_id, topics, ..Default::default() }
         })
         .collect();
     OffsetFetchResponse { groups, ..Default::default() }

@@ -6,7 +6,7 @@ mod expiry;
 mod fetch;
 mod store;
 
-pub(crate) use commit::{commit, commit_transactional};
+pub(crate) use commit::{Committer, commit, commit_transactional};
 pub(crate) use delete::{delete, tombstone, tombstones_of_deleted_topics};
 pub(crate) use expiry::Sweep;
 pub(crate) use fetch::{awaited_write, fetch};

@@ -1,7 +1,5 @@
 //! Committed offsets, by topic and partition.
 
-use std::collections::BTreeMap;
-
 use protocol::Str;
 use types::{LeaderEpoch, Offset, Uuid};
 
@@ -31,29 +29,41 @@ impl CommittedOffset {
     }
 }
 
+/// The offsets are kept in sorted vectors. Most groups have only a few, and the smallest tree has room for eleven.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Offsets {
-    topics: BTreeMap<Str, BTreeMap<i32, CommittedOffset>>,
+    topics: Vec<(Str, Vec<(i32, CommittedOffset)>)>,
 }
 
 impl Offsets {
+    fn find_topic(&self, topic: &str) -> Result<usize, usize> {
+        self.topics.binary_search_by(|(name, _)| name.as_str().cmp(topic))
+    }
+
     pub fn get(&self, topic: &str, partition: i32) -> Option<&CommittedOffset> {
-        self.topics.get(topic)?.get(&partition)
+        let (_, partitions) = &self.topics[self.find_topic(topic).ok()?];
+        Some(&partitions[find_partition(partitions, partition).ok()?].1)
     }
 
     pub fn put(&mut self, topic: &Str, partition: i32, offset: CommittedOffset) {
-        let partitions = match self.topics.get_mut(topic) {
-            Some(partitions) => partitions,
-            None => self.topics.entry(topic.detached()).or_default(),
+        let partitions = match self.find_topic(topic) {
+            Ok(at) => &mut self.topics[at].1,
+            Err(at) => return insert(&mut self.topics, at, (topic.detached(), vec![(partition, offset)])),
         };
-        partitions.insert(partition, offset);
+        match find_partition(partitions, partition) {
+            Ok(at) => partitions[at].1 = offset,
+            Err(at) => insert(partitions, at, (partition, offset)),
+        }
     }
 
     pub fn remove(&mut self, topic: &str, partition: i32) {
-        let Some(partitions) = self.topics.get_mut(topic) else { return };
-        partitions.remove(&partition);
+        let Ok(topic_at) = self.find_topic(topic) else { return };
+        let (_, partitions) = &mut self.topics[topic_at];
+        if let Ok(at) = find_partition(partitions, partition) {
+            partitions.remove(at);
+        }
         if partitions.is_empty() {
-            self.topics.remove(topic);
+            self.topics.remove(topic_at);
         }
     }
 
@@ -61,7 +71,7 @@ impl Offsets {
         self.topics.is_empty()
     }
 
-    pub fn topics(&self) -> impl Iterator<Item = (&Str, &BTreeMap<i32, CommittedOffset>)> {
+    pub fn topics(&self) -> impl Iterator<Item = &(Str, Vec<(i32, CommittedOffset)>)> {
         self.topics.iter()
     }
 
@@ -70,4 +80,16 @@ impl Offsets {
             partitions.iter().map(move |(partition, offset)| (topic, *partition, offset))
         })
     }
+}
+
+fn find_partition(partitions: &[(i32, CommittedOffset)], partition: i32) -> Result<usize, usize> {
+    partitions.binary_search_by_key(&partition, |(index, _)| *index)
+}
+
+/// Inserts an item. A full vector grows by a quarter, because doubling would leave much of its memory unused.
+fn insert<T>(items: &mut Vec<T>, at: usize, item: T) {
+    if items.len() == items.capacity() {
+        items.reserve_exact(items.len() / 4 + 1);
+    }
+    items.insert(at, item);
 }

@@ -1,0 +1,190 @@
+//! Reads the configuration of consumer groups and streams groups: the feature levels, the broker's configs, and the
+//! configs of single groups (`kafka-configs.sh --entity-type groups`).
+
+use actor::event::Level;
+use coordinator::group::{Assignor, GroupConfig, GroupSettings, ProtocolConfig};
+use metadata::configs::{Properties, Scope, Value, lookup};
+use metadata::features::{GROUP_VERSION, STREAMS_VERSION};
+use metadata::image::ConfigResource;
+
+use crate::cluster::Cluster;
+use crate::shard::{Shard, Turn};
+
+const ASSIGNORS: &str = "group.consumer.assignors";
+
+/// A config of a group, and the broker configs that have its default and its limits.
+struct Setting {
+    name: &'static str,
+    default: &'static str,
+    min: Option<&'static str>,
+    max: Option<&'static str>,
+    field: fn(&mut GroupSettings) -> &mut i32,
+}
+
+struct Protocol {
+    name: &'static str,
+    feature: &'static str,
+    max_size: &'static str,
+    settings: &'static [Setting],
+}
+
+const CONSUMER: Protocol = Protocol {
+    name: "consumer",
+    feature: GROUP_VERSION,
+    max_size: "group.consumer.max.size",
+    settings: &[
+        Setting {
+            name: "consumer.session.timeout.ms",
+            default: "group.consumer.session.timeout.ms",
+            min: Some("group.consumer.min.session.timeout.ms"),
+            max: Some("group.consumer.max.session.timeout.ms"),
+            field: |settings| &mut settings.session_timeout_ms,
+        },
+        Setting {
+            name: "consumer.heartbeat.interval.ms",
+            default: "group.consumer.heartbeat.interval.ms",
+            min: Some("group.consumer.min.heartbeat.interval.ms"),
+            max: Some("group.consumer.max.heartbeat.interval.ms"),
+            field: |settings| &mut settings.heartbeat_interval_ms,
+        },
+        Setting {
+            name: "consumer.assignment.interval.ms",
+            default: "group.consumer.assignment.interval.ms",
+            min: Some("group.consumer.min.assignment.interval.ms"),
+            max: Some("group.consumer.max.assignment.interval.ms"),
+            field: |settings| &mut settings.assignment_interval_ms,
+        },
+    ],
+};
+
+const STREAMS: Protocol = Protocol {
+    name: "streams",
+    feature: STREAMS_VERSION,
+    max_size: "group.streams.max.size",
+    settings: &[
+        Setting {
+            name: "streams.session.timeout.ms",
+            default: "group.streams.session.timeout.ms",
+            min: Some("group.streams.min.session.timeout.ms"),
+            max: Some("group.streams.max.session.timeout.ms"),
+            field: |settings| &mut settings.session_timeout_ms,
+        },
+        Setting {
+            name: "streams.heartbeat.interval.ms",
+            default: "group.streams.heartbeat.interval.ms",
+            min: Some("group.streams.min.heartbeat.interval.ms"),
+            max: Some("group.streams.max.heartbeat.interval.ms"),
+            field: |settings| &mut settings.heartbeat_interval_ms,
+        },
+        Setting {
+            name: "streams.assignment.interval.ms",
+            default: "group.streams.assignment.interval.ms",
+            min: Some("group.streams.min.assignment.interval.ms"),
+            max: Some("group.streams.max.assignment.interval.ms"),
+            field: |settings| &mut settings.assignment_interval_ms,
+        },
+        Setting {
+            name: "streams.initial.rebalance.delay.ms",
+            default: "group.streams.initial.rebalance.delay.ms",
+            min: None,
+            max: None,
+            field: |settings| &mut settings.initial_rebalance_delay_ms,
+        },
+        Setting {
+            name: "streams.num.standby.replicas",
+            default: "group.streams.num.standby.replicas",
+            min: None,
+            max: Some("group.streams.max.standby.replicas"),
+            field: |settings| &mut settings.standby_replicas,
+        },
+    ],
+};
+
+pub(super) fn update(config: &mut GroupConfig, cluster: &Cluster) {
+    config.consumer = CONSUMER.read(cluster);
+    config.streams = STREAMS.read(cluster);
+    config.assignors = list(cluster, ASSIGNORS).iter().filter_map(|name| assignor(name)).collect();
+    if config.assignors.is_empty() {
+        config.assignors = GroupConfig::default().assignors;
+    }
+    let policy = value(cluster, "group.consumer.migration.policy").text().to_ascii_lowercase();
+    config.may_upgrade = matches!(policy.as_str(), "bidirectional" | "upgrade");
+    config.may_downgrade = matches!(policy.as_str(), "bidirectional" | "downgrade");
+    config.regex_refresh_interval_ms = number(cluster, "group.consumer.regex.refresh.interval.ms") as u64;
+}
+
+impl Protocol {
+    fn read(&self, cluster: &Cluster) -> ProtocolConfig {
+        let is_listed =
+            list(cluster, "group.coordinator.rebalance.protocols").iter().any(|name| name == self.name);
+        let mut defaults = ProtocolConfig::default().defaults;
+        for setting in self.settings {
+            *(setting.field)(&mut defaults) = number(cluster, setting.default);
+        }
+        let groups = cluster
+            .image
+            .configs
+            .range(ConfigResource::new(ConfigResource::GROUP, "")..)
+            .take_while(|(resource, _)| resource.resource_type == ConfigResource::GROUP);
+        ProtocolConfig {
+            is_enabled: is_listed && cluster.image.feature_level(self.feature) > 0,
+            max_size: number(cluster, self.max_size) as usize,
+            defaults,
+            by_group: groups
+                .map(|(group, own)| (group.name.clone(), self.overridden(defaults, own, cluster)))
+                .collect(),
+        }
+    }
+
+    /// Applies a group's own configs. The broker's limits may have changed since they were set, and the limits win.
+    fn overridden(&self, mut settings: GroupSettings, own: &Properties, cluster: &Cluster) -> GroupSettings {
+        for setting in self.settings {
+            let Some(given) = own.get(setting.name).and_then(|text| text.trim().parse::<i32>().ok()) else {
+                continue;
+            };
+            let min = setting.min.map_or(0, |name| number(cluster, name));
+            let max = setting.max.map_or(i32::MAX, |name| number(cluster, name));
+            *(setting.field)(&mut settings) = given.max(min).min(max);
+        }
+        settings
+    }
+}
+
+impl Shard {
+    /// Warns, once for the node, of entries of `group.consumer.assignors` that are classes of the operator's own.
+    pub(crate) fn warn_of_unknown_assignors(&self, turn: &mut Turn) {
+        if self.id.0 != 0 {
+            return;
+        }
+        for name in list(&self.cluster, ASSIGNORS).iter().filter(|name| assignor(name).is_none()) {
+            let text = format!(
+                "{name} in {ASSIGNORS} has no effect: Java classes are not supported. Use uniform or range"
+            );
+            turn.log(Level::Warning, text);
+        }
+    }
+}
+
+/// Finds an assignor by its name or by the name of Kafka's class.
+fn assignor(name: &str) -> Option<Assignor> {
+    match name.strip_prefix("org.apache.kafka.coordinator.group.assignor.") {
+        Some(class) => Assignor::from_name(&class.strip_suffix("Assignor")?.to_ascii_lowercase()),
+        None => Assignor::from_name(name),
+    }
+}
+
+/// The value of a broker config that is in force on this node.
+fn value(cluster: &Cluster, name: &str) -> Value {
+    let (row, layers) = (lookup(Scope::Broker, name).expect("the config is in the table"), cluster.layers());
+    let given = [layers.broker, layers.cluster, layers.file].into_iter().filter_map(|layer| layer.get(name));
+    let mut texts = given.map(String::as_str).chain(row.default_text());
+    texts.find_map(|text| row.parse(text).ok()).expect("the config has a default")
+}
+
+fn number(cluster: &Cluster, name: &str) -> i32 {
+    value(cluster, name).as_i64().expect("the config is an int") as i32
+}
+
+fn list(cluster: &Cluster, name: &str) -> Vec<String> {
+    value(cluster, name).as_list().unwrap_or_default().to_vec()
+}

@@ -1,0 +1,152 @@
+//! Converts a group with members between the classic and the consumer protocol. Every member keeps the partitions that
+//! it holds. One batch has the tombstones of the old group and the records of the new one.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use platform::{Planted, is_planted};
+use protocol::data::ConsumerProtocolAssignment;
+use protocol::records::group::{ConsumerGroupMetadataValue, ConsumerGroupTargetAssignmentMetadataValue};
+use protocol::{ErrorCode, Str};
+
+use super::embedded::{convert_member, decode, encode_assignment, protocols, with_topic_ids};
+use super::state::*;
+use crate::group::classic::{self, CONSUMER, ClassicGroup, State};
+use crate::group::entry::Membership;
+use crate::group::journal::Edit;
+use crate::group::modern::Refusal;
+use crate::group::records::group_metadata;
+use crate::group::topic_hash::metadata_hash;
+use crate::group::turn::GroupTurn;
+
+const MALFORMED: &str = "the embedded consumer protocol is malformed";
+
+/// The updates that make a new consumer group continue a classic group. The generation becomes the epoch.
+pub(super) fn upgrade(group: &ClassicGroup, turn: &GroupTurn) -> Result<Vec<Update>, Refusal> {
+    let result = if group.members.is_empty() {
+        Ok(Vec::new())
+    } else if !turn.config.may_upgrade {
+        Err("online upgrade is disabled")
+    } else if !group.uses_consumer_protocol() {
+        Err("the group does not use the consumer embedded protocol")
+    } else if group.members.len() > turn.config.consumer.max_size {
+        Err("the group size exceeds the consumer group maximum size")
+    } else {
+        upgrade_members(group, turn)
+    };
+    result.map_err(|reason| {
+        let message =
+            format!("Cannot upgrade classic group {} to consumer group because {reason}.", group.id);
+        Refusal::new(ErrorCode::GroupIdNotFound, message)
+    })
+}
+
+fn upgrade_members(group: &ClassicGroup, turn: &GroupTurn) -> Result<Vec<Update>, &'static str> {
+    let epoch = group.generation.max(FIRST_EPOCH);
+    let (mut updates, mut names, mut taken) = (Vec::new(), BTreeSet::new(), Partitions::new());
+    for (id, old) in &group.members {
+        let (member, owned) = convert_member(old, turn.topics).ok_or(MALFORMED)?;
+        // An interrupted rebalance erases the assignments, but cooperative members still own their partitions.
+        let mut held = if old.assignment.is_empty() { owned } else { assigned(&old.assignment, turn)? };
+        // A client's assignor may have given a partition to two members. Kafka cannot load such a consumer group.
+        held.retain(|partition| taken.insert(*partition) && !is_planted(Planted::UpgradeLosesAssignment));
+        names.extend(member.subscribed_topic_names.iter().cloned());
+        let assigned = held.iter().map(|partition| (*partition, epoch)).collect();
+        let current = Current {
+            epoch,
+            previous_epoch: epoch,
+            progress: Progress::Stable,
+            assigned,
+            revoking: Granted::new(),
+        };
+        updates.extend([
+            Update::Member(id.clone(), Some(Box::new(member))),
+            Update::Target(id.clone(), Some(held)),
+            Update::Current(id.clone(), Some(current)),
+            Update::SessionDeadline(id.clone(), Some(turn.after_ms(old.session_timeout_ms))),
+        ]);
+    }
+    // A rebalance that is under way must still happen. A hash that does not fit the topics causes a new assignment.
+    let partitions: usize =
+        names.iter().filter_map(|name| turn.topics.partition_count(name)).map(|count| count as usize).sum();
+    let is_settled = group.state == State::Stable && taken.len() == partitions;
+    let metadata_hash = if is_settled { metadata_hash(names.iter(), turn.topics) } else { 0 };
+    let target =
+        ConsumerGroupTargetAssignmentMetadataValue { assignment_epoch: epoch, assignment_timestamp: 0 };
+    updates.extend([
+        Update::Epoch(ConsumerGroupMetadataValue { epoch, metadata_hash }),
+        Update::TargetEpoch(target),
+    ]);
+    Ok(updates)
+}
+
+fn assigned(bytes: &Bytes, turn: &GroupTurn) -> Result<Partitions, &'static str> {
+    let assignment: ConsumerProtocolAssignment = decode(bytes).ok_or(MALFORMED)?;
+    // The broker's assignors cannot produce the data that the clients of such an assignor expect.
+    if assignment.user_data.is_some_and(|data| !data.is_empty()) {
+        return Err(
+            "an unsupported custom assignor is in use. Please refer to the documentation or switch to a default \
+                    assignor before re-attempting the upgrade",
+        );
+    }
+    let named = assignment.assigned_partitions.iter().map(|topic| (&topic.topic, &topic.partitions));
+    Ok(with_topic_ids(named, turn.topics))
+}
+
+impl ConsumerGroup {
+    pub(super) fn can_downgrade(&self, turn: &GroupTurn) -> bool {
+        turn.config.may_downgrade
+            && (1..=turn.config.max_size).contains(&self.members.len())
+            && self.members.values().all(|member| is_classic(member))
+    }
+
+    /// Makes a classic group the successor of this group. If the group needs a rebalance, `departed` is the id of a
+    /// member that has gone.
+    pub(super) fn downgrade(&self, departed: Option<&Str>, edit: &mut Edit, turn: &mut GroupTurn) {
+        let mut group = Box::new(ClassicGroup::new(self.id.clone(), turn.now));
+        (group.state, group.generation) = (State::Stable, self.metadata.epoch);
+        for (id, member) in &self.members {
+            group.add(self.classic_member(id, member, turn), Some(Str::from_static(CONSUMER)));
+            group.restart_session(id, turn);
+        }
+        group.protocol = group.select_protocol();
+        group.update_subscribed_topics();
+        // A record cannot say that a rebalance is due. So it lists the departed member, as the last record of any
+        // classic group would. If another coordinator loads it, that member's session ends and starts the rebalance.
+        if let (Some(id), Some(other)) = (departed, group.members.values().next()) {
+            let absent = classic::Member {
+                id: id.clone(),
+                instance_id: None,
+                assignment: Bytes::new(),
+                ..other.clone()
+            };
+            group.add(absent, None);
+        }
+        let record = group_metadata(&group, |member| member.assignment.clone());
+        if let Some(id) = departed {
+            group.remove(id);
+            group.prepare_rebalance(turn);
+        }
+        edit.successor = Some((Membership::Classic(group), record));
+    }
+
+    fn classic_member(&self, id: &Str, member: &Member, turn: &GroupTurn) -> classic::Member {
+        classic::Member {
+            id: id.clone(),
+            instance_id: member.instance_id.clone(),
+            client_id: member.client_id.clone(),
+            client_host: member.client_host.clone(),
+            rebalance_timeout_ms: member.rebalance_timeout_ms,
+            session_timeout_ms: member
+                .classic_member_metadata
+                .as_ref()
+                .map_or(0, |classic| classic.session_timeout_ms),
+            protocols: protocols(member).iter().map(|one| (one.name.clone(), one.metadata.clone())).collect(),
+            assignment: encode_assignment(&self.current(id).held().copied().collect(), member, turn.topics),
+            is_new: false,
+            session_deadline: 0,
+            waiting_join: None,
+            waiting_sync: None,
+        }
+    }
+}

@@ -1,0 +1,134 @@
+//! Compiles the regular expression of a subscription. Clients write it in the syntax of RE2, and it must match the
+//! whole topic name. Crate `regex` has nearly the same syntax; this file rewrites the few forms that differ.
+
+use protocol::ErrorCode;
+use regex::bytes::{Regex, RegexBuilder};
+
+use crate::group::modern::Refusal;
+
+/// The most memory for one compiled expression. The limit also bounds the time for which it blocks a shard.
+const COMPILED_BYTES_MAX: usize = 2 << 20;
+
+pub(super) fn compile(text: &str) -> Result<Regex, Refusal> {
+    // Topic names are ASCII, and ASCII classes compile to far less. Only forms such as `\pL` need Unicode.
+    let build = |text: &str| {
+        let with = |unicode| {
+            RegexBuilder::new(text).unicode(unicode).octal(true).size_limit(COMPILED_BYTES_MAX).build()
+        };
+        with(false).or_else(|_| with(true))
+    };
+    let rewritten = rewrite(text);
+    // The expression is compiled alone first, so that `a)(b` is an error.
+    build(&rewritten).and_then(|_| build(&format!(r"\A(?:{rewritten})\z"))).map_err(|error| {
+        let error = error.to_string();
+        let reason =
+            error.lines().last().unwrap_or_default().trim_start_matches("error: ").trim_end_matches('.');
+        let message = format!("SubscribedTopicRegex `{text}` is not a valid regular expression: {reason}.");
+        Refusal::new(ErrorCode::InvalidRegularExpression, message)
+    })
+}
+
+/// Escapes what is plain text in RE2 but not in crate `regex`: text between `\Q` and `\E`, a brace that begins no
+/// repetition, and the characters of set operations inside a class.
+fn rewrite(mut rest: &str) -> String {
+    let mut out = String::with_capacity(rest.len());
+    let mut is_in_class = false;
+    while let Some(first) = rest.chars().next() {
+        if let Some(quoted) = rest.strip_prefix(r"\Q").filter(|_| !is_in_class) {
+            let (plain, after) = quoted.split_once(r"\E").unwrap_or((quoted, ""));
+            out += &regex::escape(plain);
+            rest = after;
+            continue;
+        }
+        let mut length = first.len_utf8();
+        match first {
+            '\\' => length = escape_length(rest),
+            '[' if !is_in_class => {
+                is_in_class = true;
+                length = ["[^]", "[]"]
+                    .iter()
+                    .find(|start| rest.starts_with(**start))
+                    .map_or(1, |start| start.len());
+            }
+            '[' if rest.starts_with("[:")
+                && let Some(end) = rest.find(":]") =>
+            {
+                length = end + 2
+            }
+            ']' => is_in_class = false,
+            '[' | '&' | '~' if is_in_class => out.push('\\'),
+            // After a class such as `\w`, a dash cannot be part of a range.
+            '-' if is_in_class
+                && [r"\w", r"\d", r"\s", r"\W", r"\D", r"\S"].iter().any(|class| out.ends_with(class)) =>
+            {
+                out.push('\\');
+            }
+            '{' if !begins_repetition(rest) => out.push('\\'),
+            _ => {}
+        }
+        let (token, after) = rest.split_at(length);
+        out += token;
+        rest = after;
+    }
+    out
+}
+
+/// The length of the escape at the start of `text`, for example of `\.` or `\p{Lu}`.
+fn escape_length(text: &str) -> usize {
+    match [r"\p{", r"\P{", r"\x{"].iter().any(|start| text.starts_with(start)) {
+        true => text.find('}').map_or(text.len(), |end| end + 1),
+        false => text.chars().take(2).map(char::len_utf8).sum(),
+    }
+}
+
+/// Whether `text` begins with `{n}`, `{n,}` or `{n,m}`.
+fn begins_repetition(text: &str) -> bool {
+    let is_digit = |c: char| c.is_ascii_digit();
+    let Some(after) = text.strip_prefix('{').filter(|after| after.starts_with(is_digit)) else {
+        return false;
+    };
+    let after = after.trim_start_matches(is_digit);
+    after.strip_prefix(',').unwrap_or(after).trim_start_matches(is_digit).starts_with('}')
+}
+
+#[cfg(test)]
+mod tests {
+    use platform::Random;
+
+    use super::*;
+
+    #[test]
+    fn expressions_match_whole_names_in_the_syntax_of_re2() {
+        for (text, name, expected) in [
+            ("foo.*", "foo-1", Some(true)),
+            ("foo", "foo-1", Some(false)),
+            ("a|b", "ab", Some(false)),
+            ("(^a.*)|(^b$)", "b", Some(true)),
+            (r"\Qa.b\E-\d{1,3}", "a.b-12", Some(true)),
+            (r"\Qa.b", "axb", Some(false)),
+            (r"[\w-.]{1,249}", "a-b.c", Some(true)),
+            ("[a&&b]", "a", Some(true)),
+            ("[[:alpha:][]+", "ab", Some(true)),
+            (r"\p{Lu}(?i)b", "AB", Some(true)),
+            ("a|{env}", "a", Some(true)),
+            ("[", "", None),
+            ("a)(b", "", None),
+            ("(?!a)b", "", None),
+            ("((a{999}){999}){999}", "", None),
+        ] {
+            assert_eq!(compile(text).ok().map(|regex| regex.is_match(name.as_bytes())), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn any_text_is_handled_and_quoted_text_matches_itself() {
+        let letters: Vec<char> = r"\[]{}()^:-&~,.*|1apQé".chars().collect();
+        let mut random = Random::new(1);
+        for _ in 0..1_000 {
+            let text: String =
+                (0..random.below(9)).map(|_| letters[random.below(letters.len() as u64) as usize]).collect();
+            let _ = compile(&text);
+            assert!(compile(&format!(r"\Q{text}\E")).unwrap().is_match(text.as_bytes()), "{text}");
+        }
+    }
+}

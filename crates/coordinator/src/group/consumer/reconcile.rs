@@ -1,0 +1,107 @@
+//! Moves one member a step towards its target. A member gets a partition only while no other member holds it, so a
+//! partition never has two owners.
+
+use platform::{Planted, is_planted};
+use protocol::Str;
+use types::Uuid;
+
+use super::state::*;
+use crate::group::journal::Edit;
+use crate::group::turn::GroupTurn;
+
+impl ConsumerGroup {
+    /// Takes the member's next step and returns whether its assigned partitions have changed. `owned` has the
+    /// partitions that the member reports. A member that reports nothing still owns all that it had.
+    pub(super) fn reconcile(
+        &mut self,
+        id: &Str,
+        owned: Option<&Partitions>,
+        edit: &mut Edit,
+        turn: &GroupTurn,
+    ) -> bool {
+        let Some(member) = self.members.get(id) else { return false };
+        let is_subscribed = |topic_id: Uuid| {
+            let lists = self.topics_of(member);
+            turn.topics
+                .name(topic_id)
+                .is_some_and(|name| lists.iter().any(|list| list.binary_search(&name).is_ok()))
+        };
+        let old = self.current(id);
+        let is_revoking = old.progress == Progress::Unrevoked && owns_any(owned, &old.revoking);
+        let new = if is_revoking || self.is_reconciled(old) {
+            without_unsubscribed(old, owned, is_subscribed)
+        } else {
+            let target = self.target(id).iter().copied().filter(|(topic_id, _)| is_subscribed(*topic_id));
+            self.towards(&target.collect(), old, owned)
+        };
+        if new == *old {
+            return false;
+        }
+        let has_new_assignment = new.assigned != old.assigned;
+        let timeout = match new.progress {
+            Progress::Unrevoked => self.rebalance_timeout(id, turn),
+            _ => Update::RebalanceDeadline(id.clone(), None),
+        };
+        self.change(timeout, edit);
+        self.change(Update::Current(id.clone(), Some(new)), edit);
+        has_new_assignment
+    }
+
+    /// The member first gives up what is not in its target, and keeps its epoch until it has done so. It then gets the
+    /// target's epoch and the partitions that are free.
+    fn towards(&self, target: &Partitions, old: &Current, owned: Option<&Partitions>) -> Current {
+        let (mut assigned, revoking) = split(&old.assigned, |partition| target.contains(partition));
+        let previous_epoch = old.epoch;
+        if owns_any(owned, &revoking) {
+            return Current {
+                epoch: old.epoch,
+                previous_epoch,
+                progress: Progress::Unrevoked,
+                assigned,
+                revoking,
+            };
+        }
+        let (epoch, mut progress) = (self.target_epoch(), Progress::Stable);
+        for partition in target.iter().filter(|partition| !old.assigned.contains_key(partition)) {
+            if self.is_held_by_other(partition, old) && !is_planted(Planted::HeldPartitionAssigned) {
+                progress = Progress::Unreleased;
+            } else {
+                assigned.insert(*partition, epoch);
+            }
+        }
+        Current { epoch, previous_epoch, progress, assigned, revoking: Granted::new() }
+    }
+
+    pub(super) fn is_held_by_other(&self, partition: &Partition, own: &Current) -> bool {
+        self.holders.contains_key(partition)
+            && !own.assigned.contains_key(partition)
+            && !own.revoking.contains_key(partition)
+    }
+}
+
+/// Takes the topics from a member that it does not subscribe to any more. This need not wait for a new target.
+fn without_unsubscribed(
+    old: &Current,
+    owned: Option<&Partitions>,
+    is_subscribed: impl Fn(Uuid) -> bool,
+) -> Current {
+    let (assigned, mut revoking) = split(&old.assigned, |(topic_id, _)| is_subscribed(*topic_id));
+    if revoking.is_empty() {
+        return old.clone();
+    }
+    revoking.extend(&old.revoking);
+    let (progress, revoking) = match owns_any(owned, &revoking) {
+        true => (Progress::Unrevoked, revoking),
+        false => (old.progress, Granted::new()),
+    };
+    Current { epoch: old.epoch, previous_epoch: old.epoch, progress, assigned, revoking }
+}
+
+/// The partitions that the member keeps, and the others.
+fn split(granted: &Granted, keeps: impl Fn(&Partition) -> bool) -> (Granted, Granted) {
+    granted.iter().partition(|(partition, _)| keeps(partition))
+}
+
+fn owns_any(owned: Option<&Partitions>, granted: &Granted) -> bool {
+    granted.keys().any(|partition| owned.is_none_or(|owned| owned.contains(partition)))
+}

@@ -1,0 +1,52 @@
+//! Finds the topics that match the regular expressions of a group's members. This happens in a heartbeat, with the
+//! permissions of its sender, as in Kafka.
+
+use protocol::Str;
+
+use super::pattern;
+use super::state::*;
+use crate::group::journal::Edit;
+use crate::group::turn::GroupTurn;
+
+/// The shortest time between two searches for one expression. Many new topics then cause only one rebalance.
+const SEARCH_PAUSE_MS: u64 = 10_000;
+
+impl ConsumerGroup {
+    /// The topics that a member names, and those that match its regular expression. Both lists are sorted.
+    pub(super) fn topics_of<'a>(&'a self, member: &'a Member) -> [&'a [Str]; 2] {
+        let matches = regex_of(member).and_then(|regex| self.matches.get(regex));
+        [&member.subscribed_topic_names, matches.map_or(&[], |matches| &matches.topics)]
+    }
+
+    pub(super) fn remove_unused_matches(&mut self, edit: &mut Edit) {
+        let unused: Vec<Str> =
+            self.matches.keys().filter(|regex| !self.regexes.contains_key(*regex)).cloned().collect();
+        unused.into_iter().for_each(|regex| self.change(Update::Matches(regex, None), edit));
+    }
+
+    /// Searches the topics of the expressions that are new, or whose matches may be out of date.
+    pub(super) fn resolve_regexes(&mut self, principal: &str, edit: &mut Edit, turn: &GroupTurn) {
+        let is_due = |regex: &&Str| self.matches.get(*regex).is_none_or(|matches| is_outdated(matches, turn));
+        let due: Vec<Str> = self.regexes.keys().filter(is_due).cloned().collect();
+        let mut has_changed = false;
+        for regex in due {
+            let old = self.matches.get(&regex).map_or(&[][..], |matches| &matches.topics);
+            let topics = match pattern::compile(&regex) {
+                Ok(pattern) => turn.topics.find(principal, &|name| pattern.is_match(name.as_bytes())),
+                // Kafka has accepted this expression and written it to the log. Its members keep their topics.
+                Err(_) => old.to_vec(),
+            };
+            has_changed |= topics != old;
+            let matches = Matches { topics, version: turn.topics.version(), timestamp: turn.now.wall_ms };
+            self.change(Update::Matches(regex, Some(matches)), edit);
+        }
+        self.update_epoch(has_changed, edit, turn);
+    }
+}
+
+/// Matches are out of date when a topic was created. They also expire, because permissions may have changed.
+fn is_outdated(matches: &Matches, turn: &GroupTurn) -> bool {
+    let age_ms = turn.now.wall_ms.abs_diff(matches.timestamp);
+    age_ms > turn.config.regex_refresh_interval_ms
+        || (age_ms > SEARCH_PAUSE_MS && matches.version < turn.topics.last_creation_version())
+}

@@ -1,0 +1,235 @@
+//! Changes of modern groups that are in memory but not committed yet.
+//!
+//! A modern group changes in memory at once, so that the next heartbeat builds on the change. No member learns of a
+//! change before it is committed: each reply waits for the last write of its group. If a write cannot be appended,
+//! its changes are undone. The driver reports such a failure before the next command, so nothing has built on them.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use protocol::{ErrorCode, Str};
+
+use super::consumer;
+use super::entry::Membership;
+use super::groups::Groups;
+use super::io::Response;
+use super::pending::{Change, Completion};
+use super::refusal;
+use super::turn::GroupTurn;
+use crate::runtime::{Token, WriteId, WriteRecord};
+
+/// How long the timers of a group pause after a failed write. Without a pause, a timer would repeat the write at once.
+const RETRY_MS: i32 = 500;
+
+/// The changes that one command or timer has made to one group.
+#[derive(Debug, Default)]
+pub(crate) struct Edit {
+    pub records: Vec<WriteRecord>,
+    /// The steps that take the changes back. They run from last to first.
+    pub undo: Vec<Undo>,
+    /// How often the group epoch was raised.
+    pub rebalances: u64,
+    /// A group of another type that replaces the edited group, and the record of that group.
+    pub successor: Option<(Membership, WriteRecord)>,
+}
+
+#[derive(Debug)]
+pub(crate) enum Undo {
+    /// Puts back the whole group.
+    Membership(Membership),
+    Consumer(consumer::Update),
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Journal {
+    /// For each uncommitted write, the groups that it has changed.
+    writes: BTreeMap<WriteId, Vec<EditedGroup>>,
+    /// The newest uncommitted write of each group.
+    last_writes: BTreeMap<Str, WriteId>,
+    /// Replies that wait for the write of an earlier command, oldest first.
+    held: VecDeque<HeldReply>,
+}
+
+#[derive(Debug)]
+struct EditedGroup {
+    id: Str,
+    undo: Vec<Undo>,
+    previous_write: Option<WriteId>,
+}
+
+#[derive(Debug)]
+struct HeldReply {
+    write: WriteId,
+    token: Token,
+    response: Response,
+    deadline_us: u64,
+}
+
+impl Journal {
+    pub fn has_uncommitted(&self, id: &Str) -> bool {
+        self.last_writes.contains_key(id)
+    }
+
+    fn add(&mut self, write: WriteId, id: &Str, undo: Vec<Undo>) {
+        let id = id.detached();
+        let previous_write = self.last_writes.insert(id.clone(), write);
+        self.writes.entry(write).or_default().push(EditedGroup { id, undo, previous_write });
+    }
+
+    /// Sends the reply as soon as all changes of these groups are committed.
+    pub fn reply_when_committed(
+        &mut self,
+        ids: &[Str],
+        token: Token,
+        response: Response,
+        turn: &mut GroupTurn,
+    ) {
+        match ids.iter().filter_map(|id| self.last_writes.get(id)).max() {
+            None => turn.reply(token, response),
+            Some(&write) => {
+                let deadline_us = turn.after_ms(turn.config.write_timeout_ms);
+                self.held.push_back(HeldReply { write, token, response, deadline_us });
+            }
+        }
+    }
+
+    /// When the oldest held reply has waited too long, in monotonic microseconds.
+    pub fn next_deadline(&self) -> Option<u64> {
+        self.held.front().map(|held| held.deadline_us)
+    }
+
+    /// Refuses the held replies whose deadline is at or before `until_us`.
+    pub fn refuse_held(&mut self, until_us: u64, error: ErrorCode, turn: &mut GroupTurn) {
+        while let Some(held) = self.held.pop_front_if(|held| held.deadline_us <= until_us) {
+            turn.reply(held.token, refusal::fail(held.response, error));
+        }
+    }
+
+    fn release_held(&mut self, write: WriteId, result: Result<(), ErrorCode>, turn: &mut GroupTurn) {
+        for held in std::mem::take(&mut self.held) {
+            match result {
+                _ if held.write != write => self.held.push_back(held),
+                Ok(()) => turn.reply(held.token, held.response),
+                Err(error) => turn.reply(held.token, refusal::fail(held.response, error)),
+            }
+        }
+    }
+}
+
+impl Groups {
+    /// Writes the records of an edit as one batch. The reply leaves when this and all earlier edits of the group are
+    /// committed.
+    pub fn write_edit(
+        &mut self,
+        id: &Str,
+        mut edit: Edit,
+        reply: Option<(Token, Response)>,
+        turn: &mut GroupTurn,
+    ) {
+        if let Some((successor, record)) = edit.successor.take() {
+            self.entry(id).replace_membership(id, successor, &mut edit);
+            edit.records.push(record);
+        }
+        if edit.records.is_empty() {
+            if let Some((token, response)) = reply {
+                self.journal.reply_when_committed(std::slice::from_ref(id), token, response, turn);
+            }
+            return;
+        }
+        match self.by_id.get(id).map(|group| group.type_name()) {
+            Some("streams") => self.counts.streams_rebalances += edit.rebalances,
+            _ => self.counts.consumer_rebalances += edit.rebalances,
+        }
+        let completion =
+            reply.map_or(Completion::Nothing, |(token, response)| Completion::Reply(token, response));
+        turn.write(unchanging(edit.records).collect(), completion);
+        self.journal.add(turn.last_write(), id, edit.undo);
+    }
+
+    /// Writes tombstones of offsets, and deletes the groups `ids`, which have no members.
+    ///
+    /// A modern group is removed from memory at once. A member that joins before the commit then starts a new group,
+    /// and does not build on records that the tombstones remove.
+    pub fn write_deletions(
+        &mut self,
+        mut tombstones: Vec<(WriteRecord, Change)>,
+        ids: &[Str],
+        completion: Completion,
+        turn: &mut GroupTurn,
+    ) {
+        let (mut last_batch, mut edited) = (Vec::new(), Vec::new());
+        for id in ids {
+            let Some(group) = self.by_id.get_mut(id) else { continue };
+            if matches!(group.membership, Membership::None | Membership::Classic(_)) {
+                tombstones.push(group.classic_tombstone(id));
+                continue;
+            }
+            let mut edit = Edit::default();
+            group.replace_membership(id, Membership::None, &mut edit);
+            last_batch.extend(unchanging(edit.records));
+            edited.push((id, edit.undo));
+        }
+        turn.write_tombstones(tombstones, last_batch, completion);
+        for (id, undo) in edited {
+            self.journal.add(turn.last_write(), id, undo);
+        }
+    }
+
+    /// Takes back an edit that is not written, because its request is refused.
+    pub fn revert(&mut self, id: &Str, edit: Edit) {
+        self.undo(id, edit.undo);
+    }
+
+    fn undo(&mut self, id: &Str, steps: Vec<Undo>) {
+        if steps.is_empty() {
+            return;
+        }
+        let group = self.entry(id);
+        for step in steps.into_iter().rev() {
+            match (step, &mut group.membership) {
+                (Undo::Membership(before), membership) => *membership = before,
+                (Undo::Consumer(update), Membership::Consumer(group)) => drop(group.apply(update)),
+                _ => {}
+            }
+        }
+        self.remove_if_unused(id);
+    }
+
+    /// Called when a write is committed.
+    pub fn on_edits_committed(&mut self, write: WriteId, turn: &mut GroupTurn) {
+        let Some(edited) = self.journal.writes.remove(&write) else { return };
+        for EditedGroup { id, .. } in edited {
+            if self.journal.last_writes.get(&id) == Some(&write) {
+                self.journal.last_writes.remove(&id);
+            }
+            self.remove_if_unused(&id);
+        }
+        self.journal.release_held(write, Ok(()), turn);
+    }
+
+    /// Undoes the edits of a write that could not be appended. Returns the ids of their groups.
+    pub fn on_edits_failed(&mut self, write: WriteId, error: ErrorCode, turn: &mut GroupTurn) -> Vec<Str> {
+        let mut ids = Vec::new();
+        for EditedGroup { id, undo, previous_write } in self.journal.writes.remove(&write).unwrap_or_default()
+        {
+            match previous_write.filter(|previous| self.journal.writes.contains_key(previous)) {
+                Some(previous) => self.journal.last_writes.insert(id.clone(), previous),
+                None => self.journal.last_writes.remove(&id),
+            };
+            let group = self.entry(&id);
+            group.timers_paused_until_us = turn.after_ms(RETRY_MS);
+            // If the edit has created a classic group, a join may wait in it.
+            if let Some(classic) = group.classic_mut() {
+                classic.abandon(crate::runtime::append_error(error), turn);
+            }
+            self.undo(&id, undo);
+            ids.push(id);
+        }
+        self.journal.release_held(write, Err(error), turn);
+        ids
+    }
+}
+
+/// Marks records whose changes are in memory already.
+fn unchanging(records: Vec<WriteRecord>) -> impl Iterator<Item = (WriteRecord, Change)> {
+    records.into_iter().map(|record| (record, Change::Nothing))
+}
