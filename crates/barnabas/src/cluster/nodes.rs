@@ -209,7 +209,8 @@ pub fn stop(folder: &Folder, only: Option<u16>) -> Result<()> {
 
 fn last_lines(folder: &Folder, id: u16) -> String {
     let text = std::fs::read_to_string(folder.log(id)).unwrap_or_default();
-    let lines: Vec<&str> = text.lines().collect();
+    // The indented lines are the suggestions of an earlier start.
+    let lines: Vec<&str> = text.lines().filter(|line| !line.starts_with("  ")).collect();
     lines.iter().skip(lines.len().saturating_sub(5)).map(|line| format!("  {line}\n")).collect()
 }
 

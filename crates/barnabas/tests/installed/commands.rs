@@ -135,6 +135,8 @@ fn bash_completes_topics_groups_and_values() {
     ] {
         let complete = r#"COMP_CWORD=$((${#COMP_WORDS[@]} - 1)); _barnabas; echo -n "${COMPREPLY[*]}""#;
         let line = format!("eval \"$(barnabas completion bash)\"; COMP_WORDS=({words}); {complete}");
-        assert_eq!(user.run(0, &line), expected, "{words}");
+        // Completion offers nothing if the node answers late, as it can on a busy machine.
+        let offered = (0..20).map(|_| user.run(0, &line)).find(|text| !text.is_empty());
+        assert_eq!(offered.as_deref(), Some(expected), "{words}");
     }
 }

@@ -1,14 +1,14 @@
 //! A user with an empty home directory and a shell.
 
 use std::fs;
+use std::net::TcpListener;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
-use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
-use crate::nodes::{PROGRAM, free_ports};
+const PROGRAM: &str = env!("CARGO_BIN_EXE_barnabas");
 
 /// The directory of the binary. A suggested command must quote this name.
 const BIN: &str = "user's bin";
@@ -90,17 +90,14 @@ impl Drop for Node {
     }
 }
 
-/// The first of six free ports that no other test of this process has got.
+/// The first of six free ports. They lie below the ports that the system gives to the connections of other tests.
 pub fn unused_ports() -> u16 {
-    static GIVEN: Mutex<Vec<u16>> = Mutex::new(Vec::new());
-    let mut given = GIVEN.lock().unwrap();
-    loop {
-        let port = free_ports(6);
-        if given.iter().all(|other| other.abs_diff(port) >= 6) {
-            given.push(port);
-            return port;
-        }
-    }
+    let bind = |port: u16| TcpListener::bind(("127.0.0.1", port));
+    // The port before the six stays bound until the process ends. This keeps other tests away from them.
+    let reserve = |first: &u16| {
+        bind(first - 1).map(std::mem::forget).is_ok() && (*first..first + 6).all(|port| bind(port).is_ok())
+    };
+    (26101..26990).step_by(7).find(reserve).unwrap()
 }
 
 #[track_caller]
