@@ -9,7 +9,7 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.*;
 import org.apache.kafka.common.acl.AclBindingFilter;
 import org.apache.kafka.common.config.ConfigResource;
-import org.apache.kafka.common.quota.ClientQuotaFilter;
+import org.apache.kafka.common.quota.*;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
 /**
@@ -115,6 +115,12 @@ public final class Alike {
             FeatureMetadata found = get(admin.describeFeatures().featureMetadata());
             return new TreeMap<>(found.finalizedFeatures()) + " of " + new TreeMap<>(found.supportedFeatures());
         });
+        for (String feature : List.of("group.version", "streams.version")) {
+            row("features: " + feature, () -> {
+                FeatureMetadata found = get(admin.describeFeatures().featureMetadata());
+                return found.finalizedFeatures().get(feature) + " of " + found.supportedFeatures().get(feature);
+            });
+        }
     }
 
     private String quorum() throws Exception {
@@ -411,6 +417,8 @@ public final class Alike {
             Map.of(new TopicPartition("nowhere", 0), new OffsetAndMetadata(7))).partitionResult(new TopicPartition("nowhere", 0))), String::valueOf));
         row("groups: list", () -> get(admin.listGroups().all()).stream().map(one -> one.groupId() + " " + one.protocol() + " " + one.groupState() + " " + one.type()).sorted().toList());
         row("groups: describe", () -> each(admin.describeClassicGroups(List.of("some", "none")).describedGroups(), one -> one.state() + " " + one.protocol() + " " + one.members()));
+        row("groups: describe as consumer groups", () -> each(admin.describeConsumerGroups(List.of("some", "none")).describedGroups(), one -> one.type() + " " + one.groupState()));
+        row("groups: describe as streams groups", () -> each(admin.describeStreamsGroups(List.of("some", "none")).describedGroups(), one -> "" + one.groupState()));
         row("groups: offsets", () -> get(admin.listConsumerGroupOffsets(Map.of("some", new ListConsumerGroupOffsetsSpec(), "none", new ListConsumerGroupOffsetsSpec())).all()));
         row("groups: delete offsets", () -> get(admin.deleteConsumerGroupOffsets("some", Set.of(first)).all()));
         row("groups: delete offsets of an unknown group", () -> get(admin.deleteConsumerGroupOffsets("none", Set.of(first)).all()));
@@ -427,6 +435,15 @@ public final class Alike {
         row("unregister: one that is unknown", () -> get(admin.unregisterBroker(9).all()));
         row("acls", () -> get(admin.describeAcls(AclBindingFilter.ANY).values()));
         row("quotas", () -> get(admin.describeClientQuotas(ClientQuotaFilter.all()).entities()));
+        var client = new ClientQuotaEntity(Map.of(ClientQuotaEntity.CLIENT_ID, "limited"));
+        for (String key : List.of("producer_byte_rate", "connection_creation_rate", "unknown")) {
+            var alteration = new ClientQuotaAlteration(client, List.of(new ClientQuotaAlteration.Op(key, 1000.0)));
+            row("quotas: set " + key, () -> get(admin.alterClientQuotas(List.of(alteration)).all()));
+        }
+        row("quotas: after that", () -> {
+            Thread.sleep(1000);
+            return get(admin.describeClientQuotas(ClientQuotaFilter.all()).entities());
+        });
         row("transactions", () -> get(admin.listTransactions().all()));
         row("fence an unknown producer", () -> get(admin.describeTransactions(List.of("none")).all()));
     }
