@@ -18,6 +18,8 @@ const TARGETS: &[(&str, &[&str])] = &[
     ("storage", &["--test", "fuzz"]),
     ("metadata", &["--test", "fuzz"]),
     ("coordinator", &["--test", "fuzz", "--test", "transaction_fuzz", "--test", "transaction_random"]),
+    ("quota", &["--test", "rules"]),
+    ("telemetry", &["--test", "pushes"]),
     ("broker", &["--test", "fuzz"]),
     ("quorum", &["--test", "fuzz"]),
     ("server", &["--test", "fuzz"]),

@@ -141,6 +141,14 @@ pub struct Settings {
     pub alter_log_dirs_replication_quota_window_size_seconds: i32,
     pub replication_quota_window_num: i32,
     pub replication_quota_window_size_seconds: i32,
+    pub quota_windows: quota::Windows,
+    pub controller_quota_windows: quota::Windows,
+    /// Returns the processor time that the calling thread has used, for `request_percentage`. The server provides this
+    /// function, because actors have no clock. In tests and in the simulator this time stands still.
+    pub thread_time_ns: fn() -> u64,
+    /// Whether ApiVersions lists the APIs of client telemetry.
+    pub offers_telemetry: bool,
+    pub telemetry_max_bytes: i32,
     /// Whether `replica.selector.class` names Kafka's selector that prefers replicas in the consumer's rack.
     pub replica_selector_rack_aware: bool,
     pub producer_id_expiration_ms: i32,
@@ -205,6 +213,11 @@ impl Default for Settings {
             alter_log_dirs_replication_quota_window_size_seconds: 1,
             replication_quota_window_num: 11,
             replication_quota_window_size_seconds: 1,
+            quota_windows: quota::Windows::default(),
+            controller_quota_windows: quota::Windows::default(),
+            thread_time_ns: || 0,
+            offers_telemetry: true,
+            telemetry_max_bytes: 1 << 20,
             replica_selector_rack_aware: false,
             producer_id_expiration_ms: 86_400_000,
             producer_id_expiration_check_interval_ms: 600_000,

@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use protocol::{ApiKey, Chunk, Request, RequestHeader};
+use protocol::{ApiKey, Chunk, Request, RequestHeader, Str};
 
 use crate::call::{Call, NextCall};
 use crate::event::{ConnectionId, ListenerId};
@@ -78,6 +78,13 @@ pub struct ClientConnection {
     pub authentication: Authentication,
     /// The client id of the last request. Calls share it, so it is copied only when it changes.
     pub client_id: Option<Arc<str>>,
+    /// The name and the version of the client's library, from its ApiVersions request.
+    pub software: Option<Box<(Str, Str)>>,
+    /// False if the client is known to have no quota. A change of the principal, of the client id or of the quotas must
+    /// set it, so that the next request looks the quotas up again.
+    pub may_have_quota: bool,
+    /// The size of the last request that has started.
+    pub request_bytes: usize,
     /// The last fetch that had to wait; it may be answered by now. A connection has at most one waiting fetch.
     pub fetch: Option<WorkId>,
     frames: VecDeque<Bytes>,
@@ -96,6 +103,9 @@ impl ClientConnection {
             principal,
             authentication: Authentication::Complete,
             client_id: None,
+            software: None,
+            may_have_quota: true,
+            request_bytes: 0,
             fetch: None,
             frames: VecDeque::new(),
             calls: VecDeque::new(),
@@ -118,6 +128,7 @@ impl ClientConnection {
     /// Starts the call of the next frame. Returns `None` if no frame may start now.
     pub fn next_call(&mut self, id: ConnectionId, served: ServedApis) -> Option<NextCall> {
         let frame = self.next_frame()?;
+        self.request_bytes = frame.len();
         let sequence = self.start(is_pipelined(api_key(&frame)));
         Some(self.read_call(id, sequence, frame, served).unwrap_or_else(|| {
             self.close(sequence);
@@ -138,6 +149,7 @@ impl ClientConnection {
         let api_key = ApiKey::try_from(header.api_key).ok()?;
         if self.client_id.as_deref() != header.client_id.as_deref() {
             self.client_id = header.client_id.as_deref().map(Arc::from);
+            self.may_have_quota = true;
         }
         let RequestHeader { correlation_id, api_version, .. } = header;
         let call = Call { connection, sequence, correlation_id, api_key, api_version };

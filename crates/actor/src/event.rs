@@ -190,10 +190,13 @@ pub enum Effect {
         connection: ConnectionId,
     },
     /// Pass no frame of this connection to the actor before this time, because the client is over its quota.
+    /// Replies are still written.
     Mute {
         connection: ConnectionId,
         until_monotonic_us: u64,
     },
+    /// The quotas for new connections from now on.
+    ConnectionQuotas(quota::AddressRates, quota::Windows),
     Send {
         to: ActorId,
         message: Message,

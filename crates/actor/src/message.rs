@@ -9,9 +9,11 @@ use metadata::image::{Delta, MetadataImage};
 use protocol::messages::describe_log_dirs_request::DescribeLogDirsRequest;
 use protocol::messages::produce_response::PartitionProduceResponse;
 use protocol::{Request, Response, Str};
+use quota::Limit;
 use storage::Marker;
 use types::{ProducerEpoch, ProducerId, TopicIdPartition};
 
+use crate::call::Call;
 use crate::event::{ConnectionId, DirectoryIndex, ListenerId};
 use crate::fetch_part::{FetchPart, PartitionFetchResult, ReplicaFetchPart};
 use crate::loggers::Levels;
@@ -90,6 +92,8 @@ pub enum Message {
         part: Part,
         /// The offset of the newest metadata image that the sender has seen.
         image: i64,
+        /// The `request_percentage` quota that pays for the receiver's work.
+        payer: Option<Arc<Limit>>,
     },
     /// Shard to shard: the answer to a `Part`.
     PartReply { id: WorkId, reply: PartReply },
@@ -102,6 +106,12 @@ pub enum Message {
     CancelFetchWatch { id: WorkId },
     /// Shard to shard: a fetch session that a follower has with the sender is over.
     SessionEnded { session: i32 },
+    /// Shard to all other shards: the amounts that clients of the sender have used since its last report.
+    QuotaUsage(Arc<[(Limit, f64)]>),
+    /// Shard to shard 0, which keeps the telemetry of all clients. `TelemetryReply` follows.
+    TelemetryRequest { call: Call, client: Box<telemetry::Client>, request: Box<Request> },
+    /// Shard 0 to shard: the answer to a `TelemetryRequest`.
+    TelemetryReply { call: Call, response: Box<Response> },
     /// Between a shard and shard 0, which limits how many logs the node cleans at the same time.
     CleanerPermit(PermitMessage),
     /// Shard to shard 0, which writes the checkpoint files of the log directories: the entries of one shard.

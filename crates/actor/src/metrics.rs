@@ -198,6 +198,8 @@ pub struct Metrics {
     pub log_files_max: u64,
     pub log_files_closed_for_others: u64,
     pub cleaner: CleanerMetrics,
+    pub quotas: BTreeMap<quota::Account, quota::Usage>,
+    pub telemetry: Option<telemetry::Snapshot>,
     pub purgatory_produce: u64,
     pub purgatory_fetch: u64,
     pub purgatory_gather: u64,
@@ -238,6 +240,10 @@ impl Metrics {
         self.log_files_max = self.log_files_max.saturating_add(other.log_files_max);
         self.log_files_closed_for_others += other.log_files_closed_for_others;
         self.cleaner.add(other.cleaner);
+        for (account, usage) in other.quotas {
+            self.quotas.entry(account).or_default().add(&usage);
+        }
+        self.telemetry = self.telemetry.take().or(other.telemetry);
         self.purgatory_produce += other.purgatory_produce;
         self.purgatory_fetch += other.purgatory_fetch;
         self.purgatory_gather += other.purgatory_gather;

@@ -57,6 +57,7 @@ const SERVED: ServedApis = ServedApis::new(
         ApiKey::ListPartitionReassignments,
         ApiKey::OffsetDelete,
         ApiKey::DescribeClientQuotas,
+        ApiKey::AlterClientQuotas,
         ApiKey::DescribeUserScramCredentials,
         ApiKey::AlterUserScramCredentials,
         ApiKey::DescribeQuorum,
@@ -66,6 +67,8 @@ const SERVED: ServedApis = ServedApis::new(
         ApiKey::UnregisterBroker,
         ApiKey::DescribeTransactions,
         ApiKey::ListTransactions,
+        ApiKey::GetTelemetrySubscriptions,
+        ApiKey::PushTelemetry,
         ApiKey::ListConfigResources,
         ApiKey::DescribeTopicPartitions,
         ApiKey::AddRaftVoter,
@@ -112,7 +115,12 @@ pub(crate) fn dispatch(shard: &mut Shard, turn: &mut Turn, call: Call, request: 
             handlers::alter_replica_log_dirs::handle(shard, turn, call, request)
         }
         Request::DescribeLogDirs(request) => handlers::describe_log_dirs::handle(shard, turn, call, request),
-        Request::DescribeClientQuotas(_) => handlers::empty::describe_client_quotas(shard, &call),
+        Request::DescribeClientQuotas(request) => {
+            handlers::describe_client_quotas::handle(shard, &call, &request)
+        }
+        request @ (Request::GetTelemetrySubscriptions(_) | Request::PushTelemetry(_)) => {
+            shard.handle_telemetry(turn, call, request)
+        }
         Request::DescribeUserScramCredentials(request) => handlers::scram::handle(shard, &call, &request),
         Request::AddPartitionsToTxn(request) => {
             handlers::add_partitions_to_txn::handle(shard, turn, call, request)

@@ -226,6 +226,8 @@ fn is_for_the_controller(bytes: &Bytes) -> bool {
                 | ApiKey::ListConfigResources
                 | ApiKey::DescribeLogDirs
                 | ApiKey::DescribeClientQuotas
+                | ApiKey::GetTelemetrySubscriptions
+                | ApiKey::PushTelemetry
                 | ApiKey::DescribeUserScramCredentials
                 | ApiKey::DescribeAcls
                 | ApiKey::FindCoordinator

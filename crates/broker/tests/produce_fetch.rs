@@ -419,3 +419,69 @@ fn pipelined_produce_is_answered_in_order() {
         assert_eq!((answers[0].index, answers[0].base_offset), (n % 3, i64::from(n / 3)));
     }
 }
+
+/// Sets the quota of the tests' client id. The value 0 removes it.
+fn set_quota(node: &mut Node, key: &str, value: f64) {
+    use protocol::records::metadata::{ClientQuotaRecord, MetadataRecord, client_quota_record};
+    let entity = vec![client_quota_record::EntityData {
+        entity_type: "client-id".into(),
+        entity_name: Some("test".into()),
+    }];
+    let record = ClientQuotaRecord { entity, key: key.into(), value, remove: value == 0.0 };
+    node.commit(vec![MetadataRecord::ClientQuota(record)]);
+}
+
+/// Sends a request that must be answered at once. Returns its throttle time, which must equal the mute.
+fn throttle_ms(node: &mut Node, connection: ConnectionId, request: impl Into<protocol::Request>) -> u64 {
+    let throttle_ms = *node.call(connection, 11, request).throttle_time_ms_mut().unwrap() as u64;
+    let muted_until = node.muted_until.remove(&connection).unwrap_or(node.now.monotonic_us);
+    assert_eq!(muted_until, node.now.monotonic_us + throttle_ms * 1000);
+    throttle_ms
+}
+
+#[test]
+fn a_quota_holds_for_all_shards_and_follows_changes() {
+    let mut node = Node::new(3);
+    node.create_topic("t", 1, &[]);
+    let connections = [0, 1, 2].map(|shard| node.connect(shard));
+    let request = |acks| produce_request("t", acks, vec![(0, batch(&[&"x".repeat(20_000)]))]);
+    let seconds = |node: &mut Node| {
+        connections.map(|connection| {
+            node.pass(5);
+            throttle_ms(node, connection, request(-1)) / 1000
+        })
+    };
+    assert_eq!(seconds(&mut node), [0, 0, 0]);
+    set_quota(&mut node, "producer_byte_rate", 10_000.0);
+    assert_eq!(seconds(&mut node), [1, 3, 5]);
+    node.send(connections[0], 11, request(0));
+    assert!(node.muted_until.remove(&connections[0]).is_some(), "acks=0 is muted without an answer");
+    set_quota(&mut node, "producer_byte_rate", 0.0);
+    assert_eq!(seconds(&mut node), [0, 0, 0]);
+}
+
+#[test]
+fn a_consumer_cannot_escape_its_quota_with_new_connections() {
+    let mut node = Node::new(1);
+    let id = node.create_topic("t", 1, &[]);
+    let first = node.connect(0);
+    for _ in 0..3 {
+        produce(&mut node, first, "t", vec![(0, batch(&[&"x".repeat(50_000)]))]);
+    }
+    set_quota(&mut node, "consumer_byte_rate", 10_000.0);
+    let request = fetch_request("t", id, &[(0, 0)], 0, 1);
+    for expected in [(4, 1), (9, 1), (14, 1), (14, 0)] {
+        let connection = node.connect(0);
+        let response = fetched(node.call(connection, 11, request.clone()));
+        assert_eq!((response.throttle_time_ms / 1000, response.responses.len()), expected);
+    }
+    assert_eq!(throttle_ms(&mut node, first, FetchRequest { replica_id: 2, ..request }), 0, "a follower");
+}
+
+#[test]
+fn the_request_percentage_throttles_any_request_for_at_most_one_window() {
+    let mut node = Node::new(1);
+    set_quota(&mut node, "request_percentage", 0.0001);
+    let connection = node.connect(0);
+    assert_eq!(throttle_ms(&mut node, connection, MetadataRequest::default()), 1000);
+}

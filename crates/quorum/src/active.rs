@@ -14,6 +14,8 @@ use super::{Quorum, Turn, batches};
 pub(super) struct Active {
     pub controller: Controller,
     pub epoch: LeaderEpoch,
+    /// The buckets of `controller_mutation_rate`.
+    pub mutations: quota::Ledger,
 }
 
 impl Quorum {
@@ -29,7 +31,8 @@ impl Quorum {
         }
         let controller = Controller::new(self.controller_config(), self.loader.clone());
         let activated = controller.activate(&self.bootstrap);
-        self.active = Some(Active { controller, epoch: self.raft.epoch() });
+        let mutations = quota::Ledger::new(self.node.settings.controller_quota_windows);
+        self.active = Some(Active { controller, epoch: self.raft.epoch(), mutations });
         match activated {
             Ok(outcome) => drop(self.append(outcome, turn)),
             Err(error) => return self.fail(error.to_string(), turn),
@@ -67,7 +70,12 @@ impl Quorum {
     ) -> Option<R> {
         let next_offset = self.log.end_offset().0;
         let active = self.active.as_mut()?;
-        let mut context = Context { now_ms: monotonic_ms(turn.now), next_offset, random: &mut self.random };
+        let mut context = Context {
+            now_ms: monotonic_ms(turn.now),
+            next_offset,
+            random: &mut self.random,
+            mutations: Default::default(),
+        };
         Some(decide(&mut active.controller, &mut context))
     }
 

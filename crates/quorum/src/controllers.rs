@@ -8,7 +8,7 @@ use metadata::controller::{Outcome, TopicPermissions, list_partition_reassignmen
 use protocol::messages::{
     AllocateProducerIdsRequest, BrokerHeartbeatRequest, BrokerHeartbeatResponse, EnvelopeRequest,
 };
-use protocol::{ErrorCode, Request, Response, Str};
+use protocol::{ApiKey, ErrorCode, Request, Response, Str};
 use raft::RoleName;
 
 use super::authorization::RefusedParts;
@@ -82,19 +82,23 @@ impl Quorum {
         };
         match *request {
             Request::CreateTopics(request) => {
-                let outcome =
-                    self.decide(turn, |c, context| c.create_topics(&request, &sees_configs, context));
-                let wrap = |reply| refused.add_to(Response::CreateTopics(reply));
-                self.append_and_answer(outcome, caller, wrap, turn);
+                let outcome = self.decide_within_quota(&caller, ApiKey::CreateTopics, turn, |c, context| {
+                    c.create_topics(&request, &sees_configs, context)
+                });
+                self.append_and_answer(outcome, caller, |reply| refused.add_to(reply), turn);
             }
             Request::DeleteTopics(request) => {
-                let outcome = self.decide(turn, |c, _| c.delete_topics(&request, version, &permissions));
-                self.append_and_answer(outcome, caller, Response::DeleteTopics, turn);
+                let outcome = self.decide_within_quota(&caller, ApiKey::DeleteTopics, turn, |c, context| {
+                    c.delete_topics(&request, version, &permissions, &mut context.mutations)
+                });
+                self.append_and_answer(outcome, caller, |reply| reply, turn);
             }
             Request::CreatePartitions(request) => {
-                let outcome = self.decide(turn, |c, context| c.create_partitions(&request, context));
-                let wrap = |reply| refused.add_to(Response::CreatePartitions(reply));
-                self.append_and_answer(outcome, caller, wrap, turn);
+                let outcome =
+                    self.decide_within_quota(&caller, ApiKey::CreatePartitions, turn, |c, context| {
+                        c.create_partitions(&request, context)
+                    });
+                self.append_and_answer(outcome, caller, |reply| refused.add_to(reply), turn);
             }
             Request::AlterConfigs(request) => {
                 let outcome = self.decide(turn, |c, _| c.alter_configs(&request, forwarded));
@@ -138,6 +142,7 @@ impl Quorum {
             Request::AlterClientQuotas(request) => {
                 let outcome = self.decide(turn, |c, _| c.alter_client_quotas(&request));
                 self.append_and_answer(outcome, caller, Response::AlterClientQuotas, turn);
+                self.reconfigure_mutation_quotas(turn);
             }
             Request::AlterUserScramCredentials(request) => {
                 let keys = &super::security::scram_keys;

@@ -22,6 +22,7 @@ pub(super) struct Inner {
     pub api_version: i16,
     pub correlation_id: i32,
     pub principal: Arc<str>,
+    pub client_id: Option<Arc<str>>,
 }
 
 pub(super) fn wrap(request: &Request, context: &RequestContext) -> Result<EnvelopeRequest, EncodeError> {
@@ -83,7 +84,8 @@ pub(super) fn unwrap(request: &EnvelopeRequest) -> Result<(Inner, Request), Erro
     let principal = request.request_principal.clone().and_then(read_principal);
     let principal = principal.ok_or(ErrorCode::PrincipalDeserializationFailure)?;
     let RequestHeader { api_version, correlation_id, .. } = header;
-    Ok((Inner { api_key, api_version, correlation_id, principal }, decoded))
+    let client_id = header.client_id.as_deref().map(Arc::from);
+    Ok((Inner { api_key, api_version, correlation_id, principal, client_id }, decoded))
 }
 
 pub(super) fn wrap_answer(inner: &Inner, response: &Response) -> Response {

@@ -24,6 +24,7 @@ mod local_broker;
 mod local_broker_tests;
 mod log;
 mod metrics;
+mod mutation_quota;
 mod network;
 mod open;
 mod other_clusters;

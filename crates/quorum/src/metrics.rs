@@ -8,7 +8,12 @@ use super::{Quorum, Turn};
 
 impl Quorum {
     pub(super) fn report_metrics(&mut self, turn: &mut Turn<'_>) {
-        let metrics = Metrics { quorum: Some(self.quorum_row()), ..self.metrics.clone() };
+        let quotas = self
+            .active
+            .as_mut()
+            .map(|active| active.mutations.usage(turn.now.monotonic_us))
+            .unwrap_or_default();
+        let metrics = Metrics { quorum: Some(self.quorum_row()), quotas, ..self.metrics.clone() };
         turn.effects.push(Effect::Metrics(Box::new(metrics)));
     }
 

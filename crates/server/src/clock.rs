@@ -25,6 +25,12 @@ impl Clock {
     }
 }
 
+/// The processor time that the calling thread has used. Unlike the clock, it stands still while other threads run.
+pub fn thread_time_ns() -> u64 {
+    let time = rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime);
+    time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64
+}
+
 /// Shifts the wall clock by the milliseconds in the file that `BARNABAS_TEST_CLOCK` names.
 #[cfg(feature = "test-clock")]
 mod jumps {

@@ -14,7 +14,7 @@ use rustix::io::Errno;
 use crate::frames::{FrameError, FrameReader, kind_of_request};
 use crate::limits::Slot;
 use crate::output::{FlushStatus, Output};
-use crate::parts::{Frame, JoinError, Part, ResponseJoiner, Sizes};
+use crate::parts::{Frame, JoinError, Part, ResponseJoiner, Sizes, ends_request};
 use crate::receive_threshold::ReceiveThreshold;
 use crate::request_memory::{HeldBytes, Permit, RequestKind, Room};
 
@@ -59,6 +59,8 @@ pub struct TcpConnection {
     pub starved: bool,
     pub side: Side,
     pub muted_until_us: u64,
+    /// True if the actor has received some parts of a request, but not the last one.
+    is_between_parts: bool,
     pub last_active_us: u64,
     /// True if the actor gets no more frames. The socket is closed once the output is sent.
     pub closing: bool,
@@ -148,6 +150,7 @@ impl TcpConnection {
             starved: false,
             side,
             muted_until_us: 0,
+            is_between_parts: false,
             last_active_us: now_us,
             closing: false,
             peer_state: PeerState::Open,
@@ -329,12 +332,17 @@ impl TcpConnection {
             && self.unanswered.len() < unanswered_max
             && (self.frame_bytes < held_max || !self.is_between_frames())
             && (self.is_dialed() || self.output.queued_bytes() < OUTPUT_MAX)
-            && self.muted_until_us <= now_us
+            && !self.is_muted(now_us)
     }
 
     /// Whether the actor may get the next frame.
     pub fn may_deliver(&self, unanswered_max: usize, now_us: u64) -> bool {
-        !self.closing && self.unanswered.len() < unanswered_max && self.muted_until_us <= now_us
+        !self.closing && self.unanswered.len() < unanswered_max && !self.is_muted(now_us)
+    }
+
+    /// A mute does not interrupt a request in parts, because that would delay its response.
+    fn is_muted(&self, now_us: u64) -> bool {
+        self.muted_until_us > now_us && !self.is_between_parts
     }
 
     /// Stops reading. An incomplete frame is dropped.
@@ -411,6 +419,7 @@ impl TcpConnection {
             return Some(frame);
         }
         let api_key = frame.bytes.first_chunk::<2>().map_or(-1, |bytes| i16::from_be_bytes(*bytes));
+        self.is_between_parts = !ends_request(frame.part);
         self.unanswered.push_back(Unanswered { api_key, size, since_us: now_us, part: frame.part });
         Some(frame)
     }

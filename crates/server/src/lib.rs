@@ -1,6 +1,7 @@
 //! Runs a node's process: its threads, sockets, disks and configuration. The logic of a broker is in crate `broker`.
 
 mod acceptor;
+mod address_quotas;
 mod clock;
 pub mod configuration;
 mod connection;

@@ -65,6 +65,12 @@ fn limits(kernel: KernelVersion) -> Limits {
     Limits { logs_synced_alone, ..default }
 }
 
+/// Whether the operator collects metrics. A configuration for Kafka says so with a reporter other than the default one.
+fn collects_metrics(config: &StaticConfig) -> bool {
+    config.str("barnabas.metrics.listener").is_some_and(|address| !address.is_empty())
+        || config.list("metric.reporters").iter().any(|class| !class.ends_with(".JmxReporter"))
+}
+
 /// `metadata.log.dir`, or the first log directory if it is not set.
 pub fn metadata_log_directory(config: &StaticConfig) -> PathBuf {
     let first = config.log_dirs.first().map(String::as_str).unwrap_or_default();
@@ -138,6 +144,17 @@ fn settings(config: &StaticConfig) -> Settings {
             .i32("alter.log.dirs.replication.quota.window.size.seconds"),
         replication_quota_window_num: config.i32("replication.quota.window.num"),
         replication_quota_window_size_seconds: config.i32("replication.quota.window.size.seconds"),
+        quota_windows: quota::Windows {
+            count: config.i32("quota.window.num"),
+            size_seconds: config.i32("quota.window.size.seconds"),
+        },
+        controller_quota_windows: quota::Windows {
+            count: config.i32("controller.quota.window.num"),
+            size_seconds: config.i32("controller.quota.window.size.seconds"),
+        },
+        thread_time_ns: crate::clock::thread_time_ns,
+        offers_telemetry: collects_metrics(config),
+        telemetry_max_bytes: config.i32("telemetry.max.bytes"),
         replica_lag_time_max_ms: config.i64("replica.lag.time.max.ms"),
         replica_fetch_max_bytes: config.i32("replica.fetch.max.bytes"),
         replica_fetch_response_max_bytes: config.i32("replica.fetch.response.max.bytes"),

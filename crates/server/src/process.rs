@@ -17,6 +17,7 @@ use metadata::configs::Properties;
 use platform::FileSystem;
 
 use crate::acceptor::Acceptor;
+use crate::address_quotas::AddressQuotas;
 use crate::clock::Clock;
 use crate::disk::Disk;
 use crate::dynamic_listeners::{BoundListener, DynamicListeners};
@@ -269,6 +270,11 @@ impl Supervisor {
                     self.pending_configs = Some(properties)
                 }
                 Notice::Reconfigured(properties) => self.reconfigure(&properties),
+                Notice::ConnectionQuotas(rates, windows) => {
+                    let quotas = Box::new(AddressQuotas::resolve(&rates, windows));
+                    // The first shard accepts the connections of all clients.
+                    self.mailboxes.post(ActorId::Shard(ShardId(0)), Mail::AddressQuotas(quotas));
+                }
                 Notice::Stop => return self.stop(threads),
                 Notice::Left => {}
                 Notice::Fatal(reason) => return Ok(ProcessEnd::Failed(reason)),

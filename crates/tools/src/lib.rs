@@ -7,6 +7,7 @@ use std::process::ExitCode;
 mod admin;
 mod argparse;
 mod broker_api_versions;
+mod client_metrics;
 mod cluster;
 pub mod completion;
 mod configs;
@@ -93,6 +94,7 @@ const TOOLS: &[(&str, Main, ToolArguments)] = &[
         broker_api_versions::main,
         ToolArguments::Options(&broker_api_versions::COMMAND_LINE),
     ),
+    ("client-metrics", client_metrics::main, ToolArguments::Options(&client_metrics::COMMAND_LINE)),
     ("cluster", cluster::main, ToolArguments::Subcommands(cluster::COMMANDS)),
     ("configs", configs::main, ToolArguments::Options(&configs::COMMAND_LINE)),
     ("consumer-groups", consumer_groups::main, ToolArguments::Options(&consumer_groups::COMMAND_LINE)),

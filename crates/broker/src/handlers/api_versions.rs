@@ -6,8 +6,8 @@ use metadata::features::{
     ELIGIBLE_LEADER_REPLICAS_VERSION, KRAFT_VERSION, METADATA_VERSION, TRANSACTION_VERSION,
     supported_features,
 };
-use protocol::Str;
 use protocol::messages::api_versions_request::ApiVersionsRequest;
+use protocol::{ApiKey, Response, Str};
 
 use crate::dispatch::served_with;
 use crate::shard::{Answer, Shard};
@@ -17,8 +17,26 @@ use crate::shard::{Answer, Shard};
 const FEATURES: [&str; 4] =
     [ELIGIBLE_LEADER_REPLICAS_VERSION, KRAFT_VERSION, METADATA_VERSION, TRANSACTION_VERSION];
 
-pub(crate) fn handle(shard: &Shard, call: &Call, request: &ApiVersionsRequest) -> Answer {
-    Answer::Response(served_with(&shard.node.settings).answer(request, call.api_version, || features(shard)))
+/// A longer name or version of a client's library is not kept.
+const SOFTWARE_BYTES_MAX: usize = 256;
+
+pub(crate) fn handle(shard: &mut Shard, call: &Call, request: &ApiVersionsRequest) -> Answer {
+    let (name, version) = (&request.client_software_name, &request.client_software_version);
+    if [name, version].iter().all(|text| (1..=SOFTWARE_BYTES_MAX).contains(&text.len()))
+        && let Some(connection) = shard.requests.connections.get_mut(&call.connection)
+    {
+        connection.software = Some(Box::new((name.detached(), version.detached())));
+    }
+    let mut response =
+        served_with(&shard.node.settings).answer(request, call.api_version, || features(shard));
+    // As in Kafka, clients are asked for telemetry only if the operator collects metrics.
+    if !shard.node.settings.offers_telemetry
+        && let Response::ApiVersions(listed) = &mut response
+    {
+        let hidden = [ApiKey::GetTelemetrySubscriptions.code(), ApiKey::PushTelemetry.code()];
+        listed.api_keys.retain(|api| !hidden.contains(&api.api_key));
+    }
+    Answer::Response(response)
 }
 
 fn features(shard: &Shard) -> ListedFeatures {

@@ -1,11 +1,10 @@
-//! Responses that are always empty: this broker serves no client quotas or ACLs. It ignores those that
+//! Responses that are always empty: this broker serves no ACLs. It ignores those that
 //! the data directory of a Kafka broker may contain.
 
 use actor::authorizer::{Operation, Resource};
 use actor::call::Call;
 use actor::requests::acls;
 use protocol::messages::DescribeAclsResponse;
-use protocol::messages::describe_client_quotas_response::DescribeClientQuotasResponse;
 use protocol::{Response, Str};
 
 use crate::shard::{Answer, Shard};
@@ -19,17 +18,4 @@ pub(crate) fn describe_acls(shard: &Shard, call: &Call) -> Answer {
             ..Default::default()
         })),
     }
-}
-
-pub(crate) fn describe_client_quotas(shard: &Shard, call: &Call) -> Answer {
-    let response = match shard.authorize(call, Operation::DescribeConfigs, Resource::Cluster) {
-        Ok(()) => DescribeClientQuotasResponse { entries: Some(Vec::new()), ..Default::default() },
-        Err(error) => DescribeClientQuotasResponse {
-            error_code: error.code(),
-            error_message: Some(Str::from_static(error.message())),
-            entries: None,
-            ..Default::default()
-        },
-    };
-    Answer::Response(Response::DescribeClientQuotas(response))
 }

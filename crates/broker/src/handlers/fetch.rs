@@ -42,14 +42,7 @@ pub(crate) struct FetchWait {
 }
 
 pub(crate) fn handle(shard: &mut Shard, turn: &mut Turn, call: Call, request: FetchRequest) -> Answer {
-    let replica_id =
-        if call.api_version >= 15 { request.replica_state.replica_id } else { request.replica_id };
-    let session = SessionRequest {
-        session: request.session_id,
-        epoch: request.session_epoch,
-        uses_topic_ids: call.api_version >= 13,
-        privileged: replica_id >= 0,
-    };
+    let replica_id = replica_id(&call, &request);
     let max_bytes = request.max_bytes.min(shard.node.settings.fetch_max_bytes).max(0);
     let finds_nearest = shard.node.settings.replica_selector_rack_aware && replica_id < 0;
     let conditions = FetchConditions {
@@ -64,9 +57,7 @@ pub(crate) fn handle(shard: &mut Shard, turn: &mut Turn, call: Call, request: Fe
     if let Some(answer) = replica_fetch::handle(shard, turn, call, &request, conditions.clone()) {
         return answer;
     }
-    let forgotten = forgotten(&request);
-    let begun = shard.requests.sessions.begin(turn.now, session, items_of(&request).collect(), &forgotten);
-    let (kind, items) = match begun {
+    let (kind, items) = match begin_session(shard, turn, &call, &request) {
         Ok(begun) => begun,
         Err(error) => return refuse(error),
     };
@@ -88,6 +79,37 @@ pub(crate) fn handle(shard: &mut Shard, turn: &mut Turn, call: Call, request: Fe
         expired: false,
     };
     start(shard, turn, wait, request.max_wait_ms)
+}
+
+/// The id of the broker that fetches. It is negative for a consumer.
+pub(crate) fn replica_id(call: &Call, request: &FetchRequest) -> i32 {
+    if call.api_version >= 15 { request.replica_state.replica_id } else { request.replica_id }
+}
+
+/// Applies the request to its session, and returns the partitions to read.
+fn begin_session(
+    shard: &mut Shard,
+    turn: &Turn,
+    call: &Call,
+    request: &FetchRequest,
+) -> Result<(FetchKind, Vec<PartitionFetch>), ErrorCode> {
+    let session = SessionRequest {
+        session: request.session_id,
+        epoch: request.session_epoch,
+        uses_topic_ids: call.api_version >= 13,
+        privileged: replica_id(call, request) >= 0,
+    };
+    shard.requests.sessions.begin(turn.now, session, items_of(request).collect(), &forgotten(request))
+}
+
+/// Answers a consumer that is over its quota, without partitions. An existing session goes on.
+pub(crate) fn answer_empty(shard: &mut Shard, turn: &Turn, call: &Call, request: &FetchRequest) -> Answer {
+    let session_id = match begin_session(shard, turn, call, request) {
+        Ok((FetchKind::Incremental { session }, _)) => session,
+        Ok(_) => 0,
+        Err(error) => return refuse(error),
+    };
+    Answer::Response(Response::Fetch(FetchResponse { session_id, ..Default::default() }))
 }
 
 fn refuse(error: ErrorCode) -> Answer {

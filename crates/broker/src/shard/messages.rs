@@ -30,7 +30,17 @@ impl Shard {
 
     fn on_shard_message(&mut self, turn: &mut Turn, shard: ShardId, message: Message) {
         match message {
-            Message::Part { id, part, .. } => self.on_part(turn, Origin::There(shard, id), part),
+            Message::Part { id, part, payer: None, .. } => self.on_part(turn, Origin::There(shard, id), part),
+            Message::Part { id, part, payer: Some(payer), .. } => {
+                self.run_paid(turn, payer, 0, |own, turn| own.on_part(turn, Origin::There(shard, id), part));
+            }
+            Message::QuotaUsage(amounts) => self.quotas.accounts.on_report(turn, &amounts),
+            Message::TelemetryRequest { call, client, request } => {
+                if let Some(response) = self.receive_telemetry(turn, &client, &request) {
+                    turn.send(shard, Message::TelemetryReply { call, response: Box::new(response) });
+                }
+            }
+            Message::TelemetryReply { call, response } => self.answer(turn, call, (*response).into()),
             Message::PartReply { id, reply } => self.on_part_reply(turn, id, reply),
             Message::FetchWake { id } => {
                 handlers::fetch::on_wake_elsewhere(self, turn, shard, id);

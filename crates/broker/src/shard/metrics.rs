@@ -17,6 +17,8 @@ impl Shard {
         (metrics.log_files, metrics.log_files_max) = (files.total() as u64, files.max() as u64);
         metrics.log_files_closed_for_others = files.closed_for_others;
         metrics.cleaner = self.cleaner_metrics(turn);
+        metrics.quotas = self.quotas.accounts.ledger.usage(turn.now.monotonic_us);
+        metrics.telemetry = self.telemetry.as_mut().map(|receiver| receiver.snapshot(turn.now.monotonic_us));
         metrics.purgatory_produce = self.requests.produces.len() as u64;
         metrics.purgatory_fetch =
             (self.requests.fetches.len() + self.replication.replica_fetches.len()) as u64;

@@ -3,6 +3,7 @@
 //! and completes requests that waited for a change.
 
 mod cleaner;
+mod client_telemetry;
 mod hanging_transactions;
 mod housekeeping;
 mod image;
@@ -10,6 +11,7 @@ pub mod inspection;
 mod logs;
 mod messages;
 mod metrics;
+mod quotas;
 mod replication;
 mod requests;
 mod shutdown;
@@ -70,6 +72,9 @@ pub struct Shard {
     pub(crate) producer_ids: crate::handlers::init_producer_id::ProducerIds,
     pub(crate) transactions: crate::transactions::Transactions,
     cleaner: cleaner::Cleaner,
+    quotas: quotas::Quotas,
+    /// Only shard 0 has the receiver.
+    telemetry: Option<telemetry::Receiver>,
     image: image::ImageState,
     hanging_transactions: hanging_transactions::HangingTransactions,
     timers: timers::Timers,
@@ -97,6 +102,8 @@ impl Shard {
             producer_ids: Default::default(),
             transactions: crate::transactions::Transactions::new(&node, &random),
             cleaner: Default::default(),
+            quotas: quotas::Quotas::new(id, &node),
+            telemetry: client_telemetry::receiver(id, &node),
             image: Default::default(),
             hanging_transactions: Default::default(),
             timers: Default::default(),

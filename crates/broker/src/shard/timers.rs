@@ -22,6 +22,7 @@ enum Kind {
     HighWatermarks,
     InSync,
     HangingTransactions,
+    QuotaReport,
 }
 
 /// Interval at which files that are due for removal are removed.
@@ -56,6 +57,11 @@ impl Timers {
     /// Requests the cleaner's checkpoint to be written at this time, unless a time is already set.
     pub fn cleaner_offsets_by(&mut self, due_us: u64) {
         self.due.entry(Kind::CleanerOffsets).or_insert(due_us);
+    }
+
+    /// Requests the usage of quotas to be reported at this time, unless a time is already set.
+    pub fn quota_report_by(&mut self, due_us: u64) {
+        self.due.entry(Kind::QuotaReport).or_insert(due_us);
     }
 
     fn take_due(&mut self, now_us: u64) -> Option<Kind> {
@@ -95,8 +101,12 @@ impl Shard {
             Kind::HangingTransactions => {
                 i64::from(settings.transaction_abort_timed_out_transaction_cleanup_interval_ms)
             }
-            // These timers are set by appends, flushes, the cleaner and failed writes.
-            Kind::FlushByTime | Kind::RecoveryPointsSoon | Kind::CleanerOffsets | Kind::FailedCheckpoints => {
+            // These timers are set by appends, flushes, the cleaner, failed writes and quotas.
+            Kind::FlushByTime
+            | Kind::RecoveryPointsSoon
+            | Kind::CleanerOffsets
+            | Kind::FailedCheckpoints
+            | Kind::QuotaReport => {
                 return;
             }
         };
@@ -118,6 +128,7 @@ impl Shard {
                 Kind::FailedCheckpoints => self.rewrite_checkpoints(turn),
                 Kind::CleanerOffsets => self.checkpoint_at_once(turn, CheckpointKind::FirstDirty),
                 Kind::LogStarts => self.checkpoint(turn, CheckpointKind::LogStart),
+                Kind::QuotaReport => self.quotas.accounts.report(turn),
                 Kind::InSync => self.shrink_in_sync_sets(turn),
                 Kind::HangingTransactions => self.check_hanging_transactions(turn),
                 Kind::HighWatermarks => self.checkpoint(turn, CheckpointKind::HighWatermark),

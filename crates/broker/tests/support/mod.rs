@@ -36,6 +36,7 @@ pub struct Node {
     pub now: Time,
     pub replies: BTreeMap<ConnectionId, VecDeque<Bytes>>,
     pub closed: Vec<ConnectionId>,
+    pub muted_until: BTreeMap<ConnectionId, u64>,
     /// The number of waiting fetches in the last metrics of the shards.
     pub waiting_fetches: u64,
     pub silences: usize,
@@ -136,6 +137,7 @@ impl Node {
             now: Time { monotonic_us: 1_000_000, wall_ms: 1_700_000_000_000 },
             replies: BTreeMap::new(),
             closed: Vec::new(),
+            muted_until: BTreeMap::new(),
             waiting_fetches: 0,
             silences: 0,
             log: Vec::new(),
@@ -458,7 +460,10 @@ impl Node {
                 Effect::Metrics(metrics) => self.waiting_fetches += metrics.purgatory_fetch,
                 Effect::Reconfigured { properties } => self.reconfigured = Some(properties),
                 Effect::LogLevels(levels) => self.log_levels = Some(levels),
-                Effect::Mute { .. } | Effect::Ready | Effect::Left => {}
+                Effect::Mute { connection, until_monotonic_us } => {
+                    self.muted_until.insert(connection, until_monotonic_us);
+                }
+                Effect::ConnectionQuotas(..) | Effect::Ready | Effect::Left => {}
                 Effect::Dial { .. } | Effect::Request { .. } => {}
             }
         }

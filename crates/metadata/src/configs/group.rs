@@ -97,7 +97,9 @@ pub fn validate_client_metrics(
     }
     for pattern in split_list(properties.get("match").map_or("", String::as_str)) {
         let legal = pattern.split_once('=').is_some_and(|(selector, regex)| {
-            SELECTORS.contains(&selector.trim()) && has_balanced_brackets(regex)
+            SELECTORS.contains(&selector.trim())
+                && has_balanced_brackets(regex)
+                && !regex.starts_with(['*', '+', '?'])
         });
         if !legal {
             return Err(InvalidConfig(format!("Illegal client matching pattern: {pattern}")));

@@ -69,11 +69,8 @@ const BROKER: &[(&str, &[&str])] = &[
     ("delegation tokens are not supported yet", &["delegation.token.*"]),
     ("authorizers are not supported yet", &["allow.everyone.if.no.acl.found", "super.users"]),
     ("Java classes are not supported", &["security.providers"]),
-    ("client quotas are not supported yet", &["controller.quota.*", "quota.*"]),
-    (
-        "metrics are served on barnabas.metrics.listener",
-        &["kafka.metrics.*", "metric.reporters", "metrics.*", "telemetry.max.bytes"],
-    ),
+    ("Java reporters are not loaded; naming one only offers telemetry to clients", &["metric.reporters"]),
+    ("metrics are served on barnabas.metrics.listener", &["kafka.metrics.*", "metrics.*"]),
     (
         "finished requests are removed immediately",
         &[
@@ -113,8 +110,6 @@ const TOPIC: &[(&str, &[&str])] = &[
 ];
 const GROUP: &[(&str, &[&str])] =
     &[("only classic groups are supported yet", &["consumer.*", "share.*", "streams.*"])];
-const CLIENT_METRICS: &[(&str, &[&str])] =
-    &[("client metrics are not supported yet", &["interval.ms", "match", "metrics"])];
 
 /// Prefixes of plugin settings, which are not in the tables. Kafka passes them to its plugins.
 const PLUGINS: &[&str] = &["authorizer.", "log4j", "metrics.", "rlmm.config.", "rsm.config."];
@@ -129,7 +124,7 @@ pub fn reason_without_effect(scope: Scope, name: &str) -> Option<&'static str> {
         Scope::Broker => BROKER,
         Scope::Topic => TOPIC,
         Scope::Group => GROUP,
-        Scope::ClientMetrics => CLIENT_METRICS,
+        Scope::ClientMetrics => &[],
     };
     let matches_name = |pattern: &&str| match pattern.strip_suffix('*') {
         Some(beginning) => name.starts_with(beginning),
@@ -234,7 +229,7 @@ const CLASSES: &[(&str, &[&str], &str)] = &[
     (
         "client.quota.callback.class",
         &[],
-        "Java classes and client quotas are not supported yet: remove this setting",
+        "Java classes are not supported: remove this setting, and set quotas with kafka-configs",
     ),
     (
         "principal.builder.class",
@@ -274,12 +269,7 @@ mod tests {
 
     #[test]
     fn every_pattern_matches_a_config() {
-        let scopes = [
-            (Scope::Broker, BROKER),
-            (Scope::Topic, TOPIC),
-            (Scope::Group, GROUP),
-            (Scope::ClientMetrics, CLIENT_METRICS),
-        ];
+        let scopes = [(Scope::Broker, BROKER), (Scope::Topic, TOPIC), (Scope::Group, GROUP)];
         for (scope, rows) in scopes {
             for pattern in rows.iter().flat_map(|(_, patterns)| patterns.iter()) {
                 let beginning = pattern.strip_suffix('*');

@@ -83,6 +83,7 @@ impl Controller {
             }
             None => self.place_partitions(added, replication_factor as i16, context)?,
         };
+        context.mutations.admit(added)?;
         let partitions = placed.iter().enumerate();
         let record = |(i, replicas): (usize, &Vec<i32>)| {
             self.new_partition(topic.id, (current_count + i) as i32, replicas)

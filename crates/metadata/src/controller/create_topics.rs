@@ -92,6 +92,10 @@ impl Controller {
             self.check_manual_assignments(topic)?
         };
         self.check_new_topic_policy(&topic.name, &placed, &configs)?;
+        // A broker creates the topics of its coordinators for all clients, so no client pays for them.
+        if !matches!(topic.name.as_str(), "__consumer_offsets" | "__transaction_state") {
+            context.mutations.admit(placed.len())?;
+        }
         let topic_id = context.random.uuid();
         let mut records = vec![MetadataRecord::Topic(TopicRecord { name: topic.name.detached(), topic_id })];
         records.extend(config_records(topic));

@@ -8,7 +8,7 @@ use protocol::records::metadata::{MetadataRecord, RemoveTopicRecord};
 use protocol::{ErrorCode, Str};
 use types::Uuid;
 
-use super::{ApiError, Controller, Outcome};
+use super::{ApiError, Controller, Mutations, Outcome};
 
 /// One entry of the request, which has the name or the id of a topic. Older versions of the request have a list of
 /// names.
@@ -29,6 +29,7 @@ impl Controller {
         request: &DeleteTopicsRequest,
         version: i16,
         permissions: &TopicPermissions<'_>,
+        mutations: &mut Mutations,
     ) -> Outcome<DeleteTopicsResponse> {
         let wanted = wanted(request);
         let mut response = DeleteTopicsResponse::default();
@@ -42,7 +43,7 @@ impl Controller {
         let mut deleted = BTreeSet::new();
         let duplicates = self.find_duplicates(&wanted);
         for (position, one) in wanted.iter().enumerate() {
-            match self.delete_topic(one, duplicates.contains(&position), permissions) {
+            match self.delete_topic(one, duplicates.contains(&position), permissions, mutations) {
                 Ok((id, name)) => {
                     deleted.insert(id);
                     records.push(MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id: id }));
@@ -81,6 +82,7 @@ impl Controller {
         one: &Wanted,
         is_duplicate: bool,
         permissions: &TopicPermissions<'_>,
+        mutations: &mut Mutations,
     ) -> Result<(Uuid, Str), DeletableTopicResult> {
         let refuse = |name: Option<Str>, code: ErrorCode, message: &str| {
             Err(failed(name, one.id, &ApiError::new(code, message)))
@@ -115,7 +117,10 @@ impl Controller {
             }
         }
         match topic {
-            Some(topic) => Ok((topic.id, topic.name.clone())),
+            Some(topic) => match mutations.admit(topic.partitions.len()) {
+                Ok(()) => Ok((topic.id, topic.name.clone())),
+                Err(error) => Err(failed(name, topic.id, &error)),
+            },
             None => {
                 let by_name = one.name.is_some();
                 let code =

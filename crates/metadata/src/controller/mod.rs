@@ -18,6 +18,7 @@ mod elr_changes;
 mod error;
 mod heartbeat;
 mod list_reassignments;
+mod mutations;
 mod partition_change;
 mod periodic;
 mod placement;
@@ -46,6 +47,7 @@ pub use activation::{ActivationError, bootstrap_records};
 pub use delete_topics::TopicPermissions;
 pub use error::ApiError;
 pub use list_reassignments::list_partition_reassignments;
+pub use mutations::Mutations;
 pub use partition_change::Election;
 pub use periodic::{Schedule, Task};
 pub use placement::{UsableBroker, place};
@@ -86,6 +88,7 @@ pub struct Context<'a> {
     /// The offset of the first record that the operation returns.
     pub next_offset: i64,
     pub random: &'a mut Random,
+    pub mutations: Mutations,
 }
 
 /// The configuration of the controller, which does not change while the node runs.

@@ -1,5 +1,7 @@
 //! AlterClientQuotas: validates and stores quotas of users, clients and IP addresses.
 
+use std::collections::BTreeSet;
+
 use protocol::ErrorCode;
 use protocol::Str;
 use protocol::messages::alter_client_quotas_request::{EntityData as RequestEntity, EntryData};
@@ -7,13 +9,10 @@ use protocol::messages::alter_client_quotas_response as response;
 use protocol::messages::{AlterClientQuotasRequest, AlterClientQuotasResponse};
 use protocol::records::metadata::client_quota_record::EntityData;
 use protocol::records::metadata::{ClientQuotaRecord, MetadataRecord};
+use quota::{CLIENT_ID, IP, USER};
 
-use super::{ApiError, Controller, Outcome};
+use super::{ApiError, Controller, Outcome, RECORDS_MAX};
 use crate::image::QuotaEntity;
-
-const USER: &str = "user";
-const CLIENT: &str = "client-id";
-const IP: &str = "ip";
 
 /// The name of each quota, and whether it accepts fractions.
 const CLIENT_KEYS: &[(&str, bool)] = &[
@@ -35,9 +34,13 @@ impl Controller {
     ) -> Outcome<AlterClientQuotasResponse> {
         let mut reply = AlterClientQuotasResponse::default();
         let mut records = Vec::new();
+        let mut seen = BTreeSet::new();
         for entry in &request.entries {
-            let outcome = self.alter_quotas(entry);
-            let error = match outcome {
+            let error = match self.alter_quotas(entry, &mut seen) {
+                Ok(changes) if records.len() + changes.len() > RECORDS_MAX => Some(ApiError::new(
+                    ErrorCode::PolicyViolation,
+                    format!("One request can change at most {RECORDS_MAX} quotas."),
+                )),
                 Ok(changes) => {
                     records.extend(changes);
                     None
@@ -60,7 +63,12 @@ impl Controller {
         Outcome::atomic(records, reply)
     }
 
-    fn alter_quotas(&self, entry: &EntryData) -> Result<Vec<MetadataRecord>, ApiError> {
+    /// `seen` has the entities of the earlier entries of the request.
+    fn alter_quotas(
+        &self,
+        entry: &EntryData,
+        seen: &mut BTreeSet<QuotaEntity>,
+    ) -> Result<Vec<MetadataRecord>, ApiError> {
         let keys = allowed_keys(&entry.entity)?;
         let mut entity: QuotaEntity = entry
             .entity
@@ -68,17 +76,24 @@ impl Controller {
             .map(|part| (part.entity_type.detached(), part.entity_name.as_ref().map(Str::detached)))
             .collect();
         entity.sort();
+        if !seen.insert(entity.clone()) {
+            return Err(refuse("Ignoring duplicate entity"));
+        }
+        let mut seen_keys = BTreeSet::new();
+        if let Some(repeated) = entry.ops.iter().find(|op| !seen_keys.insert(&op.key)) {
+            return Err(refuse(format!("Duplicate quota key {}", repeated.key)));
+        }
         let present = self.image().client_quotas.get(&entity);
         let mut records = Vec::new();
         for op in &entry.ops {
-            let key = keys.iter().find(|(key, _)| op.key == *key);
-            let fractions = key.ok_or_else(|| refuse(format!("Invalid configuration key {}", op.key)))?.1;
             let old = present.and_then(|values| values.get(&op.key)).copied();
             if op.remove {
                 if old.is_none() {
                     continue;
                 }
             } else {
+                let key = keys.iter().find(|(key, _)| op.key == *key);
+                let fractions = key.ok_or_else(|| refuse(format!("Invalid configuration key {}", op.key)))?.1;
                 check_value(&op.key, op.value, fractions)?;
                 if old == Some(op.value) {
                     continue;
@@ -117,7 +132,7 @@ fn allowed_keys(entity: &[RequestEntity]) -> Result<&'static [(&'static str, boo
         if entity.iter().skip(position + 1).any(|other| other.entity_type == *kind) {
             return Err(refuse(format!("Invalid client quota entity, contains duplicate {kind}")));
         }
-        if ![USER, CLIENT, IP].contains(&kind) {
+        if ![USER, CLIENT_ID, IP].contains(&kind) {
             return Err(refuse(format!("Unhandled client quota entity type: {kind}")));
         }
         if part.entity_name.as_deref() == Some("") {
@@ -139,8 +154,9 @@ fn allowed_keys(entity: &[RequestEntity]) -> Result<&'static [(&'static str, boo
     }
 }
 
-/// Whether the text is an IP address or a valid host name. Names are not resolved.
+/// Whether the text is an IP address or a valid host name. Each broker resolves the names, because the controller
+/// does no I/O. A name under `.invalid` never resolves (RFC 6761).
 fn is_host(host: &str) -> bool {
     let legal = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'-');
-    host.parse::<std::net::IpAddr>().is_ok() || host.bytes().all(legal)
+    host.parse::<std::net::IpAddr>().is_ok() || host.bytes().all(legal) && !host.ends_with(".invalid")
 }

@@ -97,8 +97,12 @@ impl Harness {
         &mut self,
         decide: impl FnOnce(&mut Controller, &mut Context<'_>) -> Outcome<R>,
     ) -> (Vec<String>, R) {
-        let mut context =
-            Context { now_ms: self.now_ms, next_offset: self.next_offset, random: &mut self.random };
+        let mut context = Context {
+            now_ms: self.now_ms,
+            next_offset: self.next_offset,
+            random: &mut self.random,
+            mutations: Default::default(),
+        };
         let outcome = decide(&mut self.controller, &mut context);
         self.apply(outcome)
     }
@@ -190,7 +194,9 @@ impl Harness {
         };
         let request = DeleteTopicsRequest { topics: names.iter().map(state).collect(), ..Default::default() };
         let permissions = TopicPermissions { describe: &|_| true, delete: &|_| true };
-        self.run(|controller, _| controller.delete_topics(&request, 6, &permissions))
+        self.run(|controller, context| {
+            controller.delete_topics(&request, 6, &permissions, &mut context.mutations)
+        })
     }
 }
 

@@ -1,9 +1,11 @@
 //! Collects the metrics of all threads on request, and writes them as text.
 
 mod cleaner;
+mod client_telemetry;
 mod cluster;
 mod names;
 mod process;
+mod quotas;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -39,6 +41,10 @@ impl Scrape {
         cleaner::write(&self.metrics.cleaner, out)?;
         topics::write(self, out)?;
         cluster::write(self, out)?;
+        quotas::write(&self.metrics.quotas, out)?;
+        if let Some(snapshot) = &self.metrics.telemetry {
+            client_telemetry::write(snapshot, out)?;
+        }
         process::write(out)
     }
 }

@@ -147,6 +147,11 @@ fn connections(scrape: &Scrape, out: &mut Exposition<'_>) -> io::Result<()> {
             "Connections closed because they were idle.",
             sum(|t| t.closed_idle),
         ),
+        (
+            "barnabas_connections_over_quota_total",
+            "Connections closed because their address was over its connection_creation_rate.",
+            sum(|t| t.closed_over_quota),
+        ),
         ("barnabas_request_bytes_received_total", "Bytes of requests received.", sum(|t| t.bytes_received)),
     ] {
         out.counter(name, help, value)?;

@@ -6,19 +6,19 @@ use std::io::{self, Write};
 /// Writes directly to the output, without keeping the text in memory.
 pub struct Exposition<'a> {
     out: &'a mut dyn Write,
-    name: &'static str,
+    name: String,
 }
 
 pub type Label<'a> = (&'a str, &'a dyn Display);
 
 impl<'a> Exposition<'a> {
     pub fn new(out: &'a mut dyn Write) -> Exposition<'a> {
-        Exposition { out, name: "" }
+        Exposition { out, name: String::new() }
     }
 
     /// Starts a metric. Its samples follow.
-    pub fn family(&mut self, name: &'static str, kind: &str, help: &str) -> io::Result<()> {
-        self.name = name;
+    pub fn family(&mut self, name: &str, kind: &str, help: &str) -> io::Result<()> {
+        name.clone_into(&mut self.name);
         writeln!(self.out, "# HELP {name} {help}\n# TYPE {name} {kind}")
     }
 

@@ -89,6 +89,7 @@ pub struct Traffic {
     pub accepted: u64,
     pub closed: u64,
     pub closed_idle: u64,
+    pub closed_over_quota: u64,
     /// Bytes of requests that this thread holds. Negative if it writes requests that other threads have read.
     pub request_bytes: i64,
     pub bytes_received: u64,

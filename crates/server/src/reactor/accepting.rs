@@ -74,6 +74,14 @@ impl<A: Actor> Reactor<A> {
                     );
                 }
             };
+            if let Some(throttle_us) = self.throttling.addresses.throttle_us(now.monotonic_us, peer.ip()) {
+                self.throttling.close_at(now.monotonic_us + throttle_us, peer, socket, slot);
+                self.traffic.closed_over_quota += 1;
+                let text =
+                    format!("{peer}: connection refused: the address is over its connection_creation_rate");
+                self.warn_about_client(now, &text);
+                continue;
+            }
             let listener = acceptor.listener();
             let pause_us = acceptor.pause_us(now.monotonic_us);
             let owner = acceptor.next_owner(self.mailboxes.shard_count());

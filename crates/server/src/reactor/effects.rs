@@ -52,13 +52,8 @@ impl<A: Actor> Reactor<A> {
                     mark_dirty(connection, &mut self.dirty);
                 }
             }
-            Effect::Mute { connection, until_monotonic_us } => {
-                if let Some(connection) = self.connections.get_mut(connection) {
-                    connection.muted_until_us = until_monotonic_us;
-                    self.next_sweep_us = self.next_sweep_us.min(until_monotonic_us);
-                    mark_dirty(connection, &mut self.dirty);
-                }
-            }
+            Effect::Mute { connection, until_monotonic_us } => self.mute(connection, until_monotonic_us),
+            Effect::ConnectionQuotas(rates, windows) => self.notify(Notice::ConnectionQuotas(rates, windows)),
             Effect::Send { to, message } => self.send(to, message),
             Effect::Flush { token, directory, files, directories } => {
                 self.disk.sync(self.job_context(token, directory), files, directories)

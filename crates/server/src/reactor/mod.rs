@@ -13,6 +13,7 @@ mod memory_tests;
 mod sockets;
 #[cfg(test)]
 mod tests;
+mod throttling;
 mod timers;
 
 use std::io;
@@ -27,6 +28,7 @@ use rustix::event::Timespec;
 use rustix::event::epoll::{self, CreateFlags, EventData, EventFlags};
 
 use crate::acceptor::Acceptor;
+use crate::address_quotas::AddressQuotas;
 use crate::clock::Clock;
 use crate::connection::TcpConnection;
 use crate::connections::Connections;
@@ -61,6 +63,8 @@ pub enum Mail {
     Listen(Vec<Acceptor>),
     /// A listener must be closed. The thread that accepts for it gets this message, and informs the others.
     StopListening(ListenerId),
+    /// New quotas for the connections that this thread accepts.
+    AddressQuotas(Box<AddressQuotas>),
     /// The next piece of this connection's output is in the page cache.
     Warmed(ConnectionId),
     /// The addresses of a host that is dialed.
@@ -82,6 +86,8 @@ pub enum Notice {
     /// The dynamic configs of this broker have changed. These are all effective configs, including those of its
     /// file.
     Reconfigured(Arc<Properties>),
+    /// The quotas for new connections have changed. Their host names are not resolved yet.
+    ConnectionQuotas(quota::AddressRates, quota::Windows),
     /// An HTTP client wants to read all metrics.
     Scrape(std::sync::mpsc::Sender<Arc<Scrape>>),
 }
@@ -132,6 +138,7 @@ pub struct Reactor<A> {
     decided_us: u64,
     /// Connections that wait for request memory.
     starved: StarvedConnections,
+    throttling: throttling::Throttling,
     /// The time when paused listeners accept again.
     resume_accepting_us: Option<u64>,
     /// Limits the actor's log lines.
@@ -206,6 +213,7 @@ impl<A: Actor> Reactor<A> {
             reported_held: HeldBytes::default(),
             decided_us: 0,
             starved: StarvedConnections::default(),
+            throttling: throttling::Throttling::default(),
             resume_accepting_us: None,
             actor_log_limiter: LogLimiter::default(),
             network_log_limiter: LogLimiter::default(),
@@ -247,9 +255,8 @@ impl<A: Actor> Reactor<A> {
         let sweep = (!self.connections.is_empty()).then_some(self.next_sweep_us);
         let starved = self.starved.next_recheck(now_us);
         let log_limits = [self.actor_log_limiter.next_due_us(), self.network_log_limiter.next_due_us()];
-        let wanted =
-            [self.wake_at_us, sweep, starved, self.resume_accepting_us].into_iter().chain(log_limits);
-        let next = wanted.flatten().min()?;
+        let wanted = [self.wake_at_us, sweep, starved, self.resume_accepting_us, self.throttling.due_us];
+        let next = wanted.into_iter().chain(log_limits).flatten().min()?;
         let wait_us = next.saturating_sub(now_us);
         Some(Timespec { tv_sec: (wait_us / 1_000_000) as i64, tv_nsec: (wait_us % 1_000_000 * 1000) as _ })
     }
@@ -276,6 +283,7 @@ impl<A: Actor> Reactor<A> {
                     self.open(now, socket, peer, listener, slot)
                 }
                 Some(Mail::Listen(acceptors)) => self.listen(acceptors),
+                Some(Mail::AddressQuotas(quotas)) => self.throttling.addresses = *quotas,
                 Some(Mail::StopListening(listener)) => self.stop_listening(now, listener),
                 Some(Mail::Resolved(id, found)) => {
                     let progress = self.dials.on_resolved(id, found, &self.epoll);

@@ -1,6 +1,6 @@
 //! Reads from connections, passes their frames to the actor, and closes them.
 
-use actor::event::{ActorId, ConnectionId, Event};
+use actor::event::{ActorId, ConnectionId, Effect, Event};
 use platform::Time;
 use rustix::event::epoll::{self, EventFlags};
 
@@ -97,6 +97,7 @@ impl<A: Actor> Reactor<A> {
             }
             let Some(Frame { bytes, part }) = connection.take_next(now.monotonic_us) else { return };
             self.traffic.bytes_received += bytes.len() as u64;
+            let has_more = connection.has_undelivered();
             if id.is_dialed() {
                 self.actor.step(now, Event::Frame { connection: id, bytes }, &mut self.effects);
                 continue;
@@ -107,7 +108,17 @@ impl<A: Actor> Reactor<A> {
             {
                 api.on_request(i16::from_be_bytes([version, version_low]));
             }
+            let earlier_effects = self.effects.len();
             self.actor.step(now, Event::Frame { connection: id, bytes }, &mut self.effects);
+            if !has_more {
+                return;
+            }
+            // Effects are carried out at the end of the turn, but a mute must hold back the very next frame.
+            for at in earlier_effects..self.effects.len() {
+                if let Effect::Mute { connection, until_monotonic_us } = self.effects[at] {
+                    self.mute(connection, until_monotonic_us);
+                }
+            }
         }
     }
 
@@ -121,6 +132,7 @@ impl<A: Actor> Reactor<A> {
 
     pub(super) fn remove(&mut self, id: ConnectionId) -> Option<TcpConnection> {
         let connection = self.connections.remove(id)?;
+        self.throttling.muted.remove(&(connection.muted_until_us, id));
         self.held.change(connection.counted_bytes, HeldBytes::default());
         if let Some(listener) = connection.listener() {
             self.traffic.on_closed(usize::from(listener.0));

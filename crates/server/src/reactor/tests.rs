@@ -34,6 +34,9 @@ const HELD_BACK: u8 = 1;
 /// one of version `UNWRITTEN` when it receives `Event::Leave`.
 pub const UNANSWERED: u8 = 8;
 pub const UNWRITTEN: u8 = 7;
+/// A request of this version mutes its connection for `MUTE_US`.
+const MUTING: u8 = 6;
+const MUTE_US: u64 = 30_000;
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum Seen {
@@ -53,6 +56,9 @@ impl Actor for Slow {
         match event {
             Event::Frame { connection, bytes } => {
                 self.seen.send(Seen::Frame(bytes[4])).unwrap();
+                if bytes[3] == MUTING {
+                    effects.push(Effect::Mute { connection, until_monotonic_us: now.monotonic_us + MUTE_US });
+                }
                 match bytes[3] {
                     UNWRITTEN => self.unwritten.push(bytes),
                     UNANSWERED => {}
@@ -353,4 +359,18 @@ fn the_first_parts_of_an_incomplete_or_invalid_request_are_delivered() {
         assert_eq!(next, Seen::Closed, "{name}");
         stop(reactor);
     }
+}
+
+#[test]
+fn a_mute_delays_frames_that_were_read_already_and_loses_none() {
+    let reactor = start_with(SHARD, Settings { unanswered_max: 16, ..settings() });
+    let clock = Clock::start();
+    let frames: Vec<u8> = (0..4).flat_map(|number| [0, 0, 0, 5, 0, 0, 0, MUTING, number]).collect();
+    connect(&reactor).write_all(&frames).unwrap();
+    for number in 0..4 {
+        assert_eq!(reactor.seen.recv().unwrap(), Seen::Frame(number));
+        assert!(clock.now().monotonic_us >= u64::from(number) * MUTE_US, "frame {number} came too early");
+    }
+    assert_eq!(reactor.seen.recv().unwrap(), Seen::Closed);
+    stop(reactor);
 }

@@ -3,7 +3,7 @@
 use actor::event::Event;
 use platform::Time;
 
-use super::{Actor, Reactor, mark_dirty};
+use super::{Actor, Reactor};
 use crate::connection::TcpConnection;
 
 const SWEEP_US: u64 = 5_000_000;
@@ -20,6 +20,9 @@ impl<A: Actor> Reactor<A> {
             self.resume_accepting();
         }
         self.wake_starved(now);
+        if self.throttling.due_us.is_some_and(|at| at <= now.monotonic_us) {
+            self.end_throttles(now);
+        }
         if self.wake_at_us.is_some_and(|at| at <= now.monotonic_us) {
             self.wake_at_us = None;
             self.actor.step(now, Event::Tick, &mut self.effects);
@@ -31,7 +34,7 @@ impl<A: Actor> Reactor<A> {
         }
     }
 
-    /// Closes connections that were idle for too long, and resumes muted ones.
+    /// Closes connections that were idle for too long.
     pub(super) fn sweep(&mut self, now: Time) {
         let idle_us = self.settings.idle_us;
         // A connection that waits for a response of the broker is not idle, unless its peer does not read the responses
@@ -53,13 +56,6 @@ impl<A: Actor> Reactor<A> {
             if let Some(connection) = self.connections.get_mut(id) {
                 connection.stop_delaying_wakeups();
             }
-        }
-        for id in self.connections.ids(|c| c.muted_until_us != 0 && c.muted_until_us <= now.monotonic_us) {
-            if let Some(connection) = self.connections.get_mut(id) {
-                connection.muted_until_us = 0;
-                mark_dirty(connection, &mut self.dirty);
-            }
-            self.deliver_frames(now, id);
         }
     }
 }

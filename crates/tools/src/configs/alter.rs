@@ -86,6 +86,20 @@ pub async fn run(admin: &Admin, entities: &[Entity], change: &Change) -> Result<
     if *kind == Kind::BrokerLoggers {
         check_loggers(admin, name, change).await?;
     }
+    let node = name.parse().ok().filter(|_| matches!(kind, Kind::Brokers | Kind::BrokerLoggers));
+    send_change(admin, node, resource_type, name, change).await.map_err(refused)?;
+    print_completion(*kind, name);
+    Ok(())
+}
+
+/// Changes the configs of one resource. The request goes to `node`, or to any broker.
+pub async fn send_change(
+    admin: &Admin,
+    node: Option<i32>,
+    resource_type: i8,
+    name: &str,
+    change: &Change,
+) -> Result<(), Error> {
     let row = |name: &String, config_operation, value: Option<&String>| AlterableConfig {
         name: Str::from(name.as_str()),
         config_operation,
@@ -93,17 +107,16 @@ pub async fn run(admin: &Admin, entities: &[Entity], change: &Change) -> Result<
     };
     let mut configs: Vec<_> = change.set.iter().map(|(key, value)| row(key, SET, Some(value))).collect();
     configs.extend(change.delete.iter().map(|key| row(key, DELETE, None)));
-    let resource = AlterConfigsResource { resource_type, resource_name: Str::from(name.as_str()), configs };
+    let resource = AlterConfigsResource { resource_type, resource_name: Str::from(name), configs };
     let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
-    let response = match (kind, name.parse::<i32>()) {
-        (Kind::Brokers | Kind::BrokerLoggers, Ok(id)) => admin.call_node(id, &request).await,
-        _ => admin.call(&request).await,
+    let response = match node {
+        Some(id) => admin.call_node(id, &request).await?,
+        None => admin.call(&request).await?,
     };
-    for result in response.map_err(refused)?.responses {
-        Error::check(result.error_code, result.error_message.as_ref()).map_err(refused)?;
-    }
-    print_completion(*kind, name);
-    Ok(())
+    response
+        .responses
+        .iter()
+        .try_for_each(|result| Error::check(result.error_code, result.error_message.as_ref()))
 }
 
 fn print_completion(kind: Kind, name: &str) {

@@ -2,17 +2,17 @@
 //! 5802).
 
 use client::Error;
+use protocol::Str;
 use protocol::messages::alter_user_scram_credentials_request::{
     ScramCredentialDeletion, ScramCredentialUpsertion,
 };
 use protocol::messages::describe_user_scram_credentials_request::UserName;
 use protocol::messages::describe_user_scram_credentials_response::CredentialInfo;
 use protocol::messages::{AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest};
-use protocol::{ApiKey, Str};
 
 use super::alter::Change;
 use super::entity::Entity;
-use super::{refused, unsupported};
+use super::refused;
 use crate::ToolExit;
 use crate::admin::Admin;
 use crate::output::say;
@@ -106,8 +106,7 @@ pub async fn alter(admin: &Admin, user: &str, change: &Change) -> Result<(), Too
         let mechanism = mechanism(name).unwrap_or_default();
         request.deletions.push(ScramCredentialDeletion { name: Str::from(user), mechanism });
     }
-    let response =
-        admin.call(&request).await.map_err(|error| unsupported(error, ApiKey::AlterUserScramCredentials))?;
+    let response = admin.call(&request).await.map_err(refused)?;
     for result in response.results {
         Error::check(result.error_code, result.error_message.as_ref()).map_err(refused)?;
     }

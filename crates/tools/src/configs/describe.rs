@@ -107,11 +107,11 @@ async fn existing_names(admin: &Admin, kind: Kind) -> Result<Vec<String>, ToolEx
         }
         Kind::Groups => {
             let groups = crate::consumer_groups::list_groups(admin, &[], &[]).await.map_err(refused)?;
-            let mut names = resources(admin, 32).await?;
+            let mut names = resources(admin, 32).await.map_err(refused)?;
             names.extend(groups.iter().map(|group| group.group_id.to_string()));
             names
         }
-        _ => resources(admin, 16).await?,
+        _ => resources(admin, 16).await.map_err(refused)?,
     };
     if matches!(kind, Kind::Brokers | Kind::BrokerLoggers) {
         names.push(String::new());
@@ -127,14 +127,14 @@ fn topics(metadata: &MetadataResponse) -> Vec<String> {
 }
 
 /// Names of the resources that have configs. Empty if the broker does not support the request.
-async fn resources(admin: &Admin, resource_type: i8) -> Result<Vec<String>, ToolExit> {
+pub async fn resources(admin: &Admin, resource_type: i8) -> Result<Vec<String>, Error> {
     let request = ListConfigResourcesRequest { resource_types: vec![resource_type] };
     let response = match admin.call(&request).await {
         Ok(response) => response,
         Err(Error::Unsupported(_)) => return Ok(Vec::new()),
         Err(error) if error.code() == Some(ErrorCode::UnsupportedVersion) => return Ok(Vec::new()),
-        Err(error) => return Err(refused(error)),
+        Err(error) => return Err(error),
     };
-    Error::check(response.error_code, None).map_err(refused)?;
+    Error::check(response.error_code, None)?;
     Ok(response.config_resources.iter().map(|one| one.resource_name.to_string()).collect())
 }

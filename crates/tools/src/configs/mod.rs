@@ -10,13 +10,13 @@ mod quotas;
 
 use std::process::ExitCode;
 
-use protocol::ApiKey;
-
 use crate::ToolExit;
 use crate::admin::java_text;
 use crate::connecting::block_on;
 use crate::options::Parsed;
 
+pub use alter::{Change, send_change};
+pub use describe::resources;
 pub use options::COMMAND_LINE;
 
 pub fn main(arguments: Vec<String>) -> ExitCode {
@@ -49,21 +49,6 @@ fn refused(error: client::Error) -> ToolExit {
     let line = GIVEN_ARGUMENTS.with(|given| given.borrow().clone());
     let text = format!("java.util.concurrent.ExecutionException: {}", java_text(&error));
     ToolExit::error(format!("Error while executing config command with args '{line}'\n{text}"))
-}
-
-/// Like `refused`. If the broker does not support the API, the text also says why: Barnabas refuses quotas and
-/// credentials that it would not apply.
-fn unsupported(error: client::Error, api_key: ApiKey) -> ToolExit {
-    let reason = match api_key {
-        ApiKey::AlterClientQuotas => "it does not enforce quotas yet, so it does not store them.",
-        _ => "it does not support SCRAM authentication yet, so it does not store credentials.",
-    };
-    match (&error, refused(error.clone())) {
-        (client::Error::Unsupported(_), ToolExit::Error(text)) => {
-            ToolExit::error(format!("{text}\nIf the broker is Barnabas: {reason}"))
-        }
-        (_, stop) => stop,
-    }
 }
 
 /// The error for a command that failed before a request was sent.

@@ -1,16 +1,16 @@
 //! Quotas of users, clients and IP addresses. A change lists the quotas to set and those to remove.
 
 use client::Error;
+use protocol::Str;
 use protocol::messages::describe_client_quotas_request::ComponentData;
 use protocol::messages::describe_client_quotas_response::EntryData;
 use protocol::messages::{
     AlterClientQuotasRequest, DescribeClientQuotasRequest, alter_client_quotas_request,
 };
-use protocol::{ApiKey, Str};
 
 use super::alter::Change;
 use super::entity::{Entity, Kind};
-use super::{refused, unsupported};
+use super::refused;
 use crate::ToolExit;
 use crate::admin::Admin;
 use crate::output::say;
@@ -89,8 +89,7 @@ pub async fn alter(admin: &Admin, entities: &[Entity], change: &Change) -> Resul
         return Err(ToolExit::error(format!("Invalid config(s): {}", unset.join(","))));
     }
     let request = request(entities, change)?;
-    let response =
-        admin.call(&request).await.map_err(|error| unsupported(error, ApiKey::AlterClientQuotas))?;
+    let response = admin.call(&request).await.map_err(refused)?;
     for entry in response.entries {
         Error::check(entry.error_code, entry.error_message.as_ref()).map_err(refused)?;
     }

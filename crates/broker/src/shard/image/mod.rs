@@ -114,6 +114,12 @@ impl Shard {
             }
         }
         self.recheck_throttled(turn);
+        if changes.client_quotas {
+            self.on_quotas_changed(turn, old);
+        }
+        if changes.configs.iter().any(|resource| resource.resource_type == ConfigResource::CLIENT_METRICS) {
+            self.load_telemetry_subscriptions(turn);
+        }
     }
 
     /// Opens or creates the log if this node is a replica, and starts or ends the leadership.

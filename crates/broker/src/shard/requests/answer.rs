@@ -27,11 +27,18 @@ impl From<Response> for Answer {
 impl Shard {
     /// Sets the outcome of a call. The response leaves after the responses to earlier calls of the
     /// connection.
-    pub(crate) fn answer(&mut self, turn: &mut Turn, call: Call, answer: Answer) {
+    pub(crate) fn answer(&mut self, turn: &mut Turn, call: Call, mut answer: Answer) {
         if let Answer::Response(response) = &answer {
             self.count_error(&call, response);
         }
-        let Some(connection) = self.requests.connections.get_mut(&call.connection) else { return };
+        let Some(mut connection) = self.requests.connections.get_mut(&call.connection) else { return };
+        if connection.may_have_quota
+            && let Answer::Response(response) = &mut answer
+        {
+            self.meter_response(turn, &call, response);
+            let Some(metered) = self.requests.connections.get_mut(&call.connection) else { return };
+            connection = metered;
+        }
         match answer {
             Answer::Later => return,
             Answer::Silence => connection.silence(call.sequence),

@@ -35,6 +35,7 @@ impl Shard {
             handlers::fetch::abandon(self, turn, fetch);
         }
         handlers::replica_fetch::on_closed(self, turn, id);
+        self.quotas.meters.remove(&id);
     }
 
     pub(crate) fn close_connections(&mut self, turn: &mut Turn) {
@@ -81,7 +82,10 @@ impl Shard {
             match connection.next_call(id, dispatch::served_with(&self.node.settings)) {
                 None => return,
                 Some(NextCall::Handle(call, request)) => {
-                    let answer = dispatch::dispatch(self, turn, call, request);
+                    let answer = match connection.may_have_quota {
+                        true => self.dispatch_metered(turn, call, request),
+                        false => dispatch::dispatch(self, turn, call, request),
+                    };
                     self.answer(turn, call, answer);
                 }
                 Some(NextCall::Answer(call, response)) => self.answer(turn, call, Answer::Response(response)),

@@ -37,7 +37,8 @@ impl Shard {
         if to == self.id {
             self.on_part(turn, Origin::Gather(id), part);
         } else {
-            turn.send(to, Message::Part { id, part, image: self.cluster.offset() });
+            let payer = self.quotas.payer.clone();
+            turn.send(to, Message::Part { id, part, image: self.cluster.offset(), payer });
         }
     }
 

@@ -1,0 +1,61 @@
+//! One quota holds for the whole broker, although shards share no memory. Each shard has a copy of every bucket. It
+//! charges its own clients at once, and reports the amounts to the other shards, which charge their copies. A late
+//! report only lets a client run into a larger debt, so the rate stays the same.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use actor::config::NodeConfig;
+use actor::event::ShardId;
+use actor::message::Message;
+use platform::{Planted, is_planted};
+use quota::{Account, Ledger, Limit};
+
+use crate::shard::Turn;
+use crate::shard::timers::Timers;
+
+/// A report waits this long for each other shard. So a shard gets at most 500 reports in a second, however many shards
+/// the broker has.
+const REPORT_DELAY_US: u64 = 2000;
+
+pub(crate) struct Accounts {
+    pub ledger: Ledger,
+    other_shards: Vec<ShardId>,
+    unreported: BTreeMap<Account, (Limit, f64)>,
+}
+
+impl Accounts {
+    pub fn new(own: ShardId, node: &NodeConfig) -> Accounts {
+        Accounts {
+            ledger: Ledger::new(node.settings.quota_windows),
+            other_shards: (0..node.shards).map(ShardId).filter(|id| *id != own).collect(),
+            unreported: BTreeMap::new(),
+        }
+    }
+
+    /// Charges an amount, and plans its report. Returns the milliseconds that the client must wait.
+    pub fn charge(&mut self, turn: &Turn, timers: &mut Timers, limit: &Limit, amount: f64) -> i32 {
+        let now_us = turn.now.monotonic_us;
+        if !self.other_shards.is_empty() && !is_planted(Planted::QuotaUsageNotShared) {
+            self.unreported.entry(limit.account.clone()).or_insert_with(|| (limit.clone(), 0.0)).1 += amount;
+            timers.quota_report_by(now_us + REPORT_DELAY_US * self.other_shards.len() as u64);
+        }
+        self.ledger.charge(now_us, limit, amount)
+    }
+
+    pub fn report(&mut self, turn: &mut Turn) {
+        if self.unreported.is_empty() {
+            return;
+        }
+        let amounts: Arc<[_]> = std::mem::take(&mut self.unreported).into_values().collect();
+        for &shard in &self.other_shards {
+            turn.send(shard, Message::QuotaUsage(Arc::clone(&amounts)));
+        }
+    }
+
+    pub fn on_report(&mut self, turn: &Turn, amounts: &[(Limit, f64)]) {
+        for (limit, amount) in amounts {
+            self.ledger.charge_reported(turn.now.monotonic_us, limit, *amount);
+        }
+    }
+}

@@ -1,0 +1,170 @@
+//! Charges the requests of a connection that has a quota. A debt mutes the connection: the server reads no further
+//! request until the debt is paid. A response never waits for that. It tells the client how long the mute lasts
+//! (KIP-219).
+
+use std::sync::Arc;
+
+use actor::call::{Call, encode};
+use actor::connection::Authentication;
+use actor::event::Effect;
+use platform::{Planted, is_planted};
+use protocol::messages::FetchRequest;
+use protocol::{Chunk, Request, Response};
+use quota::{Kind, Limit, Table};
+
+use crate::dispatch::dispatch;
+use crate::handlers;
+use crate::shard::{Answer, Shard, Turn};
+
+/// The time that is charged for receiving a request and sending its response. The server does that work, so a shard
+/// cannot measure it.
+const TRANSPORT_NS: u64 = 10_000;
+/// One percent of a second, which is the unit of `Kind::Request`.
+const PERCENT_NS: f64 = 1e7;
+
+/// The quotas of one connection.
+#[derive(Default)]
+pub(crate) struct Meter {
+    principal: Arc<str>,
+    client_id: Option<Arc<str>>,
+    /// The limit of each `Kind`.
+    limits: [Option<Arc<Limit>>; Kind::ALL.len()],
+    /// True if no quota applies to the last request that has started.
+    is_exempt: bool,
+    muted_until_us: u64,
+}
+
+impl Meter {
+    pub fn look_up(&mut self, table: Table<'_>) {
+        self.limits =
+            Kind::ALL.map(|kind| table.limit(kind, &self.principal, self.client_id.as_deref()).map(Arc::new));
+    }
+}
+
+impl Shard {
+    /// Handles the request of a connection that may have a quota.
+    #[cold]
+    pub(crate) fn dispatch_metered(&mut self, turn: &mut Turn, call: Call, mut request: Request) -> Answer {
+        let request_bytes = self.update_meter(&call, &request);
+        let mut payer = self.limit(&call, Kind::Request);
+        match &mut request {
+            Request::Produce(produce) => {
+                self.charge(turn, &call, Kind::Produce, request_bytes as f64);
+                // As in Kafka, only the bytes of a request without a response count.
+                payer = payer.filter(|_| produce.acks != 0);
+            }
+            Request::Fetch(fetch) => {
+                if let Some(answer) = self.limit_fetch(turn, &call, fetch) {
+                    return answer;
+                }
+            }
+            _ => {}
+        }
+        let Some(payer) = payer else { return dispatch(self, turn, call, request) };
+        let (answer, throttle_ms) =
+            self.run_paid(turn, payer, TRANSPORT_NS, |shard, turn| dispatch(shard, turn, call, request));
+        self.mute(turn, &call, throttle_ms);
+        answer
+    }
+
+    /// Runs `work`, and charges its processor time and `extra_ns` to `payer`. Also returns the throttle time.
+    #[cold]
+    pub(crate) fn run_paid<T>(
+        &mut self,
+        turn: &mut Turn,
+        payer: Arc<Limit>,
+        extra_ns: u64,
+        work: impl FnOnce(&mut Shard, &mut Turn) -> T,
+    ) -> (T, i32) {
+        let thread_time_ns = self.node.settings.thread_time_ns;
+        self.quotas.payer = Some(Arc::clone(&payer));
+        let started_ns = thread_time_ns();
+        let result = work(self, turn);
+        let used_ns = thread_time_ns().saturating_sub(started_ns) + extra_ns;
+        self.quotas.payer = None;
+        (result, self.quotas.accounts.charge(turn, &mut self.timers, &payer, used_ns as f64 / PERCENT_NS))
+    }
+
+    /// Charges a Fetch response, and sets the throttle time of any response.
+    #[cold]
+    pub(crate) fn meter_response(&mut self, turn: &mut Turn, call: &Call, response: &mut Response) {
+        if matches!(response, Response::Fetch(_)) && self.limit(call, Kind::Fetch).is_some() {
+            // The encoding copies no records, because they are slices of files.
+            let bytes: u64 = encode(call, response).iter().flatten().map(Chunk::size).sum();
+            self.charge(turn, call, Kind::Fetch, bytes as f64);
+        }
+        if let Some(throttle_ms) = response.throttle_time_ms_mut() {
+            // The controller may have set a throttle time for `controller_mutation_rate`.
+            *throttle_ms = self.mute(turn, call, *throttle_ms);
+        }
+    }
+
+    /// Looks up the quotas if the connection is new or the client has changed. Returns the size of the request.
+    fn update_meter(&mut self, call: &Call, request: &Request) -> usize {
+        let Some(connection) = self.requests.connections.get_mut(&call.connection) else { return 0 };
+        let meter = self.quotas.meters.entry(call.connection).or_default();
+        if meter.principal != connection.principal || meter.client_id != connection.client_id {
+            (meter.principal, meter.client_id) = (connection.principal.clone(), connection.client_id.clone());
+            meter.look_up(Table(&self.cluster.image.client_quotas));
+        }
+        meter.is_exempt = is_exempt(call, request);
+        if meter.limits.iter().all(Option::is_none) {
+            self.quotas.meters.remove(&call.connection);
+            // A login will change the principal.
+            connection.may_have_quota = connection.authentication != Authentication::Complete;
+        }
+        connection.request_bytes
+    }
+
+    /// Limits a fetch to the quota of one window, so that the consumer gets an even flow. Returns an answer without
+    /// records if the debt is large. Otherwise a client could escape its quota by opening new connections.
+    fn limit_fetch(&mut self, turn: &mut Turn, call: &Call, request: &mut FetchRequest) -> Option<Answer> {
+        let limit = self.limit(call, Kind::Fetch)?;
+        let windows = self.node.settings.quota_windows;
+        request.max_bytes = request.max_bytes.min((limit.rate * windows.one()) as i32);
+        let debt_seconds = self.quotas.accounts.ledger.bucket(turn.now.monotonic_us, &limit).debt_seconds();
+        (debt_seconds > windows.all()).then(|| handlers::fetch::answer_empty(self, turn, call, request))
+    }
+
+    fn limit(&self, call: &Call, kind: Kind) -> Option<Arc<Limit>> {
+        let meter = self.quotas.meters.get(&call.connection).filter(|meter| !meter.is_exempt)?;
+        meter.limits[kind as usize].clone()
+    }
+
+    fn charge(&mut self, turn: &mut Turn, call: &Call, kind: Kind, amount: f64) {
+        if let Some(limit) = self.limit(call, kind) {
+            let throttle_ms = self.quotas.accounts.charge(turn, &mut self.timers, &limit, amount);
+            self.mute(turn, call, throttle_ms);
+        }
+    }
+
+    /// Mutes the connection, unless it is muted for longer already. Returns the milliseconds that the mute still lasts.
+    fn mute(&mut self, turn: &mut Turn, call: &Call, throttle_ms: i32) -> i32 {
+        let Some(meter) = self.quotas.meters.get_mut(&call.connection) else { return throttle_ms };
+        let mut until_monotonic_us = turn.after_ms(throttle_ms.into());
+        if throttle_ms > 0 && until_monotonic_us > meter.muted_until_us {
+            meter.muted_until_us = until_monotonic_us;
+            if is_planted(Planted::MutedTooLong) {
+                until_monotonic_us = turn.after_ms(i64::from(throttle_ms) * 1000);
+            }
+            turn.effects.push(Effect::Mute { connection: call.connection, until_monotonic_us });
+        }
+        i32::try_from(meter.muted_until_us.saturating_sub(turn.now.monotonic_us) / 1000).unwrap_or(i32::MAX)
+    }
+}
+
+/// Whether the request sets up a connection or comes from another broker. A default quota also matches brokers, and
+/// must not slow down replication or transactions.
+fn is_exempt(call: &Call, request: &Request) -> bool {
+    match request {
+        Request::Fetch(request) => handlers::fetch::replica_id(call, request) >= 0,
+        Request::ListOffsets(request) => request.replica_id >= 0,
+        Request::OffsetForLeaderEpoch(request) => request.replica_id >= 0,
+        Request::AddPartitionsToTxn(_) => call.api_version >= 4,
+        Request::WriteTxnMarkers(_)
+        | Request::ApiVersions(_)
+        | Request::SaslHandshake(_)
+        | Request::SaslAuthenticate(_) => true,
+        _ => false,
+    }
+}

@@ -1,0 +1,74 @@
+//! The quota `controller_mutation_rate` (KIP-599). The active controller keeps its buckets, so it holds for the whole
+//! cluster.
+
+use actor::event::Effect;
+use metadata::controller::{Context, Controller, Outcome};
+use protocol::{ApiKey, Response};
+use quota::{Kind, Limit, Table};
+
+use super::reply::Caller;
+use super::{Quorum, Turn};
+
+impl Quorum {
+    /// As `decide`, for a request that creates or deletes partitions. The response gets the client's throttle time.
+    pub(super) fn decide_within_quota<R: Into<Response>>(
+        &mut self,
+        caller: &Caller,
+        api_key: ApiKey,
+        turn: &mut Turn<'_>,
+        decide: impl FnOnce(&mut Controller, &mut Context<'_>) -> Outcome<R>,
+    ) -> Option<Outcome<Response>> {
+        let now_us = turn.now.monotonic_us;
+        let limit = self.mutation_limit(caller);
+        let may_refuse = knows_refusal(api_key, caller.version());
+        let ledger = &mut self.active.as_mut()?.mutations;
+        let allowed = limit.as_ref().filter(|_| may_refuse).map(|limit| ledger.bucket(now_us, limit).balance);
+        let (Outcome { records, atomic, reply }, mutations) = self.decide(turn, |controller, context| {
+            context.mutations.allowed = allowed;
+            (decide(controller, context), context.mutations)
+        })?;
+        let mut reply: Response = reply.into();
+        let ledger = &mut self.active.as_mut()?.mutations;
+        let throttle_ms = limit.map_or(0, |limit| ledger.charge(now_us, &limit, mutations.used as f64));
+        // A client that can be refused waits only after a refusal. An older client waits as soon as it has a debt.
+        if throttle_ms > 0 && (mutations.has_refused || !may_refuse) {
+            *reply.throttle_time_ms_mut()? = throttle_ms;
+            // If a broker has forwarded the request, that broker mutes the client.
+            if let Caller::Connection(call, _) = caller {
+                let until_monotonic_us = turn.after_ms(throttle_ms.into());
+                turn.effects.push(Effect::Mute { connection: call.connection, until_monotonic_us });
+            }
+        }
+        Some(Outcome { records, atomic, reply })
+    }
+
+    fn mutation_limit(&self, caller: &Caller) -> Option<Limit> {
+        let (principal, client_id) = match caller {
+            Caller::Shard { context, .. } => (&context.principal, &context.client_id),
+            Caller::Enveloped(_, _, inner) => (&inner.principal, &inner.client_id),
+            Caller::Connection(call, _) => {
+                let connection = self.connections.get(&call.connection)?;
+                (&connection.principal, &connection.client_id)
+            }
+            Caller::ProducerIds(_) => return None,
+        };
+        Table(&self.loader.head().client_quotas).limit(Kind::Mutation, principal, client_id.as_deref())
+    }
+
+    /// Applies changed quotas to the buckets.
+    pub(super) fn reconfigure_mutation_quotas(&mut self, turn: &Turn<'_>) {
+        if let Some(active) = &mut self.active {
+            active
+                .mutations
+                .reconfigure(turn.now.monotonic_us, Table(&active.controller.image().client_quotas));
+        }
+    }
+}
+
+/// Whether this version of the request can be answered with THROTTLING_QUOTA_EXCEEDED.
+fn knows_refusal(api_key: ApiKey, version: i16) -> bool {
+    matches!(
+        (api_key, version),
+        (ApiKey::CreateTopics, 6..) | (ApiKey::DeleteTopics, 5..) | (ApiKey::CreatePartitions, 3..)
+    )
+}

@@ -1,0 +1,54 @@
+//! A token bucket. Its balance grows at the rate of the quota, and shrinks by what the client uses. A negative balance
+//! is a debt, and the client waits until the debt is paid.
+
+/// The values of `quota.window.num` and `quota.window.size.seconds`, or of the same settings of the controller.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Windows {
+    pub count: i32,
+    pub size_seconds: i32,
+}
+
+impl Default for Windows {
+    fn default() -> Windows {
+        Windows { count: 11, size_seconds: 1 }
+    }
+}
+
+impl Windows {
+    /// The seconds of one window.
+    pub fn one(self) -> f64 {
+        f64::from(self.size_seconds.max(1))
+    }
+
+    /// The seconds of all windows together. A client can save the quota of this time.
+    pub fn all(self) -> f64 {
+        self.one() * f64::from(self.count.max(1))
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct Bucket {
+    pub balance: f64,
+    /// The growth of the balance in each second.
+    pub rate: f64,
+    refilled_us: u64,
+}
+
+impl Bucket {
+    /// A bucket that starts with the quota of `seconds`.
+    pub fn new(now_us: u64, rate: f64, seconds: f64) -> Bucket {
+        Bucket { balance: rate * seconds, rate, refilled_us: now_us }
+    }
+
+    /// Adds the quota of the time since the last refill.
+    pub fn refill(&mut self, now_us: u64, windows: Windows) {
+        let seconds = now_us.saturating_sub(self.refilled_us) as f64 / 1e6;
+        self.balance = (self.balance + seconds * self.rate).min(self.rate * windows.all());
+        self.refilled_us = self.refilled_us.max(now_us);
+    }
+
+    /// The time until the debt is paid, or 0 without a debt.
+    pub fn debt_seconds(&self) -> f64 {
+        (-self.balance / self.rate).max(0.0)
+    }
+}

@@ -1,0 +1,139 @@
+//! The buckets of all accounts that one actor knows. Its memory is bounded, because with a default quota every new
+//! client id opens an account.
+
+use std::collections::BTreeMap;
+
+use crate::usage::History;
+use crate::{Account, Bucket, Kind, Limit, Table, Usage, Windows};
+
+/// The memory for accounts. It is enough for about 30,000 accounts with names of a usual length.
+const BYTES_MAX: usize = 8 << 20;
+/// The memory of an account without its names.
+const ACCOUNT_BYTES: usize = 256;
+/// An account without a debt is dropped after it was not used for this long.
+const IDLE_US: u64 = 3_600_000_000;
+/// The shortest time between two searches for accounts to drop.
+const SWEEP_US: u64 = 1_000_000;
+
+#[derive(Debug)]
+struct Entry {
+    bucket: Bucket,
+    history: History,
+    used_us: u64,
+}
+
+#[derive(Debug, Default)]
+pub struct Ledger {
+    windows: Windows,
+    entries: BTreeMap<Account, Entry>,
+    bytes: usize,
+    next_sweep_us: u64,
+}
+
+impl Ledger {
+    pub fn new(windows: Windows) -> Ledger {
+        Ledger { windows, ..Ledger::default() }
+    }
+
+    /// The current state of the account's bucket.
+    pub fn bucket(&mut self, now_us: u64, limit: &Limit) -> Bucket {
+        self.entry(now_us, limit).bucket
+    }
+
+    /// Charges an amount that a client of this actor has used. Returns the milliseconds that the client must wait.
+    pub fn charge(&mut self, now_us: u64, limit: &Limit, amount: f64) -> i32 {
+        let windows = self.windows;
+        let entry = self.withdraw(now_us, limit, amount);
+        let seconds = match limit.account.kind {
+            // As in Kafka, one slow request must not keep a client from its heartbeats for long.
+            Kind::Request => entry.bucket.debt_seconds().min(windows.one()),
+            _ => entry.bucket.debt_seconds(),
+        };
+        // A fraction of a millisecond stays in the bucket as a debt, so rounding does not change the rate.
+        let throttle_ms = (seconds * 1000.0) as i32;
+        entry.history.record(now_us, windows, amount, throttle_ms.unsigned_abs());
+        throttle_ms
+    }
+
+    /// Charges an amount that another shard has reported. The metrics of that shard count it.
+    pub fn charge_reported(&mut self, now_us: u64, limit: &Limit, amount: f64) {
+        self.withdraw(now_us, limit, amount);
+    }
+
+    /// Applies changed quotas. An account keeps its balance if only its rate has changed.
+    pub fn reconfigure(&mut self, now_us: u64, table: Table<'_>) {
+        self.retain(now_us, |account, entry| {
+            let Some(rate) = table.rate(account) else { return false };
+            entry.bucket.rate = rate;
+            true
+        });
+    }
+
+    /// The recent usage of each account.
+    pub fn usage(&mut self, now_us: u64) -> BTreeMap<Account, Usage> {
+        self.sweep(now_us, IDLE_US);
+        let usage = |entry: &Entry| entry.history.usage(now_us, self.windows, entry.bucket.balance);
+        self.entries.iter().map(|(account, entry)| (account.clone(), usage(entry))).collect()
+    }
+
+    fn withdraw(&mut self, now_us: u64, limit: &Limit, amount: f64) -> &mut Entry {
+        let debt_max = match limit.account.kind {
+            // The waits for this quota are limited, so its debt could otherwise grow without end.
+            Kind::Request => limit.rate * self.windows.all(),
+            _ => f64::MAX,
+        };
+        let entry = self.entry(now_us, limit);
+        entry.bucket.balance = (entry.bucket.balance - amount).max(-debt_max);
+        entry
+    }
+
+    fn entry(&mut self, now_us: u64, limit: &Limit) -> &mut Entry {
+        let account = self.account_with_room(now_us, &limit.account);
+        let entry = self.entries.entry(account).or_insert_with_key(|account| {
+            self.bytes += bytes_of(account);
+            // Topics are often created in one burst, so that bucket starts full (KIP-599). The others start with one
+            // window, so that a new client has its rate from the start.
+            let seconds =
+                if account.kind == Kind::Mutation { self.windows.all() } else { self.windows.one() };
+            Entry {
+                bucket: Bucket::new(now_us, limit.rate, seconds),
+                history: History::default(),
+                used_us: 0,
+            }
+        });
+        entry.bucket.rate = limit.rate;
+        entry.bucket.refill(now_us, self.windows);
+        entry.used_us = now_us;
+        entry
+    }
+
+    /// Returns the account itself, unless it is new and the memory is full. All such clients share one account without
+    /// names, so they are still throttled.
+    fn account_with_room(&mut self, now_us: u64, account: &Account) -> Account {
+        if self.bytes >= BYTES_MAX && now_us >= self.next_sweep_us {
+            self.next_sweep_us = now_us + SWEEP_US;
+            self.sweep(now_us, SWEEP_US);
+        }
+        match self.bytes < BYTES_MAX || self.entries.contains_key(account) {
+            true => account.clone(),
+            false => Account { kind: account.kind, user: "".into(), client_id: "".into() },
+        }
+    }
+
+    /// Drops the accounts that have no debt and were not used for `idle_us`.
+    fn sweep(&mut self, now_us: u64, idle_us: u64) {
+        self.retain(now_us, |_, entry| entry.bucket.balance < 0.0 || now_us < entry.used_us + idle_us);
+    }
+
+    fn retain(&mut self, now_us: u64, keeps: impl Fn(&Account, &mut Entry) -> bool) {
+        self.entries.retain(|account, entry| {
+            entry.bucket.refill(now_us, self.windows);
+            keeps(account, entry)
+        });
+        self.bytes = self.entries.keys().map(bytes_of).sum();
+    }
+}
+
+fn bytes_of(account: &Account) -> usize {
+    ACCOUNT_BYTES + account.user.len() + account.client_id.len()
+}

@@ -1,0 +1,12 @@
+//! The rules of client quotas: which quota applies to a client (`table`), and how long a client must wait after it
+//! has used too much (`bucket`, `ledger`). This crate knows no connections and no clock.
+
+mod bucket;
+mod ledger;
+mod table;
+mod usage;
+
+pub use bucket::{Bucket, Windows};
+pub use ledger::Ledger;
+pub use table::{Account, AddressRates, CLIENT_ID, IP, Kind, Limit, Quotas, Table, USER};
+pub use usage::Usage;

@@ -1,0 +1,88 @@
+//! The quota `connection_creation_rate`: how many connections an address may open in a second (KIP-612).
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, ToSocketAddrs};
+
+use quota::{AddressRates, Bucket, Windows};
+
+/// The largest number of addresses with a bucket. Further addresses are not limited until the next sweep.
+const ADDRESSES_MAX: usize = 100_000;
+/// The time between two searches for full buckets, which need not be kept.
+const SWEEP_US: u64 = 1_000_000;
+
+#[derive(Debug, Default)]
+pub struct AddressQuotas {
+    /// The address `None` stands for the default.
+    rates: BTreeMap<Option<IpAddr>, f64>,
+    windows: Windows,
+    buckets: BTreeMap<IpAddr, Bucket>,
+    next_sweep_us: u64,
+}
+
+impl AddressQuotas {
+    /// Resolves the host names. This can take long, so no thread with connections may call it.
+    pub fn resolve(hosts: &AddressRates, windows: Windows) -> AddressQuotas {
+        let mut rates = BTreeMap::new();
+        for (host, &rate) in hosts {
+            let Some(host) = host else {
+                rates.insert(None, rate);
+                continue;
+            };
+            match (host.as_str(), 0).to_socket_addrs() {
+                Ok(found) => rates.extend(found.map(|address| (Some(address.ip().to_canonical()), rate))),
+                Err(error) => tracing::warn!("the connection_creation_rate of {host} has no effect: {error}"),
+            }
+        }
+        AddressQuotas { rates, windows, ..AddressQuotas::default() }
+    }
+
+    /// Counts a new connection. If the address is over its quota, the connection does not count, and the result is the
+    /// time until the address may connect again.
+    pub fn throttle_us(&mut self, now_us: u64, ip: IpAddr) -> Option<u64> {
+        let (ip, windows) = (ip.to_canonical(), self.windows);
+        let rate = *self.rates.get(&Some(ip)).or_else(|| self.rates.get(&None))?;
+        if now_us >= self.next_sweep_us {
+            self.next_sweep_us = now_us + SWEEP_US;
+            self.buckets.retain(|_, bucket| {
+                bucket.refill(now_us, windows);
+                bucket.balance < bucket.rate * windows.all()
+            });
+        }
+        if self.buckets.len() >= ADDRESSES_MAX && !self.buckets.contains_key(&ip) {
+            return None;
+        }
+        let bucket = self.buckets.entry(ip).or_insert_with(|| Bucket::new(now_us, rate, windows.all()));
+        bucket.refill(now_us, windows);
+        if bucket.balance < 1.0 {
+            return Some(((1.0 - bucket.balance) / rate * 1e6).ceil() as u64);
+        }
+        bucket.balance -= 1.0;
+        None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_address_has_its_own_rate_or_the_default() {
+        let rates = AddressRates::from([(None, 2.0), (Some("127.0.0.2".into()), 5.0)]);
+        let mut quotas = AddressQuotas::resolve(&rates, Windows::default());
+        // Each row has a time, an address, and how many of 100 connections are accepted.
+        for (seconds, ip, expected) in [
+            (0, "127.0.0.1", 22),
+            (0, "::1", 22),
+            (0, "127.0.0.2", 55),
+            (0, "::ffff:127.0.0.2", 0),
+            (2, "127.0.0.1", 4),
+            (60, "127.0.0.1", 22),
+        ] {
+            let accepted =
+                (0..100).filter(|_| quotas.throttle_us(seconds * 1_000_000, ip.parse().unwrap()).is_none());
+            assert_eq!(accepted.count(), expected, "{ip} after {seconds} s");
+        }
+        assert_eq!(quotas.throttle_us(60_000_000, "127.0.0.1".parse().unwrap()), Some(500_000));
+        assert_eq!(quotas.buckets.len(), 1);
+    }
+}

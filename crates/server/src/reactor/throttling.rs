@@ -1,0 +1,69 @@
+//! Connections that are over a quota. A muted connection is not read until its time has come. A new connection from an
+//! address that connects too often is held for a while and then closed, so that its client does not retry at once.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{SocketAddr, TcpStream};
+
+use actor::event::ConnectionId;
+use platform::Time;
+
+use super::{Actor, Reactor, mark_dirty};
+use crate::address_quotas::AddressQuotas;
+use crate::limits::Slot;
+
+/// The largest number of refused connections that are held. Further ones are closed at once.
+const REFUSED_MAX: usize = 256;
+
+#[derive(Default)]
+pub struct Throttling {
+    pub addresses: AddressQuotas,
+    /// The muted connections, by the end of the mute.
+    pub muted: BTreeSet<(u64, ConnectionId)>,
+    /// The refused connections, by the time at which they are closed.
+    refused: BTreeMap<(u64, SocketAddr), (TcpStream, Slot)>,
+    /// No mute ends and no connection is closed before this time.
+    pub due_us: Option<u64>,
+}
+
+impl Throttling {
+    fn update_due(&mut self) {
+        let unmute = self.muted.first().map(|(at_us, _)| *at_us);
+        let close = self.refused.keys().next().map(|(at_us, _)| *at_us);
+        self.due_us = unmute.into_iter().chain(close).min();
+    }
+
+    pub fn close_at(&mut self, at_us: u64, peer: SocketAddr, socket: TcpStream, slot: Slot) {
+        if self.refused.len() < REFUSED_MAX {
+            self.refused.insert((at_us, peer), (socket, slot));
+            self.update_due();
+        }
+    }
+}
+
+impl<A: Actor> Reactor<A> {
+    /// Mutes a connection, unless it is muted for longer already.
+    pub(super) fn mute(&mut self, id: ConnectionId, until_us: u64) {
+        let Some(connection) = self.connections.get_mut(id) else { return };
+        self.throttling.muted.remove(&(connection.muted_until_us, id));
+        connection.muted_until_us = connection.muted_until_us.max(until_us);
+        self.throttling.muted.insert((connection.muted_until_us, id));
+        self.throttling.update_due();
+        mark_dirty(connection, &mut self.dirty);
+    }
+
+    /// Resumes the muted connections and closes the refused ones whose time has come.
+    pub(super) fn end_throttles(&mut self, now: Time) {
+        self.throttling.refused.retain(|(at_us, _), _| *at_us > now.monotonic_us);
+        while let Some(&(_, id)) =
+            self.throttling.muted.first().filter(|(at_us, _)| *at_us <= now.monotonic_us)
+        {
+            self.throttling.muted.pop_first();
+            if let Some(connection) = self.connections.get_mut(id) {
+                connection.last_active_us = now.monotonic_us;
+                mark_dirty(connection, &mut self.dirty);
+            }
+            self.deliver_frames(now, id);
+        }
+        self.throttling.update_due();
+    }
+}
