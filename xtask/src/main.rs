@@ -18,6 +18,7 @@ mod node_log;
 mod process;
 mod quorum_nodes;
 mod quorum_referee;
+mod quotas;
 mod shell;
 mod sim;
 mod storage_referee;
@@ -60,6 +61,8 @@ enum Command {
     Model(model::Model),
     /// Run controllers of Apache Kafka and Barnabas in one quorum, and kill leaders of both
     QuorumReferee(quorum_referee::QuorumReferee),
+    /// Measure the rates of real clients under quotas, and check their telemetry: docs/QUOTAS.md
+    Quotas(quotas::Quotas),
     /// Run seeds of the simulator: whole nodes with their clients, network and disks, under faults
     Sim(sim::Sim),
     /// Install the programs that the tests need, and run all tests
@@ -86,6 +89,7 @@ fn main() -> Result<()> {
         Command::MetadataReferee(referee) => referee.run(),
         Command::Model(model) => model.run(),
         Command::QuorumReferee(referee) => referee.run(),
+        Command::Quotas(quotas) => quotas.run(),
         Command::Sim(sim) => sim.run(),
         Command::Test => ci::test(),
         Command::Tidy => tidy::run(),

@@ -43,7 +43,8 @@ impl Topic {
         Ok(offsets)
     }
 
-    fn tool(&self, line: &str) -> Result<String> {
+    /// Runs one of Barnabas' tools against the topic's cluster.
+    pub fn tool(&self, line: &str) -> Result<String> {
         tool(&line.split(' ').chain(["--bootstrap-server", &self.bootstrap]).collect::<Vec<_>>())
     }
 }

@@ -162,6 +162,10 @@ impl ClientContext<'_> {
         min + self.random.below((max - min) as u64 + 1) as i16
     }
 
+    pub fn client_id(&self) -> Str {
+        format!("client-{}", self.client).into()
+    }
+
     /// Encodes and sends a request. Returns its correlation id.
     pub fn send(&mut self, version: i16, request: impl Into<Request>) -> i32 {
         let request = request.into();
@@ -173,7 +177,7 @@ impl ClientContext<'_> {
             api_key: api_key.code(),
             api_version: version,
             correlation_id: correlation,
-            client_id: Some(format!("client-{}", self.client).into()),
+            client_id: Some(self.client_id()),
         };
         let mut writer = Writer::new();
         header.encode(&mut writer).expect("a header");

@@ -60,11 +60,14 @@ impl World {
                 }
             }
             Effect::Fatal { reason } => self.on_fatal(machine, &reason),
+            Effect::Mute { connection, until_monotonic_us } => self.mute(connection.0, until_monotonic_us),
             Effect::Ready => self.on_ready(machine),
             Effect::Left => self.stop_shards(machine),
             Effect::Stopped => self.on_stopped(machine, actor),
-            Effect::Metrics(_) | Effect::Mute { .. } | Effect::LogLevels(_) | Effect::Reconfigured { .. } => {
-            }
+            Effect::Metrics(_)
+            | Effect::ConnectionQuotas(..)
+            | Effect::LogLevels(_)
+            | Effect::Reconfigured { .. } => {}
         }
     }
 
@@ -188,6 +191,7 @@ impl World {
         if let Some(link) = self.network.get(connection) {
             link.arrived += 1;
         }
+        self.check_quota(connection, &bytes);
         self.note_heartbeat(connection, &bytes);
         let bytes = Bytes::copy_from_slice(&bytes);
         let kept = bytes.clone();

@@ -26,6 +26,7 @@ mod late_fetches;
 mod log_damage;
 mod log_gaps;
 mod model;
+mod mutes;
 mod network;
 mod node;
 mod peers;

@@ -28,6 +28,7 @@ use crate::invariants::metadata_log::MetadataLog;
 use crate::invariants::moves::Moves;
 use crate::invariants::ownership::Ownership;
 use crate::invariants::placement::Placement;
+use crate::invariants::quotas::Quotas;
 use crate::invariants::reassignments::Reassignments;
 use crate::invariants::replica_progress::ReplicaProgress;
 use crate::invariants::retention::CommittedEnds;
@@ -142,6 +143,7 @@ pub struct Model {
     pub survival: Survival,
     pub reassignments: Reassignments,
     pub moves: Moves,
+    pub quotas: Quotas,
     pub registrations: Registrations,
     /// The broker that is added during the run, if there is one.
     pub added_broker: Option<AddedBroker>,

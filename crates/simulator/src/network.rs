@@ -95,6 +95,8 @@ pub struct Link {
     pub peer: PeerState,
     /// Number of requests that have arrived and are not answered.
     pub arrived: usize,
+    /// The node reads nothing until this time of its own clock.
+    pub muted_until_us: Option<u64>,
     /// Arrival time of the last message to the node.
     last_at_server: u64,
     /// Arrival time of the last message to the client.
@@ -188,6 +190,7 @@ impl Network {
             is_broken: false,
             peer: PeerState::Open,
             arrived: 0,
+            muted_until_us: None,
             last_at_server: 0,
             last_at_client: 0,
             held_to_server: Vec::new(),

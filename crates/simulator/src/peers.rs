@@ -276,7 +276,9 @@ impl World {
     /// Whether a cut network holds back a message that would arrive now.
     pub fn is_held_up(&mut self, id: u64, direction: Direction) -> bool {
         let Some(link) = self.network.links.get(&id) else { return false };
-        let Owner::Node(dialer) = link.owner else { return false };
+        let Owner::Node(dialer) = link.owner else {
+            return direction == Direction::ToServer && link.muted_until_us.is_some();
+        };
         let cut = match direction {
             Direction::ToServer => self.network.is_cut(dialer.machine, link.machine),
             Direction::ToClient => self.network.is_cut(link.machine, dialer.machine),
@@ -298,8 +300,8 @@ impl World {
         }
     }
 
-    /// Delivers the messages that a cut held back.
-    fn release(&mut self, id: u64, direction: Direction) {
+    /// Delivers the messages that a cut or a mute held back.
+    pub fn release(&mut self, id: u64, direction: Direction) {
         let Some(link) = self.network.get(id) else { return };
         let held = std::mem::take(link.held_mut(direction));
         for what in held {

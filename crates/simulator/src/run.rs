@@ -146,6 +146,7 @@ pub fn run(options: Options) -> Report {
         1 => add_clients(&mut world, &mut random),
         _ => add_clients_of_cluster(&mut world, &mut random),
     }
+    crate::clients::over_quota::add_clients(&mut world, options.seed);
     crate::clients::copying::add_clients(&mut world, options.seed);
     world.run();
     Report {

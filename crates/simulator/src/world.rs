@@ -39,6 +39,8 @@ pub enum WorldEvent {
     Hangup(u64, PeerState),
     /// The node has nothing left to do on a connection, and closes it.
     Over(u64),
+    /// The mute of a connection ends.
+    Unmute(u64),
     /// An answer arrives at the side that opened the connection.
     Reply(u64, Written),
     /// The side that opened the connection learns that it has ended.
@@ -291,6 +293,7 @@ impl World {
             WorldEvent::Opened(connection) => self.on_opened(connection),
             WorldEvent::Frame(connection, bytes) => self.on_frame(connection, bytes),
             WorldEvent::Hangup(connection, peer) => self.on_hangup(connection, peer),
+            WorldEvent::Unmute(connection) => self.unmute(connection),
             WorldEvent::Over(connection) => self.on_over(connection),
             WorldEvent::Reply(connection, written) => self.on_reply(connection, written),
             WorldEvent::Closed(connection) => self.on_closed(connection),

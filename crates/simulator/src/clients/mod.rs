@@ -40,7 +40,7 @@ pub use log_inspector::LogInspector;
 pub use member::Member;
 pub use new_topic_client::NewTopicClient;
 pub use observer::Observer;
-pub use producer::Producer;
+pub use producer::{Producer, over_quota};
 pub use quorum_admin::QuorumAdmin;
 pub use reassigner::Reassigner;
 pub use standalone_consumer::StandaloneConsumer;

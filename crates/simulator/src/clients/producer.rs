@@ -4,6 +4,7 @@
 
 mod epochs;
 mod lane;
+pub mod over_quota;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -26,6 +26,7 @@ pub mod moves;
 pub mod ownership;
 pub mod placement;
 pub mod producers;
+pub mod quotas;
 pub mod reassignments;
 pub mod replica_progress;
 pub mod replies;
