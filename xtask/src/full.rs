@@ -10,7 +10,7 @@ use clap::Args;
 
 use crate::shell::{cargo, root};
 
-const STEPS: [&str; 14] = [
+const STEPS: [&str; 15] = [
     "sim --planted",
     "sim --nodes 3 --planted",
     "sim --nodes 3 --seeds 15000 --keep-going",
@@ -19,6 +19,7 @@ const STEPS: [&str; 14] = [
     "sim --seeds 10000 --keep-going",
     "fuzz",
     "quorum-referee",
+    "quotas",
     "torture",
     "upgrade",
     "compat --all",

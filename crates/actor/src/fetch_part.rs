@@ -63,6 +63,8 @@ pub struct FetchConditions {
     pub is_first_read: bool,
     pub max_bytes: i32,
     pub read_committed: bool,
+    /// True for a consumer with a byte quota. It would pay for an incomplete last batch, which it cannot use.
+    pub needs_whole_batches: bool,
     /// The consumer's rack, if the leader may send the consumer to a replica in that rack (KIP-392).
     pub client_rack: Option<Str>,
 }
@@ -106,8 +108,8 @@ pub struct PartitionFetchResult {
     pub preferred_read_replica: Option<NodeId>,
     /// True if the follower should get this result at once, because the log start offset has moved.
     pub concerns_follower: bool,
-    /// True if the returned records are not in the newest segment. The log then has more records than these, so the
-    /// response need not wait for new ones.
+    /// True if the returned records are not in the newest segment, or if an incomplete batch was left out. The log then
+    /// has more records than these, so the response need not wait for new ones.
     pub has_more: bool,
 }
 

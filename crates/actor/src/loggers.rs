@@ -16,6 +16,8 @@ const LOGGERS: &[(&str, &str)] = &[
     // Messages about partitions, replicas and groups.
     ("kafka.server", "kafka"),
     ("org.apache.kafka.controller", "kafka"),
+    // Messages about connections that a quota has muted.
+    ("org.apache.kafka.server.quota.ClientQuotaManager$ThrottledChannelReaper", "kafka.network"),
 ];
 
 /// Kafka's levels, in the order in which it lists them.

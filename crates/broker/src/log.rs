@@ -176,6 +176,14 @@ impl ReplicaLog {
         Ok((read.slice.map_or(Records::Empty, Records::from), size))
     }
 
+    /// Lowers the limit of a read, so that the read ends with a whole batch.
+    #[cold]
+    pub fn limit_at_batch_end(&mut self, offset: Offset, limit: u64, upper_bound: Offset) -> u64 {
+        let cut =
+            self.stored.read(offset, limit, upper_bound, false).ok().filter(|read| read.size() == limit);
+        cut.and_then(|read| self.stored.size_of_whole_batches(&read)).unwrap_or(limit)
+    }
+
     /// Reads whole batches into memory.
     pub fn read_bytes(&mut self, offset: Offset, limit: u64) -> Result<Bytes, ReadError> {
         let end = self.stored.end_offset();

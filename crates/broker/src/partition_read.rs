@@ -216,9 +216,13 @@ impl Partition {
         if offset >= upper_bound || limit == 0 && !budget.is_unused {
             return Ok(outcome);
         }
-        let read = self.log.read(offset, limit, upper_bound, budget.is_unused);
+        let lowered = match conditions.needs_whole_batches {
+            true => self.log.limit_at_batch_end(offset, limit, upper_bound),
+            false => limit,
+        };
+        let read = self.log.read(offset, lowered, upper_bound, budget.is_unused);
         (outcome.records, outcome.size) = read.map_err(|error| error.error_code())?;
-        outcome.has_more = outcome.size > 0 && self.log.is_in_older_segment(offset);
+        outcome.has_more = outcome.size > 0 && (lowered < limit || self.log.is_in_older_segment(offset));
         if conditions.read_committed && !conditions.is_from_replica() && outcome.size > 0 {
             outcome.aborted = self.log.aborted_transactions(offset, outcome.size, upper_bound)?;
         }

@@ -485,3 +485,22 @@ fn the_request_percentage_throttles_any_request_for_at_most_one_window() {
     let connection = node.connect(0);
     assert_eq!(throttle_ms(&mut node, connection, MetadataRequest::default()), 1000);
 }
+
+#[test]
+fn a_consumer_with_a_quota_gets_as_many_whole_batches_as_fit_into_one_window() {
+    for value_bytes in [100, 3000, 6000] {
+        let mut node = Node::new(3);
+        let id = node.create_topic("t", 1, &[]);
+        let connection = node.connect(0);
+        let one = batch(&[&"x".repeat(value_bytes)]);
+        for _ in 0..80 {
+            produce(&mut node, connection, "t", vec![(0, one.clone())]);
+        }
+        set_quota(&mut node, "consumer_byte_rate", 10_000.0);
+        let response = fetched(node.call(connection, 11, fetch_request("t", id, &[(0, 3)], 500, 50_000)));
+        assert_eq!(
+            response.responses[0].partitions[0].records.size() as usize,
+            10_000 / one.len() * one.len()
+        );
+    }
+}

@@ -20,6 +20,7 @@ const CRATES: &[&str] = &[
     "replication",
     "coordinator",
     "raft",
+    "quota",
     "telemetry",
     "text",
 ];
@@ -108,8 +109,6 @@ fn every_config_takes_effect_or_is_listed_as_without_effect() {
             let read = is_read(&sources, row.name)
                 || scope == Scope::Broker && of_topics.any(|topic| gives(topic) && is_read(&sources, topic));
             match reason_without_effect(scope, row.name) {
-                // The warning about this config names the one effect that it has.
-                Some(_) if row.name == "metric.reporters" => {}
                 Some(why) if read => {
                     wrong.push(format!(
                         "{scope:?} {} is read, but unsupported.rs says that it has no effect: {why}",

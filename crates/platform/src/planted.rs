@@ -191,7 +191,7 @@ pub enum Planted {
 
 impl Planted {
     /// The bugs that a single node can have.
-    pub const ALONE: [Planted; 30] = [
+    pub const ALONE: [Planted; 32] = [
         Planted::AckBeforeFlush,
         Planted::TornBatchKept,
         Planted::RecoveredUnwritten,
@@ -201,6 +201,8 @@ impl Planted {
         Planted::SwapNotFinished,
         Planted::HorizonIgnored,
         Planted::ProducersForgotten,
+        Planted::QuotaUsageNotShared,
+        Planted::MutedTooLong,
         Planted::HighWatermarkPastEnd,
         Planted::CommitNotAppended,
         Planted::WakeLost,

@@ -17,6 +17,10 @@ const TARGETS: &[(&str, &str)] = &[
     ("kafka.network", "server::reactor"),
     ("kafka.server", "server::broker"),
     ("org.apache.kafka.controller", "server::quorum"),
+    (
+        "org.apache.kafka.server.quota.ClientQuotaManager$ThrottledChannelReaper",
+        "server::reactor::throttling",
+    ),
 ];
 
 /// The function that replaces the current filter. `start` sets it.

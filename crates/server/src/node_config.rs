@@ -65,12 +65,6 @@ fn limits(kernel: KernelVersion) -> Limits {
     Limits { logs_synced_alone, ..default }
 }
 
-/// Whether the operator collects metrics. A configuration for Kafka says so with a reporter other than the default one.
-fn collects_metrics(config: &StaticConfig) -> bool {
-    config.str("barnabas.metrics.listener").is_some_and(|address| !address.is_empty())
-        || config.list("metric.reporters").iter().any(|class| !class.ends_with(".JmxReporter"))
-}
-
 /// `metadata.log.dir`, or the first log directory if it is not set.
 pub fn metadata_log_directory(config: &StaticConfig) -> PathBuf {
     let first = config.log_dirs.first().map(String::as_str).unwrap_or_default();
@@ -153,7 +147,7 @@ fn settings(config: &StaticConfig) -> Settings {
             size_seconds: config.i32("controller.quota.window.size.seconds"),
         },
         thread_time_ns: crate::clock::thread_time_ns,
-        offers_telemetry: collects_metrics(config),
+        offers_telemetry: config.str("barnabas.metrics.listener").is_some_and(|address| !address.is_empty()),
         telemetry_max_bytes: config.i32("telemetry.max.bytes"),
         replica_lag_time_max_ms: config.i64("replica.lag.time.max.ms"),
         replica_fetch_max_bytes: config.i32("replica.fetch.max.bytes"),

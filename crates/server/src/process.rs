@@ -12,7 +12,7 @@ use std::sync::{Arc, mpsc};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use actor::event::{ActorId, Effect, Event};
+use actor::event::{ActorId, Effect, Event, ShardId};
 use metadata::configs::Properties;
 use platform::FileSystem;
 
@@ -400,7 +400,7 @@ mod tests {
     use std::io::{Read, Write};
     use std::net::TcpStream;
 
-    use actor::event::{ListenerId, ShardId};
+    use actor::event::ListenerId;
     use bytes::{BufMut, BytesMut};
     use metadata::configs::StaticConfig;
     use platform::Time;

@@ -52,6 +52,7 @@ pub(crate) fn handle(shard: &mut Shard, turn: &mut Turn, call: Call, request: Fe
         is_first_read: true,
         max_bytes,
         read_committed: request.isolation_level == 1,
+        needs_whole_batches: shard.has_fetch_quota(&call),
         client_rack: (finds_nearest && !request.rack_id.is_empty()).then(|| request.rack_id.detached()),
     };
     if let Some(answer) = replica_fetch::handle(shard, turn, call, &request, conditions.clone()) {

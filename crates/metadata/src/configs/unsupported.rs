@@ -69,8 +69,10 @@ const BROKER: &[(&str, &[&str])] = &[
     ("delegation tokens are not supported yet", &["delegation.token.*"]),
     ("authorizers are not supported yet", &["allow.everyone.if.no.acl.found", "super.users"]),
     ("Java classes are not supported", &["security.providers"]),
-    ("Java reporters are not loaded; naming one only offers telemetry to clients", &["metric.reporters"]),
-    ("metrics are served on barnabas.metrics.listener", &["kafka.metrics.*", "metrics.*"]),
+    (
+        "metrics are served on barnabas.metrics.listener",
+        &["kafka.metrics.*", "metric.reporters", "metrics.*"],
+    ),
     (
         "finished requests are removed immediately",
         &[

@@ -26,6 +26,16 @@ fn row(topic: &'static str, partition: i32, end: i64) -> PartitionRow {
     }
 }
 
+fn pushed(client_id: &str) -> telemetry::Pushed {
+    let mut pushed = telemetry::Pushed::default();
+    pushed.identity.push(("client_id".into(), client_id.into()));
+    for name in ["kafka_client_lag", "kafka_client_sent_total"] {
+        let labels = vec![("topic".into(), "\"\n".into())];
+        pushed.values.insert(telemetry::Series { name: name.into(), labels }, 2.5);
+    }
+    pushed
+}
+
 fn scrape() -> Scrape {
     let mut metrics = Metrics {
         partitions: vec![row("a", 0, 5), row("a", 1, 0), row("empty", 0, 0)],
@@ -38,6 +48,14 @@ fn scrape() -> Scrape {
         members: 2,
         offsets: vec![("a".into(), 0, 3), ("a".into(), 1, 0), ("gone".into(), 0, 9)],
     }];
+    let account = quota::Account { kind: quota::Kind::Produce, user: "".into(), client_id: "c".into() };
+    metrics
+        .quotas
+        .insert(account, quota::Usage { rate: 1024.0, throttles: 2, throttle_ms: 50, balance: 0.0 });
+    metrics.telemetry = Some(telemetry::Snapshot {
+        instances: vec![pushed("a").into(), pushed("b").into()],
+        ..Default::default()
+    });
     metrics.errors.insert((ApiKey::Produce, ErrorCode::KafkaStorageError.code()), 2);
     metrics.quorum = Some(QuorumRow {
         state: "leader",

@@ -59,6 +59,7 @@ impl<A: Actor> Reactor<A> {
         {
             self.throttling.muted.pop_first();
             if let Some(connection) = self.connections.get_mut(id) {
+                tracing::debug!("{}: was muted by a quota and is read again", connection.peer_name());
                 connection.last_active_us = now.monotonic_us;
                 mark_dirty(connection, &mut self.dirty);
             }

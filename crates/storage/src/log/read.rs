@@ -8,6 +8,7 @@ use types::Offset;
 
 use super::Log;
 use crate::error::ReadError;
+use crate::segment::{Scan, Scanned, Window};
 
 /// The result of a read. The last batch may be incomplete, as in Kafka's responses.
 #[derive(Clone, Debug)]
@@ -63,6 +64,26 @@ impl Log {
             return Ok(Read { slice, base_offset: found.base_offset });
         }
         Ok(nothing)
+    }
+
+    /// The size of a read without its incomplete last batch. Returns `None` if the read is empty, or if the end of a
+    /// batch cannot be found.
+    pub fn size_of_whole_batches(&mut self, read: &Read) -> Option<u64> {
+        let slice = read.slice.as_ref()?;
+        let end = slice.position + slice.size;
+        let (segment, folder) = self.segment(self.segment_of(read.base_offset)).ok()?;
+        let indexed = segment.offset_index.floor_by_position(folder, end).ok()?;
+        let mut position = indexed.map_or(0, |entry| u64::from(entry.position)).max(slice.position);
+        let window = &mut Window::for_headers();
+        let mut scan = Scan { file: &slice.file, window, end: segment.size.into(), verify: false };
+        while position < end {
+            let Ok(Scanned::Batch(header)) = scan.batch_at(position) else { return None };
+            match position + header.size() as u64 {
+                next if next > end => break,
+                next => position = next,
+            }
+        }
+        (position > slice.position).then(|| position - slice.position)
     }
 
     /// The position of the first batch in the segment that is not entirely below `upper_bound`, or the segment's

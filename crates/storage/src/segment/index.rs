@@ -54,6 +54,13 @@ impl OffsetIndex {
         self.entry_before(folder, after)
     }
 
+    /// The last entry whose position is at or below `position`.
+    pub(crate) fn floor_by_position(&mut self, folder: &Folder, position: u64) -> Result<Option<IndexEntry>> {
+        let after =
+            self.0.partition_point(folder, |e| u64::from(IndexEntry::decode(e).position) <= position)?;
+        self.entry_before(folder, after)
+    }
+
     pub(crate) fn last(&mut self, folder: &Folder) -> Result<Option<IndexEntry>> {
         Ok(self.0.last(folder)?.as_ref().map(IndexEntry::decode))
     }

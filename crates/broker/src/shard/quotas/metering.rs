@@ -88,7 +88,7 @@ impl Shard {
     /// Charges a Fetch response, and sets the throttle time of any response.
     #[cold]
     pub(crate) fn meter_response(&mut self, turn: &mut Turn, call: &Call, response: &mut Response) {
-        if matches!(response, Response::Fetch(_)) && self.limit(call, Kind::Fetch).is_some() {
+        if matches!(response, Response::Fetch(_)) && self.has_fetch_quota(call) {
             // The encoding copies no records, because they are slices of files.
             let bytes: u64 = encode(call, response).iter().flatten().map(Chunk::size).sum();
             self.charge(turn, call, Kind::Fetch, bytes as f64);
@@ -124,6 +124,11 @@ impl Shard {
         request.max_bytes = request.max_bytes.min((limit.rate * windows.one()) as i32);
         let debt_seconds = self.quotas.accounts.ledger.bucket(turn.now.monotonic_us, &limit).debt_seconds();
         (debt_seconds > windows.all()).then(|| handlers::fetch::answer_empty(self, turn, call, request))
+    }
+
+    #[inline]
+    pub(crate) fn has_fetch_quota(&self, call: &Call) -> bool {
+        !self.quotas.meters.is_empty() && self.limit(call, Kind::Fetch).is_some()
     }
 
     fn limit(&self, call: &Call, kind: Kind) -> Option<Arc<Limit>> {

@@ -74,7 +74,7 @@ pub(crate) static ROWS: &[Definition] = &[
         .items(&[], EMPTY_ALLOWED)
         .low()
         .cluster_wide()
-        .doc("Java classes that report Kafka's metrics. They are not loaded: see barnabas.metrics.listener."),
+        .doc("Java classes that report Kafka's metrics. Has no effect here: see barnabas.metrics.listener."),
     int("metrics.num.samples", Text("2"))
         .at_least(1)
         .low()
