@@ -18,11 +18,7 @@ pub async fn run(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
             admin.brokers().await?;
             let broker =
                 admin.cluster.metadata().brokers.into_values().find(|broker| broker.address() == address);
-            print_state(
-                &group,
-                &format!("{address} ({})", broker.map_or(-1, |broker| broker.id.0)),
-                verbose,
-            );
+            print_state(&group, &format!("{address} ({})", broker.map_or(-1, |broker| broker.id.0)), verbose);
         } else if group.members.is_empty() {
             // Kafka's tool prints nothing for a group without members.
         } else if parsed.has("members") {
