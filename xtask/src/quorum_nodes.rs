@@ -266,3 +266,8 @@ pub fn tool(arguments: &[&str]) -> Result<String> {
     command.arg("60").arg(binary()?).args(arguments);
     install::quietly(&mut command)
 }
+
+/// Runs the command line of a tool against a cluster.
+pub fn call(servers: &str, line: &str) -> Result<String> {
+    tool(&line.split_whitespace().chain(["--bootstrap-server", servers]).collect::<Vec<_>>())
+}

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 
-use crate::quorum_nodes::tool;
+use crate::quorum_nodes::call;
 
 pub struct Topic {
     pub bootstrap: String,
@@ -44,6 +44,6 @@ impl Topic {
     }
 
     fn tool(&self, line: &str) -> Result<String> {
-        tool(&line.split(' ').chain(["--bootstrap-server", &self.bootstrap]).collect::<Vec<_>>())
+        call(&self.bootstrap, line)
     }
 }

@@ -1,10 +1,11 @@
 //! `cargo xtask upgrade`: replaces the nodes of the last release one by one while a producer writes, uses the new
 //! features, and goes back the same way. A group reads after each step, and must get every record once and in order.
+//! With `--from-kafka` the old nodes are Apache Kafka, so the run follows the steps of `docs/MIGRATION.md`.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -15,7 +16,7 @@ use clap::Args;
 
 use crate::install::quietly;
 use crate::process::Process;
-use crate::quorum_nodes::{Nodes, Voters, tool};
+use crate::quorum_nodes::{Node, Nodes, Voters, call, tool};
 use crate::shell::{cargo, root};
 use crate::subject::{self, Kind, binary};
 
@@ -39,20 +40,53 @@ pub struct Upgrade {
     /// The binary of the last release [default: built from its commit]
     #[arg(long)]
     old: Option<PathBuf>,
+    /// Begin and end with Apache Kafka instead of the last release: docs/MIGRATION.md
+    #[arg(long, conflicts_with = "old")]
+    from_kafka: bool,
+}
+
+/// The program that a node runs.
+#[derive(Debug)]
+enum Program {
+    Kafka,
+    Barnabas(PathBuf),
+}
+
+impl Program {
+    fn kind(&self) -> Kind {
+        match self {
+            Program::Kafka => Kind::Kafka,
+            Program::Barnabas(_) => Kind::Barnabas,
+        }
+    }
+
+    /// Starts the node with the properties and the log directories that it had before.
+    fn start(&self, node: &mut Node) -> Result<()> {
+        println!("==> node {} runs {self:?}", node.id);
+        node.settings.kind = self.kind();
+        if let Program::Barnabas(path) = self {
+            node.settings.program = Some(path.clone());
+        }
+        node.start()
+    }
 }
 
 impl Upgrade {
     pub fn run(self) -> Result<()> {
         subject::build(Kind::Barnabas)?;
-        let old = self.old.map_or_else(build_release, Ok)?;
+        let old = if self.from_kafka {
+            Program::Kafka
+        } else {
+            Program::Barnabas(self.old.map_or_else(build_release, Ok)?)
+        };
         let folder = root().join("target/upgrade");
         if folder.exists() {
             fs::remove_dir_all(&folder)?;
         }
-        let mut nodes = Nodes::format(&folder, &[Kind::Barnabas; 3], Voters::Initial, PROPERTIES)?;
+        let mut nodes = Nodes::format(&folder, &[old.kind(); 3], Voters::Initial, PROPERTIES)?;
         for node in &mut nodes.0 {
-            node.settings.program = Some(old.clone());
-            node.start()?;
+            tool(&["check-config", &node.settings.prepare()?.to_string_lossy()])?;
+            old.start(node)?;
         }
         let servers = nodes.bootstrap(None);
         nodes.until("three brokers", |nodes| Ok((nodes.brokers(&servers)? == 3).then_some(())))?;
@@ -60,6 +94,9 @@ impl Upgrade {
         {
             call(&servers, &format!("kafka-topics --create --topic {topic}"))?;
         }
+        // Kafka also coordinates the transactional id before and after Barnabas. The last release has no transactions.
+        let commit_with_old = || if self.from_kafka { commit_transactions(&servers) } else { Ok(0) };
+        let committed_before = commit_with_old()?;
         let is_done = AtomicBool::new(false);
         let (read, written) = thread::scope(|scope| {
             let producer = scope.spawn(|| produce(&servers, &is_done));
@@ -68,7 +105,7 @@ impl Upgrade {
             anyhow::Ok((read?, producer.join().expect("the producer does not panic")?))
         })?;
         read_numbers(&servers, read, written - read)?;
-        check_topics(&servers, written)?;
+        check_topics(&servers, written, committed_before + TRANSACTIONAL_RECORDS + commit_with_old()?)?;
         println!(
             "upgrade: {written} records, transactions and a cleaned log survived the upgrade and the way back"
         );
@@ -94,20 +131,21 @@ fn build_release() -> Result<PathBuf> {
     Ok(target.join("debug/barnabas"))
 }
 
-/// Runs a tool against the cluster.
-fn call(servers: &str, line: &str) -> Result<String> {
-    tool(&line.split_whitespace().chain(["--bootstrap-server", servers]).collect::<Vec<_>>())
-}
-
-/// Returns how many numbers the group has read.
-fn there_and_back(nodes: &mut Nodes, old: &Path) -> Result<u64> {
-    let (servers, mut read) = (nodes.bootstrap(None), 0);
-    roll(nodes, &binary()?, &mut read)?;
-    let transactions = format!(
+/// Writes to `committed`, always with the same transactional id. Returns the number of records.
+fn commit_transactions(servers: &str) -> Result<usize> {
+    let line = format!(
         "kafka-producer-perf-test --topic committed --num-records {TRANSACTIONAL_RECORDS} --record-size 10 --throughput 200 \
          --transactional-id upgrade --transaction-duration-ms 100"
     );
-    call(&servers, &transactions)?;
+    call(servers, &line)?;
+    Ok(TRANSACTIONAL_RECORDS)
+}
+
+/// Returns how many numbers the group has read.
+fn there_and_back(nodes: &mut Nodes, old: &Program) -> Result<u64> {
+    let (servers, mut read) = (nodes.bootstrap(None), 0);
+    roll(nodes, &Program::Barnabas(binary()?), &mut read)?;
+    commit_transactions(&servers)?;
     nodes.until("a cleaned log", |_| {
         let first = call(&servers, "kafka-console-consumer --topic table --from-beginning --max-messages 1")?;
         Ok((first.trim() != "0").then_some(()))
@@ -117,26 +155,27 @@ fn there_and_back(nodes: &mut Nodes, old: &Path) -> Result<u64> {
 }
 
 /// Restarts each node with `program`. One node is killed instead of stopped, so that `program` recovers its logs.
-fn roll(nodes: &mut Nodes, program: &Path, read: &mut u64) -> Result<()> {
+fn roll(nodes: &mut Nodes, program: &Program, read: &mut u64) -> Result<()> {
     let servers = nodes.bootstrap(None);
     for id in 1..=3 {
         read_numbers(&servers, *read, READ_PER_STEP)?;
         *read += READ_PER_STEP;
-        println!("==> node {id} runs {}", program.display());
         let node = nodes.node(id)?;
         if id == 2 {
             node.kill()
         } else {
             node.stop()?
         }
-        node.settings.program = Some(program.to_owned());
-        node.start()?;
+        program.start(node)?;
         let own = node.settings.bootstrap();
         nodes.until("all replicas in sync", |_| {
             Ok(call(&own, "kafka-topics --describe --under-replicated-partitions")?
                 .trim()
                 .is_empty()
                 .then_some(()))
+        })?;
+        nodes.until("a quorum without lag", |nodes| {
+            Ok(nodes.describe(None)?.iter().all(|replica| replica.lag == 0).then_some(()))
         })?;
     }
     Ok(())
@@ -184,15 +223,12 @@ fn read_numbers(servers: &str, first: u64, count: u64) -> Result<()> {
     Ok(())
 }
 
-/// Checks that the old release serves what the new one has committed and cleaned.
-fn check_topics(servers: &str, written: u64) -> Result<()> {
-    let options = "--from-beginning --isolation-level read_committed --timeout-ms 5000";
+/// Checks that the old program serves what the new one has committed and cleaned.
+fn check_topics(servers: &str, written: u64, transactional: usize) -> Result<()> {
+    let options = "--from-beginning --isolation-level read_committed --timeout-ms 15000";
     let read = |topic: &str| call(servers, &format!("kafka-console-consumer --topic {topic} {options}"));
     let committed = read("committed")?.lines().count();
-    ensure!(
-        committed == TRANSACTIONAL_RECORDS,
-        "read {committed} of {TRANSACTIONAL_RECORDS} committed records"
-    );
+    ensure!(committed == transactional, "read {committed} of {transactional} committed records");
     let newest = |numbers: Vec<u64>| {
         numbers.into_iter().map(|number| (number % KEYS, number)).collect::<BTreeMap<_, _>>()
     };
