@@ -165,6 +165,28 @@ pub fn package(program: &str, package: &str) -> Result<()> {
     Ok(())
 }
 
+/// Finds `prometheus` or `promtool`. If it is not installed, Debian's package is unpacked into the cache. Installing
+/// the package would start a service.
+pub fn prometheus(program: &str) -> Result<PathBuf> {
+    if found(program) {
+        return Ok(program.into());
+    }
+    let folder = cache()?.join("prometheus");
+    let path = folder.join("usr/bin").join(program);
+    // Debian 12 has both programs in one package. Later releases have a package for each.
+    for package in ["prometheus", program] {
+        if !path.exists() {
+            fs::create_dir_all(&folder)?;
+            quietly(Command::new("apt-get").args(["download", package]).current_dir(&folder))
+                .context("run `apt-get update`, or install Prometheus")?;
+            for file in files(&folder, "deb")? {
+                quietly(Command::new("dpkg-deb").arg("--extract").arg(file).arg(&folder))?;
+            }
+        }
+    }
+    Ok(path)
+}
+
 fn found(program: &str) -> bool {
     std::env::var_os("PATH")
         .is_some_and(|path| std::env::split_paths(&path).any(|folder| folder.join(program).is_file()))

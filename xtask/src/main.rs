@@ -14,6 +14,7 @@ mod fuzz;
 mod install;
 mod metadata_referee;
 mod model;
+mod monitoring;
 mod node_log;
 mod process;
 mod quorum_nodes;
@@ -56,6 +57,8 @@ enum Command {
     StorageReferee(storage_referee::StorageReferee),
     /// Check that Apache Kafka and Barnabas read each other's metadata logs
     MetadataReferee(metadata_referee::MetadataReferee),
+    /// Check the alert rules, the dashboard and docs/MONITORING.md with Prometheus and three nodes
+    Monitoring,
     /// Check small quorums under every order of events: docs/ARCHITECTURE.md
     Model(model::Model),
     /// Run controllers of Apache Kafka and Barnabas in one quorum, and kill leaders of both
@@ -68,7 +71,7 @@ enum Command {
     Tidy,
     /// Kill a broker again and again, send it random frames, fill its disk, and check that its clients lose nothing
     Torture(torture::Torture),
-    /// Upgrade a cluster of the last release node by node under load, and go back
+    /// Upgrade a cluster of the last release, or of Apache Kafka, node by node under load, and go back
     Upgrade(upgrade::Upgrade),
 }
 
@@ -84,6 +87,7 @@ fn main() -> Result<()> {
         Command::Compat(compat) => compat.run(),
         Command::StorageReferee(referee) => referee.run(),
         Command::MetadataReferee(referee) => referee.run(),
+        Command::Monitoring => monitoring::run(),
         Command::Model(model) => model.run(),
         Command::QuorumReferee(referee) => referee.run(),
         Command::Sim(sim) => sim.run(),

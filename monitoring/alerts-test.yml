@@ -1,0 +1,99 @@
+# For `promtool test rules`. In each test the cluster is healthy for 30 minutes, and then one fault begins.
+# No alert fires before the fault has lasted long enough. After that, only the alert for this fault fires.
+rule_files: [alerts.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - series: 'up{job="barnabas",instance="a"}'
+        values: 1x29 0x60
+    promql_expr_test:
+      - {eval_time: 30m, exp_samples: [], expr: &firing 'count by (alertname) (ALERTS{alertstate="firing"})' }
+      - {eval_time: 31m, exp_samples: [{labels: '{alertname="BarnabasNodeDown"}', value: 1}], expr: *firing }
+  - interval: 1m
+    input_series:
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="barnabas",instance="a"}'
+        values: 1x29 0x60
+    promql_expr_test:
+      - {eval_time: 30m, exp_samples: [], expr: *firing }
+      - {eval_time: 31m, exp_samples: [{labels: '{alertname="BarnabasNoActiveController"}', value: 1}], expr: *firing }
+  - interval: 1m
+    input_series:
+      - series: 'kafka_controller_kafkacontroller_offlinepartitionscount{job="barnabas",instance="a"}'
+        values: 0x29 1x60
+    promql_expr_test:
+      - {eval_time: 30m, exp_samples: [], expr: *firing }
+      - {eval_time: 31m, exp_samples: [{labels: '{alertname="BarnabasOfflinePartitions"}', value: 1}], expr: *firing }
+  - interval: 1m
+    input_series:
+      - series: 'kafka_server_replicamanager_underminisrpartitioncount{job="barnabas",instance="a"}'
+        values: 0x29 1x60
+    promql_expr_test:
+      - {eval_time: 30m, exp_samples: [], expr: *firing }
+      - {eval_time: 31m, exp_samples: [{labels: '{alertname="BarnabasUnderMinInSync"}', value: 1}], expr: *firing }
+  - interval: 1m
+    input_series:
+      - series: 'kafka_log_logmanager_offlinelogdirectorycount{job="barnabas",instance="a"}'
+        values: 0x29 1x60
+    promql_expr_test:
+      - {eval_time: 30m, exp_samples: [], expr: *firing }
+      - {eval_time: 31m, exp_samples: [{labels: '{alertname="BarnabasLogDirectoryOffline"}', value: 1}], expr: *firing }
+  - interval: 1m
+    input_series:
+      - series: 'kafka_network_requestmetrics_errors_total{job="barnabas",instance="a",error="KAFKA_STORAGE_ERROR"}'
+        values: 5x29 6+1x60
+      - series: 'kafka_network_requestmetrics_errors_total{job="barnabas",instance="b",error="NONE"}'
+        values: 0+9x90
+    promql_expr_test:
+      - {eval_time: 30m, exp_samples: [], expr: *firing }
+      - {eval_time: 31m, exp_samples: [{labels: '{alertname="BarnabasStorageErrors"}', value: 1}], expr: *firing }
+  - interval: 1m
+    input_series:
+      - series: 'kafka_server_replicamanager_underreplicatedpartitions{job="barnabas",instance="a"}'
+        values: 0x29 1x60
+    promql_expr_test:
+      - {eval_time: 39m, exp_samples: [], expr: *firing }
+      - {eval_time: 40m, exp_samples: [{labels: '{alertname="BarnabasUnderReplicated"}', value: 1}], expr: *firing }
+  - interval: 1m
+    input_series:
+      - series: 'kafka_controller_kafkacontroller_fencedbrokercount{job="barnabas",instance="a"}'
+        values: 0x29 1x60
+    promql_expr_test:
+      - {eval_time: 39m, exp_samples: [], expr: *firing }
+      - {eval_time: 40m, exp_samples: [{labels: '{alertname="BarnabasBrokerFenced"}', value: 1}], expr: *firing }
+  - interval: 1m
+    input_series:
+      - series: 'kafka_server_replicamanager_partitionswithlatetransactionscount{job="barnabas",instance="a"}'
+        values: 0x29 1x60
+    promql_expr_test:
+      - {eval_time: 34m, exp_samples: [], expr: *firing }
+      - {eval_time: 35m, exp_samples: [{labels: '{alertname="BarnabasHangingTransaction"}', value: 1}], expr: *firing }
+  - interval: 1m
+    input_series:
+      - series: 'kafka_log_logcleanermanager_uncleanable_partitions_count{job="barnabas",instance="a"}'
+        values: 0x29 1x60
+    promql_expr_test:
+      - {eval_time: 34m, exp_samples: [], expr: *firing }
+      - {eval_time: 35m, exp_samples: [{labels: '{alertname="BarnabasUncleanableLog"}', value: 1}], expr: *firing }
+  - interval: 1m
+    input_series:
+      - series: 'barnabas_log_files_closed_for_others_total{job="barnabas",instance="a"}'
+        values: 5x29 6+1x60
+    promql_expr_test:
+      - {eval_time: 44m, exp_samples: [], expr: *firing }
+      - {eval_time: 45m, exp_samples: [{labels: '{alertname="BarnabasTooFewOpenFiles"}', value: 1}], expr: *firing }
+  - interval: 1m
+    input_series:
+      - series: 'kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent{job="barnabas",instance="a"}'
+        values: 0.3x29 0.1x60
+    promql_expr_test:
+      - {eval_time: 44m, exp_samples: [], expr: *firing }
+      - {eval_time: 45m, exp_samples: [{labels: '{alertname="BarnabasShardsBusy"}', value: 1}], expr: *firing }
+  - interval: 1m
+    input_series:
+      - series: 'kafka_topic_partition_current_offset{job="barnabas",instance="a",topic="t",partition="0"}'
+        values: 500000x29 700000x60
+      - series: 'kafka_consumergroup_current_offset{job="barnabas",instance="b",topic="t",partition="0",consumergroup="g"}'
+        values: 490000x90
+    promql_expr_test:
+      - {eval_time: 44m, exp_samples: [], expr: *firing }
+      - {eval_time: 45m, exp_samples: [{labels: '{alertname="BarnabasConsumerLag"}', value: 1}], expr: *firing }

@@ -1,0 +1,102 @@
+# Prometheus rules for Barnabas: see docs/MONITORING.md. Each cluster is one job whose name begins with "barnabas".
+groups:
+  - name: barnabas
+    rules:
+      # The leader of a partition and the coordinator of a group can be different nodes, so Prometheus computes the lag.
+      - record: barnabas:consumergroup_lag:sum
+        expr: |
+          sum by (job, consumergroup, topic) (clamp_min(
+            max by (job, topic, partition) (kafka_topic_partition_current_offset{job=~"barnabas.*"})
+            - on (job, topic, partition) group_right
+            max by (job, consumergroup, topic, partition) (kafka_consumergroup_current_offset{job=~"barnabas.*"}), 0))
+
+      - alert: BarnabasNodeDown
+        expr: up{job=~"barnabas.*"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer."
+
+      - alert: BarnabasNoActiveController
+        expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount{job=~"barnabas.*"}) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has no active controller. Start a majority of its controllers."
+
+      - alert: BarnabasOfflinePartitions
+        expr: max by (job) (kafka_controller_kafkacontroller_offlinepartitionscount{job=~"barnabas.*"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Partitions of {{ $labels.job }} have no leader. Start their brokers."
+
+      - alert: BarnabasUnderMinInSync
+        expr: kafka_server_replicamanager_underminisrpartitioncount{job=~"barnabas.*"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Partitions on {{ $labels.instance }} refuse acks=all, because too few replicas are in sync."
+
+      - alert: BarnabasLogDirectoryOffline
+        expr: kafka_log_logmanager_offlinelogdirectorycount{job=~"barnabas.*"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A log directory of {{ $labels.instance }} has failed."
+
+      - alert: BarnabasStorageErrors
+        expr: sum by (job, instance) (rate(kafka_network_requestmetrics_errors_total{job=~"barnabas.*",error="KAFKA_STORAGE_ERROR"}[5m])) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A disk of {{ $labels.instance }} is full or has failed."
+
+      - alert: BarnabasUnderReplicated
+        expr: kafka_server_replicamanager_underreplicatedpartitions{job=~"barnabas.*"} > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Partitions that {{ $labels.instance }} leads have a replica out of sync."
+
+      - alert: BarnabasBrokerFenced
+        expr: max by (job) (kafka_controller_kafkacontroller_fencedbrokercount{job=~"barnabas.*"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A broker of {{ $labels.job }} is fenced. Start it, or unregister it."
+
+      - alert: BarnabasHangingTransaction
+        expr: kafka_server_replicamanager_partitionswithlatetransactionscount{job=~"barnabas.*"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A transaction on {{ $labels.instance }} holds back consumers. The log has the command that aborts it."
+
+      - alert: BarnabasUncleanableLog
+        expr: kafka_log_logcleanermanager_uncleanable_partitions_count{job=~"barnabas.*"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A damaged log on {{ $labels.instance }} is not compacted."
+
+      - alert: BarnabasTooFewOpenFiles
+        expr: rate(barnabas_log_files_closed_for_others_total{job=~"barnabas.*"}[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} closes log files to open others. Raise its limit of open files."
+
+      - alert: BarnabasShardsBusy
+        expr: kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent{job=~"barnabas.*"} < 0.2
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The shards of {{ $labels.instance }} are idle for less than a fifth of the time."
+
+      - alert: BarnabasConsumerLag
+        expr: barnabas:consumergroup_lag:sum > 100000
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.consumergroup }} is far behind in {{ $labels.topic }}."
