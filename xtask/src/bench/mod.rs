@@ -169,6 +169,7 @@ impl BenchArguments {
             ("-CLUSTER", ("Benchmarks of three nodes", run, "benchmarks-cluster.svg"))
         };
         let (title, run, plot) = about;
+        let run = format!("{run}.\n{}", version_and_hardware()?);
         let table = report::document(loads, samples, &report::About { title, run: &run, plot });
         println!("\n{table}");
         let profile = fs::read_to_string(root().join(format!("bench/PROFILE{name}.md")))?;
@@ -184,4 +185,13 @@ impl BenchArguments {
         println!("written to {}", folder.display());
         Ok(())
     }
+}
+
+/// Says what was measured on which machine, because figures from different machines cannot be compared.
+fn version_and_hardware() -> Result<String> {
+    let processors = fs::read_to_string("/proc/cpuinfo")?;
+    let model = processors.lines().find_map(|line| line.strip_prefix("model name")?.split_once(": "));
+    let model = model.map_or("unknown model", |(_, model)| model);
+    let count = std::thread::available_parallelism()?;
+    Ok(format!("Barnabas {} ran on a machine with {count} processors ({model})", env!("CARGO_PKG_VERSION")))
 }

@@ -101,9 +101,13 @@ pub fn measure(bench: &Bench, party: MeasuredSystem, partitions: u64, fault: Fau
     let mut figures = percentiles("leader, p50", "leader, p99", &mut gaps.leader);
     let both = ("leader and controller, p50", "leader and controller, p99");
     figures.extend(percentiles(both.0, both.1, &mut gaps.with_controller));
-    figures.extend(percentiles("franz-go as it comes, p50", "franz-go as it comes, p99", &mut gaps.franz_go));
-    figures.extend(percentiles("Java as it comes, p50", "Java as it comes, p99", &mut gaps.java));
-    figures.extend(unexplained.map(|count| less("fenced without reason", count as f64, "")));
+    figures.extend(percentiles(
+        "franz-go with defaults, p50",
+        "franz-go with defaults, p99",
+        &mut gaps.franz_go,
+    ));
+    figures.extend(percentiles("Java with defaults, p50", "Java with defaults, p99", &mut gaps.java));
+    figures.extend(unexplained.map(|count| less("healthy brokers fenced", count as f64, "count")));
     Ok(figures)
 }
 
@@ -212,7 +216,7 @@ pub fn rolling(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
     drop((probe, cluster));
     Ok(vec![
         less("longest pause, tried every 10 ms", quick as f64 / 1000.0, "ms"),
-        less("longest pause, franz-go as it comes", default as f64 / 1000.0, "ms"),
+        less("longest pause, franz-go with defaults", default as f64 / 1000.0, "ms"),
     ])
 }
 

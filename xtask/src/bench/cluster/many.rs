@@ -20,7 +20,7 @@ pub fn measure(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
     let Some(kind) = party.kind() else { return Ok(Vec::new()) };
     let mut cluster = Cluster::start(bench, kind, &[])?;
     let topics = bench.sizes.large_topics;
-    let mut figures = vec![less("made in", cluster.create(bench, topics, PARTITIONS)?, "s")];
+    let mut figures = vec![less("time to create", cluster.create(bench, topics, PARTITIONS)?, "s")];
     for topic in 0..topics {
         let name = if topic == 0 { "bench".to_owned() } else { format!("bench-{topic}") };
         let options = [

@@ -47,7 +47,7 @@ pub const LOADS: &[Load] = &[
     },
     Load {
         name: "many",
-        about: "10,000 partitions of 3 replicas: made, loaded, and the active controller killed",
+        about: "10,000 partitions of 3 replicas: created, loaded, and the active controller killed",
         run: many::measure,
     },
     Load {
