@@ -22,7 +22,7 @@ const STEPS: [&str; 14] = [
     "torture",
     "upgrade",
     "compat --all",
-    "exactly-once streams connect mirror flink",
+    "exactly-once streams streams-group connect mirror flink",
     "exactly-once copy",
     "chaos",
 ];

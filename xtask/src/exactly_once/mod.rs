@@ -10,6 +10,7 @@ mod program;
 mod reader;
 mod run;
 mod streams;
+mod streams_group;
 mod verdicts;
 
 use std::path::PathBuf;
@@ -28,6 +29,8 @@ enum Scenario {
     Copy,
     /// A word count of Kafka Streams with exactly_once_v2
     Streams,
+    /// The same word count with group.protocol=streams, two instances and a standby
+    StreamsGroup,
     /// Kafka Connect in distributed mode, with a file source and a file sink
     Connect,
     /// MirrorMaker 2 from Apache Kafka to the cluster, and from the cluster to Apache Kafka
@@ -64,7 +67,7 @@ impl ExactlyOnce {
         let scenarios = if self.scenarios.is_empty() { Scenario::value_variants() } else { &self.scenarios };
         let mut failed = Vec::new();
         for scenario in scenarios {
-            let name = format!("{scenario:?}").to_lowercase();
+            let name = scenario.to_possible_value().context("a hidden scenario")?.get_name().to_owned();
             let folder = root().join("target/exactly-once").join(&name);
             println!("==> {name} against {}, logs in {}", self.subject.name(), folder.display());
             let start = Instant::now();
@@ -72,6 +75,7 @@ impl ExactlyOnce {
             let outcome = match scenario {
                 Scenario::Copy => copy::check(&mut run, self.copier.clone(), duration, self.seed),
                 Scenario::Streams => streams::check(&mut run),
+                Scenario::StreamsGroup => streams_group::check(&mut run),
                 Scenario::Connect => connect::check(&mut run),
                 Scenario::Mirror => mirror::check(&mut run),
                 Scenario::Flink => flink::check(&mut run),

@@ -27,6 +27,8 @@ pub const PROPERTIES: &[(&str, &str)] = &[
     ("transaction.state.log.num.partitions", "6"),
     ("transaction.abort.timed.out.transaction.cleanup.interval.ms", "1000"),
     ("group.initial.rebalance.delay.ms", "500"),
+    ("group.streams.min.session.timeout.ms", "6000"),
+    ("group.streams.min.heartbeat.interval.ms", "1000"),
     ("leader.imbalance.check.interval.seconds", "5"),
     ("auto.create.topics.enable", "false"),
 ];

@@ -6,26 +6,40 @@ use super::feed::WORDS_PER_LINE;
 use super::program::Program;
 use super::run::Run;
 use super::verdicts;
+use crate::topic::Topic;
+
+pub const APPLICATION: &str = "word-count";
 
 /// Without a cache, each word of the input gives one record of the output.
 const PROPERTIES: &str = "\
-application.id=word-count
 processing.guarantee=exactly_once_v2
 num.stream.threads=2
 statestore.cache.max.bytes=0
 commit.interval.ms=500
-session.timeout.ms=6000
-heartbeat.interval.ms=1000
 ";
 
 pub fn check(run: &mut Run) -> Result<String> {
-    let (input, output) = (run.topic("input")?, run.topic("output")?);
-    let state = run.folder.join("state");
-    let properties =
-        format!("{PROPERTIES}bootstrap.servers={}\nstate.dir={}\n", run.bootstrap, state.display());
-    let mut program = Program::with_properties("WordCount", &properties, &run.folder)?;
-    let mut flow = run.flow(&input, &output, WORDS_PER_LINE)?;
-    run.kill_in_turn(&mut program, std::slice::from_mut(&mut flow))?;
+    let topics = (run.topic("input")?, run.topic("output")?);
+    let mut program = instance(run, "instance", "session.timeout.ms=6000\nheartbeat.interval.ms=1000\n")?;
+    count_words(run, &mut program, &topics)
+}
+
+/// Starts an instance of the application. Its state and its log are in a folder of this name.
+pub fn instance(run: &Run, name: &str, own_properties: &str) -> Result<Program> {
+    let folder = run.folder.join(name);
+    std::fs::create_dir_all(&folder)?;
+    let properties = format!(
+        "{PROPERTIES}{own_properties}application.id={APPLICATION}\nbootstrap.servers={}\nstate.dir={}\n",
+        run.bootstrap,
+        folder.join("state").display()
+    );
+    Program::with_properties("WordCount", &properties, &folder)
+}
+
+/// Feeds the input while the nodes and this instance are killed, and checks the counts.
+pub fn count_words(run: &mut Run, program: &mut Program, (input, output): &(Topic, Topic)) -> Result<String> {
+    let mut flow = run.flow(input, output, WORDS_PER_LINE)?;
+    run.kill_in_turn(program, std::slice::from_mut(&mut flow))?;
     verdicts::word_counts(&flow.output.records, flow.feed.count())?;
     Ok(format!("each of {} words was counted once", flow.feed.count() * WORDS_PER_LINE))
 }

@@ -1,0 +1,86 @@
+//! Creates the internal topics of streams groups with the rights of the member that needs them. The heartbeat does not
+//! wait for the controller. If a creation fails, later heartbeats get the reason in their status.
+
+use std::collections::BTreeMap;
+
+use actor::authorizer::{Operation, Resource};
+use actor::message::RequestContext;
+use coordinator::group::{StreamsHeartbeatReply, StreamsStatusCode};
+use protocol::Str;
+use protocol::messages::create_topics_request::CreatableTopic;
+
+use crate::authorizer::authorize;
+use crate::handlers::topic_creation;
+use crate::shard::{Shard, Turn};
+
+/// The most failures that a status lists.
+const LISTED_FAILURES_MAX: usize = 3;
+
+/// The recent attempts to create internal topics, by topic. A topic is not requested again while it is listed here.
+#[derive(Default)]
+pub(crate) struct CreationAttempts(BTreeMap<Str, Attempt>);
+
+struct Attempt {
+    /// In monotonic microseconds.
+    retry_at_us: u64,
+    failure: Option<Str>,
+}
+
+impl CreationAttempts {
+    /// Called with the controller's answer for any topic that this shard has requested.
+    pub fn on_answer(&mut self, topic: &Str, failure: Option<Str>) {
+        if failure.is_none() {
+            self.0.remove(topic);
+        } else if let Some(attempt) = self.0.get_mut(topic) {
+            attempt.failure = failure;
+        }
+    }
+
+    fn describe_failures(&self, topics: &[CreatableTopic]) -> Option<String> {
+        let describe = |name: &Str| Some(format!("{name} ({})", self.0.get(name)?.failure.as_ref()?));
+        let mut failures = topics.iter().filter_map(|topic| describe(&topic.name));
+        let listed = failures.by_ref().take(LISTED_FAILURES_MAX).collect::<Vec<_>>().join(", ");
+        (!listed.is_empty()).then(|| match failures.count() {
+            0 => format!("Creation failed: {listed}."),
+            more => format!("Creation failed: {listed} and {more} more."),
+        })
+    }
+}
+
+pub(super) fn create_missing(shard: &mut Shard, turn: &mut Turn, context: &RequestContext, reply: &mut StreamsHeartbeatReply) {
+    let mut topics = std::mem::take(&mut reply.topics_to_create);
+    if topics.is_empty() {
+        return;
+    }
+    if let Some(refusal) = refuse_unauthorized(&context.principal, &topics) {
+        return add_to_status(reply, &refusal);
+    }
+    let attempts = &mut shard.coordinators.streams_topics;
+    if let Some(failures) = attempts.describe_failures(&topics) {
+        add_to_status(reply, &failures);
+    }
+    let now_us = turn.now.monotonic_us;
+    attempts.0.retain(|_, attempt| attempt.retry_at_us > now_us);
+    topics.retain(|topic| !attempts.0.contains_key(&topic.name) && !shard.requests.creating_topics.contains(&topic.name));
+    topics.truncate(shard.node.limits.auto_created_topics);
+    // Within two heartbeat intervals, every member gets to see a failure.
+    let retry_at_us = now_us + 2 * 1000 * u64::from(reply.response.heartbeat_interval_ms.unsigned_abs());
+    attempts.0.extend(topics.iter().map(|topic| (topic.name.clone(), Attempt { retry_at_us, failure: None })));
+    topic_creation::ask_controller(shard, turn, context.clone(), topics);
+}
+
+fn refuse_unauthorized(principal: &str, topics: &[CreatableTopic]) -> Option<String> {
+    if authorize(principal, Operation::Create, Resource::Cluster) {
+        return None;
+    }
+    let names = topics.iter().map(|topic| topic.name.as_str());
+    let refused: Vec<&str> = names.filter(|name| !authorize(principal, Operation::Create, Resource::Topic(name))).collect();
+    (!refused.is_empty()).then(|| format!("Unauthorized to CREATE on topics {}.", refused.join(", ")))
+}
+
+fn add_to_status(reply: &mut StreamsHeartbeatReply, text: &str) {
+    let mut statuses = reply.response.status.iter_mut().flatten();
+    if let Some(status) = statuses.find(|status| status.status_code == StreamsStatusCode::MissingInternalTopics as i8) {
+        status.status_detail = format!("{}; {text}", status.status_detail).into();
+    }
+}

@@ -1,0 +1,92 @@
+//! StreamsGroupDescribe: a group with its topology, its members and their tasks.
+
+use protocol::messages::streams_group_describe_response::*;
+use protocol::records::group::streams_group_topology_value as stored;
+use protocol::{ErrorCode, Str};
+
+use super::group::{self, StreamsGroup};
+use super::tasks::{self, Role, Task};
+use crate::group::entry::{Group, Membership};
+use crate::group::modern::ModernGroup;
+use crate::runtime::Topics;
+
+pub(crate) fn describe(id: &Str, group: Option<&Group>, topics: &dyn Topics) -> DescribedGroup {
+    let (error, message) = match group.map(|group| &group.membership) {
+        _ if id.is_empty() => (ErrorCode::InvalidGroupId, None),
+        Some(Membership::Streams(group)) => return group.describe(topics),
+        Some(_) => (ErrorCode::GroupIdNotFound, Some(format!("Group {id} is not a streams group."))),
+        None => (ErrorCode::GroupIdNotFound, Some(format!("Group {id} not found."))),
+    };
+    let error_message = message.map(Str::from);
+    DescribedGroup { group_id: id.clone(), error_code: error.code(), error_message, ..Default::default() }
+}
+
+impl StreamsGroup {
+    fn describe(&self, topics: &dyn Topics) -> DescribedGroup {
+        let topology = self.topology.as_ref().map(|topology| {
+            let mut all: Vec<_> = topology.subtopologies.iter().map(|one| self.describe_subtopology(one, topics)).collect();
+            all.sort_by_key(|one| one.subtopology_id.clone());
+            Topology { epoch: topology.epoch, subtopologies: Some(all) }
+        });
+        DescribedGroup {
+            group_id: self.id.clone(),
+            group_state: Str::from_static(self.state_name()),
+            group_epoch: self.metadata.epoch,
+            assignment_epoch: self.target_metadata.assignment_epoch,
+            topology,
+            members: self.members.iter().map(|(id, member)| self.describe_member(id, member)).collect(),
+            ..Default::default()
+        }
+    }
+
+    /// Internal topics have their real partition counts once the group is ready, and the requested counts before.
+    fn describe_subtopology(&self, subtopology: &stored::Subtopology, topics: &dyn Topics) -> Subtopology {
+        let topic = |topic: &stored::TopicInfo| TopicInfo {
+            name: topic.name.clone(),
+            partitions: topics.partition_count(&topic.name).filter(|_| self.is_ready()).unwrap_or(topic.partitions),
+            replication_factor: topic.replication_factor,
+            topic_configs: topic.topic_configs.iter().map(|config| pair(&config.key, &config.value)).collect(),
+        };
+        let mut described = Subtopology {
+            subtopology_id: subtopology.subtopology_id.clone(),
+            source_topics: subtopology.source_topics.clone(),
+            repartition_sink_topics: subtopology.repartition_sink_topics.clone(),
+            state_changelog_topics: subtopology.state_changelog_topics.iter().map(topic).collect(),
+            repartition_source_topics: subtopology.repartition_source_topics.iter().map(topic).collect(),
+        };
+        described.source_topics.sort();
+        described.repartition_sink_topics.sort();
+        described.state_changelog_topics.sort_by_key(|topic| topic.name.clone());
+        described.repartition_source_topics.sort_by_key(|topic| topic.name.clone());
+        described
+    }
+
+    fn describe_member(&self, id: &Str, member: &group::Member) -> Member {
+        let (current, member) = (self.assignments.get(id), member.clone());
+        Member {
+            member_id: id.clone(),
+            member_epoch: current.map_or(0, |current| current.epoch),
+            instance_id: member.instance_id,
+            rack_id: member.rack_id,
+            client_id: member.client_id,
+            client_host: member.client_host,
+            topology_epoch: member.topology_epoch,
+            process_id: member.process_id,
+            user_endpoint: member.user_endpoint.map(|endpoint| Endpoint { host: endpoint.host, port: endpoint.port }),
+            client_tags: member.client_tags.iter().map(|tag| pair(&tag.key, &tag.value)).collect(),
+            assignment: assignment(current.into_iter().flat_map(|current| current.assigned.keys())),
+            target_assignment: assignment(self.targets.get(id).into_iter().flatten()),
+            ..Default::default()
+        }
+    }
+}
+
+fn assignment<'a>(tasks: impl Iterator<Item = &'a (Role, Task)>) -> Assignment {
+    let [active_tasks, standby_tasks, warmup_tasks] =
+        tasks::to_lists(tasks, |subtopology_id, partitions| TaskIds { subtopology_id, partitions });
+    Assignment { active_tasks, standby_tasks, warmup_tasks }
+}
+
+fn pair(key: &Str, value: &Str) -> KeyValue {
+    KeyValue { key: key.clone(), value: value.clone() }
+}

@@ -1,0 +1,141 @@
+//! The state of one streams group. All state that is stored changes through `apply`, whether a request changes it, the
+//! log is replayed, or a failed write is taken back.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem::replace;
+use std::sync::Arc;
+
+use protocol::Str;
+use protocol::records::group::{
+    StreamsGroupMemberMetadataValue, StreamsGroupMetadataValue, StreamsGroupTargetAssignmentMetadataValue,
+};
+
+use super::reconcile::CurrentAssignment;
+use super::records;
+use super::target::CheckedTopics;
+use super::tasks::{Assignment, Role, Task};
+use super::topology::Topology;
+use crate::group::journal::{Edit, Undo};
+
+/// The epoch of a new group and of its empty target. It is not 0, because a heartbeat with epoch 0 is a join.
+const FIRST_EPOCH: i32 = 1;
+
+pub(super) type Member = StreamsGroupMemberMetadataValue;
+
+#[derive(Debug, Default)]
+pub(crate) struct StreamsGroup {
+    pub(super) id: Str,
+    /// The group epoch, and the topics and configs that it stands for.
+    pub(super) metadata: StreamsGroupMetadataValue,
+    pub(super) topology: Option<Arc<Topology>>,
+    pub(super) members: BTreeMap<Str, Member>,
+    pub(super) target_metadata: StreamsGroupTargetAssignmentMetadataValue,
+    pub(super) targets: BTreeMap<Str, Assignment>,
+    pub(super) assignments: BTreeMap<Str, CurrentAssignment>,
+
+    // The fields below are not stored in the log. Their times are in monotonic microseconds.
+    /// The members that have each task, including those that are still giving it up.
+    pub(super) holders: BTreeMap<Task, BTreeSet<(Role, Str)>>,
+    deadlines: BTreeMap<(Str, Timeout), u64>,
+    pub(super) deadlines_by_time: BTreeSet<(u64, (Str, Timeout))>,
+    /// Until this time, a group that was empty waits for more members.
+    pub(super) initial_delay_end_us: Option<u64>,
+    pub(super) checked_topics: Option<Arc<CheckedTopics>>,
+    /// The member that has asked all members to shut down.
+    pub(super) shutdown_requester: Option<Str>,
+    /// Changes whenever members need a new list of endpoints.
+    pub(super) endpoints_epoch: i32,
+}
+
+/// The reasons for which a member is removed when its time is over.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Timeout {
+    Session,
+    Revocation,
+}
+
+/// A new value for one part of a group. `Str` is a member id, and `None` removes the part.
+#[derive(Debug)]
+pub(super) enum Part {
+    Metadata(StreamsGroupMetadataValue),
+    Topology(Option<Arc<Topology>>),
+    Member(Str, Option<Member>),
+    TargetMetadata(StreamsGroupTargetAssignmentMetadataValue),
+    Target(Str, Option<Assignment>),
+    Assignment(Str, Option<CurrentAssignment>),
+    Deadline((Str, Timeout), Option<u64>),
+}
+
+/// The old value of a part, which the journal keeps until the new value is committed.
+#[derive(Debug)]
+pub(crate) struct OldPart(Box<Part>);
+
+impl StreamsGroup {
+    pub(super) fn new(id: &Str) -> StreamsGroup {
+        let mut group = StreamsGroup { id: id.detached(), ..Default::default() };
+        group.metadata.epoch = FIRST_EPOCH;
+        group.target_metadata.assignment_epoch = FIRST_EPOCH;
+        group
+    }
+
+    /// Changes a part, and adds its record and its old value to the edit.
+    pub(super) fn change(&mut self, part: Part, edit: &mut Edit) {
+        edit.records.extend(records::encode(&self.id, &part));
+        edit.undo.push(Undo::Streams(OldPart(Box::new(self.apply(part)))));
+    }
+
+    pub fn undo(&mut self, OldPart(old): OldPart) {
+        self.apply(*old);
+    }
+
+    /// Sets a part, and returns its old value.
+    pub(super) fn apply(&mut self, part: Part) -> Part {
+        match part {
+            Part::Metadata(new) => Part::Metadata(replace(&mut self.metadata, new)),
+            Part::TargetMetadata(new) => Part::TargetMetadata(replace(&mut self.target_metadata, new)),
+            Part::Topology(new) => {
+                self.checked_topics = None;
+                Part::Topology(replace(&mut self.topology, new))
+            }
+            Part::Member(id, new) => Part::Member(id.clone(), set(&mut self.members, id, new)),
+            Part::Target(id, new) => Part::Target(id.clone(), set(&mut self.targets, id, new)),
+            Part::Assignment(id, new) => {
+                self.update_holders(&id, new.as_ref());
+                Part::Assignment(id.clone(), set(&mut self.assignments, id, new))
+            }
+            Part::Deadline(key, new) => {
+                let old = set(&mut self.deadlines, key.clone(), new);
+                if let Some(at) = old {
+                    self.deadlines_by_time.remove(&(at, key.clone()));
+                }
+                self.deadlines_by_time.extend(new.map(|at| (at, key.clone())));
+                Part::Deadline(key, old)
+            }
+        }
+    }
+
+    fn update_holders(&mut self, id: &Str, new: Option<&CurrentAssignment>) {
+        for (role, task) in self.assignments.get(id).into_iter().flat_map(CurrentAssignment::held) {
+            let Some(holders) = self.holders.get_mut(task) else { continue };
+            holders.remove(&(*role, id.clone()));
+            if holders.is_empty() {
+                self.holders.remove(task);
+            }
+        }
+        for (role, task) in new.into_iter().flat_map(CurrentAssignment::held) {
+            self.holders.entry(task.clone()).or_default().insert((*role, id.clone()));
+        }
+    }
+
+    /// Whether all topics of the topology existed and fitted when the group epoch began.
+    pub(super) fn is_ready(&self) -> bool {
+        self.topology.as_ref().is_some_and(|topology| topology.epoch == self.metadata.validated_topology_epoch)
+    }
+}
+
+fn set<Key: Ord, Value>(map: &mut BTreeMap<Key, Value>, key: Key, value: Option<Value>) -> Option<Value> {
+    match value {
+        Some(value) => map.insert(key, value),
+        None => map.remove(&key),
+    }
+}

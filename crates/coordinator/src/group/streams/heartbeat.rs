@@ -1,0 +1,220 @@
+//! StreamsGroupHeartbeat, the only request of a member. With it the member joins (epoch 0), leaves (epoch -1), reports
+//! the tasks that it runs, and gets the tasks that it is to run.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use protocol::messages::create_topics_request::CreatableTopic;
+use protocol::messages::streams_group_heartbeat_response::{Status, TaskIds};
+use protocol::messages::{StreamsGroupHeartbeatRequest as Request, StreamsGroupHeartbeatResponse};
+use protocol::records::group::streams_group_member_metadata_value::{Endpoint, KeyValue};
+use protocol::{ErrorCode, Str};
+
+use super::group::{Part, StreamsGroup, Timeout};
+use super::reconcile::{CurrentAssignment, MemberState};
+use super::status::StatusCode;
+use super::target::CheckedTopics;
+use super::tasks;
+use super::topology::Topology;
+use super::validation::{check_fields, check_member, check_tasks, invalid};
+use crate::group::entry::Membership;
+use crate::group::groups::Groups;
+use crate::group::io::Response;
+use crate::group::journal::Edit;
+use crate::group::modern::Refusal;
+use crate::group::turn::GroupTurn;
+use crate::runtime::Caller;
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct StreamsHeartbeatReply {
+    pub response: StreamsGroupHeartbeatResponse,
+    /// The missing internal topics. The broker creates them with the rights of the member.
+    pub topics_to_create: Vec<CreatableTopic>,
+}
+
+impl StreamsHeartbeatReply {
+    pub(crate) fn refusal(error: ErrorCode, error_message: Option<Str>) -> Response {
+        let response = StreamsGroupHeartbeatResponse { error_code: error.code(), error_message, ..Default::default() };
+        Response::StreamsGroupHeartbeat(Box::new(StreamsHeartbeatReply { response, ..Default::default() }))
+    }
+}
+
+pub(crate) fn heartbeat(groups: &mut Groups, caller: &Caller, request: &Request, turn: &mut GroupTurn) {
+    let mut edit = Edit::default();
+    let outcome = check_fields(request)
+        .and_then(|()| find_or_create(groups, request, &mut edit))
+        .and_then(|group| group.heartbeat(caller, request, &mut edit, turn));
+    let response = match outcome {
+        Ok(reply) => Response::StreamsGroupHeartbeat(Box::new(reply)),
+        Err(refusal) => {
+            groups.revert(&request.group_id, std::mem::take(&mut edit));
+            StreamsHeartbeatReply::refusal(refusal.error, Some(refusal.message.into()))
+        }
+    };
+    groups.write_edit(&request.group_id, edit, Some((caller.token, response)), turn);
+}
+
+/// A join creates the group. It also replaces a classic group without members, and keeps that group's offsets.
+fn find_or_create<'a>(groups: &'a mut Groups, request: &Request, edit: &mut Edit) -> Result<&'a mut StreamsGroup, Refusal> {
+    let id = &request.group_id;
+    if request.member_epoch == 0 {
+        let group = groups.entry(id);
+        if matches!(group.membership, Membership::None | Membership::Classic(_)) && !group.has_members() {
+            group.replace_membership(id, Membership::Streams(Box::new(StreamsGroup::new(id))), edit);
+        }
+    }
+    let message = match groups.by_id.get_mut(id).map(|group| &mut group.membership) {
+        Some(Membership::Streams(group)) => return Ok(group),
+        Some(_) => format!("Group {id} is not a streams group."),
+        None if request.member_epoch < 0 => format!("Group {id} not found."),
+        None => format!("Streams group {id} not found."),
+    };
+    Err(Refusal::new(ErrorCode::GroupIdNotFound, message))
+}
+
+impl StreamsGroup {
+    fn heartbeat(&mut self, caller: &Caller, request: &Request, edit: &mut Edit, turn: &GroupTurn) -> Result<StreamsHeartbeatReply, Refusal> {
+        check_member(self, request, turn.config.streams.max_size)?;
+        let id = &request.member_id.detached();
+        let mut reply = StreamsHeartbeatReply::default();
+        reply.response.member_id = id.clone();
+        if request.member_epoch < 0 {
+            self.note_shutdown_request(request);
+            self.remove_member(id, edit);
+            reply.response.member_epoch = request.member_epoch;
+            return Ok(reply);
+        }
+        let topics = &self.check_topology(request, edit, turn)?;
+        if self.members.is_empty() {
+            self.on_first_member(turn);
+        }
+        self.note_shutdown_request(request);
+        self.restart_session(id, turn);
+        let has_member_changed = self.update_member(id, caller, request, edit);
+        self.update_epoch(has_member_changed, topics, edit, turn);
+        let delay = self.update_target(topics, edit, turn);
+        self.reconcile(request, &mut reply.response, edit, turn);
+
+        reply.response.heartbeat_interval_ms = turn.config.streams.of(&self.id).heartbeat_interval_ms;
+        reply.response.status = Some(self.statuses(id, delay, topics));
+        reply.response.endpoint_information_epoch = self.endpoints_epoch;
+        if request.endpoint_information_epoch != self.endpoints_epoch {
+            reply.response.partitions_by_user_endpoint = Some(self.endpoints(&topics.topology, turn.topics));
+        }
+        if let Err(not_ready) = &topics.layout {
+            reply.topics_to_create = not_ready.topics_to_create.clone();
+        }
+        Ok(reply)
+    }
+
+    /// Stores the topology of the first member. A later member must have the same topology, or one of an older epoch.
+    fn check_topology(&mut self, request: &Request, edit: &mut Edit, turn: &GroupTurn) -> Result<Arc<CheckedTopics>, Refusal> {
+        if let Some(offered) = request.topology.as_ref().map(Topology::from_request) {
+            match &self.topology {
+                Some(known) if offered.epoch < known.epoch || offered == **known => {}
+                Some(_) => return Err(invalid("Topology updates are not supported yet.")),
+                None => {
+                    offered.check().map_err(|reason| Refusal::new(ErrorCode::StreamsInvalidTopology, reason))?;
+                    self.change(Part::Topology(Some(Arc::new(offered))), edit);
+                }
+            }
+        }
+        // Only a damaged log has members without a topology. A fenced member joins again and brings its topology.
+        let no_topology = || Refusal::new(ErrorCode::FencedMemberEpoch, "The group has no topology. The member must rejoin.");
+        let topics = self.check_topics(turn.topics).ok_or_else(no_topology)?;
+        if let Ok(layout) = &topics.layout {
+            check_tasks(self, request, layout)?;
+        }
+        Ok(topics)
+    }
+
+    /// The application starts again, so an old request to shut down is over, and more members are likely to follow.
+    fn on_first_member(&mut self, turn: &GroupTurn) {
+        self.shutdown_requester = None;
+        let delay_ms = turn.config.streams.of(&self.id).initial_rebalance_delay_ms;
+        if delay_ms > 0 {
+            self.initial_delay_end_us.get_or_insert(turn.after_ms(delay_ms));
+        }
+    }
+
+    fn note_shutdown_request(&mut self, request: &Request) {
+        if request.shutdown_application {
+            self.shutdown_requester.get_or_insert_with(|| request.member_id.detached());
+        }
+    }
+
+    /// Returns whether the member is new or has changed. A field that the request leaves out keeps its value.
+    fn update_member(&mut self, id: &Str, caller: &Caller, request: &Request, edit: &mut Edit) -> bool {
+        let mut member = self.members.get(id).cloned().unwrap_or_default();
+        member.client_id = caller.client_id.clone();
+        member.client_host = caller.client_host.clone();
+        member.rack_id = request.rack_id.as_ref().map(Str::detached).or(member.rack_id);
+        member.process_id = request.process_id.as_ref().map_or(member.process_id, Str::detached);
+        member.topology_epoch = request.topology.as_ref().map_or(member.topology_epoch, |topology| topology.epoch);
+        if request.rebalance_timeout_ms != -1 {
+            member.rebalance_timeout_ms = request.rebalance_timeout_ms;
+        }
+        if let Some(endpoint) = &request.user_endpoint {
+            member.user_endpoint = Some(Endpoint { host: endpoint.host.detached(), port: endpoint.port });
+        }
+        if let Some(tags) = &request.client_tags {
+            let sorted: BTreeMap<Str, Str> = tags.iter().map(|tag| (tag.key.detached(), tag.value.detached())).collect();
+            member.client_tags = sorted.into_iter().map(|(key, value)| KeyValue { key, value }).collect();
+        }
+        let old = self.members.get(id);
+        if old == Some(&member) {
+            return false;
+        }
+        let has_new_endpoint = old.is_some_and(|old| old.user_endpoint != member.user_endpoint);
+        self.change(Part::Member(id.clone(), Some(member)), edit);
+        if has_new_endpoint {
+            self.outdate_endpoints(id);
+        }
+        true
+    }
+
+    /// Takes the member's next step towards its target, and puts its epoch and its tasks into the response.
+    fn reconcile(&mut self, request: &Request, response: &mut StreamsGroupHeartbeatResponse, edit: &mut Edit, turn: &GroupTurn) {
+        let id = &response.member_id;
+        let mut has_new_tasks = request.member_epoch == 0;
+        if let Some(next) = self.next_assignment(request) {
+            has_new_tasks |= self.assignments.get(id).is_none_or(|old| old.assigned != next.assigned);
+            let deadline = (next.state == MemberState::UnrevokedTasks).then(|| self.revocation_deadline(id, turn));
+            self.change(Part::Deadline((id.clone(), Timeout::Revocation), deadline), edit);
+            self.change(Part::Assignment(id.clone(), Some(next)), edit);
+        }
+        if has_new_tasks {
+            self.outdate_endpoints(id);
+        }
+        let Some(current) = self.assignments.get(id) else { return };
+        response.member_epoch = current.epoch;
+        if has_new_tasks || reports_other_tasks(request, current) {
+            let lists = tasks::to_lists(current.assigned.keys(), |subtopology_id, partitions| TaskIds { subtopology_id, partitions });
+            [response.active_tasks, response.standby_tasks, response.warmup_tasks] = lists.map(Some);
+        }
+    }
+
+    fn statuses(&self, id: &Str, delay: Option<Status>, topics: &CheckedTopics) -> Vec<Status> {
+        let epoch = topics.topology.epoch;
+        let stale = self.members.get(id).map(|member| member.topology_epoch).filter(|own| *own < epoch).map(|own| {
+            StatusCode::StaleTopology.with(format!("The member's topology epoch {own} is behind the group's topology epoch {epoch}."))
+        });
+        let not_ready = topics.layout.as_ref().err().map(|not_ready| not_ready.status.clone());
+        let shutdown = self.shutdown_requester.as_ref().map(|member| {
+            StatusCode::ShutdownApplication.with(format!(
+                "Streams group member {member} encountered a fatal error and requested a shutdown for the entire \
+                 application."
+            ))
+        });
+        [stale, delay, not_ready, shutdown].into_iter().flatten().collect()
+    }
+}
+
+/// Whether the member runs other tasks than it was given. The reply with its tasks may have been lost, and without a
+/// repetition no member would run them.
+fn reports_other_tasks(request: &Request, current: &CurrentAssignment) -> bool {
+    tasks::reported(request).is_some_and(|mut running| {
+        let assigned = running.try_fold(0, |count, task| current.assigned.contains_key(&task).then_some(count + 1));
+        assigned != Some(current.assigned.len())
+    })
+}

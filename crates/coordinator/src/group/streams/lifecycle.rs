@@ -1,0 +1,131 @@
+//! What happens to a streams group between heartbeats: members time out, offsets are committed and fetched, and the
+//! group is loaded, listed and deleted.
+
+use std::cmp::Ordering;
+use std::collections::BTreeSet;
+
+use platform::{Planted, is_planted};
+use protocol::{ErrorCode, Str};
+use types::Uuid;
+
+use super::group::{Part, StreamsGroup, Timeout};
+use super::reconcile::MemberState;
+use super::records;
+use super::tasks::{Role, Task};
+use crate::group::journal::Edit;
+use crate::group::modern::ModernGroup;
+use crate::group::offsets::Committer;
+use crate::group::turn::GroupTurn;
+use crate::runtime::WriteRecord;
+
+/// The most members that one write removes, so that their tombstones fit into a batch. The timer then fires again.
+const REMOVALS_MAX: usize = 5;
+
+impl ModernGroup for StreamsGroup {
+    fn type_name(&self) -> &'static str {
+        "streams"
+    }
+
+    fn state_name(&self) -> &'static str {
+        let target_epoch = self.target_metadata.assignment_epoch;
+        if self.members.is_empty() {
+            "Empty"
+        } else if !self.is_ready() {
+            "NotReady"
+        } else if target_epoch < self.metadata.epoch {
+            "Assigning"
+        } else if self.assignments.values().all(|current| current.has_reached(target_epoch)) {
+            "Stable"
+        } else {
+            "Reconciling"
+        }
+    }
+
+    fn member_count(&self) -> usize {
+        self.members.len()
+    }
+
+    fn is_subscribed_to(&self, topic: &str) -> bool {
+        !self.members.is_empty() && self.reader_of(topic).is_some()
+    }
+
+    fn append_tombstones(&self, records: &mut Vec<WriteRecord>) {
+        let members = self.stored_member_ids().into_iter().flat_map(|id| removal(&id));
+        records.extend(members.filter_map(|part| records::encode(&self.id, &part)));
+        records.extend(records::group_tombstones(&self.id));
+    }
+
+    //COMMIT
+
+    fn on_loaded(&mut self, turn: &GroupTurn) {
+        for id in self.stored_member_ids() {
+            self.restart_session(&id, turn);
+            if self.assignments.get(&id).is_some_and(|current| current.state == MemberState::UnrevokedTasks) {
+                let deadline = self.revocation_deadline(&id, turn);
+                self.apply(Part::Deadline((id, Timeout::Revocation), Some(deadline)));
+            }
+        }
+        // Members remember an endpoints epoch of the previous coordinator. Counting from 0 again could repeat it.
+        if self.members.values().any(|member| member.user_endpoint.is_some()) {
+            self.endpoints_epoch = turn.now.wall_ms as i32 & i32::MAX;
+        }
+    }
+
+    fn timer_us(&self) -> Option<u64> {
+        self.deadlines_by_time.first().map(|(at, _)| *at).into_iter().chain(self.initial_delay_end_us).min()
+    }
+
+    fn on_timer(&mut self, edit: &mut Edit, turn: &mut GroupTurn) {
+        for _ in 0..REMOVALS_MAX {
+            let Some((_, (id, _))) = self.deadlines_by_time.first().filter(|(at, _)| turn.is_due(*at)) else { break };
+            self.remove_member(&id.clone(), edit);
+        }
+        if self.initial_delay_end_us.take_if(|at| turn.is_due(*at)).is_some()
+            && !self.members.is_empty()
+            && let Some(topics) = self.check_topics(turn.topics)
+        {
+            // Internal topics are usually created during the delay. The first target can then use them.
+            self.update_epoch(false, &topics, edit, turn);
+            self.update_target(&topics, edit, turn);
+        }
+    }
+}
+
+impl StreamsGroup {
+    /// A heartbeat shows that the member is alive even if its write fails, so this change is never taken back.
+    pub(super) fn restart_session(&mut self, id: &Str, turn: &GroupTurn) {
+        let deadline = turn.after_ms(turn.config.streams.of(&self.id).session_timeout_ms);
+        self.apply(Part::Deadline((id.clone(), Timeout::Session), Some(deadline)));
+    }
+
+    pub(super) fn revocation_deadline(&self, id: &Str, turn: &GroupTurn) -> u64 {
+        turn.after_ms(self.members.get(id).map_or(0, |member| member.rebalance_timeout_ms))
+    }
+
+    pub(super) fn remove_member(&mut self, id: &Str, edit: &mut Edit) {
+        for timeout in [Timeout::Session, Timeout::Revocation] {
+            self.change(Part::Deadline((id.clone(), timeout), None), edit);
+        }
+        // A join whose write has failed leaves a session without a member.
+        if self.members.contains_key(id) || self.targets.contains_key(id) || self.assignments.contains_key(id) {
+            self.outdate_endpoints(id);
+            removal(id).into_iter().for_each(|part| self.change(part, edit));
+            self.begin_epoch(self.metadata.clone(), edit);
+        }
+    }
+
+    /// All member ids that have a record. In a damaged log, an assignment may have no member. It must expire too.
+    fn stored_member_ids(&self) -> BTreeSet<Str> {
+        self.members.keys().chain(self.targets.keys()).chain(self.assignments.keys()).cloned().collect()
+    }
+
+    /// The id of the subtopology that reads the topic.
+    fn reader_of(&self, topic: &str) -> Option<&Str> {
+        self.topology.as_ref()?.readers.get(topic)
+    }
+}
+
+/// The changes that remove a member. Kafka loads their tombstones only in this order.
+fn removal(id: &Str) -> [Part; 3] {
+    [Part::Assignment(id.clone(), None), Part::Target(id.clone(), None), Part::Member(id.clone(), None)]
+}

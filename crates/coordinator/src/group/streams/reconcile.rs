@@ -1,0 +1,89 @@
+//! Moves one member towards its target. The member first gives up the tasks that it must lose. It then enters the
+//! target's epoch, and gets each new task as soon as no other member is in the way. So no task is ever active twice.
+
+use platform::{Planted, is_planted};
+use protocol::Str;
+use protocol::messages::StreamsGroupHeartbeatRequest;
+
+use super::group::StreamsGroup;
+use super::tasks::{self, Assignment, HeldTasks, Role, Task};
+
+/// The numbers are those of the record.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum MemberState {
+    #[default]
+    Stable = 1,
+    /// The member must confirm that it has given up tasks.
+    UnrevokedTasks = 2,
+    /// The member waits for tasks that other members still have.
+    UnreleasedTasks = 3,
+}
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct CurrentAssignment {
+    pub epoch: i32,
+    pub previous_epoch: i32,
+    pub state: MemberState,
+    pub assigned: HeldTasks,
+    pub revoking: HeldTasks,
+}
+
+impl CurrentAssignment {
+    /// The tasks that the member may still be running.
+    pub fn held(&self) -> impl Iterator<Item = &(Role, Task)> {
+        self.assigned.keys().chain(self.revoking.keys())
+    }
+
+    pub fn has_reached(&self, target_epoch: i32) -> bool {
+        self.state == MemberState::Stable && self.epoch == target_epoch
+    }
+}
+
+impl StreamsGroup {
+    /// The member's next step towards its target. `None` if it cannot take one now.
+    pub(super) fn next_assignment(&self, request: &StreamsGroupHeartbeatRequest) -> Option<CurrentAssignment> {
+        let (no_assignment, no_target) = (CurrentAssignment::default(), Assignment::new());
+        let current = self.assignments.get(&request.member_id).unwrap_or(&no_assignment);
+        let target = self.targets.get(&request.member_id).unwrap_or(&no_target);
+        let target_epoch = self.target_metadata.assignment_epoch;
+        if current.has_reached(target_epoch) || may_run_any(request, &current.revoking) {
+            return None;
+        }
+        let previous_epoch = current.epoch;
+        let (mut assigned, revoking): (HeldTasks, HeldTasks) =
+            current.assigned.clone().into_iter().partition(|(task, _)| target.contains(task));
+        if may_run_any(request, &revoking) {
+            // A finished revocation raises the epoch, so that late commits for its tasks are refused.
+            let epoch = current.epoch.saturating_add(i32::from(current.state == MemberState::UnrevokedTasks));
+            let state = MemberState::UnrevokedTasks;
+            return Some(CurrentAssignment { epoch, previous_epoch, state, assigned, revoking });
+        }
+        let mut state = MemberState::Stable;
+        for wanted in target.iter().filter(|wanted| !current.assigned.contains_key(wanted)) {
+            if self.is_free_for(&request.member_id, wanted) {
+                assigned.insert(wanted.clone(), target_epoch);
+            } else {
+                state = MemberState::UnreleasedTasks;
+            }
+        }
+        let has_moved = (target_epoch, state, &assigned) != (current.epoch, current.state, &current.assigned);
+        let revoking = HeldTasks::new();
+        has_moved.then_some(CurrentAssignment { epoch: target_epoch, previous_epoch, state, assigned, revoking })
+    }
+
+    /// A task can be active on only one member. The members of one process cannot have the same task in any roles,
+    /// because they would lock the same state directory.
+    fn is_free_for(&self, member_id: &Str, (role, task): &(Role, Task)) -> bool {
+        let process_of = |id: &Str| self.members.get(id).map(|member| &member.process_id);
+        let is_exclusive = *role == Role::Active && !is_planted(Planted::TaskWithTwoOwners);
+        let mut others = self.holders.get(task).into_iter().flatten().filter(|(_, holder)| holder != member_id);
+        !others.any(|(held_as, holder)| {
+            (is_exclusive && *held_as == Role::Active) || process_of(holder) == process_of(member_id)
+        })
+    }
+}
+
+/// Whether the member may still run one of these tasks. A heartbeat without task lists confirms nothing.
+fn may_run_any(request: &StreamsGroupHeartbeatRequest, tasks: &HeldTasks) -> bool {
+    !tasks.is_empty() && tasks::reported(request).is_none_or(|mut running| running.any(|task| tasks.contains_key(&task)))
+}

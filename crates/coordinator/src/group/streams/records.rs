@@ -1,0 +1,170 @@
+//! Converts the parts of a streams group to Kafka's records in `__consumer_offsets`, and back.
+
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use protocol::records::group::streams_group_current_member_assignment_value::TaskIds as HeldTaskIds;
+use protocol::records::group::streams_group_target_assignment_member_value::TaskIds;
+use protocol::records::group::{
+    StreamsGroupCurrentMemberAssignmentValue as AssignmentValue, StreamsGroupMemberMetadataKey,
+    StreamsGroupMetadataKey, StreamsGroupTargetAssignmentMemberValue as TargetValue,
+};
+use protocol::{Message, Reader, Str};
+
+use super::group::{Part, StreamsGroup};
+use super::reconcile::{CurrentAssignment, MemberState};
+use super::tasks::{self, Assignment, HeldTasks, ROLES, Role};
+use super::topology::Topology;
+use crate::group::entry::Membership;
+use crate::group::groups::Groups;
+use crate::group::records::prefixed;
+use crate::group::replay::versioned;
+use crate::runtime::{ReplayError, WriteRecord};
+
+const METADATA: i16 = 17;
+const MEMBER: i16 = 19;
+const TARGET_METADATA: i16 = 20;
+const TARGET: i16 = 21;
+const ASSIGNMENT: i16 = 22;
+const TOPOLOGY: i16 = 23;
+pub(crate) const RECORD_TYPES: RangeInclusive<i16> = METADATA..=TOPOLOGY;
+
+/// The record of a part. `None` if the part is not stored.
+pub(super) fn encode(group: &Str, part: &Part) -> Option<WriteRecord> {
+    let (record_type, member, value) = match part {
+        Part::Metadata(metadata) => (METADATA, None, Some(value(metadata))),
+        Part::TargetMetadata(metadata) => (TARGET_METADATA, None, Some(value(metadata))),
+        Part::Topology(new) => (TOPOLOGY, None, new.as_ref().map(|topology| value(&topology.to_record()))),
+        Part::Member(id, member) => (MEMBER, Some(id), member.as_ref().map(value)),
+        Part::Target(id, target) => (TARGET, Some(id), target.as_ref().map(encode_target)),
+        Part::Assignment(id, current) => (ASSIGNMENT, Some(id), current.as_ref().map(encode_assignment)),
+        Part::Deadline(..) => return None,
+    };
+    Some(WriteRecord { key: key(record_type, group, member), value })
+}
+
+/// The tombstones of a group without members, in the order in which Kafka writes them.
+pub(super) fn group_tombstones(group: &Str) -> [WriteRecord; 3] {
+    [TARGET_METADATA, METADATA, TOPOLOGY].map(|record_type| WriteRecord { key: key(record_type, group, None), value: None })
+}
+
+/// Replays one record. `key` stands behind the record type. Compaction may have removed earlier records of the group, so
+/// every value creates the group, and a tombstone without a group is ignored.
+pub(crate) fn replay(groups: &mut Groups, record_type: i16, key: &mut Reader, value: Option<&Bytes>) -> Result<(), ReplayError> {
+    let id = key.string();
+    let member = if matches!(record_type, MEMBER | TARGET | ASSIGNMENT) { key.string() } else { Str::default() };
+    key.check()?;
+    let Some(part) = decode(record_type, member.detached(), value)? else { return Ok(()) };
+    if value.is_some() && !matches!(groups.entry(&id).membership, Membership::Streams(_)) {
+        groups.entry(&id).membership = Membership::Streams(Box::new(StreamsGroup::new(&id)));
+    }
+    if let Some(entry) = groups.by_id.get_mut(&id)
+        && let Membership::Streams(group) = &mut entry.membership
+    {
+        group.apply(part);
+        if record_type == METADATA && value.is_none() {
+            entry.membership = Membership::None;
+            groups.remove_if_unused(&id);
+        }
+    }
+    Ok(())
+}
+
+fn decode(record_type: i16, member: Str, value: Option<&Bytes>) -> Result<Option<Part>, ReplayError> {
+    Ok(Some(match record_type {
+        METADATA => Part::Metadata(decode_value(value)?.unwrap_or_default()),
+        TARGET_METADATA => Part::TargetMetadata(decode_value(value)?.unwrap_or_default()),
+        TOPOLOGY => Part::Topology(decode_value(value)?.map(Topology::new).map(Arc::new)),
+        MEMBER => Part::Member(member, decode_value(value)?),
+        TARGET => Part::Target(member, decode_value(value)?.map(decode_target)),
+        ASSIGNMENT => Part::Assignment(member, decode_value(value)?.map(decode_assignment)),
+        _ => return Ok(None),
+    }))
+}
+
+/// Decodes a copy of the value, so that its strings do not keep the buffer of the log alive.
+fn decode_value<M: Message>(value: Option<&Bytes>) -> Result<Option<M>, ReplayError> {
+    value.map(|value| versioned(&Bytes::copy_from_slice(value))).transpose()
+}
+
+/// All keys of a group have the same fields, and so have all keys of a member.
+fn key(record_type: i16, group: &Str, member: Option<&Str>) -> Bytes {
+    let group_id = group.clone();
+    match member.cloned() {
+        Some(member_id) => prefixed(record_type, &StreamsGroupMemberMetadataKey { group_id, member_id }, 0),
+        None => prefixed(record_type, &StreamsGroupMetadataKey { group_id }, 0),
+    }
+}
+
+fn value(message: &impl Message) -> Bytes {
+    prefixed(0, message, 0)
+}
+
+fn encode_target(target: &Assignment) -> Bytes {
+    let [active_tasks, standby_tasks, warmup_tasks] =
+        tasks::to_lists(target, |subtopology_id, partitions| TaskIds { subtopology_id, partitions });
+    value(&TargetValue { active_tasks, standby_tasks, warmup_tasks })
+}
+
+fn decode_target(value: TargetValue) -> Assignment {
+    let mut target = Assignment::new();
+    for (role, list) in ROLES.into_iter().zip([value.active_tasks, value.standby_tasks, value.warmup_tasks]) {
+        for entry in list {
+            target.extend(tasks::of_entry(role, entry.subtopology_id, &entry.partitions));
+        }
+    }
+    target
+}
+
+fn encode_assignment(current: &CurrentAssignment) -> Bytes {
+    let [active_tasks, standby_tasks, warmup_tasks] = encode_held(&current.assigned);
+    let [active_tasks_pending_revocation, standby_tasks_pending_revocation, warmup_tasks_pending_revocation] =
+        encode_held(&current.revoking);
+    value(&AssignmentValue {
+        member_epoch: current.epoch,
+        previous_member_epoch: current.previous_epoch,
+        state: current.state as i8,
+        active_tasks,
+        standby_tasks,
+        warmup_tasks,
+        active_tasks_pending_revocation,
+        standby_tasks_pending_revocation,
+        warmup_tasks_pending_revocation,
+    })
+}
+
+fn decode_assignment(value: AssignmentValue) -> CurrentAssignment {
+    let epoch = value.member_epoch;
+    let assigned = decode_held([value.active_tasks, value.standby_tasks, value.warmup_tasks], epoch);
+    let revoking = [value.active_tasks_pending_revocation, value.standby_tasks_pending_revocation, value.warmup_tasks_pending_revocation];
+    let revoking = decode_held(revoking, epoch);
+    // A state of a later release counts as unfinished, so the member's next heartbeat computes its step again.
+    let state = match value.state {
+        _ if !revoking.is_empty() => MemberState::UnrevokedTasks,
+        state if state == MemberState::Stable as i8 => MemberState::Stable,
+        _ => MemberState::UnreleasedTasks,
+    };
+    CurrentAssignment { epoch, previous_epoch: value.previous_member_epoch, state, assigned, revoking }
+}
+
+/// Only active tasks are stored with their epochs, because only they commit offsets.
+fn encode_held(held: &HeldTasks) -> [Vec<HeldTaskIds>; 3] {
+    let mut lists = tasks::to_lists(held.keys(), |subtopology_id, partitions| HeldTaskIds { subtopology_id, partitions, assignment_epochs: None });
+    for entry in &mut lists[Role::Active as usize] {
+        let tasks = tasks::of_entry(Role::Active, entry.subtopology_id.clone(), &entry.partitions);
+        entry.assignment_epochs = Some(tasks.map(|task| held[&task]).collect());
+    }
+    lists
+}
+
+fn decode_held(lists: [Vec<HeldTaskIds>; 3], member_epoch: i32) -> HeldTasks {
+    let mut held = HeldTasks::new();
+    for (role, list) in ROLES.into_iter().zip(lists) {
+        for entry in list {
+            let epochs = entry.assignment_epochs.into_iter().flatten().chain(std::iter::repeat(member_epoch));
+            held.extend(tasks::of_entry(role, entry.subtopology_id, &entry.partitions).zip(epochs));
+        }
+    }
+    held
+}

@@ -1,0 +1,98 @@
+//! The checks of a heartbeat, with Kafka's errors and texts.
+
+use protocol::messages::StreamsGroupHeartbeatRequest as Request;
+use protocol::{ErrorCode, Str};
+
+use super::group::StreamsGroup;
+use super::layout::Layout;
+use super::tasks;
+use crate::group::modern::Refusal;
+use crate::group::records::STRING_MAX;
+
+/// The member epoch with which a static member leaves for a while.
+const STATIC_LEAVE_EPOCH: i32 = -2;
+
+pub(super) fn invalid(message: impl Into<String>) -> Refusal {
+    Refusal::new(ErrorCode::InvalidRequest, message.into())
+}
+
+/// Checks the fields of a heartbeat without looking at its group.
+pub(super) fn check_fields(request: &Request) -> Result<(), Refusal> {
+    let epoch = request.member_epoch;
+    let is_join = epoch == 0;
+    let is_blank = |text: &Str| text.trim().is_empty();
+    let lists = [&request.active_tasks, &request.standby_tasks, &request.warmup_tasks];
+    let lengths @ [active, standby, warmup] = lists.map(|list| list.as_ref().map(Vec::len));
+    let mut subtopologies = request.topology.iter().flat_map(|topology| &topology.subtopologies);
+    let has_regex = subtopologies.any(|one| !one.source_topic_regex.is_empty());
+    let faults = [
+        (request.instance_id.is_some(), "Static membership is not yet supported."),
+        (request.task_offsets.is_some(), "TaskOffsets are not supported yet."),
+        (request.task_end_offsets.is_some(), "TaskEndOffsets are not supported yet."),
+        (warmup.is_some_and(|length| length > 0), "WarmupTasks are not supported yet."),
+        (has_regex, "Regular expressions for source topics are not supported yet."),
+        (is_blank(&request.member_id), "MemberId can't be empty."),
+        (is_blank(&request.group_id), "GroupId can't be empty."),
+        (request.rack_id.as_ref().is_some_and(is_blank), "RackId can't be empty."),
+        (request.group_id.len().max(request.member_id.len()) > STRING_MAX, "GroupId or MemberId is too long."),
+        (is_join && request.rebalance_timeout_ms == -1, "RebalanceTimeoutMs must be provided in first request."),
+        (is_join && active != Some(0), "ActiveTasks must be empty when (re-)joining."),
+        (is_join && standby != Some(0), "StandbyTasks must be empty when (re-)joining."),
+        (is_join && warmup != Some(0), "WarmupTasks must be empty when (re-)joining."),
+        (is_join && request.topology.is_none(), "Topology must be non-null when (re-)joining."),
+        (epoch == STATIC_LEAVE_EPOCH, "InstanceId can't be null."),
+        (lengths.contains(&None) && lengths != [None; 3], "If one task-type is non-null, all must be non-null."),
+        (!is_join && request.topology.is_some(), "Topology can only be provided when (re-)joining."),
+    ];
+    if epoch < STATIC_LEAVE_EPOCH {
+        return Err(invalid(format!("MemberEpoch is {epoch}, but must be greater than or equal to -2.")));
+    }
+    faults.into_iter().find(|(is_found, _)| *is_found).map_or(Ok(()), |(_, message)| Err(invalid(message)))
+}
+
+/// Checks that the tasks which the member reports exist. A task that the member was given is always accepted, because a
+/// topic may have been created again with fewer partitions since.
+pub(super) fn check_tasks(group: &StreamsGroup, request: &Request, layout: &Layout) -> Result<(), Refusal> {
+    for (_, task) in tasks::reported(request).into_iter().flatten() {
+        let (id, partition) = (&task.subtopology, task.partition);
+        let Some(count) = layout.get(id).map(|tasks| tasks.count) else {
+            return Err(invalid(format!("Subtopology {id} does not exist in the topology.")));
+        };
+        if !(0..count).contains(&partition) && !group.holders.contains_key(&task) {
+            return Err(invalid(format!(
+                "Task {partition} for subtopology {id} is invalid. Number of tasks for this subtopology: {count}"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Checks that a new member has room in the group, and that any other member is known and has the right epoch.
+pub(super) fn check_member(group: &StreamsGroup, request: &Request, max_size: usize) -> Result<(), Refusal> {
+    let (id, received) = (&request.member_id, request.member_epoch);
+    if !group.members.contains_key(id) {
+        if received != 0 {
+            let message = format!("Member {id} is not a member of group {}.", group.id);
+            return Err(Refusal::new(ErrorCode::UnknownMemberId, message));
+        }
+        if group.members.len() >= max_size {
+            let message = format!("The streams group has reached its maximum capacity of {max_size} members.");
+            return Err(Refusal::new(ErrorCode::GroupMaxSizeReached, message));
+        }
+    }
+    let Some(current) = group.assignments.get(id).filter(|current| received > 0 && received != current.epoch) else {
+        return Ok(());
+    };
+    // The reply with the new epoch may have been lost. That is harmless if the member runs only tasks that it may keep.
+    if received == current.previous_epoch
+        && tasks::reported(request).is_some_and(|mut running| running.all(|task| current.assigned.contains_key(&task)))
+    {
+        return Ok(());
+    }
+    let (known, relation) = (current.epoch, if received > current.epoch { "greater" } else { "smaller" });
+    let message = format!(
+        "The streams group member has a {relation} member epoch ({received}) than the one known by the group \
+         coordinator ({known}). The member must abandon all its partitions and rejoin."
+    );
+    Err(Refusal::new(ErrorCode::FencedMemberEpoch, message))
+}
