@@ -23,6 +23,10 @@ pub enum Planted {
     HorizonIgnored,
     /// The state of producers is lost at a restart.
     ProducersForgotten,
+    /// A shard does not tell the other shards how much of a quota its clients have used.
+    QuotaUsageNotShared,
+    /// A connection is muted for as many seconds as its throttle time has milliseconds.
+    MutedTooLong,
     /// A fetch response has a high watermark one past the log end offset.
     HighWatermarkPastEnd,
     /// An offset commit is answered as soon as it is decided, but its records are never written.
@@ -183,6 +187,12 @@ pub enum Planted {
     GapForgottenInMove,
     /// The high watermark does not wait for a replica that is about to join the in-sync set.
     JoiningNotAwaited,
+    /// A member of a consumer group gets a partition that another member has not given up yet.
+    HeldPartitionAssigned,
+    /// A consumer group accepts a commit with an old member epoch for a partition that the member has lost.
+    StaleEpochCommitted,
+    /// A classic group that becomes a consumer group forgets which partitions its members hold.
+    UpgradeLosesAssignment,
 }
 
 impl Planted {
