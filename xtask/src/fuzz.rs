@@ -18,6 +18,7 @@ const TARGETS: &[(&str, &[&str])] = &[
     ("storage", &["--test", "fuzz"]),
     ("metadata", &["--test", "fuzz"]),
     ("coordinator", &["--test", "fuzz", "--test", "transaction_fuzz", "--test", "transaction_random"]),
+    ("coordinator", &["--test", "streams"]),
     ("broker", &["--test", "fuzz"]),
     ("quorum", &["--test", "fuzz"]),
     ("server", &["--test", "fuzz"]),

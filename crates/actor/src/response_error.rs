@@ -86,6 +86,8 @@ fn group(response: &Response) -> Option<i16> {
         Response::LeaveGroup(answer) => {
             top_level_or_first(answer.error_code, answer.members.iter().map(|member| member.error_code))
         }
+        Response::StreamsGroupHeartbeat(answer) => answer.error_code,
+        Response::StreamsGroupDescribe(answer) => first(answer.groups.iter().map(|group| group.error_code)),
         Response::ConsumerGroupHeartbeat(answer) => answer.error_code,
         Response::ConsumerGroupDescribe(answer) => first(answer.groups.iter().map(|group| group.error_code)),
         Response::ListGroups(answer) => answer.error_code,

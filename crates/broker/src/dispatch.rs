@@ -72,6 +72,8 @@ const SERVED: ServedApis = ServedApis::new(
         ApiKey::DescribeTopicPartitions,
         ApiKey::AddRaftVoter,
         ApiKey::RemoveRaftVoter,
+        ApiKey::StreamsGroupHeartbeat,
+        ApiKey::StreamsGroupDescribe,
     ],
 );
 
@@ -133,6 +135,12 @@ pub(crate) fn dispatch(shard: &mut Shard, turn: &mut Turn, call: Call, request: 
         }
         Request::ConsumerGroupDescribe(request) => {
             handlers::consumer_groups::describe(shard, turn, call, request)
+        }
+        Request::StreamsGroupHeartbeat(request) => {
+            handlers::streams_groups::heartbeat(shard, turn, call, request)
+        }
+        Request::StreamsGroupDescribe(request) => {
+            handlers::streams_groups::describe(shard, turn, call, request)
         }
         Request::ListGroups(request) => handlers::groups::list(shard, turn, call, request),
         Request::DescribeGroups(request) => handlers::groups::describe(shard, turn, call, request),

@@ -18,6 +18,12 @@ fn run_command(line: &str, driver: &mut Driver, aliases: &mut Aliases) -> Vec<St
     let words = Words(words.collect());
     match name {
         "config" => configure(&words, driver),
+        "streams-config" => configure_streams(&words, driver),
+        "topic" => {
+            for (topic, _) in words.0.iter().filter_map(|word| word.split_once('=')) {
+                driver.set_topic(topic, words.number(topic, 1));
+            }
+        }
         "hold" => driver.hold = true,
         "release" => {
             driver.hold = false;
@@ -59,6 +65,14 @@ fn configure(words: &Words, driver: &mut Driver) {
     config.write_timeout_ms = words.number("write_timeout", config.write_timeout_ms);
     config.offset_metadata_max = words.number("metadata", config.offset_metadata_max);
     config.offsets_retention_ms = words.number("retention", config.offsets_retention_ms);
+}
+
+fn configure_streams(words: &Words, driver: &mut Driver) {
+    let coordinator::group::ProtocolConfig { max_size, defaults, .. } = &mut driver.config.streams;
+    *max_size = words.number("max_size", *max_size);
+    defaults.initial_rebalance_delay_ms = words.number("delay", defaults.initial_rebalance_delay_ms);
+    defaults.assignment_interval_ms = words.number("interval", defaults.assignment_interval_ms);
+    defaults.standby_replicas = words.number("standbys", defaults.standby_replicas);
 }
 
 #[test]

@@ -62,9 +62,11 @@ impl World {
 
     /// While the driver holds writes back, the write of the heartbeat fails.
     fn send(&mut self, request: StreamsGroupHeartbeatRequest) -> StreamsHeartbeatReply {
-        self.driver.command(0, "c", Command::StreamsGroupHeartbeat(request));
+        self.driver.command(0, "c", Command::StreamsGroupHeartbeat(Box::new(request)));
         self.driver.fail(ErrorCode::NotEnoughReplicas);
-        let Response::StreamsGroupHeartbeat(reply) = self.driver.only_reply() else { panic!("another reply") };
+        let Response::StreamsGroupHeartbeat(reply) = self.driver.only_reply() else {
+            panic!("another reply")
+        };
         *reply
     }
 
@@ -80,7 +82,11 @@ impl World {
         member.epoch = response.member_epoch;
         if let (Some(active), Some(standby)) = (response.active_tasks, response.standby_tasks) {
             member.given = [active, standby].map(|list| streams_text::task_names(&list));
-            member.running.iter_mut().zip(member.given.clone()).for_each(|(running, new)| running.extend(new));
+            member
+                .running
+                .iter_mut()
+                .zip(member.given.clone())
+                .for_each(|(running, new)| running.extend(new));
         }
     }
 
@@ -91,7 +97,9 @@ impl World {
     fn describe(&mut self) -> DescribedGroup {
         let request = StreamsGroupDescribeRequest { group_ids: vec!["g".into()], ..Default::default() };
         self.driver.command(0, "c", Command::StreamsGroupDescribe(request));
-        let Response::StreamsGroupDescribe(mut reply) = self.driver.only_reply() else { panic!("another reply") };
+        let Response::StreamsGroupDescribe(mut reply) = self.driver.only_reply() else {
+            panic!("another reply")
+        };
         reply.groups.remove(0)
     }
 
@@ -167,7 +175,8 @@ fn records(log: Vec<Entry>) -> impl Iterator<Item = ReplayRecord> {
 
 /// Keeps only the last record of each key, as the cleaner does.
 fn compact(log: &mut Vec<Entry>) {
-    let by_key: BTreeMap<_, _> = records(std::mem::take(log)).enumerate().map(|one| (one.1.key.clone(), one)).collect();
+    let by_key: BTreeMap<_, _> =
+        records(std::mem::take(log)).enumerate().map(|one| (one.1.key.clone(), one)).collect();
     log.extend(BTreeMap::from_iter(by_key.into_values()).into_values().map(Entry::Record));
 }
 
@@ -195,7 +204,10 @@ fn damaged_heartbeats_are_answered_and_write_records_that_load() {
             let (reply, peak) = peak_of(|| world.send(request));
             assert!(peak < 1 << 20, "{peak} bytes");
             world.members[0].epoch = reply.response.member_epoch;
-            reply.topics_to_create.iter().for_each(|topic| world.driver.set_topic(&topic.name, STATEFUL as i32));
+            reply
+                .topics_to_create
+                .iter()
+                .for_each(|topic| world.driver.set_topic(&topic.name, STATEFUL as i32));
             world.driver.advance(random.below(5_000));
         }
         world.check_unchanged_by(|world| world.driver.reload());

@@ -45,6 +45,9 @@ fn check_tasks(server: &str, instances: usize) -> Result<()> {
         active.len() == 2 * PARTITIONS / instances && with_state == PARTITIONS
     };
     let state = &groups[0]["state"];
-    ensure!(state == "Stable" && processes.len() == instances && processes.values().all(fits), "the group is {state} with the tasks {processes:?}");
+    ensure!(
+        state == "Stable" && processes.len() == instances && processes.values().all(fits),
+        "the group is {state} with the tasks {processes:?}"
+    );
     Ok(())
 }

@@ -216,3 +216,60 @@ fn transactions_need_their_id_and_their_group() {
         ErrorCode::ClusterAuthorizationFailed,
     );
 }
+
+/// A join of group `s`, whose topology reads `source` and has the changelog `log`.
+fn streams_join(source: &str) -> StreamsGroupHeartbeatRequest {
+    use protocol::messages::streams_group_heartbeat_request::{Subtopology, TopicInfo, Topology};
+    let subtopology = Subtopology {
+        source_topics: vec![source.into()],
+        state_changelog_topics: vec![TopicInfo { name: "log".into(), ..Default::default() }],
+        ..Default::default()
+    };
+    StreamsGroupHeartbeatRequest {
+        group_id: "s".into(),
+        member_id: "m".into(),
+        rebalance_timeout_ms: 1_000,
+        topology: Some(Topology { epoch: 0, subtopologies: vec![subtopology] }),
+        active_tasks: Some(Vec::new()),
+        standby_tasks: Some(Vec::new()),
+        warmup_tasks: Some(Vec::new()),
+        ..Default::default()
+    }
+}
+
+#[test]
+fn streams_groups_need_their_feature_their_group_and_their_topics() {
+    use ErrorCode::{GroupAuthorizationFailed, TopicAuthorizationFailed};
+    use Operation::{Create, Describe, Read};
+    use protocol::records::metadata::{FeatureLevelRecord, MetadataRecord};
+    let (client, group, log) = (&mut client(), Resource::Group("s"), Resource::Topic("log"));
+    check(client, &[], 0, streams_join("t"), ErrorCode::UnsupportedVersion);
+    let feature = FeatureLevelRecord { name: "streams.version".into(), feature_level: 1 };
+    client.0.commit(vec![MetadataRecord::FeatureLevel(feature)]);
+    check(client, &[], 0, streams_join("__consumer_offsets"), ErrorCode::StreamsInvalidTopology);
+    check(client, &[], 0, streams_join("a b"), ErrorCode::StreamsInvalidTopology);
+    check(client, &[(Read, group)], 0, streams_join("t"), GroupAuthorizationFailed);
+    check(client, &[(Describe, log)], 0, streams_join("t"), TopicAuthorizationFailed);
+
+    let mut missing_topics = |refused: &[Refused]| {
+        REFUSED.set(refused.to_vec());
+        let Response::StreamsGroupHeartbeat(response) = client.0.call(client.1, 0, streams_join("t")) else {
+            panic!()
+        };
+        response
+            .status
+            .unwrap()
+            .into_iter()
+            .find(|status| status.status_code == 3)
+            .map(|status| status.status_detail)
+    };
+    let refusal = missing_topics(&[(Create, Resource::Cluster), (Create, log)]).unwrap();
+    assert_eq!(refusal, "Internal topics are missing: log; Unauthorized to CREATE on topics log.");
+    assert_eq!(missing_topics(&[(Create, Resource::Cluster)]).unwrap(), "Internal topics are missing: log");
+    assert_eq!(missing_topics(&[]), None);
+
+    let describe = || StreamsGroupDescribeRequest { group_ids: vec!["s".into()], ..Default::default() };
+    check(client, &[(Read, group)], 0, describe(), ErrorCode::None);
+    check(client, &[(Describe, group)], 0, describe(), GroupAuthorizationFailed);
+    check(client, &[(Describe, log)], 0, describe(), TopicAuthorizationFailed);
+}

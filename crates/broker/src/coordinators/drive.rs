@@ -72,10 +72,11 @@ impl Shard {
         loop {
             let Effects { writes, replies, messages } = std::mem::take(&mut effects);
             messages.into_iter().for_each(|message| C::send(self, turn, slot, message));
-            for (token, reply) in replies {
+            for (token, mut reply) in replies {
                 if let Some(Waiting { origin, options }) =
                     C::set(&mut self.coordinators).waiting.remove(&token)
                 {
+                    C::on_reply(self, turn, &mut reply, &options);
                     self.answer_origin(turn, origin, C::response(reply, options));
                 }
             }

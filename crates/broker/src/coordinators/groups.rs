@@ -19,7 +19,7 @@ use records::{Codec, Compression};
 use types::{ProducerEpoch, ProducerId, TopicIdPartition, Uuid};
 
 use super::partition::CoordinatorSet;
-use super::{Coordinators, HostedCoordinator};
+use super::{Coordinators, HostedCoordinator, streams_topics};
 use crate::authorizer::{authorize, is_configured};
 use crate::partitions::Slot;
 use crate::shard::{Origin, Shard, Turn};
@@ -50,6 +50,8 @@ pub(crate) enum GroupReplyOptions {
     Unchanged,
     /// Requests that describe groups: adds the operations on each group that the principal may do.
     AuthorizedOperations(Arc<str>),
+    /// StreamsGroupHeartbeat: creates missing internal topics in the name of this client.
+    CreatesTopics(Box<RequestContext>),
     /// OffsetFetch: hides the offsets of topics that the principal may not describe.
     DescribedTopics {
         principal: Arc<str>,
@@ -66,6 +68,10 @@ impl GroupReplyOptions {
             Request::ConsumerGroupDescribe(request) if request.include_authorized_operations => {
                 GroupReplyOptions::AuthorizedOperations(context.principal.clone())
             }
+            Request::StreamsGroupDescribe(request) if request.include_authorized_operations => {
+                GroupReplyOptions::AuthorizedOperations(context.principal.clone())
+            }
+            Request::StreamsGroupHeartbeat(_) => GroupReplyOptions::CreatesTopics(Box::new(context.clone())),
             Request::OffsetFetch(request) if is_configured() => GroupReplyOptions::DescribedTopics {
                 principal: context.principal.clone(),
                 fetches_all: match request.groups.first() {
@@ -93,23 +99,19 @@ impl HostedCoordinator for GroupCoordinator {
         match message {}
     }
 
+    fn on_reply(shard: &mut Shard, turn: &mut Turn, reply: &mut GroupResponse, options: &GroupReplyOptions) {
+        if let (GroupResponse::StreamsGroupHeartbeat(reply), GroupReplyOptions::CreatesTopics(context)) =
+            (reply, options)
+        {
+            streams_topics::create_missing(shard, turn, context, reply);
+        }
+    }
+
     fn response(reply: GroupResponse, options: GroupReplyOptions) -> Response {
         let mut response = response(reply);
         match (&mut response, options) {
-            (Response::DescribeGroups(response), GroupReplyOptions::AuthorizedOperations(principal)) => {
-                for group in response.groups.iter_mut().filter(|group| group.error_code == 0) {
-                    let resource = Resource::Group(&group.group_id);
-                    group.authorized_operations = authorized_operations(&principal, resource);
-                }
-            }
-            (
-                Response::ConsumerGroupDescribe(response),
-                GroupReplyOptions::AuthorizedOperations(principal),
-            ) => {
-                for group in response.groups.iter_mut().filter(|group| group.error_code == 0) {
-                    group.authorized_operations =
-                        authorized_operations(&principal, Resource::Group(&group.group_id));
-                }
+            (response, GroupReplyOptions::AuthorizedOperations(principal)) => {
+                add_authorized_operations(response, &principal)
             }
             (
                 Response::OffsetFetch(response),
@@ -172,6 +174,24 @@ impl Shard {
     }
 }
 
+fn add_authorized_operations(response: &mut Response, principal: &str) {
+    // The three responses have different types with the same fields.
+    macro_rules! add_to {
+        ($response:expr) => {
+            for group in $response.groups.iter_mut().filter(|group| group.error_code == 0) {
+                group.authorized_operations =
+                    authorized_operations(principal, Resource::Group(&group.group_id));
+            }
+        };
+    }
+    match response {
+        Response::DescribeGroups(response) => add_to!(response),
+        Response::ConsumerGroupDescribe(response) => add_to!(response),
+        Response::StreamsGroupDescribe(response) => add_to!(response),
+        _ => {}
+    }
+}
+
 /// Hides the offsets of topics that the principal may not describe. If the request asks for all offsets of a group,
 /// these topics are left out of the response. If the request names them, they get an error.
 fn hide_offsets(response: &mut OffsetFetchResponse, principal: &str, fetches_all: bool) {
@@ -224,6 +244,8 @@ fn command(request: Request) -> Option<Command> {
         Request::ListGroups(request) => Command::ListGroups(request),
         Request::DescribeGroups(request) => Command::DescribeGroups(request),
         Request::DeleteGroups(request) => Command::DeleteGroups(request),
+        Request::StreamsGroupHeartbeat(request) => Command::StreamsGroupHeartbeat(Box::new(request)),
+        Request::StreamsGroupDescribe(request) => Command::StreamsGroupDescribe(request),
         Request::ConsumerGroupHeartbeat(request) => Command::ConsumerGroupHeartbeat(request),
         Request::ConsumerGroupDescribe(request) => Command::ConsumerGroupDescribe(request),
         _ => return None,
@@ -243,6 +265,8 @@ fn response(reply: GroupResponse) -> Response {
         GroupResponse::ListGroups(reply) => Response::ListGroups(reply),
         GroupResponse::DescribeGroups(reply) => Response::DescribeGroups(reply),
         GroupResponse::DeleteGroups(reply) => Response::DeleteGroups(reply),
+        GroupResponse::StreamsGroupHeartbeat(reply) => Response::StreamsGroupHeartbeat(reply.response),
+        GroupResponse::StreamsGroupDescribe(reply) => Response::StreamsGroupDescribe(reply),
         GroupResponse::ConsumerGroupHeartbeat(reply) => Response::ConsumerGroupHeartbeat(reply),
         GroupResponse::ConsumerGroupDescribe(reply) => Response::ConsumerGroupDescribe(reply),
     }

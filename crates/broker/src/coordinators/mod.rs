@@ -7,6 +7,7 @@ mod group_configs;
 mod groups;
 mod load;
 mod partition;
+mod streams_topics;
 mod transactions;
 
 pub(crate) use groups::refuse_group_request;
@@ -35,6 +36,7 @@ use partition::CoordinatorSet;
 /// All coordinators of a shard, by kind.
 pub(crate) struct Coordinators {
     pub groups: CoordinatorSet<GroupCoordinator>,
+    pub streams_topics: streams_topics::CreationAttempts,
     pub transactions: CoordinatorSet<TransactionCoordinator>,
 }
 
@@ -43,6 +45,7 @@ impl Coordinators {
         let settings = &node.settings;
         Coordinators {
             groups: CoordinatorSet::new(groups::config(settings), groups::compression(settings)),
+            streams_topics: Default::default(),
             transactions: CoordinatorSet::new(transactions::config(settings), Compression::NONE),
         }
     }
@@ -72,6 +75,9 @@ pub(crate) trait HostedCoordinator: Coordinator<Config: 'static> {
     const MAY_LOAD_UNCOMMITTED: bool;
 
     fn set(coordinators: &mut Coordinators) -> &mut CoordinatorSet<Self>;
+
+    /// Does the work that a reply asks of the broker, before the reply is sent.
+    fn on_reply(_: &mut Shard, _: &mut Turn, _: &mut Self::Response, _: &Self::ReplyOptions) {}
 
     fn response(reply: Self::Response, options: Self::ReplyOptions) -> Response;
 

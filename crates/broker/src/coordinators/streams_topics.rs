@@ -47,7 +47,12 @@ impl CreationAttempts {
     }
 }
 
-pub(super) fn create_missing(shard: &mut Shard, turn: &mut Turn, context: &RequestContext, reply: &mut StreamsHeartbeatReply) {
+pub(super) fn create_missing(
+    shard: &mut Shard,
+    turn: &mut Turn,
+    context: &RequestContext,
+    reply: &mut StreamsHeartbeatReply,
+) {
     let mut topics = std::mem::take(&mut reply.topics_to_create);
     if topics.is_empty() {
         return;
@@ -61,11 +66,15 @@ pub(super) fn create_missing(shard: &mut Shard, turn: &mut Turn, context: &Reque
     }
     let now_us = turn.now.monotonic_us;
     attempts.0.retain(|_, attempt| attempt.retry_at_us > now_us);
-    topics.retain(|topic| !attempts.0.contains_key(&topic.name) && !shard.requests.creating_topics.contains(&topic.name));
+    topics.retain(|topic| {
+        !attempts.0.contains_key(&topic.name) && !shard.requests.creating_topics.contains(&topic.name)
+    });
     topics.truncate(shard.node.limits.auto_created_topics);
     // Within two heartbeat intervals, every member gets to see a failure.
     let retry_at_us = now_us + 2 * 1000 * u64::from(reply.response.heartbeat_interval_ms.unsigned_abs());
-    attempts.0.extend(topics.iter().map(|topic| (topic.name.clone(), Attempt { retry_at_us, failure: None })));
+    attempts
+        .0
+        .extend(topics.iter().map(|topic| (topic.name.clone(), Attempt { retry_at_us, failure: None })));
     topic_creation::ask_controller(shard, turn, context.clone(), topics);
 }
 
@@ -74,13 +83,16 @@ fn refuse_unauthorized(principal: &str, topics: &[CreatableTopic]) -> Option<Str
         return None;
     }
     let names = topics.iter().map(|topic| topic.name.as_str());
-    let refused: Vec<&str> = names.filter(|name| !authorize(principal, Operation::Create, Resource::Topic(name))).collect();
+    let refused: Vec<&str> =
+        names.filter(|name| !authorize(principal, Operation::Create, Resource::Topic(name))).collect();
     (!refused.is_empty()).then(|| format!("Unauthorized to CREATE on topics {}.", refused.join(", ")))
 }
 
 fn add_to_status(reply: &mut StreamsHeartbeatReply, text: &str) {
     let mut statuses = reply.response.status.iter_mut().flatten();
-    if let Some(status) = statuses.find(|status| status.status_code == StreamsStatusCode::MissingInternalTopics as i8) {
+    if let Some(status) =
+        statuses.find(|status| status.status_code == StreamsStatusCode::MissingInternalTopics as i8)
+    {
         status.status_detail = format!("{}; {text}", status.status_detail).into();
     }
 }

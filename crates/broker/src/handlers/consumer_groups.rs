@@ -82,6 +82,6 @@ fn check_enabled(shard: &Shard) -> Result<(), ErrorCode> {
     }
 }
 
-fn refuse(call: &Call, request: Request, error: ErrorCode) -> Answer {
+pub(super) fn refuse(call: &Call, request: Request, error: ErrorCode) -> Answer {
     refuse_group_request(request, call.api_version, error).expect("it is a request about a group").into()
 }

@@ -197,9 +197,10 @@ pub(crate) fn list(shard: &mut Shard, turn: &mut Turn, call: Call, request: List
 /// The operation that the client must be authorized for on the group.
 const fn operation(request: &Request) -> Operation {
     match request {
-        Request::OffsetFetch(_) | Request::DescribeGroups(_) | Request::ConsumerGroupDescribe(_) => {
-            Operation::Describe
-        }
+        Request::OffsetFetch(_)
+        | Request::DescribeGroups(_)
+        | Request::ConsumerGroupDescribe(_)
+        | Request::StreamsGroupDescribe(_) => Operation::Describe,
         Request::OffsetDelete(_) | Request::DeleteGroups(_) => Operation::Delete,
         _ => Operation::Read,
     }

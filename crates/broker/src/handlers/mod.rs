@@ -25,6 +25,7 @@ pub(crate) mod offset_for_leader_epoch;
 pub(crate) mod produce;
 pub(crate) mod replica_fetch;
 pub(crate) mod scram;
+pub(crate) mod streams_groups;
 pub(crate) mod topic_creation;
 pub(crate) mod transactions;
 pub(crate) mod txn_offset_commit;

@@ -93,6 +93,9 @@ pub(crate) fn merge(response: &mut Response, part: Response) {
         (Response::ConsumerGroupDescribe(all), Response::ConsumerGroupDescribe(part)) => {
             all.groups.extend(part.groups)
         }
+        (Response::StreamsGroupDescribe(all), Response::StreamsGroupDescribe(part)) => {
+            all.groups.extend(part.groups)
+        }
         (Response::DeleteGroups(all), Response::DeleteGroups(part)) => all.results.extend(part.results),
         (Response::OffsetFetch(all), Response::OffsetFetch(part)) if !part.groups.is_empty() => {
             all.groups.extend(part.groups);
@@ -137,6 +140,9 @@ pub(crate) fn finished(shard: &mut Shard, call: &Call, acks: i16, response: Resp
         }
         Response::ListGroups(response) => {
             Answer::Response(handlers::groups::finish_list(shard, call, response))
+        }
+        Response::StreamsGroupDescribe(response) => {
+            handlers::streams_groups::finish_describe(shard, call, response).into()
         }
         Response::ConsumerGroupDescribe(response) => {
             handlers::consumer_groups::finish_describe(shard, call, response).into()

@@ -23,11 +23,21 @@ pub(crate) fn create(shard: &mut Shard, turn: &mut Turn, call: &Call, names: &[S
     let limit = shard.node.limits.auto_created_topics;
     let wanted =
         names.iter().filter(|name| may_be_created(name) && !shard.requests.creating_topics.contains(*name));
-    let names: Vec<Str> = wanted.take(limit).cloned().collect();
-    if names.is_empty() {
+    let topics = wanted.take(limit).map(|name| creatable(shard, name)).collect();
+    ask_controller(shard, turn, context, topics);
+}
+
+/// Asks the controller to create these topics in the name of a client. `on_reply` gets the answer.
+pub(crate) fn ask_controller(
+    shard: &mut Shard,
+    turn: &mut Turn,
+    context: RequestContext,
+    topics: Vec<CreatableTopic>,
+) {
+    if topics.is_empty() {
         return;
     }
-    let topics = names.iter().map(|name| creatable(shard, name)).collect();
+    let names: Vec<Str> = topics.iter().map(|topic| topic.name.clone()).collect();
     let request = CreateTopicsRequest { topics, timeout_ms: TIMEOUT_MS, validate_only: false };
     shard.requests.creating_topics.extend(names.iter().cloned());
     let id = shard.new_work();
@@ -48,7 +58,10 @@ pub(crate) fn on_reply(shard: &mut Shard, turn: &mut Turn, names: &[Str], respon
     let Response::CreateTopics(created) = response else { return };
     for topic in &created.topics {
         let error = ErrorCode::from(topic.error_code);
-        if !matches!(error, ErrorCode::None | ErrorCode::TopicAlreadyExists) {
+        let has_failed = !matches!(error, ErrorCode::None | ErrorCode::TopicAlreadyExists);
+        let reason = || topic.error_message.clone().unwrap_or_else(|| error.to_string().into());
+        shard.coordinators.streams_topics.on_answer(&topic.name, has_failed.then(reason));
+        if has_failed {
             let mut text = format!("topic {} could not be created automatically: {error}", topic.name);
             if let (ErrorCode::InvalidReplicationFactor, Some(internal)) =
                 (error, InternalTopic::from_name(&topic.name))

@@ -28,7 +28,11 @@ pub(crate) fn list(groups: &BTreeMap<Str, Group>, request: &ListGroupsRequest) -
     let groups = groups
         .iter()
         .filter(|(_, group)| {
-            is_selected(&request.states_filter, group.state_name())
+            let state = group.state_name();
+            // Kafka's brokers know this state of streams groups as `not_ready` in a filter. Its clients send `NotReady`.
+            let is_selected_by_alias =
+                state == "NotReady" && is_selected(&request.states_filter, "not_ready");
+            (is_selected(&request.states_filter, state) || is_selected_by_alias)
                 && is_selected(&request.types_filter, group.type_name())
         })
         .map(|(id, group)| ListedGroup {

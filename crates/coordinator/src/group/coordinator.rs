@@ -19,7 +19,7 @@ use super::pending::{Completion, PendingWrite, PendingWrites};
 use super::refusal;
 use super::turn::{GroupTurn, TOMBSTONES_MAX};
 use super::validation::validate;
-use super::{admin, consumer};
+use super::{admin, consumer, streams};
 use crate::runtime::{Caller, Coordinator, ReplayError, ReplayRecord, WriteId};
 
 /// The most groups that one turn checks for expired offsets.
@@ -167,6 +167,14 @@ impl Coordinator for GroupCoordinator {
             }
             Command::DeleteGroups(request) => {
                 admin::delete(groups, caller.token, request, &mut turn);
+                None
+            }
+            Command::StreamsGroupHeartbeat(request) => {
+                streams::heartbeat(groups, caller, request, &mut turn);
+                Some(&request.group_id)
+            }
+            Command::StreamsGroupDescribe(request) => {
+                streams::describe(groups, caller.token, &request.group_ids, &mut turn);
                 None
             }
             Command::ConsumerGroupHeartbeat(request) => {

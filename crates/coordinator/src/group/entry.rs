@@ -12,6 +12,7 @@ use super::modern::ModernGroup;
 use super::offsets::Offsets;
 use super::pending::Change;
 use super::records;
+use super::streams::StreamsGroup;
 use super::turn::GroupTurn;
 use super::unserved_group::UnsupportedGroup;
 use crate::runtime::WriteRecord;
@@ -24,6 +25,7 @@ pub(crate) enum Membership {
     None,
     Classic(Box<ClassicGroup>),
     Consumer(Box<ConsumerGroup>),
+    Streams(Box<StreamsGroup>),
     Unserved(Box<UnsupportedGroup>),
 }
 
@@ -52,6 +54,7 @@ impl Group {
         match &self.membership {
             Membership::None | Membership::Classic(_) => None,
             Membership::Consumer(group) => Some(&**group),
+            Membership::Streams(group) => Some(&**group),
             Membership::Unserved(group) => Some(&**group),
         }
     }
@@ -60,6 +63,7 @@ impl Group {
         match &mut self.membership {
             Membership::None | Membership::Classic(_) => None,
             Membership::Consumer(group) => Some(&mut **group),
+            Membership::Streams(group) => Some(&mut **group),
             Membership::Unserved(group) => Some(&mut **group),
         }
     }

@@ -20,7 +20,7 @@ use crate::runtime::{
 
 const TIME: Time = Time { monotonic_us: 0, wall_ms: 1_700_000_000_000 };
 
-fn golden(name: &str) -> WriteRecord {
+pub(super) fn golden(name: &str) -> WriteRecord {
     let file = include_str!("../../testdata/golden/records.tsv");
     let row = file.lines().map(|line| line.split('\t').collect::<Vec<_>>()).find(|row| row[0] == name);
     let row = row.expect("a golden row");

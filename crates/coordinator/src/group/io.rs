@@ -2,7 +2,7 @@
 
 use protocol::messages::*;
 
-use super::GroupConfig;
+use super::{GroupConfig, StreamsHeartbeatReply};
 use crate::runtime;
 
 pub(crate) type Context<'a> = runtime::Context<'a, GroupConfig>;
@@ -25,6 +25,8 @@ pub enum Command {
     DeleteGroups(DeleteGroupsRequest),
     ConsumerGroupHeartbeat(ConsumerGroupHeartbeatRequest),
     ConsumerGroupDescribe(ConsumerGroupDescribeRequest),
+    StreamsGroupHeartbeat(Box<StreamsGroupHeartbeatRequest>),
+    StreamsGroupDescribe(StreamsGroupDescribeRequest),
 }
 
 /// The reply to the command of the same name.
@@ -43,4 +45,6 @@ pub enum Response {
     DeleteGroups(DeleteGroupsResponse),
     ConsumerGroupHeartbeat(ConsumerGroupHeartbeatResponse),
     ConsumerGroupDescribe(ConsumerGroupDescribeResponse),
+    StreamsGroupHeartbeat(Box<StreamsHeartbeatReply>),
+    StreamsGroupDescribe(StreamsGroupDescribeResponse),
 }

@@ -14,6 +14,7 @@ use super::groups::Groups;
 use super::io::Response;
 use super::pending::{Change, Completion};
 use super::refusal;
+use super::streams;
 use super::turn::GroupTurn;
 use crate::runtime::{Token, WriteId, WriteRecord};
 
@@ -36,6 +37,7 @@ pub(crate) struct Edit {
 pub(crate) enum Undo {
     /// Puts back the whole group.
     Membership(Membership),
+    Streams(streams::OldPart),
     Consumer(consumer::Update),
 }
 
@@ -187,6 +189,7 @@ impl Groups {
         for step in steps.into_iter().rev() {
             match (step, &mut group.membership) {
                 (Undo::Membership(before), membership) => *membership = before,
+                (Undo::Streams(old), Membership::Streams(group)) => group.undo(old),
                 (Undo::Consumer(update), Membership::Consumer(group)) => drop(group.apply(update)),
                 _ => {}
             }

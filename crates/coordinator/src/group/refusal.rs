@@ -13,6 +13,7 @@ use protocol::{ErrorCode, Str};
 use super::classic;
 use super::consumer::{refused_description, refused_heartbeat};
 use super::io::{Command, Response};
+use super::streams::{self, StreamsHeartbeatReply};
 use super::turn::offset_append_error;
 use crate::runtime::append_error;
 
@@ -57,6 +58,8 @@ pub(crate) fn refuse(command: &Command, version: i16, error: ErrorCode) -> Respo
             let groups = request.group_ids.iter().map(|id| refused_description(id, error)).collect();
             Response::ConsumerGroupDescribe(ConsumerGroupDescribeResponse { groups, ..Default::default() })
         }
+        Command::StreamsGroupHeartbeat(_) => StreamsHeartbeatReply::refusal(error, None),
+        Command::StreamsGroupDescribe(request) => streams::refuse_describe(request.group_ids.iter(), error),
         Command::DeleteGroups(request) => {
             let results = request.groups_names.iter().map(|group_id| DeletableGroupResult {
                 group_id: group_id.clone(),
@@ -163,6 +166,13 @@ pub(crate) fn fail(response: Response, error: ErrorCode) -> Response {
             for group in &mut response.groups {
                 *group = refused_description(&group.group_id, append_error(error));
             }
+        }
+        Response::StreamsGroupHeartbeat(_) => {
+            return StreamsHeartbeatReply::refusal(append_error(error), None);
+        }
+        Response::StreamsGroupDescribe(response) => {
+            let ids = response.groups.iter().map(|group| &group.group_id);
+            return streams::refuse_describe(ids, append_error(error));
         }
         Response::JoinGroup(response) => *response = classic::join_refused("", append_error(error)),
         Response::SyncGroup(response) => {

@@ -14,7 +14,8 @@ use super::groups::Groups;
 use super::offsets::CommittedOffset;
 use super::pending::Change;
 use super::records::STRING_MAX;
-use super::unserved_group::{GroupType, UnsupportedGroup};
+use super::streams;
+use super::unserved_group::{SHARE_MEMBER, SHARE_RECORD_TYPES, UnsupportedGroup};
 use crate::runtime::{ReplayError, ReplayRecord};
 
 impl Groups {
@@ -34,15 +35,17 @@ impl Groups {
             other if consumer::is_record_type(other) => {
                 consumer::replay(self, other, &mut reader, record.value.as_ref())
             }
-            other => {
-                if let Some((group_type, is_member)) = GroupType::of_record(other) {
-                    // All these keys begin with the group id.
-                    let id = reader.string();
-                    reader.check()?;
-                    self.replay_unserved(&id, group_type, is_member, record);
-                }
+            other if streams::RECORD_TYPES.contains(&other) => {
+                streams::replay(self, other, &mut reader, record.value.as_ref())
+            }
+            other if SHARE_RECORD_TYPES.contains(&other) => {
+                // All these keys begin with the group id.
+                let id = reader.string();
+                reader.check()?;
+                self.replay_unserved(&id, other == SHARE_MEMBER, record);
                 Ok(())
             }
+            _ => Ok(()),
         }
     }
 
@@ -71,7 +74,7 @@ impl Groups {
         Ok(())
     }
 
-    fn replay_unserved(&mut self, id: &Str, group_type: GroupType, is_member: bool, record: &ReplayRecord) {
+    fn replay_unserved(&mut self, id: &Str, is_member: bool, record: &ReplayRecord) {
         if record.value.is_none() {
             return self.remove_membership_if(id, |membership| {
                 let Membership::Unserved(group) = membership else { return false };
@@ -82,7 +85,7 @@ impl Groups {
         match &mut self.entry(id).membership {
             Membership::Unserved(group) => group.insert(&record.key, is_member),
             other => {
-                let mut group = Box::new(UnsupportedGroup::new(group_type));
+                let mut group = Box::<UnsupportedGroup>::default();
                 group.insert(&record.key, is_member);
                 *other = Membership::Unserved(group);
             }

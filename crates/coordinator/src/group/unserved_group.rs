@@ -1,8 +1,8 @@
-//! Groups of protocols that this broker does not serve (share, streams). A log written by Apache Kafka
-//! may hold them. Only the keys of their records are kept: enough to list such a group, to leave it alone, and to
-//! delete it when it is empty.
+//! Share groups, which this broker does not serve. A log written by Apache Kafka may hold them. Only the keys of their
+//! records are kept: enough to list such a group, to leave it alone, and to delete it when it is empty.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 use protocol::{ErrorCode, Str};
@@ -14,44 +14,18 @@ use super::offsets::Committer;
 use super::turn::GroupTurn;
 use crate::runtime::WriteRecord;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum GroupType {
-    Share,
-    Streams,
-}
+pub(crate) const SHARE_RECORD_TYPES: RangeInclusive<i16> = 10..=15;
+/// The record type that stands for a member.
+pub(crate) const SHARE_MEMBER: i16 = 10;
 
-impl GroupType {
-    /// The group type to which a record type belongs, and whether each such record stands for a member.
-    pub fn of_record(record_type: i16) -> Option<(GroupType, bool)> {
-        match record_type {
-            10..=15 => Some((GroupType::Share, record_type == 10)),
-            17..=23 => Some((GroupType::Streams, record_type == 19)),
-            _ => None,
-        }
-    }
-
-    /// The name in ListGroups.
-    pub fn name(self) -> &'static str {
-        match self {
-            GroupType::Share => "share",
-            GroupType::Streams => "streams",
-        }
-    }
-}
-
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct UnsupportedGroup {
-    pub group_type: GroupType,
     /// The keys of all records that no tombstone has removed, and whether each record stands for a member.
     keys: BTreeMap<Bytes, bool>,
     members: usize,
 }
 
 impl UnsupportedGroup {
-    pub fn new(group_type: GroupType) -> UnsupportedGroup {
-        UnsupportedGroup { group_type, keys: BTreeMap::new(), members: 0 }
-    }
-
     pub fn insert(&mut self, key: &Bytes, is_member: bool) {
         let before = self.keys.insert(Bytes::copy_from_slice(key), is_member);
         if before.is_none() && is_member {
@@ -72,7 +46,7 @@ impl UnsupportedGroup {
 
 impl ModernGroup for UnsupportedGroup {
     fn type_name(&self) -> &'static str {
-        self.group_type.name()
+        "share"
     }
 
     fn state_name(&self) -> &'static str {

@@ -28,6 +28,8 @@ pub(crate) fn validate(caller: &Caller, command: &Command, turn: &GroupTurn) -> 
         | Command::DescribeGroups(_)
         | Command::ConsumerGroupHeartbeat(_)
         | Command::ConsumerGroupDescribe(_)
+        | Command::StreamsGroupHeartbeat(_)
+        | Command::StreamsGroupDescribe(_)
         | Command::DeleteGroups(_) => return Ok(()),
     };
     if group_id.is_empty() && !may_be_empty || group_id.len() > STRING_MAX {

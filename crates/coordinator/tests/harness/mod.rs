@@ -14,8 +14,9 @@ use types::{LeaderEpoch, Offset, ProducerId, Uuid};
 
 pub struct Names {
     pub ids: Vec<(&'static str, Uuid)>,
-    /// The number of partitions of every topic.
+    /// The number of partitions of every topic that is not in `own_partitions`.
     partitions: i32,
+    own_partitions: BTreeMap<String, i32>,
     version: i64,
 }
 
@@ -29,7 +30,7 @@ impl Topics for Names {
     }
 
     fn partition_count(&self, name: &str) -> Option<i32> {
-        self.id(name).map(|_| self.partitions)
+        self.id(name).map(|_| *self.own_partitions.get(name).unwrap_or(&self.partitions))
     }
 
     fn racks(&self, _name: &str, _partition: i32) -> Vec<Str> {
@@ -52,7 +53,7 @@ impl Topics for Names {
 
 pub fn topics() -> Names {
     let ids = ["foo", "bar", "baz"].into_iter().zip(1u128..).map(|(n, i)| (n, Uuid((i << 8).to_be_bytes())));
-    Names { ids: ids.collect(), partitions: 1_000, version: 0 }
+    Names { ids: ids.collect(), partitions: 1_000, own_partitions: BTreeMap::new(), version: 0 }
 }
 
 /// Encodes a subscription or an assignment of a classic consumer, in version 1.
@@ -188,6 +189,15 @@ impl Driver {
         let (name, _) = topics().ids.into_iter().find(|(known, _)| *known == name).expect("a usual topic");
         self.topics.version += 1;
         self.topics.ids.push((name, Uuid(u128::from(self.next_token).to_be_bytes())));
+    }
+
+    /// Creates a topic of any name, or changes its number of partitions.
+    pub fn set_topic(&mut self, name: &str, partitions: i32) {
+        if self.topics.id(name).is_none() {
+            self.topics.ids.push((name.to_owned().leak(), self.random.uuid()));
+        }
+        self.topics.version += 1;
+        self.topics.own_partitions.insert(name.to_owned(), partitions);
     }
 
     pub fn set_partitions(&mut self, count: i32) {

@@ -15,7 +15,9 @@ use crate::scenario::Words;
 pub fn heartbeat(words: &Words) -> StreamsGroupHeartbeatRequest {
     let (member, member_epoch) = (words.get("member").unwrap_or(""), words.number("epoch", 0));
     let is_join = member_epoch == 0;
-    let tasks = |role| (is_join || words.get("active").is_some()).then(|| words.list(role).into_iter().map(task).collect());
+    let tasks = |role| {
+        (is_join || words.get("active").is_some()).then(|| words.list(role).into_iter().map(task).collect())
+    };
     let subtopologies = words.list("topology").into_iter().enumerate().map(subtopology).collect();
     StreamsGroupHeartbeatRequest {
         group_id: words.get("group").unwrap_or("g").into(),
@@ -23,7 +25,9 @@ pub fn heartbeat(words: &Words) -> StreamsGroupHeartbeatRequest {
         member_epoch,
         instance_id: words.get("instance").map(Str::from),
         rebalance_timeout_ms: if is_join { words.number("rebalance", 30_000) } else { -1 },
-        topology: words.get("topology").map(|_| Topology { epoch: words.number("topology_epoch", 0), subtopologies }),
+        topology: words
+            .get("topology")
+            .map(|_| Topology { epoch: words.number("topology_epoch", 0), subtopologies }),
         active_tasks: tasks("active"),
         standby_tasks: tasks("standby"),
         warmup_tasks: tasks("warmup"),
@@ -67,7 +71,9 @@ fn subtopology((index, text): (usize, &str)) -> Subtopology {
 }
 
 pub fn task_names(list: &[response::TaskIds]) -> Vec<String> {
-    list.iter().flat_map(|one| one.partitions.iter().map(|task| format!("{}_{task}", one.subtopology_id))).collect()
+    list.iter()
+        .flat_map(|one| one.partitions.iter().map(|task| format!("{}_{task}", one.subtopology_id)))
+        .collect()
 }
 
 fn refusal(code: i16, message: &Option<Str>) -> String {
@@ -80,15 +86,26 @@ pub fn reply(StreamsHeartbeatReply { response, topics_to_create }: &StreamsHeart
     }
     let mut text = format!("epoch={}", response.member_epoch);
     if let (Some(active), Some(standby)) = (&response.active_tasks, &response.standby_tasks) {
-        text += &format!(" active={} standby={}", task_names(active).join(","), task_names(standby).join(","));
+        text +=
+            &format!(" active={} standby={}", task_names(active).join(","), task_names(standby).join(","));
     }
-    text.extend(topics_to_create.iter().map(|topic| format!(" create={}:{}", topic.name, topic.num_partitions)));
-    text.extend(response.status.iter().flatten().map(|one| format!(" status {} ({})", one.status_code, one.status_detail)));
+    text.extend(
+        topics_to_create.iter().map(|topic| format!(" create={}:{}", topic.name, topic.num_partitions)),
+    );
+    text.extend(
+        response
+            .status
+            .iter()
+            .flatten()
+            .map(|one| format!(" status {} ({})", one.status_code, one.status_detail)),
+    );
     if let Some(endpoints) = &response.partitions_by_user_endpoint {
         text += &format!(" endpoints={}", response.endpoint_information_epoch);
         for endpoint in endpoints {
             text += &format!(" {}:", endpoint.user_endpoint.host);
-            text.extend(endpoint.active_partitions.iter().map(|one| format!("{}{:?}", one.topic, one.partitions)));
+            text.extend(
+                endpoint.active_partitions.iter().map(|one| format!("{}{:?}", one.topic, one.partitions)),
+            );
         }
     }
     text
@@ -99,12 +116,18 @@ pub fn description(group: &DescribedGroup) -> String {
         return refusal(group.error_code, &group.error_message);
     }
     let active = |assignment: &described::Assignment| -> String {
-        assignment.active_tasks.iter().map(|one| format!("{}{:?}", one.subtopology_id, one.partitions)).collect()
+        assignment
+            .active_tasks
+            .iter()
+            .map(|one| format!("{}{:?}", one.subtopology_id, one.partitions))
+            .collect()
     };
-    let mut text = format!("{} epoch={} target={}", group.group_state, group.group_epoch, group.assignment_epoch);
+    let mut text =
+        format!("{} epoch={} target={}", group.group_state, group.group_epoch, group.assignment_epoch);
     for member in &group.members {
         let (now, target) = (active(&member.assignment), active(&member.target_assignment));
-        text += &format!(" | {} epoch={} active={now} target={target}", member.member_id, member.member_epoch);
+        text +=
+            &format!(" | {} epoch={} active={now} target={target}", member.member_id, member.member_epoch);
     }
     text
 }

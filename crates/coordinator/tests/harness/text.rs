@@ -11,6 +11,9 @@ use protocol::{ErrorCode, Str};
 use crate::consumer_text;
 use crate::scenario::Words;
 
+#[path = "streams_text.rs"]
+mod streams_text;
+
 #[derive(Default)]
 pub struct Aliases(Vec<(String, String)>);
 
@@ -85,6 +88,11 @@ pub fn command(name: &str, words: &Words, aliases: &Aliases, topics: &dyn Topics
                 ..Default::default()
             }),
         ),
+        "streams" => (0, Command::StreamsGroupHeartbeat(Box::new(streams_text::heartbeat(words)))),
+        "streams-describe" => {
+            let request = StreamsGroupDescribeRequest { group_ids: vec![group_id], ..Default::default() };
+            (0, Command::StreamsGroupDescribe(request))
+        }
         "list" => {
             let filter = |name| words.list(name).into_iter().map(Str::from).collect();
             let request =
@@ -283,6 +291,8 @@ fn response_text(response: &Response) -> String {
                 parts.map(|(t, p)| format!(" {}/{}:{}", t.name, p.partition_index, error(p.error_code)));
             format!("txn-commit{}", parts.collect::<String>())
         }
+        Response::StreamsGroupHeartbeat(r) => streams_text::reply(r),
+        Response::StreamsGroupDescribe(r) => r.groups.iter().map(streams_text::description).collect(),
         Response::ConsumerGroupHeartbeat(r) => consumer_text::heartbeat_text(r),
         Response::ConsumerGroupDescribe(r) => r.groups.iter().map(consumer_text::describe_text).collect(),
         Response::OffsetFetch(r) if let Some(g) = r.groups.iter().find(|g| g.error_code != 0) => {
@@ -374,6 +384,7 @@ pub fn record(record: &WriteRecord, aliases: &Aliases) -> String {
             )
         }
         _ if let Some(text) = consumer_text::record(&key, value.as_ref().map(|(value, _)| value)) => text,
+        _ if let Some(text) = streams_text::record(&key, value.is_some()) => text,
         other => format!("{other:?}"),
     };
     aliases.shorten(text)

@@ -10,13 +10,11 @@ use types::Uuid;
 use super::records;
 use super::state::*;
 use crate::group::journal::Edit;
+use crate::group::member_epoch::{MemberEpoch, check_commit, check_fetch};
 use crate::group::modern::ModernGroup;
 use crate::group::offsets::Committer;
 use crate::group::turn::GroupTurn;
 use crate::runtime::WriteRecord;
-
-/// The first OffsetCommit version whose clients know STALE_MEMBER_EPOCH.
-const MEMBER_EPOCH_SINCE: i16 = 9;
 
 impl ModernGroup for ConsumerGroup {
     fn type_name(&self) -> &'static str {
@@ -48,47 +46,27 @@ impl ModernGroup for ConsumerGroup {
     }
 
     fn validate_commit(&self, committer: &Committer, version: i16) -> Result<(), ErrorCode> {
-        // Tools set the offsets of an empty group, and a producer need not name a member.
-        if (committer.generation < 0 && self.members.is_empty())
-            || (committer.is_transactional && !committer.is_member())
-        {
-            return Ok(());
-        }
-        let member = self.find_member(committer.member_id, None)?;
-        if !committer.is_transactional && !is_classic(member) && version < MEMBER_EPOCH_SINCE {
-            return Err(ErrorCode::UnsupportedVersion);
-        }
-        if committer.generation > self.current(committer.member_id).epoch {
-            Err(wrong_epoch(member))
-        } else {
-            Ok(())
-        }
+        check_commit(self.member_epoch(committer.member_id), self.members.is_empty(), committer, version)
     }
 
-    /// A heartbeat can raise the member epoch while a commit is under way. So a commit with an older epoch is accepted
-    /// if the member has held the partition ever since that epoch (KIP-1251).
     fn validate_commit_of(
         &self,
         committer: &Committer,
         (_, topic_id): (&str, Uuid),
         index: i32,
     ) -> Result<(), ErrorCode> {
-        let Some(member) = self.members.get(committer.member_id) else { return Ok(()) };
-        let (current, partition) = (self.current(committer.member_id), (topic_id, index));
-        let granted_in = || current.assigned.get(&partition).or_else(|| current.revoking.get(&partition));
-        let is_accepted = committer.generation == current.epoch
-            || granted_in().is_some_and(|epoch| *epoch <= committer.generation)
-            || is_planted(Planted::StaleEpochCommitted);
-        if is_accepted { Ok(()) } else { Err(wrong_epoch(member)) }
+        let member = self.member_epoch(committer.member_id);
+        let Some(member) = member.filter(|_| !is_planted(Planted::StaleEpochCommitted)) else {
+            return Ok(());
+        };
+        member.check_partition(committer, || {
+            let (current, partition) = (self.current(committer.member_id), (topic_id, index));
+            current.assigned.get(&partition).or_else(|| current.revoking.get(&partition)).copied()
+        })
     }
 
     fn validate_fetch(&self, member_id: Option<&Str>, member_epoch: i32) -> Result<(), ErrorCode> {
-        if member_id.is_none() && member_epoch < 0 {
-            return Ok(());
-        }
-        let id = member_id.ok_or(ErrorCode::UnknownMemberId)?;
-        let member = self.find_member(id, None)?;
-        if member_epoch == self.current(id).epoch { Ok(()) } else { Err(wrong_epoch(member)) }
+        check_fetch(member_id, member_epoch, |id| self.member_epoch(id))
     }
 
     fn on_loaded(&mut self, turn: &GroupTurn) {
@@ -117,6 +95,9 @@ impl ModernGroup for ConsumerGroup {
     }
 }
 
-fn wrong_epoch(member: &Member) -> ErrorCode {
-    if is_classic(member) { ErrorCode::IllegalGeneration } else { ErrorCode::StaleMemberEpoch }
+impl ConsumerGroup {
+    fn member_epoch(&self, id: &str) -> Option<MemberEpoch> {
+        let is_classic = is_classic(self.members.get(id)?);
+        Some(MemberEpoch { epoch: self.current(id).epoch, is_classic })
+    }
 }

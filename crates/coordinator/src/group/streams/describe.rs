@@ -7,24 +7,44 @@ use protocol::{ErrorCode, Str};
 use super::group::{self, StreamsGroup};
 use super::tasks::{self, Role, Task};
 use crate::group::entry::{Group, Membership};
+use crate::group::groups::Groups;
+use crate::group::io::Response;
 use crate::group::modern::ModernGroup;
-use crate::runtime::Topics;
+use crate::group::turn::GroupTurn;
+use crate::runtime::{Token, Topics};
 
-pub(crate) fn describe(id: &Str, group: Option<&Group>, topics: &dyn Topics) -> DescribedGroup {
+pub(crate) fn describe(groups: &mut Groups, token: Token, ids: &[Str], turn: &mut GroupTurn) {
+    let described = ids.iter().map(|id| describe_entry(id, groups.by_id.get(id), turn.topics)).collect();
+    groups.journal.reply_when_committed(ids, token, response(described), turn);
+}
+
+pub(crate) fn refuse_describe<'a>(ids: impl Iterator<Item = &'a Str>, error: ErrorCode) -> Response {
+    response(ids.map(|id| refused(id, error)).collect())
+}
+
+fn response(groups: Vec<DescribedGroup>) -> Response {
+    Response::StreamsGroupDescribe(StreamsGroupDescribeResponse { groups, ..Default::default() })
+}
+
+fn refused(id: &Str, error: ErrorCode) -> DescribedGroup {
+    DescribedGroup { group_id: id.clone(), error_code: error.code(), ..Default::default() }
+}
+
+fn describe_entry(id: &Str, group: Option<&Group>, topics: &dyn Topics) -> DescribedGroup {
     let (error, message) = match group.map(|group| &group.membership) {
         _ if id.is_empty() => (ErrorCode::InvalidGroupId, None),
         Some(Membership::Streams(group)) => return group.describe(topics),
         Some(_) => (ErrorCode::GroupIdNotFound, Some(format!("Group {id} is not a streams group."))),
         None => (ErrorCode::GroupIdNotFound, Some(format!("Group {id} not found."))),
     };
-    let error_message = message.map(Str::from);
-    DescribedGroup { group_id: id.clone(), error_code: error.code(), error_message, ..Default::default() }
+    DescribedGroup { error_message: message.map(Str::from), ..refused(id, error) }
 }
 
 impl StreamsGroup {
     fn describe(&self, topics: &dyn Topics) -> DescribedGroup {
         let topology = self.topology.as_ref().map(|topology| {
-            let mut all: Vec<_> = topology.subtopologies.iter().map(|one| self.describe_subtopology(one, topics)).collect();
+            let mut all: Vec<_> =
+                topology.subtopologies.iter().map(|one| self.describe_subtopology(one, topics)).collect();
             all.sort_by_key(|one| one.subtopology_id.clone());
             Topology { epoch: topology.epoch, subtopologies: Some(all) }
         });
@@ -43,9 +63,16 @@ impl StreamsGroup {
     fn describe_subtopology(&self, subtopology: &stored::Subtopology, topics: &dyn Topics) -> Subtopology {
         let topic = |topic: &stored::TopicInfo| TopicInfo {
             name: topic.name.clone(),
-            partitions: topics.partition_count(&topic.name).filter(|_| self.is_ready()).unwrap_or(topic.partitions),
+            partitions: topics
+                .partition_count(&topic.name)
+                .filter(|_| self.is_ready())
+                .unwrap_or(topic.partitions),
             replication_factor: topic.replication_factor,
-            topic_configs: topic.topic_configs.iter().map(|config| pair(&config.key, &config.value)).collect(),
+            topic_configs: topic
+                .topic_configs
+                .iter()
+                .map(|config| pair(&config.key, &config.value))
+                .collect(),
         };
         let mut described = Subtopology {
             subtopology_id: subtopology.subtopology_id.clone(),
@@ -72,7 +99,9 @@ impl StreamsGroup {
             client_host: member.client_host,
             topology_epoch: member.topology_epoch,
             process_id: member.process_id,
-            user_endpoint: member.user_endpoint.map(|endpoint| Endpoint { host: endpoint.host, port: endpoint.port }),
+            user_endpoint: member
+                .user_endpoint
+                .map(|endpoint| Endpoint { host: endpoint.host, port: endpoint.port }),
             client_tags: member.client_tags.iter().map(|tag| pair(&tag.key, &tag.value)).collect(),
             assignment: assignment(current.into_iter().flat_map(|current| current.assigned.keys())),
             target_assignment: assignment(self.targets.get(id).into_iter().flatten()),

@@ -20,8 +20,12 @@ impl StreamsGroup {
     pub(super) fn endpoints(&self, topology: &Topology, topics: &dyn Topics) -> Vec<EndpointToPartitions> {
         let mut endpoints = Vec::new();
         for (id, member) in &self.members {
-            let (Some(endpoint), Some(current)) = (&member.user_endpoint, self.assignments.get(id)) else { continue };
-            let lists = tasks::to_lists(current.assigned.keys(), |id, tasks| partitions(topology, &id, &tasks, topics));
+            let (Some(endpoint), Some(current)) = (&member.user_endpoint, self.assignments.get(id)) else {
+                continue;
+            };
+            let lists = tasks::to_lists(current.assigned.keys(), |id, tasks| {
+                partitions(topology, &id, &tasks, topics)
+            });
             let [active_partitions, standby_partitions, _] = lists.map(|list| list.concat());
             let user_endpoint = Endpoint { host: endpoint.host.clone(), port: endpoint.port };
             endpoints.push(EndpointToPartitions { user_endpoint, active_partitions, standby_partitions });
@@ -34,7 +38,10 @@ impl StreamsGroup {
 fn partitions(topology: &Topology, id: &Str, tasks: &[i32], topics: &dyn Topics) -> Vec<TopicPartition> {
     let of_topic = |topic: &Str| {
         let count = topics.partition_count(topic).unwrap_or(0);
-        TopicPartition { topic: topic.clone(), partitions: tasks.iter().copied().filter(|task| *task < count).collect() }
+        TopicPartition {
+            topic: topic.clone(),
+            partitions: tasks.iter().copied().filter(|task| *task < count).collect(),
+        }
     };
     topology.subtopology(id).into_iter().flat_map(inputs).map(of_topic).collect()
 }

@@ -129,7 +129,9 @@ impl StreamsGroup {
 
     /// Whether all topics of the topology existed and fitted when the group epoch began.
     pub(super) fn is_ready(&self) -> bool {
-        self.topology.as_ref().is_some_and(|topology| topology.epoch == self.metadata.validated_topology_epoch)
+        self.topology
+            .as_ref()
+            .is_some_and(|topology| topology.epoch == self.metadata.validated_topology_epoch)
     }
 }
 

@@ -34,7 +34,8 @@ pub struct StreamsHeartbeatReply {
 
 impl StreamsHeartbeatReply {
     pub(crate) fn refusal(error: ErrorCode, error_message: Option<Str>) -> Response {
-        let response = StreamsGroupHeartbeatResponse { error_code: error.code(), error_message, ..Default::default() };
+        let response =
+            StreamsGroupHeartbeatResponse { error_code: error.code(), error_message, ..Default::default() };
         Response::StreamsGroupHeartbeat(Box::new(StreamsHeartbeatReply { response, ..Default::default() }))
     }
 }
@@ -55,7 +56,11 @@ pub(crate) fn heartbeat(groups: &mut Groups, caller: &Caller, request: &Request,
 }
 
 /// A join creates the group. It also replaces a classic group without members, and keeps that group's offsets.
-fn find_or_create<'a>(groups: &'a mut Groups, request: &Request, edit: &mut Edit) -> Result<&'a mut StreamsGroup, Refusal> {
+fn find_or_create<'a>(
+    groups: &'a mut Groups,
+    request: &Request,
+    edit: &mut Edit,
+) -> Result<&'a mut StreamsGroup, Refusal> {
     let id = &request.group_id;
     if request.member_epoch == 0 {
         let group = groups.entry(id);
@@ -73,14 +78,20 @@ fn find_or_create<'a>(groups: &'a mut Groups, request: &Request, edit: &mut Edit
 }
 
 impl StreamsGroup {
-    fn heartbeat(&mut self, caller: &Caller, request: &Request, edit: &mut Edit, turn: &GroupTurn) -> Result<StreamsHeartbeatReply, Refusal> {
+    fn heartbeat(
+        &mut self,
+        caller: &Caller,
+        request: &Request,
+        edit: &mut Edit,
+        turn: &GroupTurn,
+    ) -> Result<StreamsHeartbeatReply, Refusal> {
         check_member(self, request, turn.config.streams.max_size)?;
         let id = &request.member_id.detached();
         let mut reply = StreamsHeartbeatReply::default();
         reply.response.member_id = id.clone();
         if request.member_epoch < 0 {
             self.note_shutdown_request(request);
-            self.remove_member(id, edit);
+            self.remove_members(std::slice::from_ref(id), edit);
             reply.response.member_epoch = request.member_epoch;
             return Ok(reply);
         }
@@ -108,19 +119,28 @@ impl StreamsGroup {
     }
 
     /// Stores the topology of the first member. A later member must have the same topology, or one of an older epoch.
-    fn check_topology(&mut self, request: &Request, edit: &mut Edit, turn: &GroupTurn) -> Result<Arc<CheckedTopics>, Refusal> {
+    fn check_topology(
+        &mut self,
+        request: &Request,
+        edit: &mut Edit,
+        turn: &GroupTurn,
+    ) -> Result<Arc<CheckedTopics>, Refusal> {
         if let Some(offered) = request.topology.as_ref().map(Topology::from_request) {
             match &self.topology {
                 Some(known) if offered.epoch < known.epoch || offered == **known => {}
                 Some(_) => return Err(invalid("Topology updates are not supported yet.")),
                 None => {
-                    offered.check().map_err(|reason| Refusal::new(ErrorCode::StreamsInvalidTopology, reason))?;
+                    offered
+                        .check()
+                        .map_err(|reason| Refusal::new(ErrorCode::StreamsInvalidTopology, reason))?;
                     self.change(Part::Topology(Some(Arc::new(offered))), edit);
                 }
             }
         }
         // Only a damaged log has members without a topology. A fenced member joins again and brings its topology.
-        let no_topology = || Refusal::new(ErrorCode::FencedMemberEpoch, "The group has no topology. The member must rejoin.");
+        let no_topology = || {
+            Refusal::new(ErrorCode::FencedMemberEpoch, "The group has no topology. The member must rejoin.")
+        };
         let topics = self.check_topics(turn.topics).ok_or_else(no_topology)?;
         if let Ok(layout) = &topics.layout {
             check_tasks(self, request, layout)?;
@@ -150,7 +170,8 @@ impl StreamsGroup {
         member.client_host = caller.client_host.clone();
         member.rack_id = request.rack_id.as_ref().map(Str::detached).or(member.rack_id);
         member.process_id = request.process_id.as_ref().map_or(member.process_id, Str::detached);
-        member.topology_epoch = request.topology.as_ref().map_or(member.topology_epoch, |topology| topology.epoch);
+        member.topology_epoch =
+            request.topology.as_ref().map_or(member.topology_epoch, |topology| topology.epoch);
         if request.rebalance_timeout_ms != -1 {
             member.rebalance_timeout_ms = request.rebalance_timeout_ms;
         }
@@ -158,7 +179,8 @@ impl StreamsGroup {
             member.user_endpoint = Some(Endpoint { host: endpoint.host.detached(), port: endpoint.port });
         }
         if let Some(tags) = &request.client_tags {
-            let sorted: BTreeMap<Str, Str> = tags.iter().map(|tag| (tag.key.detached(), tag.value.detached())).collect();
+            let sorted: BTreeMap<Str, Str> =
+                tags.iter().map(|tag| (tag.key.detached(), tag.value.detached())).collect();
             member.client_tags = sorted.into_iter().map(|(key, value)| KeyValue { key, value }).collect();
         }
         let old = self.members.get(id);
@@ -174,12 +196,19 @@ impl StreamsGroup {
     }
 
     /// Takes the member's next step towards its target, and puts its epoch and its tasks into the response.
-    fn reconcile(&mut self, request: &Request, response: &mut StreamsGroupHeartbeatResponse, edit: &mut Edit, turn: &GroupTurn) {
+    fn reconcile(
+        &mut self,
+        request: &Request,
+        response: &mut StreamsGroupHeartbeatResponse,
+        edit: &mut Edit,
+        turn: &GroupTurn,
+    ) {
         let id = &response.member_id;
         let mut has_new_tasks = request.member_epoch == 0;
         if let Some(next) = self.next_assignment(request) {
             has_new_tasks |= self.assignments.get(id).is_none_or(|old| old.assigned != next.assigned);
-            let deadline = (next.state == MemberState::UnrevokedTasks).then(|| self.revocation_deadline(id, turn));
+            let deadline =
+                (next.state == MemberState::UnrevokedTasks).then(|| self.revocation_deadline(id, turn));
             self.change(Part::Deadline((id.clone(), Timeout::Revocation), deadline), edit);
             self.change(Part::Assignment(id.clone(), Some(next)), edit);
         }
@@ -189,16 +218,22 @@ impl StreamsGroup {
         let Some(current) = self.assignments.get(id) else { return };
         response.member_epoch = current.epoch;
         if has_new_tasks || reports_other_tasks(request, current) {
-            let lists = tasks::to_lists(current.assigned.keys(), |subtopology_id, partitions| TaskIds { subtopology_id, partitions });
+            let lists = tasks::to_lists(current.assigned.keys(), |subtopology_id, partitions| TaskIds {
+                subtopology_id,
+                partitions,
+            });
             [response.active_tasks, response.standby_tasks, response.warmup_tasks] = lists.map(Some);
         }
     }
 
     fn statuses(&self, id: &Str, delay: Option<Status>, topics: &CheckedTopics) -> Vec<Status> {
         let epoch = topics.topology.epoch;
-        let stale = self.members.get(id).map(|member| member.topology_epoch).filter(|own| *own < epoch).map(|own| {
-            StatusCode::StaleTopology.with(format!("The member's topology epoch {own} is behind the group's topology epoch {epoch}."))
-        });
+        let stale =
+            self.members.get(id).map(|member| member.topology_epoch).filter(|own| *own < epoch).map(|own| {
+                StatusCode::StaleTopology.with(format!(
+                    "The member's topology epoch {own} is behind the group's topology epoch {epoch}."
+                ))
+            });
         let not_ready = topics.layout.as_ref().err().map(|not_ready| not_ready.status.clone());
         let shutdown = self.shutdown_requester.as_ref().map(|member| {
             StatusCode::ShutdownApplication.with(format!(
@@ -214,7 +249,8 @@ impl StreamsGroup {
 /// repetition no member would run them.
 fn reports_other_tasks(request: &Request, current: &CurrentAssignment) -> bool {
     tasks::reported(request).is_some_and(|mut running| {
-        let assigned = running.try_fold(0, |count, task| current.assigned.contains_key(&task).then_some(count + 1));
+        let assigned =
+            running.try_fold(0, |count, task| current.assigned.contains_key(&task).then_some(count + 1));
         assigned != Some(current.assigned.len())
     })
 }

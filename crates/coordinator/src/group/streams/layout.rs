@@ -37,7 +37,10 @@ pub(super) fn lay_out(topology: &Topology, existing: Existing) -> Result<Layout,
     let missing: BTreeSet<&Str> = sources.filter(|topic| existing(topic).is_none()).collect();
     if !missing.is_empty() {
         let detail = format!("Source topics {} are missing.", summary(missing.into_iter()));
-        return Err(NotReady { status: StatusCode::MissingSourceTopics.with(detail), topics_to_create: Vec::new() });
+        return Err(NotReady {
+            status: StatusCode::MissingSourceTopics.with(detail),
+            topics_to_create: Vec::new(),
+        });
     }
     let counts = PartitionCounts::decide(topology, existing).map_err(incorrectly_partitioned)?;
     let mut layout = Layout::new();
@@ -54,7 +57,11 @@ pub(super) fn lay_out(topology: &Topology, existing: Existing) -> Result<Layout,
     check_internal_topics(topology, &counts, existing).map(|()| layout)
 }
 
-fn check_internal_topics(topology: &Topology, counts: &PartitionCounts, existing: Existing) -> Result<(), NotReady> {
+fn check_internal_topics(
+    topology: &Topology,
+    counts: &PartitionCounts,
+    existing: Existing,
+) -> Result<(), NotReady> {
     let mut missing = BTreeMap::new();
     for topic in topology.internal_topics() {
         let needed = counts.needed.get(&topic.name).copied().unwrap_or(0);
@@ -82,7 +89,10 @@ fn incorrectly_partitioned(detail: String) -> NotReady {
 }
 
 fn creatable(topic: &TopicInfo, num_partitions: i32) -> CreatableTopic {
-    let config = |config: &TopicConfig| CreatableTopicConfig { name: config.key.clone(), value: Some(config.value.clone()) };
+    let config = |config: &TopicConfig| CreatableTopicConfig {
+        name: config.key.clone(),
+        value: Some(config.value.clone()),
+    };
     CreatableTopic {
         name: topic.name.clone(),
         num_partitions,

@@ -1,7 +1,6 @@
 //! What happens to a streams group between heartbeats: members time out, offsets are committed and fetched, and the
 //! group is loaded, listed and deleted.
 
-use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
 use platform::{Planted, is_planted};
@@ -13,13 +12,11 @@ use super::reconcile::MemberState;
 use super::records;
 use super::tasks::{Role, Task};
 use crate::group::journal::Edit;
+use crate::group::member_epoch::{MemberEpoch, check_commit, check_fetch};
 use crate::group::modern::ModernGroup;
 use crate::group::offsets::Committer;
 use crate::group::turn::GroupTurn;
 use crate::runtime::WriteRecord;
-
-/// The most members that one write removes, so that their tombstones fit into a batch. The timer then fires again.
-const REMOVALS_MAX: usize = 5;
 
 impl ModernGroup for StreamsGroup {
     fn type_name(&self) -> &'static str {
@@ -55,7 +52,30 @@ impl ModernGroup for StreamsGroup {
         records.extend(records::group_tombstones(&self.id));
     }
 
-    //COMMIT
+    fn validate_commit(&self, committer: &Committer, version: i16) -> Result<(), ErrorCode> {
+        check_commit(self.member_epoch(committer.member_id), self.members.is_empty(), committer, version)
+    }
+
+    fn validate_commit_of(
+        &self,
+        committer: &Committer,
+        (topic, _): (&str, Uuid),
+        partition: i32,
+    ) -> Result<(), ErrorCode> {
+        let member = self.member_epoch(committer.member_id);
+        let Some(member) = member.filter(|_| !is_planted(Planted::StaleTaskCommitAccepted)) else {
+            return Ok(());
+        };
+        member.check_partition(committer, || {
+            let current = self.assignments.get(committer.member_id)?;
+            let task = (Role::Active, Task { subtopology: self.reader_of(topic)?.clone(), partition });
+            current.assigned.get(&task).or_else(|| current.revoking.get(&task)).copied()
+        })
+    }
+
+    fn validate_fetch(&self, member_id: Option<&Str>, member_epoch: i32) -> Result<(), ErrorCode> {
+        check_fetch(member_id, member_epoch, |id| self.member_epoch(id))
+    }
 
     fn on_loaded(&mut self, turn: &GroupTurn) {
         for id in self.stored_member_ids() {
@@ -76,10 +96,8 @@ impl ModernGroup for StreamsGroup {
     }
 
     fn on_timer(&mut self, edit: &mut Edit, turn: &mut GroupTurn) {
-        for _ in 0..REMOVALS_MAX {
-            let Some((_, (id, _))) = self.deadlines_by_time.first().filter(|(at, _)| turn.is_due(*at)) else { break };
-            self.remove_member(&id.clone(), edit);
-        }
+        let due = self.deadlines_by_time.iter().take_while(|(at, _)| turn.is_due(*at));
+        self.remove_members(&Vec::from_iter(due.map(|(_, (id, _))| id.clone())), edit);
         if self.initial_delay_end_us.take_if(|at| turn.is_due(*at)).is_some()
             && !self.members.is_empty()
             && let Some(topics) = self.check_topics(turn.topics)
@@ -102,14 +120,22 @@ impl StreamsGroup {
         turn.after_ms(self.members.get(id).map_or(0, |member| member.rebalance_timeout_ms))
     }
 
-    pub(super) fn remove_member(&mut self, id: &Str, edit: &mut Edit) {
-        for timeout in [Timeout::Session, Timeout::Revocation] {
-            self.change(Part::Deadline((id.clone(), timeout), None), edit);
+    pub(super) fn remove_members(&mut self, ids: &[Str], edit: &mut Edit) {
+        let count_before = self.members.len();
+        for id in ids {
+            for timeout in [Timeout::Session, Timeout::Revocation] {
+                self.change(Part::Deadline((id.clone(), timeout), None), edit);
+            }
+            // A join whose write has failed leaves a session without a member.
+            if self.members.contains_key(id)
+                || self.targets.contains_key(id)
+                || self.assignments.contains_key(id)
+            {
+                self.outdate_endpoints(id);
+                removal(id).into_iter().for_each(|part| self.change(part, edit));
+            }
         }
-        // A join whose write has failed leaves a session without a member.
-        if self.members.contains_key(id) || self.targets.contains_key(id) || self.assignments.contains_key(id) {
-            self.outdate_endpoints(id);
-            removal(id).into_iter().for_each(|part| self.change(part, edit));
+        if self.members.len() < count_before {
             self.begin_epoch(self.metadata.clone(), edit);
         }
     }
@@ -117,6 +143,10 @@ impl StreamsGroup {
     /// All member ids that have a record. In a damaged log, an assignment may have no member. It must expire too.
     fn stored_member_ids(&self) -> BTreeSet<Str> {
         self.members.keys().chain(self.targets.keys()).chain(self.assignments.keys()).cloned().collect()
+    }
+
+    fn member_epoch(&self, id: &str) -> Option<MemberEpoch> {
+        self.assignments.get(id).map(|current| MemberEpoch { epoch: current.epoch, is_classic: false })
     }
 
     /// The id of the subtopology that reads the topic.

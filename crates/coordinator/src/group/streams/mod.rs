@@ -21,8 +21,8 @@ mod tasks;
 mod topology;
 mod validation;
 
-pub(super) use describe::describe;
-pub(super) use group::{StreamsGroup, OldPart};
+pub(super) use describe::{describe, refuse_describe};
+pub(super) use group::{OldPart, StreamsGroup};
 pub use heartbeat::StreamsHeartbeatReply;
 pub(super) use heartbeat::heartbeat;
 pub(super) use records::{RECORD_TYPES, replay};

@@ -28,7 +28,9 @@ impl<'a> PartitionCounts<'a> {
         }
         for subtopology in &topology.subtopologies {
             let tasks = counts.tasks(subtopology);
-            counts.needed.extend(subtopology.state_changelog_topics.iter().map(|topic| (topic.name.clone(), tasks)));
+            counts
+                .needed
+                .extend(subtopology.state_changelog_topics.iter().map(|topic| (topic.name.clone(), tasks)));
         }
         Ok(counts)
     }
@@ -45,7 +47,8 @@ impl<'a> PartitionCounts<'a> {
     /// Gives the repartition topics of a join one count. The source topics decide it if there are any, and otherwise
     /// the topics whose count the application has fixed. Without either, the largest count wins.
     fn copartition(&mut self, subtopology: &Subtopology, group: &CopartitionGroup) -> Result<(), String> {
-        let repartitions = || select(&subtopology.repartition_source_topics, &group.repartition_source_topics);
+        let repartitions =
+            || select(&subtopology.repartition_source_topics, &group.repartition_source_topics);
         let fixed = repartitions().filter(|topic| topic.partitions != 0).map(|topic| &topic.name);
         let decided = match self.common_count(select(&subtopology.source_topics, &group.source_topics))? {
             None => self.common_count(fixed)?,
@@ -74,7 +77,10 @@ impl<'a> PartitionCounts<'a> {
             return Ok(counts.into_values().next());
         }
         let listed: Vec<String> = counts.iter().map(|(topic, count)| format!("{topic}={count}")).collect();
-        Err(format!("Following topics do not have the same number of partitions: [{{{}}}]", listed.join(", ")))
+        Err(format!(
+            "Following topics do not have the same number of partitions: [{{{}}}]",
+            listed.join(", ")
+        ))
     }
 }
 
@@ -94,13 +100,15 @@ pub(super) fn repartition_counts(topology: &Topology, existing: Existing) -> BTr
             }
         }
     }
-    let mut visits: BTreeSet<(usize, usize)> = (0..topology.subtopologies.len()).map(|index| (0, index)).collect();
+    let mut visits: BTreeSet<(usize, usize)> =
+        (0..topology.subtopologies.len()).map(|index| (0, index)).collect();
     // These subtopologies had no input with a count at their first visit. Each gets one more visit when it has one.
     let mut waiting = BTreeSet::new();
     while let Some((round, index)) = visits.pop_first() {
         let writer = &topology.subtopologies[index];
         let sources = writer.source_topics.iter().filter_map(|topic| existing(topic));
-        let repartitions = writer.repartition_source_topics.iter().filter_map(|topic| counts.get(&topic.name));
+        let repartitions =
+            writer.repartition_source_topics.iter().filter_map(|topic| counts.get(&topic.name));
         let Some(count) = sources.chain(repartitions.copied()).max() else {
             waiting.insert(index);
             continue;

@@ -41,7 +41,10 @@ impl CurrentAssignment {
 
 impl StreamsGroup {
     /// The member's next step towards its target. `None` if it cannot take one now.
-    pub(super) fn next_assignment(&self, request: &StreamsGroupHeartbeatRequest) -> Option<CurrentAssignment> {
+    pub(super) fn next_assignment(
+        &self,
+        request: &StreamsGroupHeartbeatRequest,
+    ) -> Option<CurrentAssignment> {
         let (no_assignment, no_target) = (CurrentAssignment::default(), Assignment::new());
         let current = self.assignments.get(&request.member_id).unwrap_or(&no_assignment);
         let target = self.targets.get(&request.member_id).unwrap_or(&no_target);
@@ -68,7 +71,13 @@ impl StreamsGroup {
         }
         let has_moved = (target_epoch, state, &assigned) != (current.epoch, current.state, &current.assigned);
         let revoking = HeldTasks::new();
-        has_moved.then_some(CurrentAssignment { epoch: target_epoch, previous_epoch, state, assigned, revoking })
+        has_moved.then_some(CurrentAssignment {
+            epoch: target_epoch,
+            previous_epoch,
+            state,
+            assigned,
+            revoking,
+        })
     }
 
     /// A task can be active on only one member. The members of one process cannot have the same task in any roles,
@@ -76,7 +85,8 @@ impl StreamsGroup {
     fn is_free_for(&self, member_id: &Str, (role, task): &(Role, Task)) -> bool {
         let process_of = |id: &Str| self.members.get(id).map(|member| &member.process_id);
         let is_exclusive = *role == Role::Active && !is_planted(Planted::TaskWithTwoOwners);
-        let mut others = self.holders.get(task).into_iter().flatten().filter(|(_, holder)| holder != member_id);
+        let mut others =
+            self.holders.get(task).into_iter().flatten().filter(|(_, holder)| holder != member_id);
         !others.any(|(held_as, holder)| {
             (is_exclusive && *held_as == Role::Active) || process_of(holder) == process_of(member_id)
         })
@@ -85,5 +95,6 @@ impl StreamsGroup {
 
 /// Whether the member may still run one of these tasks. A heartbeat without task lists confirms nothing.
 fn may_run_any(request: &StreamsGroupHeartbeatRequest, tasks: &HeldTasks) -> bool {
-    !tasks.is_empty() && tasks::reported(request).is_none_or(|mut running| running.any(|task| tasks.contains_key(&task)))
+    !tasks.is_empty()
+        && tasks::reported(request).is_none_or(|mut running| running.any(|task| tasks.contains_key(&task)))
 }

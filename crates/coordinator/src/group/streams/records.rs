@@ -19,7 +19,7 @@ use super::topology::Topology;
 use crate::group::entry::Membership;
 use crate::group::groups::Groups;
 use crate::group::records::prefixed;
-use crate::group::replay::versioned;
+use crate::group::replay::{bounded, versioned};
 use crate::runtime::{ReplayError, WriteRecord};
 
 const METADATA: i16 = 17;
@@ -46,33 +46,44 @@ pub(super) fn encode(group: &Str, part: &Part) -> Option<WriteRecord> {
 
 /// The tombstones of a group without members, in the order in which Kafka writes them.
 pub(super) fn group_tombstones(group: &Str) -> [WriteRecord; 3] {
-    [TARGET_METADATA, METADATA, TOPOLOGY].map(|record_type| WriteRecord { key: key(record_type, group, None), value: None })
+    [TARGET_METADATA, METADATA, TOPOLOGY]
+        .map(|record_type| WriteRecord { key: key(record_type, group, None), value: None })
 }
 
 /// Replays one record. `key` stands behind the record type. Compaction may have removed earlier records of the group, so
 /// every value creates the group, and a tombstone without a group is ignored.
-pub(crate) fn replay(groups: &mut Groups, record_type: i16, key: &mut Reader, value: Option<&Bytes>) -> Result<(), ReplayError> {
-    let id = key.string();
-    let member = if matches!(record_type, MEMBER | TARGET | ASSIGNMENT) { key.string() } else { Str::default() };
-    key.check()?;
-    let Some(part) = decode(record_type, member.detached(), value)? else { return Ok(()) };
+pub(crate) fn replay(
+    groups: &mut Groups,
+    record_type: i16,
+    key: &mut Reader,
+    value: Option<&Bytes>,
+) -> Result<(), ReplayError> {
+    let Some((id, part)) = decode(record_type, key, value)? else { return Ok(()) };
     if value.is_some() && !matches!(groups.entry(&id).membership, Membership::Streams(_)) {
         groups.entry(&id).membership = Membership::Streams(Box::new(StreamsGroup::new(&id)));
     }
-    if let Some(entry) = groups.by_id.get_mut(&id)
-        && let Membership::Streams(group) = &mut entry.membership
-    {
+    groups.remove_membership_if(&id, |membership| {
+        let Membership::Streams(group) = membership else { return false };
         group.apply(part);
-        if record_type == METADATA && value.is_none() {
-            entry.membership = Membership::None;
-            groups.remove_if_unused(&id);
-        }
-    }
+        record_type == METADATA && value.is_none()
+    });
     Ok(())
 }
 
-fn decode(record_type: i16, member: Str, value: Option<&Bytes>) -> Result<Option<Part>, ReplayError> {
-    Ok(Some(match record_type {
+/// The group id and the part in a record. `None` if Kafka does not use the record type any more.
+fn decode(
+    record_type: i16,
+    key: &mut Reader,
+    value: Option<&Bytes>,
+) -> Result<Option<(Str, Part)>, ReplayError> {
+    let id = bounded(&key.string())?;
+    let member = if matches!(record_type, MEMBER | TARGET | ASSIGNMENT) {
+        bounded(&key.string())?
+    } else {
+        Str::default()
+    };
+    key.check()?;
+    let part = match record_type {
         METADATA => Part::Metadata(decode_value(value)?.unwrap_or_default()),
         TARGET_METADATA => Part::TargetMetadata(decode_value(value)?.unwrap_or_default()),
         TOPOLOGY => Part::Topology(decode_value(value)?.map(Topology::new).map(Arc::new)),
@@ -80,7 +91,8 @@ fn decode(record_type: i16, member: Str, value: Option<&Bytes>) -> Result<Option
         TARGET => Part::Target(member, decode_value(value)?.map(decode_target)),
         ASSIGNMENT => Part::Assignment(member, decode_value(value)?.map(decode_assignment)),
         _ => return Ok(None),
-    }))
+    };
+    Ok(Some((id, part)))
 }
 
 /// Decodes a copy of the value, so that its strings do not keep the buffer of the log alive.
@@ -137,7 +149,11 @@ fn encode_assignment(current: &CurrentAssignment) -> Bytes {
 fn decode_assignment(value: AssignmentValue) -> CurrentAssignment {
     let epoch = value.member_epoch;
     let assigned = decode_held([value.active_tasks, value.standby_tasks, value.warmup_tasks], epoch);
-    let revoking = [value.active_tasks_pending_revocation, value.standby_tasks_pending_revocation, value.warmup_tasks_pending_revocation];
+    let revoking = [
+        value.active_tasks_pending_revocation,
+        value.standby_tasks_pending_revocation,
+        value.warmup_tasks_pending_revocation,
+    ];
     let revoking = decode_held(revoking, epoch);
     // A state of a later release counts as unfinished, so the member's next heartbeat computes its step again.
     let state = match value.state {
@@ -150,7 +166,11 @@ fn decode_assignment(value: AssignmentValue) -> CurrentAssignment {
 
 /// Only active tasks are stored with their epochs, because only they commit offsets.
 fn encode_held(held: &HeldTasks) -> [Vec<HeldTaskIds>; 3] {
-    let mut lists = tasks::to_lists(held.keys(), |subtopology_id, partitions| HeldTaskIds { subtopology_id, partitions, assignment_epochs: None });
+    let mut lists = tasks::to_lists(held.keys(), |subtopology_id, partitions| HeldTaskIds {
+        subtopology_id,
+        partitions,
+        assignment_epochs: None,
+    });
     for entry in &mut lists[Role::Active as usize] {
         let tasks = tasks::of_entry(Role::Active, entry.subtopology_id.clone(), &entry.partitions);
         entry.assignment_epochs = Some(tasks.map(|task| held[&task]).collect());
@@ -167,4 +187,21 @@ fn decode_held(lists: [Vec<HeldTaskIds>; 3], member_epoch: i32) -> HeldTasks {
         }
     }
     held
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::group::golden::golden;
+
+    /// Kafka 4.3.1 wrote these records while two instances of a word count with a standby joined, and a member left.
+    #[test]
+    fn the_records_of_kafka_are_encoded_to_the_same_bytes() {
+        for index in 0..24 {
+            let record = golden(&format!("streams {index}"));
+            let mut key = Reader::new(record.key.clone());
+            let (id, part) = decode(key.i16(), &mut key, record.value.as_ref()).unwrap().unwrap();
+            assert_eq!(encode(&id, &part), Some(record), "{part:?}");
+        }
+    }
 }

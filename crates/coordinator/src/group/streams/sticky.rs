@@ -58,7 +58,9 @@ struct Process<'a> {
 
 impl Process<'_> {
     fn load(&self) -> Load {
-        self.members.first().map_or((0, 0), |(tasks, _)| (*tasks, self.tasks.len() * 1000 / self.members.len()))
+        self.members
+            .first()
+            .map_or((0, 0), |(tasks, _)| (*tasks, self.tasks.len() * 1000 / self.members.len()))
     }
 }
 
@@ -116,7 +118,8 @@ impl<'a> Placement<'a> {
 
     fn idlest_previous_holder(&self, task: &'a Task, role: Role) -> Option<usize> {
         let holders = self.previous_holders.get(&(role, task))?.iter().copied();
-        let allowed = holders.filter(|member| !self.processes[self.process_of_member[*member]].tasks.contains(task));
+        let allowed =
+            holders.filter(|member| !self.processes[self.process_of_member[*member]].tasks.contains(task));
         allowed.min_by_key(|member| self.assignments[*member].len())
     }
 
@@ -148,8 +151,13 @@ mod tests {
     type Members = Vec<(Str, Assignment)>;
 
     fn reassign(layout: &Layout, members: &Members, standbys: usize) -> Members {
-        let candidates: Vec<_> = members.iter().map(|(process_id, previous)| Candidate { process_id, previous }).collect();
-        members.iter().map(|(process, _)| process.clone()).zip(assign(layout, &candidates, standbys)).collect()
+        let candidates: Vec<_> =
+            members.iter().map(|(process_id, previous)| Candidate { process_id, previous }).collect();
+        members
+            .iter()
+            .map(|(process, _)| process.clone())
+            .zip(assign(layout, &candidates, standbys))
+            .collect()
     }
 
     fn active(assignment: &Assignment) -> BTreeSet<&Task> {
@@ -161,13 +169,20 @@ mod tests {
         let mut copies: BTreeMap<&Task, BTreeMap<&Str, Role>> = BTreeMap::new();
         for (process, assignment) in members {
             for (role, task) in assignment {
-                assert_eq!(copies.entry(task).or_default().insert(process, *role), None, "twice in a process");
+                assert_eq!(
+                    copies.entry(task).or_default().insert(process, *role),
+                    None,
+                    "twice in a process"
+                );
             }
         }
         assert_eq!(copies.len() as i32, layout.values().map(|tasks| tasks.count).sum());
         for (task, roles) in copies {
             let wanted = if layout[&task.subtopology].is_stateful { processes.min(standbys + 1) } else { 1 };
-            assert_eq!((roles.len(), roles.values().filter(|role| **role == Role::Active).count()), (wanted, 1));
+            assert_eq!(
+                (roles.len(), roles.values().filter(|role| **role == Role::Active).count()),
+                (wanted, 1)
+            );
         }
     }
 
@@ -175,7 +190,8 @@ mod tests {
     fn assignments_are_complete_balanced_and_sticky() {
         for seed in 0..100 {
             let random = &mut Random::new(seed);
-            let mut tasks = || SubtopologyTasks { count: 1 + random.below(9) as i32, is_stateful: random.one_in(2) };
+            let mut tasks =
+                || SubtopologyTasks { count: 1 + random.below(9) as i32, is_stateful: random.one_in(2) };
             let layout = Layout::from(["0", "1", "2"].map(|id| (Str::from(id), tasks())));
             let (mut before, standbys) = (Members::new(), random.below(3) as usize);
             for _ in 0..15 {
@@ -190,7 +206,10 @@ mod tests {
                 for ((_, old), (_, new)) in before.iter().zip(&after) {
                     let (old, new) = (active(old), active(new));
                     assert!(new.len() <= fewest + 1, "seed {seed}: not balanced");
-                    assert!(old.is_subset(&new) || new.is_subset(&old), "seed {seed}: a task moved needlessly");
+                    assert!(
+                        old.is_subset(&new) || new.is_subset(&old),
+                        "seed {seed}: a task moved needlessly"
+                    );
                 }
                 before = after;
             }

@@ -38,15 +38,23 @@ impl StreamsGroup {
             let metadata_hash = metadata_hash(topology.required_topics().into_iter(), topics);
             let layout = lay_out(&topology, &|topic| topics.partition_count(topic));
             let topics_version = topics.version();
-            self.checked_topics = Some(Arc::new(CheckedTopics { topics_version, metadata_hash, topology, layout }));
+            self.checked_topics =
+                Some(Arc::new(CheckedTopics { topics_version, metadata_hash, topology, layout }));
         }
         self.checked_topics.clone()
     }
 
     /// Begins a new group epoch if a member, a topic or the number of standbys has changed.
-    pub(super) fn update_epoch(&mut self, has_member_changed: bool, topics: &CheckedTopics, edit: &mut Edit, turn: &GroupTurn) {
+    pub(super) fn update_epoch(
+        &mut self,
+        has_member_changed: bool,
+        topics: &CheckedTopics,
+        edit: &mut Edit,
+        turn: &GroupTurn,
+    ) {
         let standbys = turn.config.streams.of(&self.id).standby_replicas;
-        let config = LastAssignmentConfig { key: Str::from_static(STANDBYS_KEY), value: standbys.to_string().into() };
+        let config =
+            LastAssignmentConfig { key: Str::from_static(STANDBYS_KEY), value: standbys.to_string().into() };
         let metadata = StreamsGroupMetadataValue {
             metadata_hash: topics.metadata_hash,
             validated_topology_epoch: if topics.layout.is_ok() { topics.topology.epoch } else { -1 },
@@ -65,8 +73,15 @@ impl StreamsGroup {
     }
 
     /// Computes a new target if the old one is outdated. Returns a status if the group must wait for it.
-    pub(super) fn update_target(&mut self, topics: &CheckedTopics, edit: &mut Edit, turn: &GroupTurn) -> Option<Status> {
-        let delayed = |cause| StatusCode::AssignmentDelayed.with(format!("Assignment delayed due to the configured {cause}."));
+    pub(super) fn update_target(
+        &mut self,
+        topics: &CheckedTopics,
+        edit: &mut Edit,
+        turn: &GroupTurn,
+    ) -> Option<Status> {
+        let delayed = |cause| {
+            StatusCode::AssignmentDelayed.with(format!("Assignment delayed due to the configured {cause}."))
+        };
         if self.initial_delay_end_us.is_some() {
             return Some(delayed("initial rebalance delay"));
         }
@@ -99,6 +114,10 @@ impl StreamsGroup {
             process_id: &member.process_id,
             previous: self.targets.get(id).unwrap_or(&no_target),
         });
-        self.members.keys().cloned().zip(sticky::assign(layout, &Vec::from_iter(candidates), standbys)).collect()
+        self.members
+            .keys()
+            .cloned()
+            .zip(sticky::assign(layout, &Vec::from_iter(candidates), standbys))
+            .collect()
     }
 }

@@ -30,7 +30,11 @@ pub(super) type Assignment = BTreeSet<(Role, Task)>;
 pub(super) type HeldTasks = BTreeMap<(Role, Task), i32>;
 
 /// The tasks of one entry in a list of a record or message.
-pub(super) fn of_entry(role: Role, subtopology: Str, partitions: &[i32]) -> impl Iterator<Item = (Role, Task)> {
+pub(super) fn of_entry(
+    role: Role,
+    subtopology: Str,
+    partitions: &[i32],
+) -> impl Iterator<Item = (Role, Task)> {
     partitions.iter().map(move |&partition| (role, Task { subtopology: subtopology.clone(), partition }))
 }
 
@@ -49,7 +53,8 @@ pub(super) fn to_lists<'a, Entry>(
 
 /// The tasks that the member says it runs. `None` if the heartbeat does not list them.
 pub(super) fn reported(request: &StreamsGroupHeartbeatRequest) -> Option<impl Iterator<Item = (Role, Task)>> {
-    let lists = [request.active_tasks.as_ref()?, request.standby_tasks.as_ref()?, request.warmup_tasks.as_ref()?];
+    let lists =
+        [request.active_tasks.as_ref()?, request.standby_tasks.as_ref()?, request.warmup_tasks.as_ref()?];
     Some(ROLES.into_iter().zip(lists).flat_map(|(role, list)| {
         list.iter().flat_map(move |entry| of_entry(role, entry.subtopology_id.clone(), &entry.partitions))
     }))

@@ -6,7 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use protocol::Str;
 use protocol::messages::streams_group_heartbeat_request as request;
 use protocol::records::group::StreamsGroupTopologyValue;
-use protocol::records::group::streams_group_topology_value::{CopartitionGroup, Subtopology, TopicConfig, TopicInfo};
+use protocol::records::group::streams_group_topology_value::{
+    CopartitionGroup, Subtopology, TopicConfig, TopicInfo,
+};
 
 use super::partition_counts::repartition_counts;
 
@@ -20,7 +22,9 @@ pub(super) struct Topology {
 }
 
 impl Topology {
-    pub fn new(StreamsGroupTopologyValue { epoch, mut subtopologies }: StreamsGroupTopologyValue) -> Topology {
+    pub fn new(
+        StreamsGroupTopologyValue { epoch, mut subtopologies }: StreamsGroupTopologyValue,
+    ) -> Topology {
         subtopologies.sort_by(|a, b| sort_key(&a.subtopology_id).cmp(&sort_key(&b.subtopology_id)));
         let mut readers = BTreeMap::new();
         for one in &subtopologies {
@@ -39,7 +43,8 @@ impl Topology {
     }
 
     pub fn subtopology(&self, id: &Str) -> Option<&Subtopology> {
-        let index = self.subtopologies.binary_search_by_key(&sort_key(id), |one| sort_key(&one.subtopology_id));
+        let index =
+            self.subtopologies.binary_search_by_key(&sort_key(id), |one| sort_key(&one.subtopology_id));
         self.subtopologies.get(index.ok()?)
     }
 
@@ -75,7 +80,9 @@ impl Topology {
             return Err(format!("{failure}. There may be loops in the topology that cannot be resolved."));
         }
         if sources.any(|topic| !counts.contains_key(&topic.name)) {
-            return Err(format!("{failure}, because a repartition source topic is never used as a sink topic."));
+            return Err(format!(
+                "{failure}, because a repartition source topic is never used as a sink topic."
+            ));
         }
         Ok(())
     }
@@ -87,7 +94,10 @@ fn sort_key(id: &Str) -> (usize, &Str) {
 
 /// The source topics and repartition topics that a subtopology reads.
 pub(super) fn inputs(subtopology: &Subtopology) -> impl Iterator<Item = &Str> {
-    subtopology.source_topics.iter().chain(subtopology.repartition_source_topics.iter().map(|topic| &topic.name))
+    subtopology
+        .source_topics
+        .iter()
+        .chain(subtopology.repartition_source_topics.iter().map(|topic| &topic.name))
 }
 
 /// The items at these indexes. An index outside of the list is skipped.
@@ -113,7 +123,9 @@ fn check_subtopology(subtopology: &Subtopology) -> Result<(), String> {
         let found = select(source_topics, &group.source_topics).count()
             + select(repartition_source_topics, &group.repartition_source_topics).count();
         if found != group.source_topics.len() + group.repartition_source_topics.len() {
-            return Err(format!("A copartition group of subtopology {id} refers to a topic that it does not read."));
+            return Err(format!(
+                "A copartition group of subtopology {id} refers to a topic that it does not read."
+            ));
         }
     }
     Ok(())
@@ -122,7 +134,8 @@ fn check_subtopology(subtopology: &Subtopology) -> Result<(), String> {
 /// Copies a subtopology out of a request, so that the group does not keep the request's buffer alive.
 fn stored_subtopology(subtopology: &request::Subtopology) -> Subtopology {
     let names = |names: &[Str]| names.iter().map(Str::detached).collect();
-    let config = |pair: &request::KeyValue| TopicConfig { key: pair.key.detached(), value: pair.value.detached() };
+    let config =
+        |pair: &request::KeyValue| TopicConfig { key: pair.key.detached(), value: pair.value.detached() };
     let topic = |topic: &request::TopicInfo| TopicInfo {
         name: topic.name.detached(),
         partitions: topic.partitions,

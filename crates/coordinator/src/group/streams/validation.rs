@@ -34,14 +34,23 @@ pub(super) fn check_fields(request: &Request) -> Result<(), Refusal> {
         (is_blank(&request.member_id), "MemberId can't be empty."),
         (is_blank(&request.group_id), "GroupId can't be empty."),
         (request.rack_id.as_ref().is_some_and(is_blank), "RackId can't be empty."),
-        (request.group_id.len().max(request.member_id.len()) > STRING_MAX, "GroupId or MemberId is too long."),
-        (is_join && request.rebalance_timeout_ms == -1, "RebalanceTimeoutMs must be provided in first request."),
+        (
+            request.group_id.len().max(request.member_id.len()) > STRING_MAX,
+            "GroupId or MemberId is too long.",
+        ),
+        (
+            is_join && request.rebalance_timeout_ms == -1,
+            "RebalanceTimeoutMs must be provided in first request.",
+        ),
         (is_join && active != Some(0), "ActiveTasks must be empty when (re-)joining."),
         (is_join && standby != Some(0), "StandbyTasks must be empty when (re-)joining."),
         (is_join && warmup != Some(0), "WarmupTasks must be empty when (re-)joining."),
         (is_join && request.topology.is_none(), "Topology must be non-null when (re-)joining."),
         (epoch == STATIC_LEAVE_EPOCH, "InstanceId can't be null."),
-        (lengths.contains(&None) && lengths != [None; 3], "If one task-type is non-null, all must be non-null."),
+        (
+            lengths.contains(&None) && lengths != [None; 3],
+            "If one task-type is non-null, all must be non-null.",
+        ),
         (!is_join && request.topology.is_some(), "Topology can only be provided when (re-)joining."),
     ];
     if epoch < STATIC_LEAVE_EPOCH {
@@ -76,16 +85,19 @@ pub(super) fn check_member(group: &StreamsGroup, request: &Request, max_size: us
             return Err(Refusal::new(ErrorCode::UnknownMemberId, message));
         }
         if group.members.len() >= max_size {
-            let message = format!("The streams group has reached its maximum capacity of {max_size} members.");
+            let message =
+                format!("The streams group has reached its maximum capacity of {max_size} members.");
             return Err(Refusal::new(ErrorCode::GroupMaxSizeReached, message));
         }
     }
-    let Some(current) = group.assignments.get(id).filter(|current| received > 0 && received != current.epoch) else {
+    let Some(current) = group.assignments.get(id).filter(|current| received > 0 && received != current.epoch)
+    else {
         return Ok(());
     };
     // The reply with the new epoch may have been lost. That is harmless if the member runs only tasks that it may keep.
     if received == current.previous_epoch
-        && tasks::reported(request).is_some_and(|mut running| running.all(|task| current.assigned.contains_key(&task)))
+        && tasks::reported(request)
+            .is_some_and(|mut running| running.all(|task| current.assigned.contains_key(&task)))
     {
         return Ok(());
     }
