@@ -24,7 +24,7 @@ const STEPS: [&str; 16] = [
     "upgrade --from-kafka",
     "monitoring",
     "compat --all",
-    "exactly-once streams connect mirror flink",
+    "exactly-once streams streams-group connect mirror flink",
     "exactly-once copy",
     "chaos",
 ];
