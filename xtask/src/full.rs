@@ -10,7 +10,7 @@ use clap::Args;
 
 use crate::shell::{cargo, root};
 
-const STEPS: [&str; 15] = [
+const STEPS: [&str; 17] = [
     "sim --planted",
     "sim --nodes 3 --planted",
     "sim --nodes 3 --seeds 15000 --keep-going",
@@ -22,8 +22,10 @@ const STEPS: [&str; 15] = [
     "quotas",
     "torture",
     "upgrade",
+    "upgrade --from-kafka",
+    "monitoring",
     "compat --all",
-    "exactly-once streams connect mirror flink",
+    "exactly-once streams streams-group connect mirror flink",
     "exactly-once copy",
     "chaos",
 ];

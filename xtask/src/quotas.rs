@@ -9,6 +9,7 @@ use anyhow::{Context, Result, ensure};
 use clap::Args;
 
 use crate::install::{self, quietly};
+use crate::quorum_nodes::call;
 use crate::shell::root;
 use crate::subject::{self, Kind, Settings};
 use crate::topic::Topic;
@@ -63,10 +64,10 @@ impl Quotas {
 
     fn configure(&self, bootstrap: &str) -> Result<()> {
         Topic::create(bootstrap, "read", 3, &[])?;
-        let topic = Topic::create(bootstrap, "written", 3, &[])?;
+        Topic::create(bootstrap, "written", 3, &[])?;
         let rates = format!("producer_byte_rate={0},consumer_byte_rate={0}", self.rate);
-        topic.tool(&format!("kafka-configs --alter --client limited --add-config {rates}"))?;
-        topic.tool("kafka-client-metrics --alter --name all --metrics * --interval 1000")?;
+        call(bootstrap, &format!("kafka-configs --alter --client limited --add-config {rates}"))?;
+        call(bootstrap, "kafka-client-metrics --alter --name all --metrics * --interval 1000")?;
         Ok(())
     }
 

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 
-use crate::quorum_nodes::tool;
+use crate::quorum_nodes::call;
 
 pub struct Topic {
     pub bootstrap: String,
@@ -43,8 +43,7 @@ impl Topic {
         Ok(offsets)
     }
 
-    /// Runs one of Barnabas' tools against the topic's cluster.
-    pub fn tool(&self, line: &str) -> Result<String> {
-        tool(&line.split(' ').chain(["--bootstrap-server", &self.bootstrap]).collect::<Vec<_>>())
+    fn tool(&self, line: &str) -> Result<String> {
+        call(&self.bootstrap, line)
     }
 }
