@@ -12,11 +12,12 @@ use std::sync::{Arc, mpsc};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use actor::event::{ActorId, Effect, Event};
+use actor::event::{ActorId, Effect, Event, ShardId};
 use metadata::configs::Properties;
 use platform::FileSystem;
 
 use crate::acceptor::Acceptor;
+use crate::address_quotas::AddressQuotas;
 use crate::clock::Clock;
 use crate::disk::Disk;
 use crate::dynamic_listeners::{BoundListener, DynamicListeners};
@@ -269,6 +270,11 @@ impl Supervisor {
                     self.pending_configs = Some(properties)
                 }
                 Notice::Reconfigured(properties) => self.reconfigure(&properties),
+                Notice::ConnectionQuotas(rates, windows) => {
+                    let quotas = Box::new(AddressQuotas::resolve(&rates, windows));
+                    // The first shard accepts the connections of all clients.
+                    self.mailboxes.post(ActorId::Shard(ShardId(0)), Mail::AddressQuotas(quotas));
+                }
                 Notice::Stop => return self.stop(threads),
                 Notice::Left => {}
                 Notice::Fatal(reason) => return Ok(ProcessEnd::Failed(reason)),
@@ -394,7 +400,7 @@ mod tests {
     use std::io::{Read, Write};
     use std::net::TcpStream;
 
-    use actor::event::{ListenerId, ShardId};
+    use actor::event::ListenerId;
     use bytes::{BufMut, BytesMut};
     use metadata::configs::StaticConfig;
     use platform::Time;
