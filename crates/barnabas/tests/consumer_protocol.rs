@@ -37,7 +37,7 @@ async fn the_consumer_protocol_works() {
     subscriptions_change(case("subscribed").await, case("other").await).await;
     a_static_member_keeps_its_partitions(case("static").await).await;
     a_removed_member_cannot_commit(case("removed").await).await;
-    only_a_member_that_does_not_poll_leaves(case("idle").await).await;
+    a_member_that_does_not_poll_leaves(case("idle").await).await;
     both_protocols_share_a_group(case("mixed").await).await;
     the_tools_read(&case("tools").await);
 }
@@ -129,17 +129,17 @@ async fn a_removed_member_cannot_commit(case: Case) {
     assert!(has_lost(&mut member));
 }
 
-async fn only_a_member_that_does_not_poll_leaves(case: Case) {
-    let max_poll_interval = Duration::from_secs(3);
-    let mut idle = case.member(ConsumerConfig { max_poll_interval, ..case.config() });
-    let mut waiting = case.member(ConsumerConfig { max_poll_interval, ..case.config() });
-    read(&mut [&mut idle, &mut waiting], 0).await;
-    // Each call lasts until there are records, and the last ones come when the idle member has left.
-    while waiting.assignment().count() < PARTITIONS {
-        assert!(!waiting.poll(PATIENCE).await.unwrap().is_empty());
+async fn a_member_that_does_not_poll_leaves(case: Case) {
+    let mut idle = case.member(ConsumerConfig { max_poll_interval: Duration::from_secs(1), ..case.config() });
+    read(&mut [&mut idle], PARTITIONS).await;
+    let start = Instant::now();
+    while !case.describe("--state").contains(" Empty ") {
+        assert!(start.elapsed() < PATIENCE);
+        tokio::time::sleep(10 * TICK).await;
     }
-    read(&mut [&mut idle, &mut waiting], 0).await;
-    assert!(has_lost(&mut idle) && !has_lost(&mut waiting));
+    assert!(idle.commit(&idle.positions()).await.is_err());
+    read(&mut [&mut idle], PARTITIONS).await;
+    assert!(has_lost(&mut idle));
 }
 
 async fn both_protocols_share_a_group(case: Case) {

@@ -69,6 +69,23 @@ async fn the_classic_protocol_is_used_if_the_broker_has_no_other() {
 }
 
 #[tokio::test]
+async fn the_time_in_a_poll_does_not_count_as_idle() {
+    let broker = TestBroker::start();
+    produce(&broker, "a").await;
+    let mut consumer = consumer(&broker, Assignor::Range);
+    consumer.poll(TIMEOUT).await.unwrap();
+    let later = async {
+        sleep(2 * PAUSE).await;
+        let time = Instant::now();
+        produce(&broker, "b").await;
+        time
+    };
+    let (_, produced) = tokio::join!(consumer.poll(TIMEOUT), later);
+    let idle = consumer.config.max_poll_interval - consumer.group().unwrap().time_left_to_poll().unwrap();
+    assert!(idle <= produced.elapsed());
+}
+
+#[tokio::test]
 async fn poll_without_records_sleeps() {
     let broker = TestBroker::start();
     let mut consumer = consumer(&broker, Assignor::Range);
