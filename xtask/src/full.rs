@@ -10,7 +10,7 @@ use clap::Args;
 
 use crate::shell::{cargo, root};
 
-const STEPS: [&str; 14] = [
+const STEPS: [&str; 20] = [
     "sim --planted",
     "sim --nodes 3 --planted",
     "sim --nodes 3 --seeds 15000 --keep-going",
@@ -19,10 +19,16 @@ const STEPS: [&str; 14] = [
     "sim --seeds 10000 --keep-going",
     "fuzz",
     "quorum-referee",
+    "quotas",
     "torture",
     "upgrade",
+    "upgrade --from-kafka",
+    "monitoring",
     "compat --all",
+    "library",
+    "library --macos",
     "exactly-once streams connect mirror flink",
+    "exactly-once streams streams-group connect mirror flink",
     "exactly-once copy",
     "chaos",
 ];

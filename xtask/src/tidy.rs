@@ -20,10 +20,15 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("storage", &["types", "text", "platform", "records", "protocol"]),
     ("replication", &["types", "platform", "records", "protocol"]),
     ("raft", &["types", "platform", "records", "protocol"]),
-    ("metadata", &["types", "settings", "platform", "records", "protocol"]),
+    ("metadata", &["types", "settings", "platform", "records", "protocol", "quota"]),
     ("coordinator", &["types", "platform", "records", "protocol"]),
-    ("actor", &["types", "platform", "protocol", "storage", "metadata"]),
-    ("quorum", &["types", "platform", "records", "protocol", "storage", "raft", "metadata", "actor"]),
+    ("quota", &["platform", "protocol"]),
+    ("telemetry", &["types", "platform", "records", "protocol"]),
+    ("actor", &["types", "platform", "protocol", "storage", "metadata", "quota", "telemetry"]),
+    (
+        "quorum",
+        &["types", "platform", "records", "protocol", "storage", "raft", "metadata", "quota", "actor"],
+    ),
     (
         "broker",
         &[
@@ -34,6 +39,8 @@ const LAYERS: &[(&str, &[&str])] = &[
             "storage",
             "replication",
             "metadata",
+            "quota",
+            "telemetry",
             "coordinator",
             "actor",
         ],
@@ -41,8 +48,19 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "server",
         &[
-            "types", "text", "platform", "records", "protocol", "storage", "raft", "metadata", "actor",
-            "quorum", "broker",
+            "types",
+            "text",
+            "platform",
+            "records",
+            "protocol",
+            "storage",
+            "raft",
+            "metadata",
+            "quota",
+            "telemetry",
+            "actor",
+            "quorum",
+            "broker",
         ],
     ),
     (
@@ -62,6 +80,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         ],
     ),
     ("client", &["types", "text", "settings", "records", "protocol"]),
+    ("barnabas-client", &["client"]),
     (
         "tools",
         &[

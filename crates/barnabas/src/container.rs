@@ -20,6 +20,6 @@ Examples:
 struct Arguments {}
 
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
-    Arguments::parse_from(arguments);
-    crate::node::exit_code(server::container::run())
+    crate::arguments::parse::<Arguments>(arguments);
+    crate::node::exit_code(server::container::run().and_then(crate::node::check_end))
 }

@@ -19,7 +19,7 @@ Examples:
   barnabas links ~/.cargo/bin
   barnabas links --force /opt/kafka/bin"
 )]
-struct Arguments {
+pub struct Arguments {
     /// The directory for the links; it is created if it is missing
     #[arg(value_name = "DIR")]
     folder: PathBuf,
@@ -29,7 +29,7 @@ struct Arguments {
 }
 
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
-    let Arguments { folder, force } = Arguments::parse_from(arguments);
+    let Arguments { folder, force } = crate::arguments::parse(arguments);
     let binary = std::env::current_exe().context("cannot find the path of this program");
     match binary.and_then(|binary| create(&binary, &folder, force)) {
         Ok(()) => {

@@ -20,6 +20,8 @@ const CRATES: &[&str] = &[
     "replication",
     "coordinator",
     "raft",
+    "quota",
+    "telemetry",
     "text",
 ];
 /// Code that only validates values. It does not count as code that reads a config.
@@ -131,6 +133,8 @@ const WHILE_RUNNING: &[&str] = &[
     "config.providers",
     "cordoned.log.dirs",
     "follower.replication.throttled.rate",
+    "group.consumer.assignment.interval.ms",
+    "group.streams.assignment.interval.ms",
     "leader.replication.throttled.rate",
     "listener.security.protocol.map",
     "listeners",

@@ -187,11 +187,17 @@ pub enum Planted {
     GapForgottenInMove,
     /// The high watermark does not wait for a replica that is about to join the in-sync set.
     JoiningNotAwaited,
+    /// A member of a consumer group gets a partition that another member has not given up yet.
+    HeldPartitionAssigned,
+    /// A consumer group accepts a commit with an old member epoch for a partition that the member has lost.
+    StaleEpochCommitted,
+    /// A classic group that becomes a consumer group forgets which partitions its members hold.
+    UpgradeLosesAssignment,
 }
 
 impl Planted {
     /// The bugs that a single node can have.
-    pub const ALONE: [Planted; 30] = [
+    pub const ALONE: [Planted; 32] = [
         Planted::AckBeforeFlush,
         Planted::TornBatchKept,
         Planted::RecoveredUnwritten,
@@ -201,6 +207,8 @@ impl Planted {
         Planted::SwapNotFinished,
         Planted::HorizonIgnored,
         Planted::ProducersForgotten,
+        Planted::QuotaUsageNotShared,
+        Planted::MutedTooLong,
         Planted::HighWatermarkPastEnd,
         Planted::CommitNotAppended,
         Planted::WakeLost,

@@ -1,6 +1,7 @@
 //! Runs a node's process: its threads, sockets, disks and configuration. The logic of a broker is in crate `broker`.
 
 mod acceptor;
+mod address_quotas;
 mod clock;
 pub mod configuration;
 mod connection;
@@ -10,6 +11,7 @@ mod dial;
 mod directories;
 mod disk;
 mod dynamic_listeners;
+pub mod example_commands;
 mod first_start;
 pub mod format;
 mod frames;

@@ -2,7 +2,7 @@
 
 use protocol::messages::*;
 
-use super::GroupConfig;
+use super::{GroupConfig, StreamsHeartbeatReply};
 use crate::runtime;
 
 pub(crate) type Context<'a> = runtime::Context<'a, GroupConfig>;
@@ -23,6 +23,10 @@ pub enum Command {
     ListGroups(ListGroupsRequest),
     DescribeGroups(DescribeGroupsRequest),
     DeleteGroups(DeleteGroupsRequest),
+    ConsumerGroupHeartbeat(ConsumerGroupHeartbeatRequest),
+    ConsumerGroupDescribe(ConsumerGroupDescribeRequest),
+    StreamsGroupHeartbeat(Box<StreamsGroupHeartbeatRequest>),
+    StreamsGroupDescribe(StreamsGroupDescribeRequest),
 }
 
 /// The reply to the command of the same name.
@@ -39,4 +43,8 @@ pub enum Response {
     ListGroups(ListGroupsResponse),
     DescribeGroups(DescribeGroupsResponse),
     DeleteGroups(DeleteGroupsResponse),
+    ConsumerGroupHeartbeat(ConsumerGroupHeartbeatResponse),
+    ConsumerGroupDescribe(ConsumerGroupDescribeResponse),
+    StreamsGroupHeartbeat(Box<StreamsHeartbeatReply>),
+    StreamsGroupDescribe(StreamsGroupDescribeResponse),
 }

@@ -11,6 +11,7 @@ use super::registry::{Scope, lookup};
 use super::static_config::StaticConfig;
 use super::synonyms::{of_broker_config, without_listener_prefix};
 
+const NO_SHARE_GROUPS: &str = "share groups are not supported yet";
 const NO_TIERED_STORAGE: &str = "tiered storage is not supported";
 
 /// The reasons for a warning, each with its broker configs. A name that ends with `*` matches all names with this
@@ -28,16 +29,7 @@ const BROKER: &[(&str, &[&str])] = &[
         ],
     ),
     ("transactions are loaded in pieces of 1 MiB", &["transaction.state.log.load.buffer.size"]),
-    (
-        "only classic groups are supported yet",
-        &[
-            "group.consumer.*",
-            "group.coordinator.rebalance.protocols",
-            "group.share.*",
-            "group.streams.*",
-            "share.*",
-        ],
-    ),
+    (NO_SHARE_GROUPS, &["group.share.*", "share.*"]),
     (
         "Barnabas reads and writes the records of groups without extra threads or buffers",
         &[
@@ -69,10 +61,9 @@ const BROKER: &[(&str, &[&str])] = &[
     ("delegation tokens are not supported yet", &["delegation.token.*"]),
     ("authorizers are not supported yet", &["allow.everyone.if.no.acl.found", "super.users"]),
     ("Java classes are not supported", &["security.providers"]),
-    ("client quotas are not supported yet", &["controller.quota.*", "quota.*"]),
     (
         "metrics are served on barnabas.metrics.listener",
-        &["kafka.metrics.*", "metric.reporters", "metrics.*", "telemetry.max.bytes"],
+        &["kafka.metrics.*", "metric.reporters", "metrics.*"],
     ),
     (
         "finished requests are removed immediately",
@@ -111,10 +102,7 @@ const TOPIC: &[(&str, &[&str])] = &[
     (NO_TIERED_STORAGE, &["local.retention.*", "remote.*"]),
     ("files are not preallocated", &["preallocate"]),
 ];
-const GROUP: &[(&str, &[&str])] =
-    &[("only classic groups are supported yet", &["consumer.*", "share.*", "streams.*"])];
-const CLIENT_METRICS: &[(&str, &[&str])] =
-    &[("client metrics are not supported yet", &["interval.ms", "match", "metrics"])];
+const GROUP: &[(&str, &[&str])] = &[(NO_SHARE_GROUPS, &["share.*"])];
 
 /// Prefixes of plugin settings, which are not in the tables. Kafka passes them to its plugins.
 const PLUGINS: &[&str] = &["authorizer.", "log4j", "metrics.", "rlmm.config.", "rsm.config."];
@@ -129,7 +117,7 @@ pub fn reason_without_effect(scope: Scope, name: &str) -> Option<&'static str> {
         Scope::Broker => BROKER,
         Scope::Topic => TOPIC,
         Scope::Group => GROUP,
-        Scope::ClientMetrics => CLIENT_METRICS,
+        Scope::ClientMetrics => &[],
     };
     let matches_name = |pattern: &&str| match pattern.strip_suffix('*') {
         Some(beginning) => name.starts_with(beginning),
@@ -234,7 +222,7 @@ const CLASSES: &[(&str, &[&str], &str)] = &[
     (
         "client.quota.callback.class",
         &[],
-        "Java classes and client quotas are not supported yet: remove this setting",
+        "Java classes are not supported: remove this setting, and set quotas with kafka-configs",
     ),
     (
         "principal.builder.class",
@@ -274,12 +262,7 @@ mod tests {
 
     #[test]
     fn every_pattern_matches_a_config() {
-        let scopes = [
-            (Scope::Broker, BROKER),
-            (Scope::Topic, TOPIC),
-            (Scope::Group, GROUP),
-            (Scope::ClientMetrics, CLIENT_METRICS),
-        ];
+        let scopes = [(Scope::Broker, BROKER), (Scope::Topic, TOPIC), (Scope::Group, GROUP)];
         for (scope, rows) in scopes {
             for pattern in rows.iter().flat_map(|(_, patterns)| patterns.iter()) {
                 let beginning = pattern.strip_suffix('*');
