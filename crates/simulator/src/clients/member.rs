@@ -334,6 +334,8 @@ impl Member {
         match code {
             ErrorCode::None => {}
             ErrorCode::UnknownMemberId | ErrorCode::FencedInstanceId => {
+                // The sign of life belongs to the member id that ends here.
+                self.sign = None;
                 self.id.clear();
                 self.generation = -1;
                 self.state = State::Joining;
