@@ -157,12 +157,41 @@ pub fn debian(program: &str) -> Result<()> {
 
 /// Installs the Debian package that contains the program, unless the program exists.
 pub fn package(program: &str, package: &str) -> Result<()> {
-    if found(program) {
+    packages(&[(program, package)])
+}
+
+/// Takes pairs of a program and its Debian package, and installs the packages of the missing programs.
+pub fn packages(pairs: &[(&str, &str)]) -> Result<()> {
+    let missing: Vec<&str> =
+        pairs.iter().filter(|(program, _)| !found(program)).map(|(_, package)| *package).collect();
+    if missing.is_empty() {
         return Ok(());
     }
     quietly(Command::new("apt-get").args(["update", "-q"]))?;
-    quietly(Command::new("apt-get").args(["install", "-y", "-q", package]))?;
+    quietly(Command::new("apt-get").args(["install", "-y", "-q", "--no-install-recommends"]).args(missing))?;
     Ok(())
+}
+
+/// Returns the path of Helm. Debian has no package of it, so it comes from conda-forge or is built with Go.
+pub fn helm() -> Result<PathBuf> {
+    if found("helm") {
+        return Ok("helm".into());
+    }
+    let folder = cache()?.join("helm");
+    let program = folder.join("bin/helm");
+    if program.exists() {
+        return Ok(program);
+    }
+    println!("==> installing Helm");
+    if found("micromamba") {
+        let create = ["create", "-y", "-c", "conda-forge", "kubernetes-helm=4", "-p"];
+        quietly(Command::new("micromamba").args(create).arg(&folder))?;
+    } else {
+        let install = ["install", "helm.sh/helm/v4/cmd/helm@v4.2.4"];
+        quietly(Command::new("go").args(install).env("GOBIN", folder.join("bin")))
+            .context("Helm could not be built with Go: put `helm` on the PATH")?;
+    }
+    Ok(program)
 }
 
 fn found(program: &str) -> bool {

@@ -15,6 +15,7 @@ mod install;
 mod metadata_referee;
 mod model;
 mod node_log;
+mod package;
 mod process;
 mod quorum_nodes;
 mod quorum_referee;
@@ -58,6 +59,8 @@ enum Command {
     MetadataReferee(metadata_referee::MetadataReferee),
     /// Check small quorums under every order of events: docs/ARCHITECTURE.md
     Model(model::Model),
+    /// Make the tarball, the .deb, the .rpm, the container image and the Helm chart: docs/INSTALL.md
+    Package(package::Package),
     /// Run controllers of Apache Kafka and Barnabas in one quorum, and kill leaders of both
     QuorumReferee(quorum_referee::QuorumReferee),
     /// Run seeds of the simulator: whole nodes with their clients, network and disks, under faults
@@ -85,6 +88,7 @@ fn main() -> Result<()> {
         Command::StorageReferee(referee) => referee.run(),
         Command::MetadataReferee(referee) => referee.run(),
         Command::Model(model) => model.run(),
+        Command::Package(package) => package.run(),
         Command::QuorumReferee(referee) => referee.run(),
         Command::Sim(sim) => sim.run(),
         Command::Test => ci::test(),

@@ -1,0 +1,7 @@
+apiVersion: v2
+name: barnabas
+description: Barnabas, a broker for Apache Kafka's clients. This chart is rendered and linted, but not tried on a cluster.
+type: application
+# `cargo xtask package` replaces both versions with that of Cargo.toml.
+version: 0.0.0
+appVersion: "0.0.0"

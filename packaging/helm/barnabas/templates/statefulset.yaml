@@ -1,0 +1,85 @@
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ include "barnabas.name" . }}
+  labels: {{ include "barnabas.labels" . }}
+spec:
+  serviceName: {{ include "barnabas.name" . }}-nodes
+  replicas: {{ .Values.replicas }}
+  # The pods start together, because none is ready without a majority of the controllers.
+  podManagementPolicy: Parallel
+  # A restarted broker gets time to catch up before the next one stops.
+  minReadySeconds: 30
+  selector:
+    matchLabels: {{ include "barnabas.labels" . }}
+  template:
+    metadata:
+      labels: {{ include "barnabas.labels" . }}
+      annotations:
+        # A new configuration changes this value, which restarts the pods.
+        checksum/config: {{ include (print .Template.BasePath "/configmap.yaml") . | sha256sum | quote }}
+        {{- range $key, $value := .Values.podAnnotations }}
+        {{ quote $key }}: {{ quote $value }}
+        {{- end }}
+    spec:
+      # The variables of a service named kafka or barnabas would look like settings.
+      enableServiceLinks: false
+      automountServiceAccountToken: false
+      terminationGracePeriodSeconds: 300
+      imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
+      nodeSelector: {{ toJson .Values.nodeSelector }}
+      tolerations: {{ toJson .Values.tolerations }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{ include "barnabas.labels" . }}
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      containers:
+        - name: barnabas
+          {{- $repository := required "Push the image to your registry, and add: --set image.repository=REGISTRY/barnabas" .Values.image.repository }}
+          image: {{ printf "%s:%s" $repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+          command: [bash, /mnt/shared/config/start]
+          ports:
+            - { name: clients, containerPort: 9092 }
+            - { name: controller, containerPort: 9093 }
+            - { name: metrics, containerPort: 9464 }
+          # The recovery of large logs may take an hour.
+          startupProbe:
+            httpGet: { path: /healthz, port: metrics }
+            periodSeconds: 2
+            failureThreshold: 1800
+          livenessProbe:
+            httpGet: { path: /healthz, port: metrics }
+            timeoutSeconds: 10
+          readinessProbe:
+            httpGet: { path: /ready, port: metrics }
+            periodSeconds: 2
+          resources: {{ toJson .Values.resources }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/kafka/data }
+            - { name: config, mountPath: /mnt/shared/config }
+      volumes:
+        - name: config
+          configMap:
+            name: {{ include "barnabas.name" . }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ quote .Values.storage.size }}

@@ -1,0 +1,30 @@
+# Unpacks the tarball in a folder with a space in its name, and uses it as a user who is not root.
+source "$(dirname "$0")/checks.sh"
+
+(cd "$PACKAGES" && sha256sum --quiet --check SHA256SUMS)
+mkdir "my programs"
+tar -xf "$PACKAGES"/*-linux-x86_64.tar.gz -C "my programs"
+tree="$PWD/my programs/barnabas-$VERSION"
+install -d -o 1000 home
+user=(setpriv --reuid 1000 --regid 1000 --clear-groups env -i HOME="$PWD/home" PATH="$tree/bin")
+
+prints "$VERSION" "${user[@]}" barnabas --version
+"${user[@]}" kafka-server-start.sh "$tree/config/server.properties" --override log.dirs=home/data >node.log 2>&1 &
+node=$!
+eventually grep "is ready" node.log
+write_records "${user[@]}"
+prints home/bin "${user[@]}" barnabas links home/bin
+read_records "${user[@]}" PATH="$PWD/home/bin"
+"${user[@]}" kafka-server-stop.sh
+wait $node
+
+for script in "$tests"/../../bin/*.sh; do
+    test -x "$tree/bin/${script##*/}"
+done
+for program in $(ls "$tree/bin" | grep -v '[.]sh$'); do
+    test -s "$tree/share/man/man1/$program.1.gz" || fail "$program has no man page"
+done
+mandoc -T lint -W error "$tree"/share/man/man1/*
+prints --override mandoc -T html "$tree/share/man/man1/barnabas-server.1.gz"
+prints --unsafe mandoc -T html "$tree/share/man/man1/kafka-features.sh.1.gz"
+prints barnabas bash -c 'source "$0" && complete -p barnabas' "$tree/share/bash-completion/completions/barnabas"

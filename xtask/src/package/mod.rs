@@ -1,0 +1,110 @@
+//! `cargo xtask package`: makes the tarball, the `.deb`, the `.rpm`, the container image and the Helm chart in
+//! `target/package`. Their fixed files and their tests are in `packaging/`.
+
+mod chart;
+mod files;
+mod image;
+mod man_pages;
+mod system_packages;
+mod tarball;
+mod verify;
+
+use std::fs;
+use std::path::PathBuf;
+
+use anyhow::{Result, ensure};
+use clap::{Args, ValueEnum};
+use rustix::fs::Mode;
+
+use crate::shell::{cargo, root};
+use crate::{install, subject};
+
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+#[derive(Args)]
+#[command(after_help = "Examples:
+  cargo xtask package
+  cargo xtask package --quick --test image chart
+
+BARNABAS_BINARY names a binary to pack instead of building one.")]
+pub struct Package {
+    /// Pack the ordinary release binary instead of linking a static one, and compress less
+    #[arg(long)]
+    quick: bool,
+    /// Then install and use the packages in namespaces, as root [default: all tests]
+    #[arg(long, value_enum, num_args = 0..)]
+    test: Option<Vec<verify::Test>>,
+}
+
+/// The inputs and folders that all kinds of packages share.
+struct Build {
+    binary: PathBuf,
+    /// The folder of the finished packages.
+    output: PathBuf,
+    /// The folder in which the packages are put together.
+    work: PathBuf,
+    gzip_level: u8,
+}
+
+impl Build {
+    /// The unpacked tarball. The other packages take their files from it.
+    fn tree(&self) -> PathBuf {
+        self.work.join(format!("barnabas-{VERSION}"))
+    }
+}
+
+type Step = fn(&Build) -> Result<()>;
+
+const STEPS: [(&str, Step); 5] = [
+    ("tarball", tarball::make),
+    (".deb", system_packages::make_deb),
+    (".rpm", system_packages::make_rpm),
+    ("image", image::make),
+    ("Helm chart", chart::make),
+];
+
+impl Package {
+    pub fn run(self) -> Result<()> {
+        ensure!(cfg!(target_arch = "x86_64"), "the packages are for x86-64: make them on such a machine");
+        let tests = match self.test.as_deref() {
+            Some([]) => verify::Test::value_variants(),
+            chosen => chosen.unwrap_or_default(),
+        };
+        let mut programs = vec![("rpmbuild", "rpm"), ("ip", "iproute2")];
+        programs.extend(image::PROGRAMS);
+        programs.extend(tests.iter().flat_map(|test| test.programs()).copied());
+        install::packages(&programs)?;
+        // All users must be able to read the installed files.
+        rustix::process::umask(Mode::WGRP | Mode::WOTH);
+        let build = Build {
+            binary: self.binary()?,
+            output: files::empty_folder(root().join("target/package"))?,
+            work: files::empty_folder(root().join("target/package-work"))?,
+            gzip_level: if self.quick { 1 } else { 9 },
+        };
+        for (name, make) in STEPS {
+            println!("==> making the {name}");
+            make(&build)?;
+        }
+        let mut sums = String::new();
+        for name in files::names(&build.output)? {
+            let path = build.output.join(&name);
+            println!("{:>8} KiB  {}", path.metadata()?.len().div_ceil(1024), path.display());
+            sums += &format!("{}  {name}\n", files::sha256(&path)?);
+        }
+        fs::write(build.output.join("SHA256SUMS"), sums)?;
+        verify::run(&build, tests)
+    }
+
+    fn binary(&self) -> Result<PathBuf> {
+        if self.quick || std::env::var_os("BARNABAS_BINARY").is_some() {
+            subject::build(subject::Kind::Barnabas)?;
+        } else {
+            // Only the last crate gets the flag, so the other crates of the release build are reused.
+            let line =
+                "rustc --release --locked --package barnabas --bin barnabas -- -Ctarget-feature=+crt-static";
+            cargo(&line.split(' ').collect::<Vec<_>>())?;
+        }
+        subject::binary()
+    }
+}

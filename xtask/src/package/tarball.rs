@@ -1,0 +1,45 @@
+//! The tarball. It has `bin/` and `config/` as Kafka's has, and its `bin/`, `lib/` and `share/` fit into `/usr/local`.
+
+use std::process::Command;
+
+use anyhow::Result;
+
+use super::{Build, VERSION, files, man_pages};
+use crate::install::quietly;
+use crate::shell::root;
+
+/// Files of the repository, and their places in the tarball.
+const COPIES: [(&str, &str); 7] = [
+    ("config", "config"),
+    ("packaging/service/server.properties", "config/service.properties"),
+    ("packaging/service/barnabas.service", "lib/systemd/system/barnabas.service"),
+    ("packaging/service/barnabas.conf", "lib/sysusers.d/barnabas.conf"),
+    ("docs", "share/doc/barnabas"),
+    ("CHANGELOG.md", "share/doc/barnabas/CHANGELOG.md"),
+    ("LICENSE", "share/doc/barnabas/copyright"),
+];
+
+const COMPLETIONS: [(&str, &str); 3] = [
+    ("bash", "share/bash-completion/completions/barnabas"),
+    ("fish", "share/fish/vendor_completions.d/barnabas.fish"),
+    ("zsh", "share/zsh/site-functions/_barnabas"),
+];
+
+pub fn make(build: &Build) -> Result<()> {
+    let tree = build.tree();
+    let binary = tree.join("bin/barnabas");
+    files::copy(&build.binary, &binary)?;
+    quietly(Command::new(&binary).arg("links").arg(tree.join("bin")))?;
+    for (from, to) in COPIES {
+        files::copy(root().join(from), tree.join(to))?;
+    }
+    for (shell, path) in COMPLETIONS {
+        files::write(&tree.join(path), &quietly(Command::new(&binary).args(["completion", shell]))?)?;
+    }
+    man_pages::write(&tree.join("bin"), &tree.join("share/man/man1"))?;
+    let archive = build.output.join(format!("barnabas-{VERSION}-linux-x86_64.tar.gz"));
+    let compression = format!("--use-compress-program=gzip -{}", build.gzip_level);
+    let folder = tree.strip_prefix(&build.work)?;
+    quietly(files::tar(&archive, &build.work, 0).args(["--create", &compression]).arg(folder))?;
+    Ok(())
+}
