@@ -1,6 +1,7 @@
 # Creates the service's user and its directory, and prints the next step.
+getent group barnabas >/dev/null || groupadd --system barnabas
 getent passwd barnabas >/dev/null ||
-    useradd --system --user-group --home-dir /var/lib/barnabas --no-create-home --shell /usr/sbin/nologin barnabas
+    useradd --system --gid barnabas --home-dir /var/lib/barnabas --no-create-home --shell /usr/sbin/nologin barnabas
 [ -d /var/lib/barnabas ] || install -d -o barnabas -g barnabas -m 0750 /var/lib/barnabas
 [ ! -d /run/systemd/system ] || systemctl daemon-reload || true
 

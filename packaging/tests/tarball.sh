@@ -19,12 +19,15 @@ read_records "${user[@]}" PATH="$PWD/home/bin"
 wait $node
 
 for script in "$tests"/../../bin/*.sh; do
-    test -x "$tree/bin/${script##*/}"
+    test -x "$tree/bin/${script##*/}" || fail "barnabas links does not create ${script##*/}"
 done
 for program in $(ls "$tree/bin" | grep -v '[.]sh$'); do
     test -s "$tree/share/man/man1/$program.1.gz" || fail "$program has no man page"
 done
-mandoc -T lint -W error "$tree"/share/man/man1/*
-prints --override mandoc -T html "$tree/share/man/man1/barnabas-server.1.gz"
-prints --unsafe mandoc -T html "$tree/share/man/man1/kafka-features.sh.1.gz"
-prints barnabas bash -c 'source "$0" && complete -p barnabas' "$tree/share/bash-completion/completions/barnabas"
+cp -RL "$tree/share/man/man1" man
+gunzip man/*
+mandoc -T lint -W error man/*
+prints --override mandoc -T html man/barnabas-server.1
+prints --unsafe mandoc -T html man/kafka-features.sh.1
+prints barnabas bash -c 'source "$0" && complete -p kafka-topics.sh' \
+    "$tree/share/bash-completion/completions/kafka-topics.sh"

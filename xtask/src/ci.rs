@@ -20,7 +20,17 @@ pub fn run() -> Result<()> {
     for (nodes, seeds) in SIMULATED {
         Sim { seeds: Some(seeds), nodes, ..Sim::default() }.run()?;
     }
+    packages()?;
     chaos()
+}
+
+/// Packs the release binary that the tests have built, and installs the packages. `full` tests the static binary.
+fn packages() -> Result<()> {
+    if !rustix::process::geteuid().is_root() || !cfg!(target_arch = "x86_64") {
+        println!("==> the packages are skipped: their tests need root on x86-64");
+        return Ok(());
+    }
+    cargo(&["xtask", "package", "--quick", "--test", "tarball", "service", "image", "chart"])
 }
 
 /// Runs real processes under faults for a minute, with all kinds of faults that need no extra kernel module.

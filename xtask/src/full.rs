@@ -10,7 +10,7 @@ use clap::Args;
 
 use crate::shell::{cargo, root};
 
-const STEPS: [&str; 14] = [
+const STEPS: [&str; 15] = [
     "sim --planted",
     "sim --nodes 3 --planted",
     "sim --nodes 3 --seeds 15000 --keep-going",
@@ -21,6 +21,7 @@ const STEPS: [&str; 14] = [
     "quorum-referee",
     "torture",
     "upgrade",
+    "package --test",
     "compat --all",
     "exactly-once streams connect mirror flink",
     "exactly-once copy",

@@ -14,6 +14,7 @@ use clap::Parser;
 #[command(
     bin_name = "barnabas links",
     after_help = "Kafka's tools also get a name without .sh.
+Even --force keeps kafka-run-class.sh and the scripts of tools that Barnabas lacks, such as Connect.
 
 Examples:
   barnabas links ~/.cargo/bin
@@ -33,19 +34,25 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     let binary = std::env::current_exe().context("cannot find the path of this program");
     match binary.and_then(|binary| create(&binary, &folder, force)) {
         Ok(()) => {
-            println!("{} has kafka-topics.sh and {} other links.", folder.display(), names().len() - 1);
+            println!("{} has kafka-topics.sh and the names of Kafka's other scripts.", folder.display());
             ExitCode::SUCCESS
         }
         Err(error) => crate::node::fail(&format!("{error:#}")),
     }
 }
 
-/// The names of all links.
+/// The names of the scripts that Barnabas replaces.
 fn names() -> Vec<String> {
     let tools = tools::names().chain(["server-start", "server-stop", "storage"]);
     let tools = tools.flat_map(|tool| [format!("kafka-{tool}.sh"), format!("kafka-{tool}")]);
-    let others = ["zookeeper-server-start", "zookeeper-server-stop"].into_iter();
-    tools.chain(others.map(|name| format!("{name}.sh"))).collect()
+    let zookeeper = ["zookeeper-server-start.sh", "zookeeper-server-stop.sh"];
+    tools.chain(zookeeper.map(String::from)).collect()
+}
+
+/// The names that never replace one of Kafka's scripts. Barnabas lacks these tools, and Kafka's scripts for them call
+/// `kafka-run-class.sh`.
+fn optional_names() -> impl Iterator<Item = String> {
+    crate::missing_tools::names().chain(["kafka-run-class"]).map(|name| format!("{name}.sh"))
 }
 
 /// Creates the missing links. Without `force`, it creates none if another file has one of the names.
@@ -55,7 +62,8 @@ fn create(binary: &Path, folder: &Path, force: bool) -> Result<()> {
     let folder = folder.canonicalize()?;
     // Links beside the binary are relative, so that their directory can be moved.
     let target = binary.strip_prefix(&folder).unwrap_or(binary);
-    let paths = names().into_iter().map(|name| folder.join(name));
+    let optional = optional_names().filter(|name| !is_foreign(&folder.join(name)));
+    let paths = names().into_iter().chain(optional).map(|name| folder.join(name));
     let missing: Vec<PathBuf> =
         paths.filter(|path| !path.canonicalize().is_ok_and(|to| to == binary)).collect();
     if !force && let Some(path) = missing.iter().find(|path| is_foreign(path)) {
@@ -91,7 +99,9 @@ mod tests {
         assert!(create(old, &folder, false).unwrap_err().to_string().contains("--force"));
         assert_eq!(fs::read_dir(&folder).unwrap().count(), 1);
         assert_eq!(fs::read_to_string(&script).unwrap(), "Kafka's");
+        fs::write(folder.join("kafka-run-class.sh"), "Kafka's").unwrap();
         create(old, &folder, true).unwrap();
+        assert!(!folder.join("kafka-run-class.sh").is_symlink());
         assert_eq!(script.read_link().unwrap(), old);
         create(&folder.join("barnabas"), &folder, false).unwrap();
         assert_eq!(script.read_link().unwrap(), Path::new("barnabas"));

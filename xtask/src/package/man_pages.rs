@@ -23,12 +23,12 @@ pub fn write(bin: &Path, folder: &Path) -> Result<()> {
     let overview = help(&binary, &[]).context("barnabas --help prints no usage")?;
     let programs = files::names(bin)?;
     let mut pages = Vec::new();
-    for command in commands(&overview).filter(|command| !programs.iter().any(|name| name == command)) {
+    for command in commands(&overview).filter(|command| !command.starts_with("kafka-")) {
         let text = help(&binary, &[command]).filter(|text| *text != overview);
         pages.extend(text.map(|text| (format!("barnabas-{command}"), text)));
     }
-    for tool in programs.iter().filter(|name| name.starts_with("kafka-") && !name.ends_with(".sh")) {
-        pages.extend(help_with_subcommands(&binary, tool).map(|text| (tool.clone(), text)));
+    for tool in programs.iter().filter_map(|name| name.strip_suffix(".sh")) {
+        pages.extend(help_with_subcommands(&binary, tool).map(|text| (tool.to_owned(), text)));
     }
     fs::create_dir_all(folder)?;
     for (name, text) in &pages {
@@ -37,16 +37,16 @@ pub fn write(bin: &Path, folder: &Path) -> Result<()> {
     let others: Vec<String> = pages.iter().map(|(name, _)| format!("{name}(1)")).collect();
     fs::write(folder.join("barnabas.1"), page("barnabas", &(overview + FILES), &others.join(", ")))?;
     quietly(Command::new("gzip").arg("-9nr").arg(folder))?;
-    for (name, _) in pages.iter().filter(|(name, _)| programs.contains(name)) {
+    for (name, _) in pages.iter().filter(|(name, _)| !name.starts_with("barnabas")) {
         symlink(format!("{name}.1.gz"), folder.join(format!("{name}.sh.1.gz")))?;
     }
     Ok(())
 }
 
-/// The help of a command, if it has one. Some of Kafka's tools print it to stderr and exit with 1.
+/// The help of a command, if it has one.
 fn help(binary: &Path, words: &[&str]) -> Option<String> {
-    let output = Command::new(binary).args(words).arg("--help").output().ok()?;
-    let text = String::from_utf8([output.stdout, output.stderr].concat()).ok()?;
+    let output = Command::new(binary).arg("help").args(words).output().ok()?;
+    let text = String::from_utf8(output.stdout).ok()?;
     text.to_lowercase().contains("usage:").then_some(text)
 }
 
@@ -76,7 +76,11 @@ fn page(name: &str, help: &str, see_also: &str) -> String {
     let is_sentence = |line: &&str| {
         line.starts_with(char::is_uppercase) && !line.ends_with(':') && !line.starts_with("Usage:")
     };
-    let sentence = help.lines().take(4).find(is_sentence).and_then(|line| line.split(". ").next());
+    let sentence = help
+        .lines()
+        .take_while(|line| indentation(line) != 2)
+        .find(is_sentence)
+        .and_then(|line| line.split(". ").next());
     format!(
         ".TH {} 1 \"\" \"Barnabas {VERSION}\"\n.nh\n.ad l\n.SH NAME\n{name} \\- {}\n.SH DESCRIPTION\n{}.SH SEE ALSO\n{see_also}\n",
         name.to_uppercase(),
@@ -90,13 +94,13 @@ fn body(help: &str) -> String {
     let mut heading = ".SH";
     let line = |line: &str| {
         let text = escape(line.trim());
-        match (indentation(line), text.strip_suffix(':')) {
+        match (indentation(line), line.strip_suffix(':')) {
             _ if text.is_empty() => ".PP\n".to_owned(),
             (0, Some(title)) if title.starts_with("Subcommand ") => {
                 heading = ".SS";
-                format!(".SH {}\n", title.to_uppercase())
+                format!(".SH {}\n", escape(&title.to_uppercase()))
             }
-            (0, Some(title)) => format!("{heading} {}\n", title.to_uppercase()),
+            (0, Some(title)) => format!("{heading} {}\n", escape(&title.to_uppercase())),
             (1..=6, _) => match text.split("  ").filter(|part| !part.is_empty()).collect::<Vec<_>>()[..] {
                 [entry, description] => format!(".TP\n\\fB{entry}\\fR\n\\&{}\n", description.trim()),
                 _ => format!(".TP\n\\fB{text}\\fR\n"),

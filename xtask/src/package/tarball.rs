@@ -1,5 +1,7 @@
 //! The tarball. It has `bin/` and `config/` as Kafka's has, and its `bin/`, `lib/` and `share/` fit into `/usr/local`.
 
+use std::os::unix::fs::symlink;
+use std::path::Path;
 use std::process::Command;
 
 use anyhow::Result;
@@ -19,12 +21,6 @@ const COPIES: [(&str, &str); 7] = [
     ("LICENSE", "share/doc/barnabas/copyright"),
 ];
 
-const COMPLETIONS: [(&str, &str); 3] = [
-    ("bash", "share/bash-completion/completions/barnabas"),
-    ("fish", "share/fish/vendor_completions.d/barnabas.fish"),
-    ("zsh", "share/zsh/site-functions/_barnabas"),
-];
-
 pub fn make(build: &Build) -> Result<()> {
     let tree = build.tree();
     let binary = tree.join("bin/barnabas");
@@ -33,13 +29,29 @@ pub fn make(build: &Build) -> Result<()> {
     for (from, to) in COPIES {
         files::copy(root().join(from), tree.join(to))?;
     }
-    for (shell, path) in COMPLETIONS {
-        files::write(&tree.join(path), &quietly(Command::new(&binary).args(["completion", shell]))?)?;
-    }
+    write_completions(&tree)?;
     man_pages::write(&tree.join("bin"), &tree.join("share/man/man1"))?;
     let archive = build.output.join(format!("barnabas-{VERSION}-linux-x86_64.tar.gz"));
     let compression = format!("--use-compress-program=gzip -{}", build.gzip_level);
     let folder = tree.strip_prefix(&build.work)?;
     quietly(files::tar(&archive, &build.work, 0).args(["--create", &compression]).arg(folder))?;
+    Ok(())
+}
+
+fn write_completions(tree: &Path) -> Result<()> {
+    let script = |shell: &str| quietly(Command::new(tree.join("bin/barnabas")).args(["completion", shell]));
+    files::write(&tree.join("share/zsh/site-functions/_barnabas"), &script("zsh")?)?;
+    let programs = files::names(&tree.join("bin"))?;
+    for (shell, folder, suffix) in [
+        ("bash", "share/bash-completion/completions", ""),
+        ("fish", "share/fish/vendor_completions.d", ".fish"),
+    ] {
+        let (folder, file, text) = (tree.join(folder), format!("barnabas{suffix}"), script(shell)?);
+        files::write(&folder.join(&file), &text)?;
+        // These shells load the file that has the name of the command.
+        for tool in programs.iter().filter(|name| name.starts_with("kafka-") && text.contains(*name)) {
+            symlink(&file, folder.join(format!("{tool}{suffix}")))?;
+        }
+    }
     Ok(())
 }
