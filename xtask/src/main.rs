@@ -12,13 +12,16 @@ mod exactly_once;
 mod full;
 mod fuzz;
 mod install;
+mod library;
 mod metadata_referee;
 mod model;
+mod monitoring;
 mod node_log;
 mod package;
 mod process;
 mod quorum_nodes;
 mod quorum_referee;
+mod quotas;
 mod shell;
 mod sim;
 mod storage_referee;
@@ -53,16 +56,22 @@ enum Command {
     Fuzz(fuzz::Fuzz),
     /// Test real clients against the release binary, or against Apache Kafka as the control
     Compat(compat::Compat),
+    /// Build the examples of barnabas-client in a separate project, by path and by git, and run them
+    Library(library::Library),
     /// Check Barnabas' logs with Apache Kafka's own tool
     StorageReferee(storage_referee::StorageReferee),
     /// Check that Apache Kafka and Barnabas read each other's metadata logs
     MetadataReferee(metadata_referee::MetadataReferee),
+    /// Check the alert rules, the dashboard and docs/MONITORING.md with Prometheus and three nodes
+    Monitoring,
     /// Check small quorums under every order of events: docs/ARCHITECTURE.md
     Model(model::Model),
     /// Make the tarball, the .deb, the .rpm, the container image and the Helm chart: docs/INSTALL.md
     Package(package::Package),
     /// Run controllers of Apache Kafka and Barnabas in one quorum, and kill leaders of both
     QuorumReferee(quorum_referee::QuorumReferee),
+    /// Measure the rates of real clients under quotas, and check their telemetry: docs/QUOTAS.md
+    Quotas(quotas::Quotas),
     /// Run seeds of the simulator: whole nodes with their clients, network and disks, under faults
     Sim(sim::Sim),
     /// Install the programs that the tests need, and run all tests
@@ -71,7 +80,7 @@ enum Command {
     Tidy,
     /// Kill a broker again and again, send it random frames, fill its disk, and check that its clients lose nothing
     Torture(torture::Torture),
-    /// Upgrade a cluster of the last release node by node under load, and go back
+    /// Upgrade a cluster of the last release, or of Apache Kafka, node by node under load, and go back
     Upgrade(upgrade::Upgrade),
 }
 
@@ -85,11 +94,14 @@ fn main() -> Result<()> {
         Command::Full(full) => full.run(),
         Command::Fuzz(fuzz) => fuzz.run(),
         Command::Compat(compat) => compat.run(),
+        Command::Library(library) => library.run(),
         Command::StorageReferee(referee) => referee.run(),
         Command::MetadataReferee(referee) => referee.run(),
+        Command::Monitoring => monitoring::run(),
         Command::Model(model) => model.run(),
         Command::Package(package) => package.run(),
         Command::QuorumReferee(referee) => referee.run(),
+        Command::Quotas(quotas) => quotas.run(),
         Command::Sim(sim) => sim.run(),
         Command::Test => ci::test(),
         Command::Tidy => tidy::run(),

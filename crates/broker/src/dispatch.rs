@@ -57,6 +57,7 @@ const SERVED: ServedApis = ServedApis::new(
         ApiKey::ListPartitionReassignments,
         ApiKey::OffsetDelete,
         ApiKey::DescribeClientQuotas,
+        ApiKey::AlterClientQuotas,
         ApiKey::DescribeUserScramCredentials,
         ApiKey::AlterUserScramCredentials,
         ApiKey::DescribeQuorum,
@@ -66,10 +67,16 @@ const SERVED: ServedApis = ServedApis::new(
         ApiKey::UnregisterBroker,
         ApiKey::DescribeTransactions,
         ApiKey::ListTransactions,
+        ApiKey::ConsumerGroupHeartbeat,
+        ApiKey::ConsumerGroupDescribe,
+        ApiKey::GetTelemetrySubscriptions,
+        ApiKey::PushTelemetry,
         ApiKey::ListConfigResources,
         ApiKey::DescribeTopicPartitions,
         ApiKey::AddRaftVoter,
         ApiKey::RemoveRaftVoter,
+        ApiKey::StreamsGroupHeartbeat,
+        ApiKey::StreamsGroupDescribe,
     ],
 );
 
@@ -112,7 +119,12 @@ pub(crate) fn dispatch(shard: &mut Shard, turn: &mut Turn, call: Call, request: 
             handlers::alter_replica_log_dirs::handle(shard, turn, call, request)
         }
         Request::DescribeLogDirs(request) => handlers::describe_log_dirs::handle(shard, turn, call, request),
-        Request::DescribeClientQuotas(_) => handlers::empty::describe_client_quotas(shard, &call),
+        Request::DescribeClientQuotas(request) => {
+            handlers::describe_client_quotas::handle(shard, &call, &request)
+        }
+        request @ (Request::GetTelemetrySubscriptions(_) | Request::PushTelemetry(_)) => {
+            shard.handle_telemetry(turn, call, request)
+        }
         Request::DescribeUserScramCredentials(request) => handlers::scram::handle(shard, &call, &request),
         Request::AddPartitionsToTxn(request) => {
             handlers::add_partitions_to_txn::handle(shard, turn, call, request)
@@ -126,6 +138,18 @@ pub(crate) fn dispatch(shard: &mut Shard, turn: &mut Turn, call: Call, request: 
         }
         Request::DescribeAcls(_) => handlers::empty::describe_acls(shard, &call),
         Request::FindCoordinator(request) => handlers::find_coordinator::handle(shard, turn, call, request),
+        Request::ConsumerGroupHeartbeat(request) => {
+            handlers::consumer_groups::heartbeat(shard, turn, call, request)
+        }
+        Request::ConsumerGroupDescribe(request) => {
+            handlers::consumer_groups::describe(shard, turn, call, request)
+        }
+        Request::StreamsGroupHeartbeat(request) => {
+            handlers::streams_groups::heartbeat(shard, turn, call, request)
+        }
+        Request::StreamsGroupDescribe(request) => {
+            handlers::streams_groups::describe(shard, turn, call, request)
+        }
         Request::ListGroups(request) => handlers::groups::list(shard, turn, call, request),
         Request::DescribeGroups(request) => handlers::groups::describe(shard, turn, call, request),
         Request::DeleteGroups(request) => handlers::groups::delete(shard, turn, call, request),

@@ -1,5 +1,7 @@
 //! Runs the scenarios of groups: requests to one coordinator, with the replies and records that follow.
 
+#[path = "harness/consumer_text.rs"]
+mod consumer_text;
 mod harness;
 mod scenario;
 #[path = "harness/text.rs"]
@@ -16,6 +18,12 @@ fn run_command(line: &str, driver: &mut Driver, aliases: &mut Aliases) -> Vec<St
     let words = Words(words.collect());
     match name {
         "config" => configure(&words, driver),
+        "streams-config" => configure_streams(&words, driver),
+        "topic" => {
+            for (topic, _) in words.0.iter().filter_map(|word| word.split_once('=')) {
+                driver.set_topic(topic, words.number(topic, 1));
+            }
+        }
         "hold" => driver.hold = true,
         "release" => {
             driver.hold = false;
@@ -26,6 +34,7 @@ fn run_command(line: &str, driver: &mut Driver, aliases: &mut Aliases) -> Vec<St
         "last-failed" => driver.fail_last(ErrorCode::NotEnoughReplicas),
         "advance" => driver.advance(words.0[0].parse().expect("milliseconds")),
         "reload" => driver.reload(),
+        "partitions" => driver.set_partitions(words.0[0].parse().expect("a count")),
         "create-topic" => driver.create_topic(words.0[0]),
         "delete-topic" => driver.delete_topic(words.0[0]),
         "marker" => driver.marker(words.number("producer", 1), !words.has("abort")),
@@ -49,9 +58,21 @@ fn configure(words: &Words, driver: &mut Driver) {
     let config = &mut driver.config;
     config.max_size = words.number("max_size", config.max_size);
     config.initial_rebalance_delay_ms = words.number("delay", config.initial_rebalance_delay_ms);
+    config.consumer.max_size = config.max_size;
+    config.consumer.defaults.assignment_interval_ms = words.number("interval", 0);
+    config.may_upgrade = !words.has("no-upgrade");
+    config.may_downgrade = !words.has("no-downgrade");
     config.write_timeout_ms = words.number("write_timeout", config.write_timeout_ms);
     config.offset_metadata_max = words.number("metadata", config.offset_metadata_max);
     config.offsets_retention_ms = words.number("retention", config.offsets_retention_ms);
+}
+
+fn configure_streams(words: &Words, driver: &mut Driver) {
+    let coordinator::group::ProtocolConfig { max_size, defaults, .. } = &mut driver.config.streams;
+    *max_size = words.number("max_size", *max_size);
+    defaults.initial_rebalance_delay_ms = words.number("delay", defaults.initial_rebalance_delay_ms);
+    defaults.assignment_interval_ms = words.number("interval", defaults.assignment_interval_ms);
+    defaults.standby_replicas = words.number("standbys", defaults.standby_replicas);
 }
 
 #[test]

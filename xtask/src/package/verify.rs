@@ -1,5 +1,5 @@
 //! Runs the scripts of `packaging/tests`, which install and use the packages as a user does. Each script has its own
-//! network, mounts and processes, so it can use the default ports and leaves nothing behind.
+//! network, mounts and processes, so it can use the default ports and leaves nothing running.
 
 use std::fs;
 use std::process::{Command, Stdio};

@@ -46,13 +46,14 @@ impl Shard {
         self.image.topic_configs = None;
         self.update_peer_addresses(turn);
         self.transactions.on_image(turn, &self.cluster);
-        self.coordinators.on_image(&self.cluster);
+        self.coordinators.on_image(&self.cluster, &old);
         self.update_active_brokers(turn);
         self.recheck_deletions();
         self.update_throttles();
         if first {
             self.start_timers(turn);
             self.rename_strays(turn);
+            self.warn_of_unknown_assignors(turn);
         }
         match changes {
             Some(changes) if !first => self.apply(turn, &old, &changes),
@@ -68,6 +69,7 @@ impl Shard {
     }
 
     fn apply(&mut self, turn: &mut Turn, old: &MetadataImage, changes: &Delta) {
+        self.cluster.note_topic_changes(changes);
         for topic_id in &changes.topics_deleted {
             self.logs.moves.forget_topic(*topic_id);
             let opened = self.partitions.of_topic(*topic_id).map(|(id, _)| *id);
@@ -114,6 +116,12 @@ impl Shard {
             }
         }
         self.recheck_throttled(turn);
+        if changes.client_quotas {
+            self.on_quotas_changed(turn, old);
+        }
+        if changes.configs.iter().any(|resource| resource.resource_type == ConfigResource::CLIENT_METRICS) {
+            self.load_telemetry_subscriptions(turn);
+        }
     }
 
     /// Opens or creates the log if this node is a replica, and starts or ends the leadership.

@@ -1,0 +1,103 @@
+//! What the coordinator asks of a consumer group besides heartbeats: its state, its timeouts, and which member may
+//! commit and fetch offsets.
+
+use std::collections::BTreeSet;
+
+use platform::{Planted, is_planted};
+use protocol::{ErrorCode, Str};
+use types::Uuid;
+
+use super::records;
+use super::state::*;
+use crate::group::journal::Edit;
+use crate::group::member_epoch::{MemberEpoch, check_commit, check_fetch};
+use crate::group::modern::ModernGroup;
+use crate::group::offsets::Committer;
+use crate::group::turn::GroupTurn;
+use crate::runtime::WriteRecord;
+
+impl ModernGroup for ConsumerGroup {
+    fn type_name(&self) -> &'static str {
+        "consumer"
+    }
+
+    fn state_name(&self) -> &'static str {
+        if self.members.is_empty() {
+            "Empty"
+        } else if self.metadata.epoch > self.target_epoch() {
+            "Assigning"
+        } else if self.is_stable() {
+            "Stable"
+        } else {
+            "Reconciling"
+        }
+    }
+
+    fn member_count(&self) -> usize {
+        self.members.len()
+    }
+
+    fn is_subscribed_to(&self, topic: &str) -> bool {
+        self.subscribed_topics.contains_key(topic)
+    }
+
+    fn append_tombstones(&self, records: &mut Vec<WriteRecord>) {
+        records.extend(records::tombstones(self));
+    }
+
+    fn validate_commit(&self, committer: &Committer, version: i16) -> Result<(), ErrorCode> {
+        check_commit(self.member_epoch(committer.member_id), self.members.is_empty(), committer, version)
+    }
+
+    fn validate_commit_of(
+        &self,
+        committer: &Committer,
+        (_, topic_id): (&str, Uuid),
+        index: i32,
+    ) -> Result<(), ErrorCode> {
+        let member = self.member_epoch(committer.member_id);
+        let Some(member) = member.filter(|_| !is_planted(Planted::StaleEpochCommitted)) else {
+            return Ok(());
+        };
+        member.check_partition(committer, || {
+            let (current, partition) = (self.current(committer.member_id), (topic_id, index));
+            current.assigned.get(&partition).or_else(|| current.revoking.get(&partition)).copied()
+        })
+    }
+
+    fn validate_fetch(&self, member_id: Option<&Str>, member_epoch: i32) -> Result<(), ErrorCode> {
+        check_fetch(member_id, member_epoch, |id| self.member_epoch(id))
+    }
+
+    fn on_loaded(&mut self, turn: &GroupTurn) {
+        let ids: Vec<Str> = self.members.keys().cloned().collect();
+        for id in &ids {
+            self.restart_session(id, turn);
+            if !self.current(id).revoking.is_empty() {
+                self.apply(self.rebalance_timeout(id, turn));
+            }
+        }
+    }
+
+    fn timer_us(&self) -> Option<u64> {
+        self.timer_us
+    }
+
+    fn on_timer(&mut self, edit: &mut Edit, turn: &mut GroupTurn) {
+        // A join whose write has failed leaves a session without a member.
+        self.session_deadlines.retain(|id, _| self.members.contains_key(id));
+        let deadlines = self.session_deadlines.iter().chain(&self.rebalance_deadlines);
+        let expired: BTreeSet<Str> =
+            deadlines.filter(|(_, at)| turn.is_due(**at)).map(|(id, _)| id.clone()).collect();
+        self.remove_members(&expired, edit, turn);
+        self.timer_us =
+            self.session_deadlines.values().chain(self.rebalance_deadlines.values()).copied().min();
+    }
+}
+
+impl ConsumerGroup {
+    fn member_epoch(&self, id: &str) -> Option<MemberEpoch> {
+        let is_classic = is_classic(self.members.get(id)?);
+        Some(MemberEpoch { epoch: self.current(id).epoch, is_classic })
+    }
+}
