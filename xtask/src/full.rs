@@ -10,7 +10,7 @@ use clap::Args;
 
 use crate::shell::{cargo, root};
 
-const STEPS: [&str; 20] = [
+const STEPS: [&str; 21] = [
     "sim --planted",
     "sim --nodes 3 --planted",
     "sim --nodes 3 --seeds 15000 --keep-going",
@@ -22,6 +22,7 @@ const STEPS: [&str; 20] = [
     "quotas",
     "torture",
     "upgrade",
+    "package --test",
     "upgrade --from-kafka",
     "monitoring",
     "compat --all",

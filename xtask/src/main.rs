@@ -17,6 +17,7 @@ mod metadata_referee;
 mod model;
 mod monitoring;
 mod node_log;
+mod package;
 mod process;
 mod quorum_nodes;
 mod quorum_referee;
@@ -65,6 +66,8 @@ enum Command {
     Monitoring,
     /// Check small quorums under every order of events: docs/ARCHITECTURE.md
     Model(model::Model),
+    /// Make the tarball, the .deb, the .rpm, the container image and the Helm chart: docs/INSTALL.md
+    Package(package::Package),
     /// Run controllers of Apache Kafka and Barnabas in one quorum, and kill leaders of both
     QuorumReferee(quorum_referee::QuorumReferee),
     /// Measure the rates of real clients under quotas, and check their telemetry: docs/QUOTAS.md
@@ -96,6 +99,7 @@ fn main() -> Result<()> {
         Command::MetadataReferee(referee) => referee.run(),
         Command::Monitoring => monitoring::run(),
         Command::Model(model) => model.run(),
+        Command::Package(package) => package.run(),
         Command::QuorumReferee(referee) => referee.run(),
         Command::Quotas(quotas) => quotas.run(),
         Command::Sim(sim) => sim.run(),
