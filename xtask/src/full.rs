@@ -10,7 +10,7 @@ use clap::Args;
 
 use crate::shell::{cargo, root};
 
-const STEPS: [&str; 20] = [
+const STEPS: [&str; 19] = [
     "sim --planted",
     "sim --nodes 3 --planted",
     "sim --nodes 3 --seeds 15000 --keep-going",
@@ -27,7 +27,6 @@ const STEPS: [&str; 20] = [
     "compat --all",
     "library",
     "library --macos",
-    "exactly-once streams connect mirror flink",
     "exactly-once streams streams-group connect mirror flink",
     "exactly-once copy",
     "chaos",
