@@ -84,7 +84,16 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "tools",
         &[
-            "types", "text", "settings", "platform", "records", "protocol", "client", "storage", "metadata",
+            "types",
+            "text",
+            "settings",
+            "platform",
+            "records",
+            "protocol",
+            "client",
+            "coordinator",
+            "storage",
+            "metadata",
             "raft",
         ],
     ),

@@ -33,7 +33,7 @@ mod validation;
 mod view;
 
 pub use config::{GroupConfig, GroupSettings, ProtocolConfig};
-pub use consumer::Assignor;
+pub use consumer::{Assignor, compile_subscription};
 pub use coordinator::GroupCoordinator;
 pub use io::{Command, Response};
 pub use java_order::string_hash;

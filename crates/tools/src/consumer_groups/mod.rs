@@ -34,9 +34,9 @@ pub fn main(arguments: Vec<String>) -> ExitCode {
 fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     options::check(parsed)?;
     if let Some(regex) = parsed.value("validate-regex")? {
-        match regex::Regex::new(regex) {
+        match coordinator::group::compile_subscription(regex) {
             Ok(_) => say!("The regular expression `{regex}` is valid."),
-            Err(error) => say!("The regular expression `{regex}` is invalid: {}.", reason(&error)),
+            Err(reason) => say!("The regular expression `{regex}` is invalid: {reason}."),
         }
         return Ok(());
     }
@@ -76,17 +76,6 @@ pub fn cluster(parsed: &Parsed) -> Result<client::Cluster, ToolExit> {
     let timeout = timeout.unwrap_or(5000).to_string();
     properties.entry("request.timeout.ms".to_owned()).or_insert(timeout);
     Ok(client::Cluster::new(client::ClientConfig::from_properties(&properties)?))
-}
-
-/// The reason why a regular expression is invalid: the last line of the parser's error. The other lines show the
-/// position in the expression.
-fn reason(error: &regex::Error) -> String {
-    let text = error.to_string();
-    let last = text.lines().last().unwrap_or_default();
-    match last.strip_prefix("error: ").unwrap_or(last) {
-        "unclosed group" => "missing closing )".to_owned(),
-        other => other.to_owned(),
-    }
 }
 
 pub fn print_error(text: &str) {

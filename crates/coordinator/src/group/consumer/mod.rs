@@ -23,5 +23,6 @@ mod target;
 pub use assignor::Assignor;
 pub(crate) use describe::{describe, refused_description};
 pub(crate) use heartbeat::{heartbeat, refused_heartbeat};
+pub use pattern::compile_subscription;
 pub(crate) use records::{is_record_type, replay};
 pub(crate) use state::{ConsumerGroup, Update};

@@ -9,7 +9,24 @@ use crate::group::modern::Refusal;
 /// The most memory for one compiled expression. The limit also bounds the time for which it blocks a shard.
 const COMPILED_BYTES_MAX: usize = 2 << 20;
 
+/// How crate `regex` begins the reason for a common mistake, and the reason that Kafka gives.
+const RE2_REASONS: [(&str, &str); 5] = [
+    ("unclosed group", "missing closing )"),
+    ("unclosed character class", "missing closing ]"),
+    ("repetition operator missing", "missing argument to repetition operator"),
+    ("look-around", "invalid or unsupported Perl syntax"),
+    ("invalid character class range", "invalid character class range"),
+];
+
 pub(super) fn compile(text: &str) -> Result<Regex, Refusal> {
+    compile_subscription(text).map_err(|reason| {
+        let message = format!("SubscribedTopicRegex `{text}` is not a valid regular expression: {reason}.");
+        Refusal::new(ErrorCode::InvalidRegularExpression, message)
+    })
+}
+
+/// Compiles the regular expression of a subscription, or returns why it is invalid.
+pub fn compile_subscription(text: &str) -> Result<Regex, String> {
     // Topic names are ASCII, and ASCII classes compile to far less. Only forms such as `\pL` need Unicode.
     let build = |text: &str| {
         let with = |unicode| {
@@ -23,8 +40,8 @@ pub(super) fn compile(text: &str) -> Result<Regex, Refusal> {
         let error = error.to_string();
         let reason =
             error.lines().last().unwrap_or_default().trim_start_matches("error: ").trim_end_matches('.');
-        let message = format!("SubscribedTopicRegex `{text}` is not a valid regular expression: {reason}.");
-        Refusal::new(ErrorCode::InvalidRegularExpression, message)
+        let of_re2 = RE2_REASONS.iter().find(|(start, _)| reason.starts_with(start));
+        of_re2.map_or(reason, |(_, words)| words).to_owned()
     })
 }
 
