@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use protocol::messages::streams_group_describe_response::{DescribedGroup, Subtopology};
 
 use crate::ToolExit;
-use crate::admin::{Admin, TopicAndPartition};
+use crate::admin::{Admin, TopicAndPartition, java_text};
 use crate::consumer_groups::offsets::{self, Committed};
 use crate::consumer_groups::plan::{EARLIEST, LATEST, offsets_at};
 use crate::consumer_groups::{java_error, partitions_of, print_error};
@@ -41,7 +41,10 @@ fn is_source(group: &DescribedGroup, topic: &str) -> bool {
 
 /// The partitions of source topics for which the group has offsets.
 pub async fn input_partitions(admin: &Admin, name: &str) -> Result<Vec<TopicAndPartition>, ToolExit> {
-    let (_, group) = describe(admin, name).await?;
+    // Kafka's tool wraps the error of this call once more than its other errors.
+    let wrapped =
+        |error| ToolExit::error(format!("java.util.concurrent.ExecutionException: {}", java_text(&error)));
+    let (_, group) = admin.describe_streams_group(name).await.map_err(wrapped)?;
     Ok(committed(admin, name).await?.into_keys().filter(|(topic, _)| is_source(&group, topic)).collect())
 }
 

@@ -40,6 +40,8 @@ pub(crate) struct StreamsGroup {
     pub(super) deadlines_by_time: BTreeSet<(u64, (Str, Timeout))>,
     /// Until this time, a group that was empty waits for more members.
     pub(super) initial_delay_end_us: Option<u64>,
+    /// Members that have reported other tasks than they were given, and from when on they get their tasks again.
+    pub(super) repetitions_us: BTreeMap<Str, u64>,
     pub(super) checked_topics: Option<Arc<CheckedTopics>>,
     /// The member that has asked all members to shut down.
     pub(super) shutdown_requester: Option<Str>,

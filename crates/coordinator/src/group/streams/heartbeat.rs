@@ -11,7 +11,7 @@ use protocol::records::group::streams_group_member_metadata_value::{Endpoint, Ke
 use protocol::{ErrorCode, Str};
 
 use super::group::{Part, StreamsGroup, Timeout};
-use super::reconcile::{CurrentAssignment, MemberState};
+use super::reconcile::MemberState;
 use super::status::StatusCode;
 use super::target::CheckedTopics;
 use super::tasks;
@@ -215,14 +215,33 @@ impl StreamsGroup {
         if has_new_tasks {
             self.outdate_endpoints(id);
         }
+        self.note_reported_tasks(id, request, turn);
         let Some(current) = self.assignments.get(id) else { return };
         response.member_epoch = current.epoch;
-        if has_new_tasks || reports_other_tasks(request, current) {
+        if has_new_tasks || self.repetitions_us.get(id).is_some_and(|at| turn.is_due(*at)) {
+            self.repetitions_us.remove(id);
             let lists = tasks::to_lists(current.assigned.keys(), |subtopology_id, partitions| TaskIds {
                 subtopology_id,
                 partitions,
             });
             [response.active_tasks, response.standby_tasks, response.warmup_tasks] = lists.map(Some);
+        }
+    }
+
+    /// If a member reports other tasks than it was given, the reply with its tasks may have been lost. Without a
+    /// repetition no member would run them. The member may also just be slow, so the tasks are repeated only with its
+    /// next regular heartbeat.
+    fn note_reported_tasks(&mut self, id: &Str, request: &Request, turn: &GroupTurn) {
+        let (Some(mut running), Some(current)) = (tasks::reported(request), self.assignments.get(id)) else {
+            return;
+        };
+        let matching =
+            running.try_fold(0, |count, task| current.assigned.contains_key(&task).then_some(count + 1));
+        if matching == Some(current.assigned.len()) {
+            self.repetitions_us.remove(id);
+        } else {
+            let interval_ms = turn.config.streams.of(&self.id).heartbeat_interval_ms;
+            self.repetitions_us.entry(id.clone()).or_insert(turn.after_ms(interval_ms / 2));
         }
     }
 
@@ -243,14 +262,4 @@ impl StreamsGroup {
         });
         [stale, delay, not_ready, shutdown].into_iter().flatten().collect()
     }
-}
-
-/// Whether the member runs other tasks than it was given. The reply with its tasks may have been lost, and without a
-/// repetition no member would run them.
-fn reports_other_tasks(request: &Request, current: &CurrentAssignment) -> bool {
-    tasks::reported(request).is_some_and(|mut running| {
-        let assigned =
-            running.try_fold(0, |count, task| current.assigned.contains_key(&task).then_some(count + 1));
-        assigned != Some(current.assigned.len())
-    })
 }

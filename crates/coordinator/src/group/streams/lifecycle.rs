@@ -123,6 +123,7 @@ impl StreamsGroup {
     pub(super) fn remove_members(&mut self, ids: &[Str], edit: &mut Edit) {
         let count_before = self.members.len();
         for id in ids {
+            self.repetitions_us.remove(id);
             for timeout in [Timeout::Session, Timeout::Revocation] {
                 self.change(Part::Deadline((id.clone(), timeout), None), edit);
             }
