@@ -11,6 +11,7 @@ mod compat;
 mod exactly_once;
 mod full;
 mod fuzz;
+mod group_referee;
 mod install;
 mod metadata_referee;
 mod model;
@@ -56,6 +57,8 @@ enum Command {
     StorageReferee(storage_referee::StorageReferee),
     /// Check that Apache Kafka and Barnabas read each other's metadata logs
     MetadataReferee(metadata_referee::MetadataReferee),
+    /// Check that Apache Kafka and Barnabas continue each other's consumer groups
+    GroupReferee,
     /// Check small quorums under every order of events: docs/ARCHITECTURE.md
     Model(model::Model),
     /// Run controllers of Apache Kafka and Barnabas in one quorum, and kill leaders of both
@@ -84,6 +87,7 @@ fn main() -> Result<()> {
         Command::Compat(compat) => compat.run(),
         Command::StorageReferee(referee) => referee.run(),
         Command::MetadataReferee(referee) => referee.run(),
+        Command::GroupReferee => group_referee::run(),
         Command::Model(model) => model.run(),
         Command::QuorumReferee(referee) => referee.run(),
         Command::Sim(sim) => sim.run(),

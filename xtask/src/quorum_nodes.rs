@@ -27,7 +27,7 @@ pub enum Voters {
 pub struct Node {
     pub id: usize,
     pub settings: Settings,
-    controller_port: u16,
+    pub controller_port: u16,
     running: Option<Subject>,
 }
 

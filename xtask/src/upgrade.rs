@@ -31,6 +31,8 @@ const PROPERTIES: &[(&str, &str)] = &[
 ];
 /// The keys of the compacted topic. Number `n` has the key `n % KEYS`.
 const KEYS: u64 = 20;
+const GROUP: &str = "--group upgrade";
+const NEW_PROTOCOL: &str = "--command-property group.protocol=consumer";
 const READ_PER_STEP: u64 = 50;
 const TRANSACTIONAL_RECORDS: usize = 300;
 
@@ -67,10 +69,10 @@ impl Upgrade {
             is_done.store(true, Ordering::Relaxed);
             anyhow::Ok((read?, producer.join().expect("the producer does not panic")?))
         })?;
-        read_numbers(&servers, read, written - read)?;
+        read_numbers(&servers, GROUP, read, written - read)?;
         check_topics(&servers, written)?;
         println!(
-            "upgrade: {written} records, transactions and a cleaned log survived the upgrade and the way back"
+            "upgrade: {written} records, groups, transactions and a cleaned log survived the upgrade and the way back"
         );
         Ok(())
     }
@@ -102,7 +104,16 @@ fn call(servers: &str, line: &str) -> Result<String> {
 /// Returns how many numbers the group has read.
 fn there_and_back(nodes: &mut Nodes, old: &Path) -> Result<u64> {
     let (servers, mut read) = (nodes.bootstrap(None), 0);
+    let before = finalized_levels(nodes)?;
     roll(nodes, &binary()?, &mut read)?;
+    let after = finalized_levels(nodes)?;
+    ensure!(before == after, "the upgrade has changed the feature levels from {before:?} to {after:?}");
+    // The group becomes a consumer group. A second group stays one, so that the old release must convert it.
+    read_numbers(&servers, &format!("{GROUP} {NEW_PROTOCOL}"), read, READ_PER_STEP)?;
+    read += READ_PER_STEP;
+    read_numbers(&servers, &format!("--group converted {NEW_PROTOCOL}"), 0, READ_PER_STEP)?;
+    let listed = call(&servers, "kafka-consumer-groups --list --type consumer")?;
+    ensure!(listed.contains("converted"), "the group does not use the consumer protocol:\n{listed}");
     let transactions = format!(
         "kafka-producer-perf-test --topic committed --num-records {TRANSACTIONAL_RECORDS} --record-size 10 --throughput 200 \
          --transactional-id upgrade --transaction-duration-ms 100"
@@ -113,14 +124,26 @@ fn there_and_back(nodes: &mut Nodes, old: &Path) -> Result<u64> {
         Ok((first.trim() != "0").then_some(()))
     })?;
     roll(nodes, old, &mut read)?;
+    read_numbers(&servers, "--group converted", READ_PER_STEP, READ_PER_STEP)?;
     Ok(read)
+}
+
+/// Each feature with its level. A controller is asked, because brokers list only the features that they serve.
+fn finalized_levels(nodes: &Nodes) -> Result<Vec<String>> {
+    let controller = format!("127.0.0.1:{}", nodes.0[0].controller_port);
+    let described = tool(&["kafka-features", "--bootstrap-controller", &controller, "describe"])?;
+    let words: Vec<&str> = described.split_whitespace().collect();
+    let wanted = words.windows(2).filter(|pair| ["Feature:", "FinalizedVersionLevel:"].contains(&pair[0]));
+    let levels: Vec<String> = wanted.map(|pair| pair[1].to_owned()).collect();
+    ensure!(levels.iter().any(|word| word == "group.version"), "group.version is missing in:\n{described}");
+    Ok(levels)
 }
 
 /// Restarts each node with `program`. One node is killed instead of stopped, so that `program` recovers its logs.
 fn roll(nodes: &mut Nodes, program: &Path, read: &mut u64) -> Result<()> {
     let servers = nodes.bootstrap(None);
     for id in 1..=3 {
-        read_numbers(&servers, *read, READ_PER_STEP)?;
+        read_numbers(&servers, GROUP, *read, READ_PER_STEP)?;
         *read += READ_PER_STEP;
         println!("==> node {id} runs {}", program.display());
         let node = nodes.node(id)?;
@@ -172,9 +195,9 @@ fn produce(servers: &str, is_done: &AtomicBool) -> Result<u64> {
 }
 
 /// Checks that the group continues with the numbers from `first` on.
-fn read_numbers(servers: &str, first: u64, count: u64) -> Result<()> {
+fn read_numbers(servers: &str, group_options: &str, first: u64, count: u64) -> Result<()> {
     let line = format!(
-        "kafka-console-consumer --topic numbers --group upgrade --from-beginning --max-messages {count}"
+        "kafka-console-consumer --topic numbers {group_options} --from-beginning --max-messages {count}"
     );
     let numbers: Vec<u64> = call(servers, &line)?.lines().map(str::parse).collect::<Result<_, _>>()?;
     ensure!(

@@ -365,8 +365,8 @@ func commits(s settings) (result, error) {
 	return commitsOfAll(s)
 }
 
-// commitsOfAll sends s.count requests over the connections, each with a commit for every partition of the topic.
-func commitsOfAll(s settings) (result, error) {
+// commitOfAll returns a request with a commit for every partition of the topic.
+func commitOfAll(s settings) *kmsg.OffsetCommitRequest {
 	request := kmsg.NewPtrOffsetCommitRequest()
 	request.Version, request.Group, request.Generation = 8, committer, -1
 	topic := kmsg.NewOffsetCommitRequestTopic()
@@ -377,6 +377,12 @@ func commitsOfAll(s settings) (result, error) {
 		topic.Partitions = append(topic.Partitions, part)
 	}
 	request.Topics = append(request.Topics, topic)
+	return request
+}
+
+// commitsOfAll sends s.count requests over the connections, each with a commit for every partition of the topic.
+func commitsOfAll(s settings) (result, error) {
+	request := commitOfAll(s)
 	bytes := frame(request)
 	if err := findCoordinator(s, request.Group); err != nil {
 		return result{}, err

@@ -12,6 +12,7 @@ use coordinator::runtime::*;
 use fuzzing::{each_seed, mutate, peak_of, pick, random_bytes};
 use harness::{Driver, Entry};
 use platform::Random;
+use protocol::data::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
 use protocol::messages::*;
 use protocol::{ErrorCode, Str};
 use types::{Offset, ProducerId};
@@ -20,10 +21,13 @@ use types::{Offset, ProducerId};
 fn log() -> Vec<ReplayRecord> {
     let mut driver = Driver::new(1);
     driver.config.initial_rebalance_delay_ms = 0;
+    driver.set_partitions(3);
     for group in ["g", "h"] {
         join(&mut driver, group, "");
         driver.advance(1000);
     }
+    // The second group becomes a consumer group with members of both protocols.
+    beat(&mut driver, "h", 0, "ba.");
     // A group without members: any client may commit its offsets.
     commit(&mut driver, "o", 5);
     let entries = driver.log.iter().filter_map(|entry| match entry {
@@ -50,7 +54,10 @@ fn record(key: Bytes, value: Option<Bytes>) -> ReplayRecord {
 fn join(driver: &mut Driver, group: &str, member: &str) {
     let protocol = join_group_request::JoinGroupRequestProtocol {
         name: Str::from_static("range"),
-        metadata: Bytes::from_static(&[0, 1, 0, 0, 0, 1, 0, 3, b'f', b'o', b'o', 0xff, 0xff, 0xff, 0xff]),
+        metadata: harness::embed(&ConsumerProtocolSubscription {
+            topics: vec!["foo".into()],
+            ..Default::default()
+        }),
     };
     let request = JoinGroupRequest {
         group_id: Str::from(group),
@@ -67,7 +74,7 @@ fn join(driver: &mut Driver, group: &str, member: &str) {
         let Response::JoinGroup(joined) = response else { continue };
         let assignment = sync_group_request::SyncGroupRequestAssignment {
             member_id: joined.member_id.clone(),
-            assignment: Bytes::from_static(b"assignment"),
+            assignment: harness::embed(&ConsumerProtocolAssignment::default()),
         };
         let request = SyncGroupRequest {
             group_id: Str::from(group),
@@ -78,6 +85,20 @@ fn join(driver: &mut Driver, group: &str, member: &str) {
         };
         driver.command(3, "c", Command::SyncGroup(request));
     }
+}
+
+fn beat(driver: &mut Driver, group: &str, member_epoch: i32, regex: &str) {
+    let request = ConsumerGroupHeartbeatRequest {
+        group_id: Str::from(group),
+        member_id: Str::from_static("m"),
+        member_epoch,
+        rebalance_timeout_ms: 5_000,
+        subscribed_topic_names: Some(vec![Str::from_static("foo")]),
+        subscribed_topic_regex: Some(Str::from(regex)),
+        topic_partitions: Some(Vec::new()),
+        ..Default::default()
+    };
+    driver.command(1, "c", Command::ConsumerGroupHeartbeat(request));
 }
 
 fn commit(driver: &mut Driver, group: &str, offset: i64) {
@@ -140,10 +161,12 @@ fn load(entries: &[Entry]) -> GroupCoordinator {
 
 /// Sends requests to the loaded groups, lets them time out, and loads the records that they wrote.
 fn exercise(driver: &mut Driver) {
+    driver.set_partitions(3);
     driver.reload();
     for group in ["g", "h", "f", "o", ""] {
         join(driver, group, "");
         commit(driver, group, 9);
+        [2, 0].into_iter().for_each(|epoch| beat(driver, group, epoch, "ba."));
         let request = HeartbeatRequest { group_id: Str::from(group), ..Default::default() };
         driver.command(4, "c", Command::Heartbeat(request));
     }
@@ -157,6 +180,7 @@ fn a_coordinator_works_after_loading_damaged_records() {
     let records = log();
     assert!(records.iter().any(|record| record.key[..2] == [0, 2]), "a group");
     assert!(records.iter().any(|record| record.key[..2] == [0, 1]), "an offset");
+    assert!(records.iter().any(|record| record.key.ends_with(b"ba.")), "a consumer group");
     each_seed(100, |random| {
         let entries = damaged(&records, random);
         let bytes: usize = entries
@@ -173,6 +197,19 @@ fn a_coordinator_works_after_loading_damaged_records() {
         // `reload` takes readable records only.
         driver.log = entries.into_iter().filter(readable).collect();
         exercise(&mut driver);
+    });
+}
+
+#[test]
+fn a_damaged_regular_expression_is_accepted_or_refused_without_a_record() {
+    each_seed(200, |random| {
+        let mut driver = Driver::new(1);
+        driver.set_partitions(1);
+        let regex = mutate(br"(?i)\Qb\E[^]\w-[:digit:]]{1,2}|\p{Lu}.*", random);
+        beat(&mut driver, "g", 0, &String::from_utf8_lossy(&regex));
+        let Response::ConsumerGroupHeartbeat(reply) = driver.only_reply() else { panic!() };
+        assert_eq!(reply.error_code != 0, driver.log.is_empty(), "{reply:?}");
+        driver.reload();
     });
 }
 

@@ -9,6 +9,7 @@ use records::Codec;
 use super::MeasuredSystem;
 use super::cleaning::clean;
 use super::floor::Floor;
+use super::groups;
 use super::run::{Bench, Figure, less, measured, more};
 use super::transactions;
 use crate::subject::{Settings, Subject};
@@ -82,6 +83,16 @@ pub const LOADS: &[Load] = &[
         run: |b, p| clean(b, p, Codec::Zstd),
     },
     Load { name: "members", about: "1,000 members join one group", run: members },
+    Load {
+        name: "groups-members",
+        about: "1,000 members join one group of KIP-848, settle and leave",
+        run: groups::many_members,
+    },
+    Load {
+        name: "groups-many",
+        about: "100,000 groups of KIP-848 with three offsets each",
+        run: groups::many_groups,
+    },
     Load { name: "commits", about: "1,000,000 offset commits", run: commits },
     Load { name: "reload", about: "a start that reads 10,000,000 offset commits of one group", run: reload },
 ];

@@ -4,6 +4,7 @@
 mod cleaning;
 mod cluster;
 mod floor;
+mod groups;
 mod loads;
 mod memory;
 mod report;

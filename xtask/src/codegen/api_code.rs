@@ -36,7 +36,8 @@ pub fn api_file(messages: &[Message]) -> Result<String> {
         let name = api.name;
         let response = messages.iter().find(|message| message.name == format!("{name}Response"));
         let mut fields = response.iter().flat_map(|response| &response.fields);
-        let getter = if fields.any(|field| field.name == "ThrottleTimeMs") { THROTTLE_TIME_GETTER } else { "" };
+        let getter =
+            if fields.any(|field| field.name == "ThrottleTimeMs") { THROTTLE_TIME_GETTER } else { "" };
         text.push_str(&format!(
             "impl ApiRequest for {name}Request {{\n    const KEY: ApiKey = ApiKey::{name};\n    type Response = \
              {name}Response;\n{getter}}}\n"

@@ -31,3 +31,9 @@ pub(crate) fn bucket(hash: i32, table_size: usize) -> usize {
     let hash = hash as u32;
     (hash ^ (hash >> 16)) as usize & (table_size - 1)
 }
+
+/// The position of a key in the tables of Kafka's coordinators, which use Fibonacci hashing. Kafka describes the members
+/// of a group in this order, except for members that share a slot.
+pub(crate) fn timeline_position(key: &str) -> u64 {
+    (i64::from(string_hash(key)) as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15)
+}

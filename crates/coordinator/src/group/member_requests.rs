@@ -35,8 +35,8 @@ pub(crate) fn join(groups: &mut Groups, caller: &Caller, request: &JoinGroupRequ
     }
     if let Some(group) = groups.consumer(id).filter(|group| group.member_count() > 0) {
         let mut edit = Edit::default();
-        let response =
-            group.classic_join(caller, request, &mut edit, turn).map_or_else(refused, Response::JoinGroup);
+        let response = group.classic_join(caller, request, &mut edit, turn);
+        let response = Response::JoinGroup(response.unwrap_or_else(|error| join_refused("", error)));
         return groups.write_edit(id, edit, Some((caller.token, response)), turn);
     }
     match groups.by_id.get(id) {

@@ -158,8 +158,13 @@ fn loaded_member(member: &MemberMetadata, protocol: &Str) -> Result<Member, Repl
 
 /// Copies a string, if the record version that we write can hold it.
 pub(crate) fn bounded(text: &Str) -> Result<Str, ReplayError> {
+    check_length(text).map(|()| text.detached())
+}
+
+/// Checks that a loaded string can be written again.
+pub(crate) fn check_length(text: &Str) -> Result<(), ReplayError> {
     match text.len() <= STRING_MAX {
-        true => Ok(text.detached()),
+        true => Ok(()),
         false => Err(ReplayError(DecodeError::InvalidLength(text.len() as i64))),
     }
 }

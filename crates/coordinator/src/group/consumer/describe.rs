@@ -10,6 +10,7 @@ use super::state::{ConsumerGroup, Partitions, by_topic, is_classic};
 use crate::group::entry::Membership;
 use crate::group::groups::Groups;
 use crate::group::io::Response;
+use crate::group::java_order::timeline_position;
 use crate::group::modern::ModernGroup;
 use crate::group::turn::GroupTurn;
 use crate::runtime::{Token, Topics};
@@ -60,13 +61,15 @@ impl ConsumerGroup {
             target_assignment: named(self.target(id), turn.topics),
             member_type: i8::from(!is_classic(member)),
         });
+        let mut members: Vec<Member> = members.collect();
+        members.sort_by_cached_key(|member| timeline_position(&member.member_id));
         DescribedGroup {
             group_id: self.id.clone(),
             group_state: Str::from_static(self.state_name()),
             group_epoch: self.metadata.epoch,
             assignment_epoch: self.target_epoch(),
             assignor_name: Str::from_static(self.assignor(turn).name()),
-            members: members.collect(),
+            members,
             ..Default::default()
         }
     }

@@ -43,14 +43,28 @@ pub(super) fn upgrade(group: &ClassicGroup, turn: &GroupTurn) -> Result<Vec<Upda
 
 fn upgrade_members(group: &ClassicGroup, turn: &GroupTurn) -> Result<Vec<Update>, &'static str> {
     let epoch = group.generation.max(FIRST_EPOCH);
-    let (mut updates, mut names, mut taken) = (Vec::new(), BTreeSet::new(), Partitions::new());
-    for (id, old) in &group.members {
+    let (mut members, mut names, mut taken) = (Vec::new(), BTreeSet::new(), Partitions::new());
+    for old in group.members.values() {
         let (member, owned) = convert_member(old, turn.topics).ok_or(MALFORMED)?;
-        // An interrupted rebalance erases the assignments, but cooperative members still own their partitions.
-        let mut held = if old.assignment.is_empty() { owned } else { assigned(&old.assignment, turn)? };
+        let mut held = assigned(&old.assignment, turn)?;
         // A client's assignor may have given a partition to two members. Kafka cannot load such a consumer group.
-        held.retain(|partition| taken.insert(*partition) && !is_planted(Planted::UpgradeLosesAssignment));
+        held.retain(|partition| taken.insert(*partition));
         names.extend(member.subscribed_topic_names.iter().cloned());
+        members.push((old, member, held, owned));
+    }
+    // A rebalance that is under way must still happen. A hash that does not fit the topics causes a new assignment.
+    let counts = names.iter().filter_map(|name| turn.topics.partition_count(name));
+    let is_settled = group.state == State::Stable && taken.len() == counts.map(|count| count as usize).sum();
+    let metadata_hash = if is_settled { metadata_hash(names.iter(), turn.topics) } else { 0 };
+    let target =
+        ConsumerGroupTargetAssignmentMetadataValue { assignment_epoch: epoch, assignment_timestamp: 0 };
+    let mut updates =
+        vec![Update::Epoch(ConsumerGroupMetadataValue { epoch, metadata_hash }), Update::TargetEpoch(target)];
+    for (old, member, mut held, owned) in members {
+        // In a cooperative rebalance, a member may still own partitions that are in no assignment.
+        held.extend(owned.into_iter().filter(|partition| taken.insert(*partition)));
+        held.retain(|_| !is_planted(Planted::UpgradeLosesAssignment));
+        let id = &old.id;
         let assigned = held.iter().map(|partition| (*partition, epoch)).collect();
         let current = Current {
             epoch,
@@ -66,21 +80,13 @@ fn upgrade_members(group: &ClassicGroup, turn: &GroupTurn) -> Result<Vec<Update>
             Update::SessionDeadline(id.clone(), Some(turn.after_ms(old.session_timeout_ms))),
         ]);
     }
-    // A rebalance that is under way must still happen. A hash that does not fit the topics causes a new assignment.
-    let partitions: usize =
-        names.iter().filter_map(|name| turn.topics.partition_count(name)).map(|count| count as usize).sum();
-    let is_settled = group.state == State::Stable && taken.len() == partitions;
-    let metadata_hash = if is_settled { metadata_hash(names.iter(), turn.topics) } else { 0 };
-    let target =
-        ConsumerGroupTargetAssignmentMetadataValue { assignment_epoch: epoch, assignment_timestamp: 0 };
-    updates.extend([
-        Update::Epoch(ConsumerGroupMetadataValue { epoch, metadata_hash }),
-        Update::TargetEpoch(target),
-    ]);
     Ok(updates)
 }
 
 fn assigned(bytes: &Bytes, turn: &GroupTurn) -> Result<Partitions, &'static str> {
+    if bytes.is_empty() {
+        return Ok(Partitions::new());
+    }
     let assignment: ConsumerProtocolAssignment = decode(bytes).ok_or(MALFORMED)?;
     // The broker's assignors cannot produce the data that the clients of such an assignor expect.
     if assignment.user_data.is_some_and(|data| !data.is_empty()) {

@@ -10,7 +10,7 @@ use super::state::*;
 use crate::group::entry::Membership;
 use crate::group::groups::Groups;
 use crate::group::records::prefixed;
-use crate::group::replay::{bounded, versioned};
+use crate::group::replay::{check_length, versioned};
 use crate::runtime::{ReplayError, WriteRecord};
 
 const EPOCH: i16 = 3;
@@ -108,7 +108,7 @@ pub(crate) fn replay(
     let part =
         if matches!(record_type, EPOCH | TOPICS | TARGET_EPOCH) { Str::default() } else { key.string() };
     key.check()?;
-    let (id, part) = (bounded(&id)?, bounded(&part)?);
+    check_length(&id).and(check_length(&part))?;
     let update = match (record_type, value) {
         (EPOCH, Some(value)) => Update::Epoch(versioned(value)?),
         (EPOCH, None) => {
@@ -143,7 +143,7 @@ fn decode_member(value: &Bytes) -> Result<Box<Member>, ReplayError> {
         .chain([&member.client_id, &member.client_host])
         .chain(&member.subscribed_topic_names)
         .chain(protocols.map(|protocol| &protocol.name))
-        .try_for_each(|text| bounded(text).map(drop))?;
+        .try_for_each(check_length)?;
     Ok(Box::new(member))
 }
 
