@@ -6,11 +6,19 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitCode;
 
+mod arguments;
 mod cluster;
 mod completion;
+mod container;
 mod daemon;
+mod links;
+mod log_file;
+mod missing_tools;
 mod names;
 mod node;
+#[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
+mod resolver;
+mod run_class;
 mod stop;
 mod storage;
 mod zookeeper;
@@ -39,6 +47,8 @@ struct AllocatorSettings(*const std::ffi::c_char);
 unsafe impl Sync for AllocatorSettings {}
 
 fn main() -> ExitCode {
+    #[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
+    resolver::use_built_in_sources();
     let mut arguments: Vec<OsString> = std::env::args_os().collect();
     let called = arguments.first().map(|name| Path::new(name).to_owned()).unwrap_or_default();
     let called = called.file_name().unwrap_or_default().to_string_lossy().into_owned();
@@ -47,14 +57,11 @@ fn main() -> ExitCode {
         called.to_owned()
     } else {
         arguments.remove(0);
-        match arguments.first() {
-            // without arguments, as after a plain `cargo run --release`, a node is started
-            None => {
-                arguments = vec!["barnabas server".into()];
-                "server".to_owned()
-            }
-            Some(first) => first.to_string_lossy().into_owned(),
+        // Without a command, as after a plain `cargo run --release`, a node is started.
+        if arguments.first().is_none_or(|first| names::is_server_flag(&first.to_string_lossy())) {
+            arguments.insert(0, "server".into());
         }
+        command_name(&arguments[0])
     };
     run(&name, arguments)
 }
@@ -62,7 +69,7 @@ fn main() -> ExitCode {
 /// Runs the command with this name. `arguments` start with the name that usage texts print.
 fn run(name: &str, mut arguments: Vec<OsString>) -> ExitCode {
     let short = name.strip_prefix("kafka-").unwrap_or(name);
-    if !matches!(short, "server" | "server-start") {
+    if !matches!(short, "server" | "server-start" | "container") {
         tools::exit_when_output_closes();
     }
     match short {
@@ -71,6 +78,9 @@ fn run(name: &str, mut arguments: Vec<OsString>) -> ExitCode {
             node::start(arguments)
         }
         "check-config" => node::check_config(arguments),
+        "run-class" => run_class::run(&arguments[1..]),
+        "container" => container::run(arguments),
+        "links" => links::run(arguments),
         "server-stop" => stop::run(arguments),
         "storage" => storage::run(arguments.get(1..).unwrap_or_default()),
         "completion" => completion::run(arguments.get(1..).unwrap_or_default()),
@@ -84,14 +94,47 @@ fn run(name: &str, mut arguments: Vec<OsString>) -> ExitCode {
             println!("barnabas {}", env!("CARGO_PKG_VERSION"));
             ExitCode::SUCCESS
         }
+        "help" if arguments.len() > 1 => help(arguments.split_off(1)),
         "-h" | "--help" | "help" => {
             print!("{}", names::HELP);
             ExitCode::SUCCESS
         }
         // A tool does not get its own name as an argument.
-        _ => tools::run(name, arguments.split_off(1)).unwrap_or_else(|| {
-            eprintln!("barnabas: unknown command '{name}'. To list all commands: barnabas --help");
-            ExitCode::from(2)
-        }),
+        _ => tools::run(name, arguments.split_off(1)).unwrap_or_else(|| refuse(name)),
     }
+}
+
+fn command_name(word: &OsString) -> String {
+    let word = word.to_string_lossy();
+    word.strip_suffix(".sh").unwrap_or(&word).to_owned()
+}
+
+/// `barnabas help COMMAND [VERB]`. `arguments` start with the command.
+fn help(mut arguments: Vec<OsString>) -> ExitCode {
+    let name = command_name(&arguments[0]);
+    // Flags are dropped. One of them could take `--help` as its value, and the command would then run.
+    let verb = arguments.drain(1..).next().filter(|word| !word.to_string_lossy().starts_with('-'));
+    arguments.extend(verb.into_iter().chain(["--help".into()]));
+    if let Some(text) = tools::help(&name) {
+        print!("{text}");
+        return ExitCode::SUCCESS;
+    }
+    run(&name, arguments)
+}
+
+/// Says in one line why there is no command of this name.
+fn refuse(name: &str) -> ExitCode {
+    if let Some(text) = missing_tools::explain(name) {
+        eprintln!("{text}");
+        return ExitCode::FAILURE;
+    }
+    let (prefix, short) = name.strip_prefix("kafka-").map_or(("", name), |short| ("kafka-", short));
+    let known = tools::completion::command_names(&completion::own());
+    let hint = match tools::spelling::closest(short, known.iter().map(String::as_str)) {
+        _ if name.ends_with(".properties") => format!("did you mean barnabas server {name}?"),
+        Some(meant) => format!("did you mean {prefix}{meant}?"),
+        None => "see barnabas --help".to_owned(),
+    };
+    eprintln!("barnabas: unknown command '{name}' ({hint})");
+    ExitCode::from(2)
 }

@@ -7,7 +7,7 @@ mod parse;
 
 use std::process::ExitCode;
 
-pub use help::syntax as option_syntax;
+pub use help::{syntax as option_syntax, text as help_text};
 pub use parse::{Parsed, cannot_parse};
 
 use crate::{ToolExit, output::say};
@@ -83,6 +83,18 @@ pub const fn long(name: &'static str, argument: &'static str, about: &'static st
         default: None,
         required: false,
     }
+}
+
+/// Joins two lists of options. `N` is the sum of their lengths.
+pub const fn joined<const N: usize>(
+    first: &[OptionDefinition],
+    second: &[OptionDefinition],
+) -> [OptionDefinition; N] {
+    let mut all = [flag("", ""); N];
+    let (head, tail) = all.split_at_mut(first.len());
+    head.copy_from_slice(first);
+    tail.copy_from_slice(second);
+    all
 }
 
 impl OptionDefinition {
