@@ -146,8 +146,10 @@ fn api_versions_lists_served_apis_and_answers_unknown_versions() {
         supported.map(|feature| (feature.name.as_str(), feature.min_version, feature.max_version)).collect();
     let expected = [
         ("eligible.leader.replicas.version", 0, 1),
+        ("group.version", 0, 1),
         ("kraft.version", 0, 1),
         ("metadata.version", 7, 30),
+        ("streams.version", 0, 1),
         ("transaction.version", 0, 2),
     ];
     assert_eq!(supported, expected);

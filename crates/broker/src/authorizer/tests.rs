@@ -156,6 +156,32 @@ fn refused_requests_about_offsets_get_the_errors_of_kafka() {
 }
 
 #[test]
+fn a_consumer_group_shows_only_topics_that_the_client_may_describe() {
+    use ErrorCode::{GroupAuthorizationFailed, TopicAuthorizationFailed};
+    use protocol::records::metadata::{FeatureLevelRecord, MetadataRecord};
+    let client = &mut client();
+    let level = FeatureLevelRecord { name: "group.version".into(), feature_level: 1 };
+    client.0.commit(vec![MetadataRecord::FeatureLevel(level)]);
+    let join = |names: Vec<Str>| ConsumerGroupHeartbeatRequest {
+        group_id: "g".into(),
+        member_id: "m".into(),
+        rebalance_timeout_ms: 1_000,
+        subscribed_topic_names: Some(names),
+        subscribed_topic_regex: Some("t|u".into()),
+        topic_partitions: Some(Vec::new()),
+        ..Default::default()
+    };
+    let describe = || ConsumerGroupDescribeRequest { group_ids: vec!["g".into()], ..Default::default() };
+    let [t, u] = ["t", "u"].map(|name| [(Operation::Describe, Resource::Topic(name))]);
+    check(client, &[(Operation::Read, Resource::Group("g"))], 1, join(vec![]), GroupAuthorizationFailed);
+    check(client, &t, 1, join(vec!["t".into()]), TopicAuthorizationFailed);
+    // The first heartbeat finds only the topic u, and the second one assigns it.
+    (0..2).for_each(|_| check(client, &t, 1, join(vec![]), ErrorCode::None));
+    check(client, &t, 1, describe(), ErrorCode::None);
+    check(client, &u, 1, describe(), TopicAuthorizationFailed);
+}
+
+#[test]
 fn refused_producers_get_the_errors_of_kafka() {
     use ErrorCode::{ClusterAuthorizationFailed, TransactionalIdAuthorizationFailed};
     use Operation::{Alter, ClusterAction, Describe, IdempotentWrite, Write};
