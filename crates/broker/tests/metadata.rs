@@ -134,7 +134,8 @@ fn api_versions_lists_served_apis_and_answers_unknown_versions() {
         (18, Some((0, 4))),
         (22, Some((0, 5))),
         (24, Some((0, 5))),
-        (68, None),
+        (68, Some((0, 1))),
+        (76, None),
     ] {
         assert_eq!(range(key), expected, "{key}");
     }

@@ -20,6 +20,8 @@ const CRATES: &[&str] = &[
     "replication",
     "coordinator",
     "raft",
+    "quota",
+    "telemetry",
     "text",
 ];
 /// Code that only validates values. It does not count as code that reads a config.

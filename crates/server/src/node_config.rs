@@ -138,6 +138,17 @@ fn settings(config: &StaticConfig) -> Settings {
             .i32("alter.log.dirs.replication.quota.window.size.seconds"),
         replication_quota_window_num: config.i32("replication.quota.window.num"),
         replication_quota_window_size_seconds: config.i32("replication.quota.window.size.seconds"),
+        quota_windows: quota::Windows {
+            count: config.i32("quota.window.num"),
+            size_seconds: config.i32("quota.window.size.seconds"),
+        },
+        controller_quota_windows: quota::Windows {
+            count: config.i32("controller.quota.window.num"),
+            size_seconds: config.i32("controller.quota.window.size.seconds"),
+        },
+        thread_time_ns: crate::clock::thread_time_ns,
+        offers_telemetry: config.str("barnabas.metrics.listener").is_some_and(|address| !address.is_empty()),
+        telemetry_max_bytes: config.i32("telemetry.max.bytes"),
         replica_lag_time_max_ms: config.i64("replica.lag.time.max.ms"),
         replica_fetch_max_bytes: config.i32("replica.fetch.max.bytes"),
         replica_fetch_response_max_bytes: config.i32("replica.fetch.response.max.bytes"),

@@ -12,6 +12,7 @@ use super::classic::{ClassicGroup, Member, State};
 use super::entry::Group;
 use super::groups::Groups;
 use super::io::Response;
+use super::java_order::timeline_position;
 use super::offsets::tombstone;
 use super::pending::Completion;
 use super::turn::GroupTurn;
@@ -28,7 +29,11 @@ pub(crate) fn list(groups: &BTreeMap<Str, Group>, request: &ListGroupsRequest) -
     let groups = groups
         .iter()
         .filter(|(_, group)| {
-            is_selected(&request.states_filter, group.state_name())
+            let state = group.state_name();
+            // Kafka's brokers know this state of streams groups as `not_ready` in a filter. Its clients send `NotReady`.
+            let is_selected_by_alias =
+                state == "NotReady" && is_selected(&request.states_filter, "not_ready");
+            (is_selected(&request.states_filter, state) || is_selected_by_alias)
                 && is_selected(&request.types_filter, group.type_name())
         })
         .map(|(id, group)| ListedGroup {
@@ -37,7 +42,9 @@ pub(crate) fn list(groups: &BTreeMap<Str, Group>, request: &ListGroupsRequest) -
             group_state: Str::from_static(group.state_name()),
             group_type: Str::from_static(group.type_name()),
         });
-    ListGroupsResponse { groups: groups.collect(), ..Default::default() }
+    let mut groups: Vec<ListedGroup> = groups.collect();
+    groups.sort_by_cached_key(|group| timeline_position(&group.group_id));
+    ListGroupsResponse { groups, ..Default::default() }
 }
 
 pub(crate) fn describe(

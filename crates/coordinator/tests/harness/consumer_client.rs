@@ -130,7 +130,7 @@ impl Client {
 
     pub fn on_reply(&mut self, reply: Response) {
         match reply {
-            Response::ConsumerGroupHeartbeat(reply) if let Some(given) = &reply.assignment => {
+            Response::ConsumerGroupHeartbeat(ref reply) if let Some(given) = &reply.assignment => {
                 self.epoch = reply.member_epoch;
                 self.owned =
                     given.topic_partitions.iter().flat_map(|topic| topic.partitions.clone()).collect();
