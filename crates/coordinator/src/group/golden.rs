@@ -133,6 +133,16 @@ fn records_of_kafka_are_replayed_to_the_same_state() {
     assert!(groups.by_id.is_empty());
 }
 
+/// Without its last tag, Kafka would take the member for a classic one.
+#[test]
+fn a_member_of_the_consumer_protocol_has_the_bytes_of_kafka() {
+    let bytes = golden("consumer-member").value.expect("a value");
+    let member: protocol::records::group::ConsumerGroupMemberMetadataValue =
+        super::replay::versioned(&bytes).expect("Kafka's record");
+    assert_eq!(member.classic_member_metadata, None);
+    assert_eq!(records::prefixed(0, &member, 0), bytes);
+}
+
 #[test]
 fn consumer_groups_are_kept_until_their_tombstones() {
     let mut groups = Groups::default();

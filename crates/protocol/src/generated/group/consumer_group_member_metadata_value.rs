@@ -48,7 +48,7 @@ impl Part for ConsumerGroupMemberMetadataValue {
             classic_member_metadata: None,
         };
         r.tags(|r, tag| match tag {
-            0 => m.classic_member_metadata = r.nullable_part(true, v),
+            0 => m.classic_member_metadata = r.bool().then(|| ClassicMemberMetadata::read(r, v)),
             _ => {}
         });
         m
@@ -63,9 +63,9 @@ impl Part for ConsumerGroupMemberMetadataValue {
         w.nullable_string(true, &self.subscribed_topic_regex);
         w.i32(self.rebalance_timeout_ms);
         w.nullable_string(true, &self.server_assignor);
-        let t0 = self.classic_member_metadata.is_some();
+        let t0 = true;
         w.tag_count(u32::from(t0));
-        if t0 { w.tag(0, |w| w.nullable_part(true, &self.classic_member_metadata, v)); }
+        if t0 { w.tag(0, |w| { w.bool(self.classic_member_metadata.is_some()); if let Some(x) = &self.classic_member_metadata { x.write(w, v); } }); }
     }
 }
 
