@@ -23,6 +23,7 @@ const STEPS: [&str; 21] = [
     "quotas",
     "torture",
     "upgrade",
+    "package --test",
     "upgrade --from-kafka",
     "monitoring",
     "compat --all",
