@@ -79,7 +79,7 @@ pub(crate) struct Cluster {
     pub dynamic: DynamicConfigs,
     /// The finalized `kraft.version`, which is not in the metadata image.
     pub kraft_version: i16,
-    /// The offset of the last image in which a topic or a broker changed.
+    /// The offset of the last image in which topics, their replicas or the racks of brokers changed.
     pub topics_changed_offset: i64,
     /// The offset of the last image in which a topic was new.
     pub topic_created_offset: i64,
@@ -113,11 +113,25 @@ impl Cluster {
     }
 
     /// Notes whether the new image has changed topics. Groups look at their topics again only after such a change.
-    pub fn note_topic_changes(&mut self, changes: &Delta) {
-        if !(changes.partitions.is_empty()
-            && changes.topics_created.is_empty()
-            && changes.topics_deleted.is_empty()
-            && changes.brokers.is_empty())
+    /// A new leader or in-sync set does not count, so a failover causes no work for groups.
+    pub fn note_topic_changes(&mut self, old: &MetadataImage, changes: &Delta) {
+        let images = [old, &*self.image];
+        let has_new_replicas = |topic_id: Uuid, index: i32| {
+            let [before, after] =
+                images.map(|image| image.topics.partition(topic_id, index).map(|state| &state.replicas));
+            before != after
+        };
+        let has_new_rack = |node: &i32| {
+            let [before, after] = images.map(|image| image.cluster.broker(*node).map(|broker| &broker.rack));
+            before != after
+        };
+        if !changes.topics_created.is_empty()
+            || !changes.topics_deleted.is_empty()
+            || changes.brokers.iter().any(has_new_rack)
+            || changes
+                .partitions
+                .iter()
+                .any(|(id, indexes)| indexes.iter().any(|index| has_new_replicas(*id, *index)))
         {
             self.topics_changed_offset = self.offset;
         }

@@ -96,3 +96,27 @@ fn each_commit_is_appended_and_answered_once() {
     assert_eq!(driver.take_replies().len(), count as usize);
     assert_eq!(driver.log.len(), count as usize);
 }
+
+#[test]
+fn members_that_expire_together_are_removed_in_small_batches() {
+    let mut driver = Driver::new(1);
+    driver.set_partitions(1);
+    for number in 0..1_000 {
+        let request = ConsumerGroupHeartbeatRequest {
+            group_id: Str::from("g".repeat(500)),
+            member_id: Str::from(format!("member-{number}")),
+            rebalance_timeout_ms: 1_000,
+            subscribed_topic_names: Some(vec![Str::from_static("foo")]),
+            topic_partitions: Some(Vec::new()),
+            ..Default::default()
+        };
+        driver.command(1, "client", Command::ConsumerGroupHeartbeat(request));
+    }
+    let members = |driver: &Driver| driver.coordinator.views().map(|view| view.members).sum::<usize>();
+    assert_eq!(members(&driver), 1_000);
+    driver.advance(46_000);
+    assert_eq!(members(&driver), 0);
+    for write in &driver.writes {
+        assert!(write.records.iter().map(|record| record.key.len()).sum::<usize>() < 200_000);
+    }
+}

@@ -190,8 +190,7 @@ impl Code<'_> {
         let mut count = Vec::new();
         for member in tagged {
             let tag = member.tag();
-            let present =
-                if member.is_tagged_nullable_struct() { "true".to_owned() } else { member.differs() };
+            let present = member.differs();
             let when = match member.condition() {
                 Some(when) => {
                     if let Some(refusal) = self.enforced(member, &format!("!({when}) && ")) {
@@ -266,12 +265,6 @@ impl<'a> Member<'a> {
         self.nullable_versions().is_some() && !self.is_records()
     }
 
-    /// Such a field marks null with 0, where other nullable structs have -1. Its null is always written, because Kafka
-    /// up to 4.3 reads a missing tag as an empty struct.
-    fn is_tagged_nullable_struct(&self) -> bool {
-        self.field.tag.is_some() && self.is_option() && matches!(self.field.kind, FieldType::Struct(_))
-    }
-
     fn rust_type(&self) -> String {
         let inner = self.inner_type();
         if self.is_option() { format!("Option<{inner}>") } else { inner }
@@ -334,7 +327,8 @@ impl<'a> Member<'a> {
             (FieldType::String, true) => format!("r.nullable_string({when})"),
             (FieldType::Bytes | FieldType::Records, true) => format!("r.nullable_bytes({when})"),
             (FieldType::Array(_), true) => format!("r.nullable_array({when}, v)"),
-            (FieldType::Struct(name), true) if self.is_tagged_nullable_struct() => {
+            // A tagged struct marks null with 0, where other structs have -1.
+            (FieldType::Struct(name), true) if self.field.tag.is_some() => {
                 format!("r.bool().then(|| {name}::read(r, v))")
             }
             (FieldType::Struct(_), true) => format!("r.nullable_part({when}, v)"),
@@ -356,9 +350,6 @@ impl<'a> Member<'a> {
                 format!("w.nullable_bytes({when}, &self.{name})")
             }
             (FieldType::Array(_), true) => format!("w.nullable_array({when}, &self.{name}, v)"),
-            (FieldType::Struct(_), true) if self.is_tagged_nullable_struct() => format!(
-                "{{ w.bool(self.{name}.is_some()); if let Some(x) = &self.{name} {{ x.write(w, v); }} }}"
-            ),
             (FieldType::Struct(_), true) => format!("w.nullable_part({when}, &self.{name}, v)"),
             (FieldType::String, false) => format!("w.string(&self.{name})"),
             (FieldType::Bytes | FieldType::Records, false) => format!("w.bytes(&self.{name})"),

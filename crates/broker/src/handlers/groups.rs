@@ -1,6 +1,8 @@
 //! The group APIs. A request goes to the shard that owns the group's partition of `__consumer_offsets`. A request that
 //! names several groups is split into one request for each group.
 
+use std::collections::BTreeSet;
+
 use actor::authorizer::{Operation, Resource};
 use actor::call::Call;
 use protocol::messages::delete_groups_request::DeleteGroupsRequest;
@@ -216,7 +218,14 @@ pub(super) fn split(
     requests: Vec<(Str, Request)>,
 ) -> Answer {
     let mut parts = CoordinatorRequests::new(InternalTopic::ConsumerOffsets, response);
+    let mut described = BTreeSet::new();
     for (group, request) in requests {
+        // A description can be large, so a group that is named several times is described once.
+        if matches!(request, Request::ConsumerGroupDescribe(_) | Request::StreamsGroupDescribe(_))
+            && !described.insert(group.clone())
+        {
+            continue;
+        }
         let authorized = shard.authorize(&call, operation(&request), Resource::Group(&group));
         match authorized.and_then(|()| parts.partition_of(shard, &group)) {
             Ok(id) => parts.push(id, request),

@@ -17,7 +17,7 @@ use super::member_requests::{classic, heartbeat, join, leave, remove_unwritten_g
 use super::offsets::{self, CommittedOffset, Sweep};
 use super::pending::{Completion, PendingWrite, PendingWrites};
 use super::refusal;
-use super::turn::{GroupTurn, TOMBSTONES_MAX};
+use super::turn::{GroupTurn, REMOVED_ID_BYTES_MAX, TOMBSTONES_MAX};
 use super::validation::validate;
 use super::{admin, consumer, streams};
 use crate::runtime::{Caller, Coordinator, ReplayError, ReplayRecord, WriteId};
@@ -443,14 +443,18 @@ impl GroupCoordinator {
             changes.filter_map(|change| change.committing_group().cloned()).collect();
         let (mut tombstones, mut unused) = (Vec::new(), Vec::new());
         let mut last_checked = None;
-        let mut checked = 0;
+        let (mut checked, mut id_bytes) = (0, 0);
         for (id, group) in self.groups.by_id.range::<Str, _>((after, std::ops::Bound::Unbounded)) {
             let is_busy = committing.contains(id) || self.groups.journal.has_uncommitted(id);
             if !is_busy && group.expire(id, &mut tombstones, &turn) {
                 unused.push(id.clone());
+                id_bytes += id.len();
             }
             checked += 1;
-            if checked >= SWEEP_GROUPS_MAX || tombstones.len() + unused.len() >= TOMBSTONES_MAX {
+            if checked >= SWEEP_GROUPS_MAX
+                || id_bytes >= REMOVED_ID_BYTES_MAX
+                || tombstones.len() + unused.len() >= TOMBSTONES_MAX
+            {
                 last_checked = Some(id.clone());
                 break;
             }

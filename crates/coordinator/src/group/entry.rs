@@ -14,7 +14,7 @@ use super::pending::Change;
 use super::records;
 use super::streams::StreamsGroup;
 use super::turn::GroupTurn;
-use super::unserved_group::UnsupportedGroup;
+use super::unserved_group::UnservedGroup;
 use crate::runtime::WriteRecord;
 
 /// The type of a group and its members. The offsets of a group stay when its type changes.
@@ -26,7 +26,7 @@ pub(crate) enum Membership {
     Classic(Box<ClassicGroup>),
     Consumer(Box<ConsumerGroup>),
     Streams(Box<StreamsGroup>),
-    Unserved(Box<UnsupportedGroup>),
+    Unserved(Box<UnservedGroup>),
 }
 
 #[derive(Debug, Default)]

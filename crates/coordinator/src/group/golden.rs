@@ -140,7 +140,8 @@ fn a_member_of_the_consumer_protocol_has_the_bytes_of_kafka() {
     let member: protocol::records::group::ConsumerGroupMemberMetadataValue =
         super::replay::versioned(&bytes).expect("Kafka's record");
     assert_eq!(member.classic_member_metadata, None);
-    assert_eq!(records::prefixed(0, &member, 0), bytes);
+    let update = super::consumer::Update::Member(Str::from("zGtZ_t4QT4mKj4V8q2uOUQ"), Some(Box::new(member)));
+    assert_eq!(update.record(&Str::from("referee")), Some(golden("consumer-member")));
 }
 
 #[test]

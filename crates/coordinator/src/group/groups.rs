@@ -1,5 +1,5 @@
-//! All groups of one partition, and how records change them. A record that this coordinator writes is applied when it
-//! is committed. When the log is loaded, every record in it is applied.
+//! All groups of one partition, and how records of offsets change them. Such a record is applied when it is committed,
+//! or when the log is loaded. `journal` has the changes of consumer groups and streams groups.
 
 use std::collections::{BTreeMap, BTreeSet};
 

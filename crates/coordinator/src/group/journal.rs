@@ -137,13 +137,13 @@ impl Groups {
             }
             return;
         }
-        match self.by_id.get(id).map(|group| group.type_name()) {
-            Some("streams") => self.counts.streams_rebalances += edit.rebalances,
+        match self.by_id.get(id).map(|group| &group.membership) {
+            Some(Membership::Streams(_)) => self.counts.streams_rebalances += edit.rebalances,
             _ => self.counts.consumer_rebalances += edit.rebalances,
         }
         let completion =
             reply.map_or(Completion::Nothing, |(token, response)| Completion::Reply(token, response));
-        turn.write(unchanging(edit.records).collect(), completion);
+        turn.write(already_applied(edit.records).collect(), completion);
         self.journal.add(turn.last_write(), id, edit.undo);
     }
 
@@ -167,7 +167,7 @@ impl Groups {
             }
             let mut edit = Edit::default();
             group.replace_membership(id, Membership::None, &mut edit);
-            last_batch.extend(unchanging(edit.records));
+            last_batch.extend(already_applied(edit.records));
             edited.push((id, edit.undo));
         }
         turn.write_tombstones(tombstones, last_batch, completion);
@@ -233,6 +233,6 @@ impl Groups {
 }
 
 /// Marks records whose changes are in memory already.
-fn unchanging(records: Vec<WriteRecord>) -> impl Iterator<Item = (WriteRecord, Change)> {
+fn already_applied(records: Vec<WriteRecord>) -> impl Iterator<Item = (WriteRecord, Change)> {
     records.into_iter().map(|record| (record, Change::Nothing))
 }

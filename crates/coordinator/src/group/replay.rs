@@ -15,7 +15,7 @@ use super::offsets::CommittedOffset;
 use super::pending::Change;
 use super::records::STRING_MAX;
 use super::streams;
-use super::unserved_group::{SHARE_MEMBER, SHARE_RECORD_TYPES, UnsupportedGroup};
+use super::unserved_group::{SHARE_MEMBER, SHARE_RECORD_TYPES, UnservedGroup};
 use crate::runtime::{ReplayError, ReplayRecord};
 
 impl Groups {
@@ -85,7 +85,7 @@ impl Groups {
         match &mut self.entry(id).membership {
             Membership::Unserved(group) => group.insert(&record.key, is_member),
             other => {
-                let mut group = Box::<UnsupportedGroup>::default();
+                let mut group = Box::<UnservedGroup>::default();
                 group.insert(&record.key, is_member);
                 *other = Membership::Unserved(group);
             }

@@ -19,13 +19,13 @@ pub(crate) const SHARE_RECORD_TYPES: RangeInclusive<i16> = 10..=15;
 pub(crate) const SHARE_MEMBER: i16 = 10;
 
 #[derive(Debug, Default)]
-pub(crate) struct UnsupportedGroup {
+pub(crate) struct UnservedGroup {
     /// The keys of all records that no tombstone has removed, and whether each record stands for a member.
     keys: BTreeMap<Bytes, bool>,
     members: usize,
 }
 
-impl UnsupportedGroup {
+impl UnservedGroup {
     pub fn insert(&mut self, key: &Bytes, is_member: bool) {
         let before = self.keys.insert(Bytes::copy_from_slice(key), is_member);
         if before.is_none() && is_member {
@@ -44,7 +44,7 @@ impl UnsupportedGroup {
     }
 }
 
-impl ModernGroup for UnsupportedGroup {
+impl ModernGroup for UnservedGroup {
     fn type_name(&self) -> &'static str {
         "share"
     }

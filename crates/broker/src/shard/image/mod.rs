@@ -69,7 +69,7 @@ impl Shard {
     }
 
     fn apply(&mut self, turn: &mut Turn, old: &MetadataImage, changes: &Delta) {
-        self.cluster.note_topic_changes(changes);
+        self.cluster.note_topic_changes(old, changes);
         for topic_id in &changes.topics_deleted {
             self.logs.moves.forget_topic(*topic_id);
             let opened = self.partitions.of_topic(*topic_id).map(|(id, _)| *id);

@@ -1,5 +1,7 @@
 //! One member of a classic group, with its waiting requests.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use protocol::Str;
 use protocol::messages::JoinGroupRequest;
@@ -86,13 +88,9 @@ impl Member {
 /// Copies the protocols of a request, so that the member does not keep the request's frame in memory. If a name occurs
 /// twice, the first one counts.
 pub(crate) fn protocols(request: &JoinGroupRequest) -> Vec<(Str, Bytes)> {
-    let mut protocols: Vec<(Str, Bytes)> = Vec::with_capacity(request.protocols.len());
-    for protocol in &request.protocols {
-        if !protocols.iter().any(|(name, _)| *name == protocol.name) {
-            protocols.push((protocol.name.detached(), Bytes::copy_from_slice(&protocol.metadata)));
-        }
-    }
-    protocols
+    let mut seen = BTreeSet::new();
+    let distinct = request.protocols.iter().filter(|protocol| seen.insert(&protocol.name));
+    distinct.map(|protocol| (protocol.name.detached(), Bytes::copy_from_slice(&protocol.metadata))).collect()
 }
 
 /// In version 0 the session timeout is also the rebalance timeout.

@@ -75,13 +75,15 @@ impl ConsumerGroup {
         let instance_id = request.group_instance_id.as_ref();
         self.validate_room(&request.member_id, instance_id, turn)?;
         // The classic members need a protocol in common, because the group may become a classic group again.
-        let is_common = |name: &Str| {
-            let mut classic = self.members.values().filter(|member| is_classic(member));
-            classic.all(|member| protocols(member).iter().any(|protocol| protocol.name == *name))
-        };
-        if request.protocol_type != CONSUMER
-            || !request.protocols.iter().any(|protocol| is_common(&protocol.name))
-        {
+        let mut common: BTreeSet<&Str> = request.protocols.iter().map(|protocol| &protocol.name).collect();
+        for member in self.members.values().filter(|member| is_classic(member)) {
+            common = protocols(member)
+                .iter()
+                .map(|protocol| &protocol.name)
+                .filter(|name| common.contains(name))
+                .collect();
+        }
+        if request.protocol_type != CONSUMER || common.is_empty() {
             return Err(ErrorCode::InconsistentGroupProtocol);
         }
         if instance_id.is_some() && !request.member_id.is_empty() {

@@ -43,8 +43,10 @@ pub(crate) fn heartbeat(groups: &mut Groups, caller: &Caller, request: &Request,
         Reply { error_message: Some(Str::from(message)), ..refused_heartbeat(error) }
     });
     // If the heartbeat has replaced a classic group, the members that wait in that group must join again.
-    if let Some(Undo::Membership(Membership::Classic(replaced))) = edit.undo.first_mut() {
-        replaced.interrupt_rebalance(turn);
+    for step in &mut edit.undo {
+        if let Undo::Membership(Membership::Classic(replaced)) = step {
+            replaced.interrupt_rebalance(turn);
+        }
     }
     let reply = (caller.token, Response::ConsumerGroupHeartbeat(reply));
     groups.write_edit(&request.group_id, edit, Some(reply), turn);
@@ -194,6 +196,10 @@ impl ConsumerGroup {
         if let Some(instance_id) = instance_id
             && let Some(old_id) = self.static_members.get(instance_id).cloned()
         {
+            // The member repeats its join, because the reply was lost or because it was fenced.
+            if id == old_id && self.current(&id).epoch != STATIC_LEAVE_EPOCH {
+                return Ok(id);
+            }
             // A classic member does not announce that it stops, so it is replaced at once.
             let may_be_replaced = self.current(&old_id).epoch == STATIC_LEAVE_EPOCH
                 || is_classic(self.find_member(&old_id, None)?);

@@ -13,7 +13,7 @@ use crate::group::journal::Edit;
 use crate::group::member_epoch::{MemberEpoch, check_commit, check_fetch};
 use crate::group::modern::ModernGroup;
 use crate::group::offsets::Committer;
-use crate::group::turn::GroupTurn;
+use crate::group::turn::{GroupTurn, REMOVED_ID_BYTES_MAX};
 use crate::runtime::WriteRecord;
 
 impl ModernGroup for ConsumerGroup {
@@ -87,11 +87,18 @@ impl ModernGroup for ConsumerGroup {
         // A join whose write has failed leaves a session without a member.
         self.session_deadlines.retain(|id, _| self.members.contains_key(id));
         let deadlines = self.session_deadlines.iter().chain(&self.rebalance_deadlines);
-        let expired: BTreeSet<Str> =
-            deadlines.filter(|(_, at)| turn.is_due(**at)).map(|(id, _)| id.clone()).collect();
+        let (mut expired, mut id_bytes) = (BTreeSet::new(), 0);
+        for (id, _) in deadlines.filter(|(_, at)| turn.is_due(**at)) {
+            expired.insert(id.clone());
+            id_bytes += self.id.len() + id.len();
+            if id_bytes >= REMOVED_ID_BYTES_MAX {
+                break;
+            }
+        }
         self.remove_members(&expired, edit, turn);
-        self.timer_us =
-            self.session_deadlines.values().chain(self.rebalance_deadlines.values()).copied().min();
+        // The other expired members are removed in a later turn, when the outcome of this append is known.
+        let earliest = self.session_deadlines.values().chain(self.rebalance_deadlines.values()).min();
+        self.timer_us = earliest.map(|at| turn.after_ms(1).max(*at));
     }
 }
 

@@ -6,16 +6,19 @@ use regex::bytes::{Regex, RegexBuilder};
 
 use crate::group::modern::Refusal;
 
-/// The most memory for one compiled expression. The limit also bounds the time for which it blocks a shard.
+/// The most memory for one compiled expression.
 const COMPILED_BYTES_MAX: usize = 2 << 20;
+/// The longest expression that may use Unicode classes. Ignoring case in one such class can take milliseconds.
+const UNICODE_TEXT_MAX: usize = 128;
 
 pub(super) fn compile(text: &str) -> Result<Regex, Refusal> {
     // Topic names are ASCII, and ASCII classes compile to far less. Only forms such as `\pL` need Unicode.
+    let is_short = text.len() <= UNICODE_TEXT_MAX;
     let build = |text: &str| {
         let with = |unicode| {
             RegexBuilder::new(text).unicode(unicode).octal(true).size_limit(COMPILED_BYTES_MAX).build()
         };
-        with(false).or_else(|_| with(true))
+        with(false).or_else(|error| if is_short { with(true) } else { Err(error) })
     };
     let rewritten = rewrite(text);
     // The expression is compiled alone first, so that `a)(b` is an error.
@@ -56,6 +59,8 @@ fn rewrite(mut rest: &str) -> String {
                 length = end + 2
             }
             ']' => is_in_class = false,
+            // RE2 has no flags `u` and `x`, and `u` would lift the limit on Unicode. An unknown flag makes the expression invalid.
+            '(' if sets_foreign_flag(rest) => out += "(?z)",
             '[' | '&' | '~' if is_in_class => out.push('\\'),
             // After a class such as `\w`, a dash cannot be part of a range.
             '-' if is_in_class
@@ -71,6 +76,11 @@ fn rewrite(mut rest: &str) -> String {
         rest = after;
     }
     out
+}
+
+fn sets_foreign_flag(text: &str) -> bool {
+    let flags = text.strip_prefix("(?").unwrap_or_default().chars();
+    flags.take_while(char::is_ascii_alphabetic).any(|flag| matches!(flag, 'u' | 'x'))
 }
 
 /// The length of the escape at the start of `text`, for example of `\.` or `\p{Lu}`.
@@ -112,6 +122,8 @@ mod tests {
             (r"\p{Lu}(?i)b", "AB", Some(true)),
             ("a|{env}", "a", Some(true)),
             ("[", "", None),
+            ("(?iu)a", "", None),
+            (&r"(?i)\p{Any}".repeat(2_000), "", None),
             ("a)(b", "", None),
             ("(?!a)b", "", None),
             ("((a{999}){999}){999}", "", None),

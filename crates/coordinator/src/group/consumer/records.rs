@@ -43,11 +43,11 @@ fn encoded(value: &impl Message) -> Bytes {
 
 impl Update {
     /// The record of the update. Deadlines have none.
-    pub(super) fn record(&self, group: &Str) -> Option<WriteRecord> {
+    pub fn record(&self, group: &Str) -> Option<WriteRecord> {
         let (key, value) = match self {
             Update::Epoch(value) => (group_key(EPOCH, group), Some(encoded(value))),
             Update::TargetEpoch(value) => (group_key(TARGET_EPOCH, group), Some(encoded(value))),
-            Update::Member(id, member) => (part_key(MEMBER, group, id), member.as_deref().map(encoded)),
+            Update::Member(id, member) => (part_key(MEMBER, group, id), member.as_deref().map(encode_member)),
             Update::Target(id, target) => (part_key(TARGET, group, id), target.as_ref().map(encode_target)),
             Update::Current(id, current) => {
                 (part_key(CURRENT, group, id), current.as_ref().map(encode_current))
@@ -71,6 +71,15 @@ pub(super) fn tombstones(group: &ConsumerGroup) -> impl Iterator<Item = WriteRec
         .chain(group.matches.keys().map(|regex| part_key(MATCHES, id, regex)))
         .chain([group_key(TOPICS, id), group_key(EPOCH, id)]);
     keys.map(|key| WriteRecord { key, value: None })
+}
+
+/// Kafka up to 4.3 takes a member without the tag of its classic metadata for a classic member. So the empty list of
+/// tags at the end of the value is replaced by one in which that tag is null.
+fn encode_member(member: &Member) -> Bytes {
+    // The number of tags, the tag, its size, and the mark for null.
+    const NULL_TAG: &[u8] = &[1, 0, 1, 0];
+    let bytes = encoded(member);
+    if is_classic(member) { bytes } else { [&bytes[..bytes.len() - 1], NULL_TAG].concat().into() }
 }
 
 fn encode_target(target: &Partitions) -> Bytes {

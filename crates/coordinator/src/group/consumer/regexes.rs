@@ -10,6 +10,8 @@ use crate::group::turn::GroupTurn;
 
 /// The shortest time between two searches for one expression. Many new topics then cause only one rebalance.
 const SEARCH_PAUSE_MS: u64 = 10_000;
+/// The most searches in one heartbeat, because they block the shard. Later heartbeats do the rest.
+const SEARCHES_MAX: usize = 4;
 
 impl ConsumerGroup {
     /// The topics that a member names, and those that match its regular expression. Both lists are sorted.
@@ -27,7 +29,7 @@ impl ConsumerGroup {
     /// Searches the topics of the expressions that are new, or whose matches may be out of date.
     pub(super) fn resolve_regexes(&mut self, principal: &str, edit: &mut Edit, turn: &GroupTurn) {
         let is_due = |regex: &&Str| self.matches.get(*regex).is_none_or(|matches| is_outdated(matches, turn));
-        let due: Vec<Str> = self.regexes.keys().filter(is_due).cloned().collect();
+        let due: Vec<Str> = self.regexes.keys().filter(is_due).take(SEARCHES_MAX).cloned().collect();
         let mut has_changed = false;
         for regex in due {
             let old = self.matches.get(&regex).map_or(&[][..], |matches| &matches.topics);

@@ -63,9 +63,9 @@ impl Part for ConsumerGroupMemberMetadataValue {
         w.nullable_string(true, &self.subscribed_topic_regex);
         w.i32(self.rebalance_timeout_ms);
         w.nullable_string(true, &self.server_assignor);
-        let t0 = true;
+        let t0 = self.classic_member_metadata.is_some();
         w.tag_count(u32::from(t0));
-        if t0 { w.tag(0, |w| { w.bool(self.classic_member_metadata.is_some()); if let Some(x) = &self.classic_member_metadata { x.write(w, v); } }); }
+        if t0 { w.tag(0, |w| w.nullable_part(true, &self.classic_member_metadata, v)); }
     }
 }
 
