@@ -19,6 +19,7 @@ const STEPS: [&str; 21] = [
     "sim --seeds 10000 --keep-going",
     "fuzz",
     "quorum-referee",
+    "group-referee",
     "quotas",
     "torture",
     "upgrade",

@@ -18,7 +18,7 @@ const TARGETS: &[(&str, &[&str])] = &[
     ("storage", &["--test", "fuzz"]),
     ("metadata", &["--test", "fuzz"]),
     ("coordinator", &["--test", "fuzz", "--test", "transaction_fuzz", "--test", "transaction_random"]),
-    ("coordinator", &["--test", "streams"]),
+    ("coordinator", &["--test", "consumer_random", "--test", "streams"]),
     ("quota", &["--test", "rules"]),
     ("telemetry", &["--test", "pushes"]),
     ("broker", &["--test", "fuzz"]),
