@@ -10,7 +10,7 @@ use clap::Args;
 
 use crate::shell::{cargo, root};
 
-const STEPS: [&str; 19] = [
+const STEPS: [&str; 21] = [
     "sim --planted",
     "sim --nodes 3 --planted",
     "sim --nodes 3 --seeds 15000 --keep-going",
@@ -19,9 +19,11 @@ const STEPS: [&str; 19] = [
     "sim --seeds 10000 --keep-going",
     "fuzz",
     "quorum-referee",
+    "group-referee",
     "quotas",
     "torture",
     "upgrade",
+    "package --test",
     "upgrade --from-kafka",
     "monitoring",
     "compat --all",

@@ -11,12 +11,14 @@ mod compat;
 mod exactly_once;
 mod full;
 mod fuzz;
+mod group_referee;
 mod install;
 mod library;
 mod metadata_referee;
 mod model;
 mod monitoring;
 mod node_log;
+mod package;
 mod process;
 mod quorum_nodes;
 mod quorum_referee;
@@ -61,10 +63,14 @@ enum Command {
     StorageReferee(storage_referee::StorageReferee),
     /// Check that Apache Kafka and Barnabas read each other's metadata logs
     MetadataReferee(metadata_referee::MetadataReferee),
+    /// Check that Apache Kafka and Barnabas continue each other's consumer groups
+    GroupReferee,
     /// Check the alert rules, the dashboard and docs/MONITORING.md with Prometheus and three nodes
     Monitoring,
     /// Check small quorums under every order of events: docs/ARCHITECTURE.md
     Model(model::Model),
+    /// Make the tarball, the .deb, the .rpm, the container image and the Helm chart: docs/INSTALL.md
+    Package(package::Package),
     /// Run controllers of Apache Kafka and Barnabas in one quorum, and kill leaders of both
     QuorumReferee(quorum_referee::QuorumReferee),
     /// Measure the rates of real clients under quotas, and check their telemetry: docs/QUOTAS.md
@@ -94,8 +100,10 @@ fn main() -> Result<()> {
         Command::Library(library) => library.run(),
         Command::StorageReferee(referee) => referee.run(),
         Command::MetadataReferee(referee) => referee.run(),
+        Command::GroupReferee => group_referee::run(),
         Command::Monitoring => monitoring::run(),
         Command::Model(model) => model.run(),
+        Command::Package(package) => package.run(),
         Command::QuorumReferee(referee) => referee.run(),
         Command::Quotas(quotas) => quotas.run(),
         Command::Sim(sim) => sim.run(),
