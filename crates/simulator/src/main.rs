@@ -18,9 +18,9 @@ use simulator::{Options, Report, run};
     about = "Runs whole nodes in a deterministic simulation, one run for each seed"
 )]
 struct Arguments {
-    /// Number of seeds to run
-    #[arg(long, default_value_t = 100, conflicts_with = "seconds")]
-    seeds: u64,
+    /// Number of seeds to run [default: 100, or up to 1000 for each planted bug]
+    #[arg(long, conflicts_with = "seconds")]
+    seeds: Option<u64>,
     /// Run seeds for this many seconds, instead of a fixed number of seeds
     #[arg(long)]
     seconds: Option<u64>,
@@ -47,11 +47,11 @@ struct Arguments {
     path: Option<String>,
     /// Check that the seeds find each planted bug
     #[cfg(feature = "planted")]
-    #[arg(long)]
+    #[arg(long, conflicts_with = "seconds")]
     planted: bool,
     /// Check that the seeds find this planted bug; an unknown name lists all planted bugs
     #[cfg(feature = "planted")]
-    #[arg(long)]
+    #[arg(long, conflicts_with = "seconds")]
     plant: Option<String>,
 }
 
@@ -141,7 +141,7 @@ impl Seeds<'_> {
     fn run(mut self) -> bool {
         let arguments = self.arguments;
         let limit = arguments.seconds.map(Duration::from_secs);
-        let end = if limit.is_some() { u64::MAX } else { arguments.first + arguments.seeds };
+        let end = if limit.is_some() { u64::MAX } else { arguments.first + arguments.seeds.unwrap_or(100) };
         let one = |seed| run(arguments.options(seed));
         parallel::in_order(arguments.workers(), (arguments.first, end), one, |seed, report| {
             self.add_report(seed, report);

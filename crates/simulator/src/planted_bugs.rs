@@ -19,12 +19,14 @@ pub fn find(arguments: &Arguments) -> ExitCode {
         println!("no planted bug has that name; the planted bugs for this number of nodes: {all:?}");
         return ExitCode::FAILURE;
     }
+    let count = arguments.seeds.unwrap_or(SEEDS_MAX);
     let mut missed = 0;
     for bug in wanted {
-        let seeds = (arguments.first, arguments.first + SEEDS_MAX);
+        let seeds = (arguments.first, arguments.first + count);
         let violation_of = |seed, bug| {
             plant(bug);
-            run(arguments.options(seed)).violation
+            let report = run(arguments.options(seed));
+            Some((report.violation?, report.log))
         };
         // a seed that also fails without the bug does not count
         let found_by = |seed| violation_of(seed, Some(bug)).filter(|_| violation_of(seed, None).is_none());
@@ -34,9 +36,12 @@ pub fn find(arguments: &Arguments) -> ExitCode {
             found.is_none()
         });
         match found {
-            Some((seed, violation)) => println!("{bug:?}: found by seed {seed}: {violation}"),
+            Some((seed, (violation, log))) => {
+log.iter().for_each(|line| println!("{line}"));
+println!("{bug:?}: found by seed {seed}: {violation}");
+}
             None => {
-                println!("{bug:?}: not found in {SEEDS_MAX} seeds");
+                println!("{bug:?}: not found in {count} seeds");
                 missed += 1;
             }
         }
