@@ -240,6 +240,8 @@ pub struct Limits {
     /// After this many appended bytes, a partition is flushed in the background, so that a recovery after a crash has
     /// less to read.
     pub background_flush_bytes: u64,
+    /// A coordinator that loads its log replays this many bytes in one turn, but at least one batch.
+    pub coordinator_load_bytes: u64,
     /// At shutdown, up to this many logs of a directory are synced one by one. If there are more, the whole directory
     /// is synced at once.
     pub logs_synced_alone: usize,
@@ -254,6 +256,7 @@ impl Default for Limits {
             purgatory_rows: 1 << 20,
             auto_created_topics: 100,
             background_flush_bytes: 64 << 20,
+            coordinator_load_bytes: 1 << 20,
             logs_synced_alone: 16,
             open_files: usize::MAX,
         }

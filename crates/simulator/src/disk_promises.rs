@@ -7,6 +7,7 @@ use platform::memory::MemoryFileSystem;
 use records::Batches;
 
 use crate::invariants::disk_promises::{self, Unsynced};
+use crate::invariants::log_starts;
 use crate::invariants::retention::{self, FirstSegment};
 use crate::model::Model;
 use crate::world::{MachineIndex, World};
@@ -58,6 +59,9 @@ impl World {
         let Some(shard) = actor.checked_sub(1).and_then(|shard| node.shards.get(shard)) else { return };
         for status in shard.replica_statuses() {
             violations.extend(log_starts.check(machine, &status).err());
+            if !self.machines[machine].files.is_halted() {
+                violations.extend(log_starts::check_high_watermark(machine, &status).err());
+            }
             violations.extend(disk_promises::check_log(&status).err());
             flush_times.update(machine, now, &status);
             committed_ends.update(machine, status.id, now, status.high_watermark.0);

@@ -16,8 +16,6 @@ use super::partition::{CoordinatorPartition, Loading};
 use crate::partitions::Slot;
 use crate::shard::{Shard, Turn};
 
-/// The size of the piece that one turn replays.
-const PIECE_BYTES: u64 = 1 << 20;
 /// The pause after a piece could not be read for lack of file descriptors.
 const RETRY_MS: i64 = 200;
 /// The largest size of one decompressed batch.
@@ -58,9 +56,10 @@ impl Shard {
 
     fn load_piece<C: HostedCoordinator>(&mut self, turn: &mut Turn, slot: Slot, from: Offset) {
         C::set(&mut self.coordinators).is_changed = true;
+        let piece_bytes = self.node.limits.coordinator_load_bytes;
         let piece = self.with_files(turn, slot, |partition| {
             let end = partition.log.log_end_offset();
-            if from < end { partition.log.read_bytes(from, PIECE_BYTES) } else { Ok(Bytes::new()) }
+            if from < end { partition.log.read_bytes(from, piece_bytes) } else { Ok(Bytes::new()) }
         });
         let (Some(piece), Some(partition)) = (piece, self.partitions.at(slot)) else { return };
         let end = partition.log.log_end_offset();

@@ -1,4 +1,5 @@
 //! Deleted records do not come back: after a restart, a log starts no earlier than the checkpoint file on the disk says.
+//! Only committed records are deleted, so a log never starts after its high watermark.
 
 use std::collections::BTreeMap;
 
@@ -31,4 +32,14 @@ impl LogStarts {
             _ => Ok(()),
         }
     }
+}
+
+pub fn check_high_watermark(machine: MachineIndex, status: &ReplicaStatus<'_>) -> Result<(), String> {
+    let ReplicaStatus { id, log_start_offset, high_watermark, .. } = status;
+    if log_start_offset <= high_watermark {
+        return Ok(());
+    }
+    Err(format!(
+        "{id} on node {machine} starts at {log_start_offset}, past its high watermark {high_watermark}"
+    ))
 }

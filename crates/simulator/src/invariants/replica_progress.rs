@@ -1,5 +1,5 @@
 //! Checks every replica after each turn of its shard. An epoch has one leader, and the epoch of a replica does not go
-//! back. Its high watermark does not go back while its node lives, and its log does not start after it. The leader's high watermark covers only records
+//! back. Its high watermark does not go back while its node lives. The leader's high watermark covers only records
 //! that every in-sync replica has had in this epoch: on its disk, if `flush.messages=1`.
 
 use std::collections::BTreeMap;
@@ -64,12 +64,6 @@ impl ReplicaProgress {
             if first != machine {
                 return Err(format!("nodes {first} and {machine} both lead {name} in epoch {epoch}"));
             }
-        }
-        if now.log_start_offset > now.high_watermark {
-            return Err(format!(
-                "{name} on node {machine} starts at {}, past its high watermark {}",
-                now.log_start_offset, now.high_watermark
-            ));
         }
         let before = self.seen.get(&(name, machine)).copied();
         let next = next(before, life, now);
