@@ -119,6 +119,14 @@ impl ClientContext<'_> {
         self.commands.push(Command::FaultIn(us, fault, Some(machine)));
     }
 
+    /// Crashes a machine within 6 ms, in a way that the run allows. `None` stands for a random machine.
+    pub fn crash_soon(&mut self, machine: Option<usize>) {
+        let crashes = [Fault::Kill, Fault::KillInCall, Fault::PowerLoss, Fault::PowerLossInCall];
+        let kinds = if self.model.is_lossless { 2 } else { 4 };
+        let fault = crashes[self.random.below(kinds) as usize];
+        self.commands.push(Command::FaultIn(self.random.below(6000), fault, machine));
+    }
+
     pub fn change_added_broker(&mut self, what: BrokerAction) {
         self.commands.push(Command::AddedBroker(what));
     }

@@ -19,6 +19,7 @@ use crate::invariants::failover::Failover;
 use crate::invariants::fencing::Fencing;
 use crate::invariants::flush_times::FlushTimes;
 use crate::invariants::generations::Generations;
+use crate::invariants::handovers::Handovers;
 use crate::invariants::images::Images;
 use crate::invariants::in_sync_members::InSyncMembers;
 use crate::invariants::leadership_gaps::LeadershipGaps;
@@ -128,6 +129,7 @@ pub struct Model {
     pub deliveries: Deliveries,
     pub exactly_once: ExactlyOnce,
     pub ownership: Ownership,
+    pub handovers: Handovers,
     pub generations: Generations,
     pub sessions: Sessions,
     pub images: Images,

@@ -383,6 +383,7 @@ fn properties(index: MachineIndex, paths: &[PathBuf], cluster: &Cluster) -> BTre
         ("broker.session.timeout.ms", BROKER_SESSION_MS.to_string()),
         ("broker.heartbeat.interval.ms", "400".into()),
     ];
+    given.extend(crate::clients::application::broker_properties());
     if let Some(bytes) = cluster.snapshot_bytes {
         given.push(("metadata.log.max.record.bytes.between.snapshots", bytes.to_string()));
         given.push(("metadata.max.retention.bytes", bytes.to_string()));
@@ -422,6 +423,8 @@ fn node_config(
         settings: cluster.settings.clone(),
         limits: Limits {
             background_flush_bytes: 20_000,
+            // The logs of a run are short. Small pieces let requests and new images arrive during a load.
+            coordinator_load_bytes: 1000,
             logs_synced_alone: cluster.logs_synced_alone,
             open_files: cluster.open_files,
             ..Limits::default()

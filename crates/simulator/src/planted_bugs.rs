@@ -37,9 +37,9 @@ pub fn find(arguments: &Arguments) -> ExitCode {
         });
         match found {
             Some((seed, (violation, log))) => {
-log.iter().for_each(|line| println!("{line}"));
-println!("{bug:?}: found by seed {seed}: {violation}");
-}
+                log.iter().for_each(|line| println!("{line}"));
+                println!("{bug:?}: found by seed {seed}: {violation}");
+            }
             None => {
                 println!("{bug:?}: not found in {count} seeds");
                 missed += 1;

@@ -83,6 +83,7 @@ impl World {
         if death == Death::PowerLoss || is_unsure {
             self.model.commits.lose_power();
             self.model.ownership.lose_power();
+            self.model.handovers.lose_power();
             self.model.generations.lose_power();
             self.model.sessions.lose_power();
         }

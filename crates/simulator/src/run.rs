@@ -147,6 +147,7 @@ pub fn run(options: Options) -> Report {
         _ => add_clients_of_cluster(&mut world, &mut random),
     }
     crate::clients::copying::add_clients(&mut world, options.seed);
+    crate::clients::application::add_clients(&mut world, options.seed);
     world.run();
     Report {
         events: world.events,

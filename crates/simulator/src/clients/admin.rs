@@ -14,7 +14,6 @@ use types::Uuid;
 use super::Program;
 use super::exchange::Exchange;
 use crate::commands::{ClientContext, Reply};
-use crate::faults::Fault;
 use crate::invariants::liveness::Progress;
 use crate::invariants::topics::{self, Settled};
 use crate::model::{Model, Stage, Topic, TopicSettings};
@@ -24,7 +23,7 @@ const TOPICS_MAX: usize = 7;
 /// because too few nodes have started for the replicas.
 const LASTING_ATTEMPTS_MAX: usize = 30;
 /// Number of topics that are never deleted, so that groups and readers can rely on them.
-const LASTING_TOPICS: usize = 2;
+pub(super) const LASTING_TOPICS: usize = 2;
 
 /// The request that has no answer yet. Topics are identified by their index in the model.
 enum AwaitedReply {
@@ -149,11 +148,7 @@ impl Admin {
     /// Crashes a random node, now and then, while a topic is created or deleted.
     fn maybe_crash_node(&mut self, api: &mut ClientContext<'_>) {
         if !api.model.faults_ended && api.random.one_in(8) {
-            let crashes = [Fault::Kill, Fault::KillInCall, Fault::PowerLoss, Fault::PowerLossInCall];
-            let kinds = if api.model.is_cluster && api.model.is_lossless { 2 } else { 4 };
-            let fault = crashes[api.random.below(kinds) as usize];
-            let after = api.random.below(6000);
-            api.fault_in(after, fault);
+            api.crash_soon(None);
         }
     }
 

@@ -22,9 +22,9 @@ use crate::invariants::liveness::Progress;
 use crate::invariants::sessions::{self, Limits, SignOfLife};
 use crate::model::Model;
 
-const SESSION_MS: i32 = 2000;
-const REBALANCE_MS: i32 = 3000;
-const LIMITS: Limits =
+pub(super) const SESSION_MS: i32 = 2000;
+pub(super) const REBALANCE_MS: i32 = 3000;
+pub(super) const LIMITS: Limits =
     Limits { session_us: SESSION_MS as u64 * 1000, rebalance_us: REBALANCE_MS as u64 * 1000 };
 /// Time between heartbeats: a third of the session timeout, the most that Kafka recommends for `heartbeat.interval.ms`.
 /// The member sends a heartbeat this often whatever else it does. Without that, a member that only reads and waits
@@ -272,39 +272,9 @@ impl Member {
         (made, asked_in): (Vec<(OffsetKey, i64)>, Option<i32>),
         sent_at: u64,
     ) {
-        let mut worst = ErrorCode::None;
-        for topic in &response.topics {
-            for answer in &topic.partitions {
-                api.count_error(ApiKey::OffsetCommit, answer.error_code);
-                let place = self.place(&topic.name, answer.partition_index);
-                let Some((_, value)) = made.iter().find(|(other, _)| *other == place) else {
-                    api.model
-                        .violation("the answer to OffsetCommit has a partition that was not in the request");
-                    continue;
-                };
-                match ErrorCode::from(answer.error_code) {
-                    ErrorCode::None => {
-                        if coordinator::is_lasting(api, &self.group) {
-                            api.model.commits.acknowledged(&place, *value, sent_at, api.now);
-                        }
-                        api.model.commits.fix_unanswered(&place, &api.model.fault_periods, api.now);
-                        self.commits_after_faults += u64::from(self.faults_ended);
-                    }
-                    code @ (ErrorCode::IllegalGeneration
-                    | ErrorCode::UnknownMemberId
-                    | ErrorCode::FencedInstanceId
-                    | ErrorCode::RebalanceInProgress) => {
-                        api.model.commits.refused(&place, *value, sent_at);
-                        worst = code;
-                    }
-                    code => {
-                        api.model.commits.failed(&place, *value, sent_at, api.now);
-                        worst = code;
-                    }
-                }
-            }
-        }
+        let worst = offsets::committed(api, response, &made, sent_at);
         if worst == ErrorCode::None {
+            self.commits_after_faults += u64::from(self.faults_ended);
             self.confirm_loaded_groups(api, asked_in);
         }
         self.on_sign_of_life(api, (ApiKey::OffsetCommit, worst, sent_at));

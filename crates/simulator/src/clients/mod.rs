@@ -3,6 +3,7 @@
 
 mod admin;
 mod all_topics_client;
+pub mod application;
 mod broker_operator;
 mod consuming;
 mod coordinator;

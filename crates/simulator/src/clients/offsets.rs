@@ -1,12 +1,15 @@
 //! Requests for committed offsets in all versions, and their answers.
 
-use protocol::Str;
 use protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use protocol::messages::offset_fetch_request::{
     OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
 };
-use protocol::messages::{OffsetCommitRequest, OffsetFetchRequest, OffsetFetchResponse};
+use protocol::messages::{
+    OffsetCommitRequest, OffsetCommitResponse, OffsetFetchRequest, OffsetFetchResponse,
+};
+use protocol::{ApiKey, ErrorCode, Str};
 
+use super::coordinator;
 use crate::commands::ClientContext;
 use crate::invariants::commits::OffsetKey;
 
@@ -48,6 +51,46 @@ pub fn commit(
         ..Default::default()
     };
     (request, made)
+}
+
+/// Tells the model what has become of the offsets that a member sent. Returns the last error of the answer, if any.
+pub fn committed(
+    api: &mut ClientContext<'_>,
+    response: &OffsetCommitResponse,
+    made: &[(OffsetKey, i64)],
+    sent_at: u64,
+) -> ErrorCode {
+    let mut last_error = ErrorCode::None;
+    for topic in &response.topics {
+        for answer in &topic.partitions {
+            api.count_error(ApiKey::OffsetCommit, answer.error_code);
+            let sent = made
+                .iter()
+                .find(|((_, name, index), _)| **name == *topic.name && *index == answer.partition_index);
+            let Some((place, value)) = sent else {
+                api.model.violation("the answer to OffsetCommit has a partition that was not in the request");
+                continue;
+            };
+            let code = ErrorCode::from(answer.error_code);
+            match code {
+                ErrorCode::None => {
+                    if coordinator::is_lasting(api, &place.0) {
+                        api.model.commits.acknowledged(place, *value, sent_at, api.now);
+                    }
+                    api.model.commits.fix_unanswered(place, &api.model.fault_periods, api.now);
+                    continue;
+                }
+                ErrorCode::IllegalGeneration
+                | ErrorCode::StaleMemberEpoch
+                | ErrorCode::UnknownMemberId
+                | ErrorCode::FencedInstanceId
+                | ErrorCode::RebalanceInProgress => api.model.commits.refused(place, *value, sent_at),
+                _ => api.model.commits.failed(place, *value, sent_at, api.now),
+            }
+            last_error = code;
+        }
+    }
+    last_error
 }
 
 /// Builds an OffsetFetch for these partitions.

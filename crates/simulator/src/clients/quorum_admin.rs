@@ -1,7 +1,7 @@
 //! The administrator of the quorum. It describes the quorum, removes voters and adds them again, and changes the
 //! levels of features, while everything else goes on.
 
-use metadata::features::{ELIGIBLE_LEADER_REPLICAS_VERSION, FEATURES};
+use metadata::features::{ELIGIBLE_LEADER_REPLICAS_VERSION, FEATURES, GROUP_VERSION, STREAMS_VERSION};
 use protocol::messages::add_raft_voter_request::Listener;
 use protocol::messages::describe_quorum_request::TopicData;
 use protocol::messages::describe_quorum_response::ReplicaState;
@@ -97,6 +97,7 @@ impl QuorumAdmin {
             None => (METADATA_VERSION, METADATA_LEVELS[api.random.below(2) as usize]),
         };
         api.log_line(|| format!("sets {name} to level {level}"));
+        api.model.handovers.may_be_disabled |= level == 0 && [GROUP_VERSION, STREAMS_VERSION].contains(&name);
         if (name, level) == (ELIGIBLE_LEADER_REPLICAS_VERSION, 0) {
             api.model.survival.unprotect();
         }

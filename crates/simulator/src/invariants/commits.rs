@@ -1,7 +1,6 @@
 //! OffsetFetch returns an offset that some client has committed, and none older than a commit that was acknowledged
 //! before the request: a committed offset does not go back. A deposed coordinator that does not know it yet may return
 //! old state, as in Kafka, so its answers need only be offsets that some client has committed.
-
 //!
 //! A client that gets no answer commits again, often on another connection. The first commit may still arrive after the
 //! second one, but only within `ARRIVAL_MAX` if the node has no fault.

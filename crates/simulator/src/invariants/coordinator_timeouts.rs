@@ -10,7 +10,7 @@ const SLACK_US: u64 = 300_000;
 
 /// Checks how long a group's request took. The request was sent at `sent_at`, and is answered now.
 pub fn check(api: &mut ClientContext<'_>, api_key: ApiKey, sent_at: u64) {
-    let is_written = matches!(api_key, ApiKey::OffsetCommit | ApiKey::LeaveGroup);
+    let is_written = api_key != ApiKey::Heartbeat;
     let timeout_us = if is_written { api.model.write_timeout_us } else { 0 };
     // the coordinator's clock may be slower than the client's
     let most = timeout_us + timeout_us / 8 + SLACK_US;

@@ -14,6 +14,7 @@ pub mod failover;
 pub mod fencing;
 pub mod flush_times;
 pub mod generations;
+pub mod handovers;
 pub mod high_watermark;
 pub mod images;
 pub mod in_sync_members;

@@ -172,9 +172,13 @@ impl SignOfLife {
     ) -> Option<SignOfLife> {
         // an answer of a node that is not the coordinator says nothing about the member
         let Some((id, term)) = current(api, group) else { return before };
-        let is_loaded = term.loaded_at.is_some_and(|at| at <= sent_at) || api_key == ApiKey::SyncGroup;
+        let assigns = matches!(
+            api_key,
+            ApiKey::SyncGroup | ApiKey::ConsumerGroupHeartbeat | ApiKey::StreamsGroupHeartbeat
+        );
+        let is_loaded = term.loaded_at.is_some_and(|at| at <= sent_at) || assigns;
         match (code, before) {
-            (ErrorCode::None, _) if matches!(api_key, ApiKey::Heartbeat | ApiKey::SyncGroup) => {
+            (ErrorCode::None, _) if assigns || api_key == ApiKey::Heartbeat => {
                 if !is_loaded {
                     return before;
                 }
