@@ -197,7 +197,7 @@ pub enum Planted {
 
 impl Planted {
     /// The bugs that a single node can have.
-    pub const ALONE: [Planted; 30] = [
+    pub const ALONE: [Planted; 40] = [
         Planted::AckBeforeFlush,
         Planted::TornBatchKept,
         Planted::RecoveredUnwritten,
@@ -228,10 +228,20 @@ impl Planted {
         Planted::LoadedSessionsOver,
         Planted::LoadedSessionsEndless,
         Planted::DeletedTopicsLoaded,
+        Planted::HeldPartitionAssigned,
+        Planted::StaleEpochCommitted,
+        Planted::UpgradeLosesAssignment,
+        Planted::TaskWithTwoOwners,
+        Planted::StaleTaskCommitAccepted,
+        Planted::CleanShutdownKept,
+        Planted::StartOffsetForgotten,
+        Planted::FlushTimeIgnored,
+        Planted::RetentionTimeIgnored,
+        Planted::ClosedSegmentUnsynced,
     ];
 
     /// The bugs that a cluster of several nodes can have.
-    pub const AMONG_NODES: [Planted; 68] = [
+    pub const AMONG_NODES: [Planted; 73] = [
         Planted::WakeLost,
         Planted::AckBeforeInSync,
         Planted::HighWatermarkAlone,
@@ -300,6 +310,11 @@ impl Planted {
         Planted::InheritedSessionsEndless,
         Planted::GapForgottenInMove,
         Planted::JoiningNotAwaited,
+        Planted::HeldPartitionAssigned,
+        Planted::StaleEpochCommitted,
+        Planted::UpgradeLosesAssignment,
+        Planted::TaskWithTwoOwners,
+        Planted::StaleTaskCommitAccepted,
     ];
 }
 
