@@ -19,6 +19,8 @@ const TARGETS: &[(&str, &[&str])] = &[
     ("metadata", &["--test", "fuzz"]),
     ("coordinator", &["--test", "fuzz", "--test", "transaction_fuzz", "--test", "transaction_random"]),
     ("coordinator", &["--test", "streams"]),
+    ("quota", &["--test", "rules"]),
+    ("telemetry", &["--test", "pushes"]),
     ("broker", &["--test", "fuzz"]),
     ("quorum", &["--test", "fuzz"]),
     ("server", &["--test", "fuzz"]),

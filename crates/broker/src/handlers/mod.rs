@@ -8,6 +8,7 @@ pub(crate) mod api_versions;
 pub(crate) mod consumer_groups;
 pub(crate) mod controller;
 pub(crate) mod delete_records;
+pub(crate) mod describe_client_quotas;
 pub(crate) mod describe_cluster;
 pub(crate) mod describe_configs;
 pub(crate) mod describe_log_dirs;
