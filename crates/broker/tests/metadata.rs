@@ -134,7 +134,8 @@ fn api_versions_lists_served_apis_and_answers_unknown_versions() {
         (18, Some((0, 4))),
         (22, Some((0, 5))),
         (24, Some((0, 5))),
-        (68, None),
+        (68, Some((0, 1))),
+        (76, None),
     ] {
         assert_eq!(range(key), expected, "{key}");
     }
@@ -146,8 +147,10 @@ fn api_versions_lists_served_apis_and_answers_unknown_versions() {
         supported.map(|feature| (feature.name.as_str(), feature.min_version, feature.max_version)).collect();
     let expected = [
         ("eligible.leader.replicas.version", 0, 1),
+        ("group.version", 0, 1),
         ("kraft.version", 0, 1),
         ("metadata.version", 7, 30),
+        ("streams.version", 0, 1),
         ("transaction.version", 0, 2),
     ];
     assert_eq!(supported, expected);

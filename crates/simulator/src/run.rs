@@ -148,6 +148,7 @@ pub fn run(options: Options) -> Report {
     }
     crate::clients::over_quota::add_clients(&mut world, options.seed);
     crate::clients::copying::add_clients(&mut world, options.seed);
+    crate::clients::application::add_clients(&mut world, options.seed);
     world.run();
     Report {
         events: world.events,

@@ -48,7 +48,7 @@ impl Part for ConsumerGroupMemberMetadataValue {
             classic_member_metadata: None,
         };
         r.tags(|r, tag| match tag {
-            0 => m.classic_member_metadata = r.nullable_part(true, v),
+            0 => m.classic_member_metadata = r.bool().then(|| ClassicMemberMetadata::read(r, v)),
             _ => {}
         });
         m
