@@ -190,7 +190,7 @@ pub enum Effect {
         connection: ConnectionId,
     },
     /// Pass no frame of this connection to the actor before this time, because the client is over its quota.
-    /// Replies are still written.
+    /// Replies are still written. The time replaces that of an earlier `Mute`, so the current time ends a mute.
     Mute {
         connection: ConnectionId,
         until_monotonic_us: u64,

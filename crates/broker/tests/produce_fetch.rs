@@ -457,6 +457,8 @@ fn a_quota_holds_for_all_shards_and_follows_changes() {
     node.send(connections[0], 11, request(0));
     assert!(node.muted_until.remove(&connections[0]).is_some(), "acks=0 is muted without an answer");
     set_quota(&mut node, "producer_byte_rate", 0.0);
+    let ends = connections.map(|connection| node.muted_until.remove(&connection));
+    assert_eq!(ends, [Some(node.now.monotonic_us); 3], "the mutes have ended");
     assert_eq!(seconds(&mut node), [0, 0, 0]);
 }
 

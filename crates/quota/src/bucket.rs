@@ -16,13 +16,13 @@ impl Default for Windows {
 
 impl Windows {
     /// The seconds of one window.
-    pub fn one(self) -> f64 {
+    pub fn window_seconds(self) -> f64 {
         f64::from(self.size_seconds.max(1))
     }
 
     /// The seconds of all windows together. A client can save the quota of this time.
-    pub fn all(self) -> f64 {
-        self.one() * f64::from(self.count.max(1))
+    pub fn total_seconds(self) -> f64 {
+        self.window_seconds() * f64::from(self.count.max(1))
     }
 }
 
@@ -43,7 +43,7 @@ impl Bucket {
     /// Adds the quota of the time since the last refill.
     pub fn refill(&mut self, now_us: u64, windows: Windows) {
         let seconds = now_us.saturating_sub(self.refilled_us) as f64 / 1e6;
-        self.balance = (self.balance + seconds * self.rate).min(self.rate * windows.all());
+        self.balance = (self.balance + seconds * self.rate).min(self.rate * windows.total_seconds());
         self.refilled_us = self.refilled_us.max(now_us);
     }
 

@@ -12,6 +12,9 @@ const BYTES_MAX: usize = 8 << 20;
 const ACCOUNT_BYTES: usize = 256;
 /// An account without a debt is dropped after it was not used for this long.
 const IDLE_US: u64 = 3_600_000_000;
+/// A producer waits at most this long for earlier requests of its account. The first request of a connection is never
+/// held back, so short-lived producers could otherwise leave a debt of hours to the others.
+const OLD_DEBT_SECONDS_MAX: f64 = 300.0;
 /// The shortest time between two searches for accounts to drop.
 const SWEEP_US: u64 = 1_000_000;
 
@@ -46,7 +49,7 @@ impl Ledger {
         let entry = self.withdraw(now_us, limit, amount);
         let seconds = match limit.account.kind {
             // As in Kafka, one slow request must not keep a client from its heartbeats for long.
-            Kind::Request => entry.bucket.debt_seconds().min(windows.one()),
+            Kind::Request => entry.bucket.debt_seconds().min(windows.window_seconds()),
             _ => entry.bucket.debt_seconds(),
         };
         // A fraction of a millisecond stays in the bucket as a debt, so rounding does not change the rate.
@@ -77,24 +80,29 @@ impl Ledger {
     }
 
     fn withdraw(&mut self, now_us: u64, limit: &Limit, amount: f64) -> &mut Entry {
-        let debt_max = match limit.account.kind {
-            // The waits for this quota are limited, so its debt could otherwise grow without end.
-            Kind::Request => limit.rate * self.windows.all(),
-            _ => f64::MAX,
-        };
+        let total_seconds = self.windows.total_seconds();
         let entry = self.entry(now_us, limit);
-        entry.bucket.balance = (entry.bucket.balance - amount).max(-debt_max);
+        let balance = entry.bucket.balance;
+        entry.bucket.balance = match limit.account.kind {
+            // The waits for this quota are limited, so its debt could otherwise grow without end.
+            Kind::Request => (balance - amount).max(-limit.rate * total_seconds),
+            Kind::Produce => balance.max(-limit.rate * OLD_DEBT_SECONDS_MAX) - amount,
+            Kind::Fetch | Kind::Mutation => balance - amount,
+        };
         entry
     }
 
     fn entry(&mut self, now_us: u64, limit: &Limit) -> &mut Entry {
-        let account = self.account_with_room(now_us, &limit.account);
+        let account = self.account_with_room(now_us, limit);
         let entry = self.entries.entry(account).or_insert_with_key(|account| {
             self.bytes += bytes_of(account);
             // Topics are often created in one burst, so that bucket starts full (KIP-599). The others start with one
             // window, so that a new client has its rate from the start.
-            let seconds =
-                if account.kind == Kind::Mutation { self.windows.all() } else { self.windows.one() };
+            let seconds = if account.kind == Kind::Mutation {
+                self.windows.total_seconds()
+            } else {
+                self.windows.window_seconds()
+            };
             Entry {
                 bucket: Bucket::new(now_us, limit.rate, seconds),
                 history: History::default(),
@@ -107,16 +115,21 @@ impl Ledger {
         entry
     }
 
-    /// Returns the account itself, unless it is new and the memory is full. All such clients share one account without
-    /// names, so they are still throttled.
-    fn account_with_room(&mut self, now_us: u64, account: &Account) -> Account {
+    /// Returns the client's own account, unless that is a new account of a default quota and the memory is full. Such
+    /// clients share one account for each rate, so they are still throttled.
+    fn account_with_room(&mut self, now_us: u64, limit: &Limit) -> Account {
+        let Limit { account, rate, is_default } = limit;
         if self.bytes >= BYTES_MAX && now_us >= self.next_sweep_us {
             self.next_sweep_us = now_us + SWEEP_US;
             self.sweep(now_us, SWEEP_US);
         }
-        match self.bytes < BYTES_MAX || self.entries.contains_key(account) {
+        match !is_default || self.bytes < BYTES_MAX || self.entries.contains_key(account) {
             true => account.clone(),
-            false => Account { kind: account.kind, user: "".into(), client_id: "".into() },
+            false => Account {
+                kind: account.kind,
+                user: "".into(),
+                client_id: format!("(others at {rate})").into(),
+            },
         }
     }
 

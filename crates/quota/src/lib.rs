@@ -8,5 +8,5 @@ mod usage;
 
 pub use bucket::{Bucket, Windows};
 pub use ledger::Ledger;
-pub use table::{Account, AddressRates, CLIENT_ID, IP, Kind, Limit, Quotas, Table, USER};
+pub use table::{Account, AddressRates, CLIENT_ID, IP, Kind, Limit, StoredQuotas, Table, USER};
 pub use usage::Usage;

@@ -14,7 +14,7 @@ const RATE_MAX: f64 = 1e18;
 
 /// The quotas as the metadata image stores them. An entity is a list of types and names, sorted by type. The name
 /// `None` stands for the default of the type.
-pub type Quotas = BTreeMap<Vec<(Str, Option<Str>)>, BTreeMap<Str, f64>>;
+pub type StoredQuotas = BTreeMap<Vec<(Str, Option<Str>)>, BTreeMap<Str, f64>>;
 
 /// The values of `connection_creation_rate` by host. The host `None` stands for the default.
 pub type AddressRates = BTreeMap<Option<Str>, f64>;
@@ -58,6 +58,8 @@ pub struct Account {
 pub struct Limit {
     pub account: Account,
     pub rate: f64,
+    /// True if the quota is a default. Clients can open any number of such accounts.
+    pub is_default: bool,
 }
 
 /// How an entity refers to the user or to the client id.
@@ -81,7 +83,7 @@ const PRECEDENCE: [(Part, Part); 8] = [
 ];
 
 #[derive(Clone, Copy)]
-pub struct Table<'a>(pub &'a Quotas);
+pub struct Table<'a>(pub &'a StoredQuotas);
 
 impl Table<'_> {
     /// The quota of a client. `principal` has the form `User:name`.
@@ -115,7 +117,7 @@ impl Table<'_> {
             let name = |part, name: &str| Arc::from(if part == Part::Absent { "" } else { name });
             let account =
                 Account { kind, user: name(user_part, user), client_id: name(client_part, client_id) };
-            Some(Limit { account, rate })
+            Some(Limit { account, rate, is_default: [user_part, client_part].contains(&Part::Default) })
         })
     }
 

@@ -59,7 +59,7 @@ impl History {
 
     /// Drops the sums of older periods. Returns the seconds that the remaining sums cover.
     fn advance(&mut self, now_us: u64, windows: Windows) -> f64 {
-        let period_us = (windows.all() * 1e6) as u64 / 2;
+        let period_us = (windows.total_seconds() * 1e6) as u64 / 2;
         let period = now_us / period_us;
         if period > self.period {
             let previous = if period == self.period + 1 { self.current } else { Sums::default() };

@@ -5,26 +5,30 @@ mod fuzzing;
 
 use fuzzing::{each_seed, peak_of};
 use protocol::Str;
-use quota::{Account, CLIENT_ID, Kind, Ledger, Limit, Quotas, Table, USER, Windows};
+use quota::{Account, CLIENT_ID, Kind, Ledger, Limit, StoredQuotas, Table, USER, Windows};
 
 const SECOND: u64 = 1_000_000;
 
 /// Sets a quota. The name `*` stands for the default, and an empty name leaves the type out.
-fn set(quotas: &mut Quotas, (user, client_id): (&str, &str), kind: Kind, rate: f64) {
+fn set(quotas: &mut StoredQuotas, (user, client_id): (&str, &str), kind: Kind, rate: f64) {
     let parts = [(CLIENT_ID, client_id), (USER, user)].into_iter().filter(|(_, name)| !name.is_empty());
     let entity = parts.map(|(part, name)| (Str::from(part), (name != "*").then(|| Str::from(name))));
     quotas.entry(entity.collect()).or_default().insert(kind.key().into(), rate);
 }
 
 fn limit(kind: Kind, user: &str, client_id: &str, rate: f64) -> Limit {
-    Limit { account: Account { kind, user: user.into(), client_id: client_id.into() }, rate }
+    Limit {
+        account: Account { kind, user: user.into(), client_id: client_id.into() },
+        rate,
+        is_default: true,
+    }
 }
 
 #[test]
 fn the_most_specific_entity_applies_in_every_combination() {
     let order = [("u", "c"), ("u", "*"), ("u", ""), ("*", "c"), ("*", "*"), ("*", ""), ("", "c"), ("", "*")];
     for combination in 0..256u32 {
-        let mut quotas = Quotas::new();
+        let mut quotas = StoredQuotas::new();
         set(&mut quotas, ("u", "c"), Kind::Fetch, 99.0);
         set(&mut quotas, ("other", "c"), Kind::Produce, 99.0);
         for at in (0..8).filter(|at| (combination >> at) & 1 == 1) {
@@ -32,7 +36,13 @@ fn the_most_specific_entity_applies_in_every_combination() {
         }
         let first = combination.trailing_zeros() as usize;
         let expected = order.get(first).map(|(user, client_id)| {
-            limit(Kind::Produce, &user.replace('*', "u"), &client_id.replace('*', "c"), 1.0 + first as f64)
+            let limit = limit(
+                Kind::Produce,
+                &user.replace('*', "u"),
+                &client_id.replace('*', "c"),
+                1.0 + first as f64,
+            );
+            Limit { is_default: [*user, *client_id].contains(&"*"), ..limit }
         });
         assert_eq!(Table(&quotas).limit(Kind::Produce, "User:u", Some("c")), expected, "{combination:b}");
     }
@@ -61,11 +71,11 @@ fn savings_are_limited_and_a_debt_ends_with_its_quota() {
     let (slow, fast) = (limit(Kind::Fetch, "", "c", 100.0), limit(Kind::Fetch, "", "c", 1000.0));
     assert_eq!(ledger.charge(0, &slow, 300.0), 1000);
     assert_eq!(ledger.charge(99 * SECOND, &slow, 1100.0), 5000);
-    let mut quotas = Quotas::new();
+    let mut quotas = StoredQuotas::new();
     set(&mut quotas, ("", "*"), Kind::Fetch, 1000.0);
     ledger.reconfigure(99 * SECOND, Table(&quotas));
     assert_eq!(ledger.charge(99 * SECOND, &fast, 0.0), 500);
-    ledger.reconfigure(99 * SECOND, Table(&Quotas::new()));
+    ledger.reconfigure(99 * SECOND, Table(&StoredQuotas::new()));
     assert_eq!(ledger.charge(99 * SECOND, &fast, 0.0), 0);
 }
 
@@ -83,5 +93,9 @@ fn many_client_ids_take_bounded_memory_and_stay_throttled() {
     let ((), peak) =
         peak_of(|| (0..3000).for_each(|number| assert!(ledger.charge(0, &client(number), 20.0) >= 1000)));
     assert!(peak < 10 << 20, "{peak}");
+    assert_eq!(ledger.charge(0, &client(3000), 20.0), 302_000, "the old debt is limited");
+    for separate in [Limit { is_default: false, ..client(3001) }, Limit { rate: 20.0, ..client(3002) }] {
+        assert_eq!(ledger.charge(0, &separate, 5.0), 0);
+    }
     assert_eq!(ledger.charge(9 * SECOND, &client(3000), 20.0), 1000, "accounts without a debt make room");
 }

@@ -2,8 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, ToSocketAddrs};
+use std::sync::mpsc;
 
 use quota::{AddressRates, Bucket, Windows};
+
+use crate::mailbox::Sender;
+use crate::reactor::Mail;
 
 /// The largest number of addresses with a bucket. Further addresses are not limited until the next sweep.
 const ADDRESSES_MAX: usize = 100_000;
@@ -20,8 +24,7 @@ pub struct AddressQuotas {
 }
 
 impl AddressQuotas {
-    /// Resolves the host names. This can take long, so no thread with connections may call it.
-    pub fn resolve(hosts: &AddressRates, windows: Windows) -> AddressQuotas {
+    fn resolve(hosts: &AddressRates, windows: Windows) -> AddressQuotas {
         let mut rates = BTreeMap::new();
         for (host, &rate) in hosts {
             let Some(host) = host else {
@@ -45,19 +48,45 @@ impl AddressQuotas {
             self.next_sweep_us = now_us + SWEEP_US;
             self.buckets.retain(|_, bucket| {
                 bucket.refill(now_us, windows);
-                bucket.balance < bucket.rate * windows.all()
+                bucket.balance < bucket.rate * windows.total_seconds()
             });
         }
         if self.buckets.len() >= ADDRESSES_MAX && !self.buckets.contains_key(&ip) {
             return None;
         }
-        let bucket = self.buckets.entry(ip).or_insert_with(|| Bucket::new(now_us, rate, windows.all()));
+        let bucket =
+            self.buckets.entry(ip).or_insert_with(|| Bucket::new(now_us, rate, windows.total_seconds()));
         bucket.refill(now_us, windows);
         if bucket.balance < 1.0 {
             return Some(((1.0 - bucket.balance) / rate * 1e6).ceil() as u64);
         }
         bucket.balance -= 1.0;
         None
+    }
+}
+
+/// Resolves the host names of quotas on a thread of its own, because a name server can be slow. The thread starts with
+/// the first quota.
+#[derive(Default)]
+pub struct QuotaResolver(Option<mpsc::Sender<AddressRates>>);
+
+impl QuotaResolver {
+    /// Sends the resolved quotas to the thread that accepts connections.
+    pub fn resolve(&mut self, rates: AddressRates, windows: Windows, accepting: Sender<Mail>) {
+        let changes = self.0.get_or_insert_with(|| {
+            let (changes, received) = mpsc::channel::<AddressRates>();
+            // If the thread cannot start, the channel closes, and the error below is logged.
+            let _ = std::thread::Builder::new().name("quota-resolver".to_owned()).spawn(move || {
+                for rates in received {
+                    accepting.send(Mail::AddressQuotas(Box::new(AddressQuotas::resolve(&rates, windows))));
+                }
+            });
+            changes
+        });
+        if changes.send(rates).is_err() {
+            tracing::error!("a change of connection_creation_rate has no effect: cannot start a thread");
+            self.0 = None;
+        }
     }
 }
 

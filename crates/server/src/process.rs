@@ -12,12 +12,12 @@ use std::sync::{Arc, mpsc};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use actor::event::{ActorId, Effect, Event, ShardId};
+use actor::event::{ActorId, Effect, Event};
 use metadata::configs::Properties;
 use platform::FileSystem;
 
 use crate::acceptor::Acceptor;
-use crate::address_quotas::AddressQuotas;
+use crate::address_quotas::QuotaResolver;
 use crate::clock::Clock;
 use crate::disk::Disk;
 use crate::dynamic_listeners::{BoundListener, DynamicListeners};
@@ -244,6 +244,7 @@ impl Supervisor {
     ) -> io::Result<ProcessEnd> {
         let mut waiting = Some((clients, on_ready));
         let (mut warn_after, mut warn_at) = (SLOW_START, Instant::now() + SLOW_START);
+        let mut quota_resolver = QuotaResolver::default();
         loop {
             let notice = match &waiting {
                 Some(_) => self.next_before(warn_at),
@@ -271,9 +272,10 @@ impl Supervisor {
                 }
                 Notice::Reconfigured(properties) => self.reconfigure(&properties),
                 Notice::ConnectionQuotas(rates, windows) => {
-                    let quotas = Box::new(AddressQuotas::resolve(&rates, windows));
                     // The first shard accepts the connections of all clients.
-                    self.mailboxes.post(ActorId::Shard(ShardId(0)), Mail::AddressQuotas(quotas));
+                    if let Some(first) = self.mailboxes.shards.first() {
+                        quota_resolver.resolve(rates, windows, first.clone());
+                    }
                 }
                 Notice::Stop => return self.stop(threads),
                 Notice::Left => {}
@@ -400,7 +402,7 @@ mod tests {
     use std::io::{Read, Write};
     use std::net::TcpStream;
 
-    use actor::event::ListenerId;
+    use actor::event::{ListenerId, ShardId};
     use bytes::{BufMut, BytesMut};
     use metadata::configs::StaticConfig;
     use platform::Time;

@@ -9,7 +9,7 @@ impl World {
     pub fn mute(&mut self, connection: u64, until_us: u64) {
         let Some(link) = self.network.get(connection) else { return };
         let now_us = self.machines[link.machine].clock.time(self.now).monotonic_us;
-        link.muted_until_us = link.muted_until_us.max(Some(until_us));
+        link.muted_until_us = Some(until_us);
         self.coverage.count("transition", "connection muted");
         self.model.quotas.on_known(link, now_us);
         let found = self.model.quotas.check_mute(link, until_us.saturating_sub(now_us));

@@ -8,6 +8,8 @@ use crate::subscription::{Client, Terms};
 
 /// The largest number of data points that are taken from one push.
 const POINTS_MAX: usize = 2000;
+/// The memory for the series of one client.
+const CLIENT_BYTES_MAX: usize = 2 << 20;
 /// The largest number of labels that a client may give to one series.
 const LABELS_MAX: usize = 12;
 /// The longest name of a metric, and the longest name or value of a label, in bytes.
@@ -86,7 +88,7 @@ impl<'a> Builder<'a> {
         labels.shrink_to_fit();
         let series = Series { name: exported_name(metric), labels };
         let bytes = self.pushed.bytes + OVERHEAD_BYTES + series.name.len() + bytes_of(&series.labels);
-        if bytes > self.bytes_max {
+        if bytes > self.bytes_max.min(CLIENT_BYTES_MAX) {
             self.dropped += 1;
             return;
         }

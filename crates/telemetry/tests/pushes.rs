@@ -182,3 +182,13 @@ fn a_damaged_push_is_refused_or_has_valid_names() {
         }
     });
 }
+
+#[test]
+fn one_client_gets_only_a_part_of_the_memory() {
+    let mut receiver = receiver_with(&[["*", "1000", ""]]);
+    let attributes: Vec<_> = "a b c d e f g h i j k l".split(' ').map(|key| (key, "x")).collect();
+    let data: Vec<u8> = (0..2000).flat_map(|at| metric(&at.to_string(), false, &attributes)).collect();
+    let request = request(&mut receiver, ID, Codec::None, &data);
+    assert_eq!(push(&mut receiver, 0, &request), ErrorCode::None);
+    assert!((1 << 20..=2 << 20).contains(&receiver.snapshot(0).bytes));
+}

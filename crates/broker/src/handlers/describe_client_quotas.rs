@@ -8,7 +8,7 @@ use protocol::messages::describe_client_quotas_request::ComponentData;
 use protocol::messages::describe_client_quotas_response::{EntityData, EntryData, ValueData};
 use protocol::messages::{DescribeClientQuotasRequest, DescribeClientQuotasResponse};
 use protocol::{ErrorCode, Response, Str};
-use quota::{CLIENT_ID, IP, Quotas, USER};
+use quota::{CLIENT_ID, IP, StoredQuotas, USER};
 
 use crate::shard::{Answer, Shard};
 
@@ -34,7 +34,7 @@ pub(crate) fn handle(shard: &Shard, call: &Call, request: &DescribeClientQuotasR
     Answer::Response(Response::DescribeClientQuotas(response))
 }
 
-fn entries(quotas: &Quotas, request: &DescribeClientQuotasRequest) -> Vec<EntryData> {
+fn entries(quotas: &StoredQuotas, request: &DescribeClientQuotasRequest) -> Vec<EntryData> {
     let part = |(entity_type, entity_name)| EntityData { entity_type, entity_name };
     let matching = quotas.iter().filter(|(entity, _)| matches(entity, request));
     let entries = matching.map(|(entity, values)| EntryData {

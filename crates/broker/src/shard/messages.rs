@@ -32,7 +32,9 @@ impl Shard {
         match message {
             Message::Part { id, part, payer: None, .. } => self.on_part(turn, Origin::There(shard, id), part),
             Message::Part { id, part, payer: Some(payer), .. } => {
-                self.run_paid(turn, payer, 0, |own, turn| own.on_part(turn, Origin::There(shard, id), part));
+                self.run_and_charge_time(turn, payer, 0, |own, turn| {
+                    own.on_part(turn, Origin::There(shard, id), part)
+                });
             }
             Message::QuotaUsage(amounts) => self.quotas.accounts.on_report(turn, &amounts),
             Message::TelemetryRequest { call, client, request } => {

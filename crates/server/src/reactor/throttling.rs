@@ -41,11 +41,11 @@ impl Throttling {
 }
 
 impl<A: Actor> Reactor<A> {
-    /// Mutes a connection, unless it is muted for longer already.
+    /// Sets the time at which the mute of a connection ends.
     pub(super) fn mute(&mut self, id: ConnectionId, until_us: u64) {
         let Some(connection) = self.connections.get_mut(id) else { return };
         self.throttling.muted.remove(&(connection.muted_until_us, id));
-        connection.muted_until_us = connection.muted_until_us.max(until_us);
+        connection.muted_until_us = until_us;
         self.throttling.muted.insert((connection.muted_until_us, id));
         self.throttling.update_due();
         mark_dirty(connection, &mut self.dirty);

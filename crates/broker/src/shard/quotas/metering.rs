@@ -4,9 +4,10 @@
 
 use std::sync::Arc;
 
+use actor::authorizer::{Operation, Resource};
 use actor::call::{Call, encode};
 use actor::connection::Authentication;
-use actor::event::Effect;
+use actor::event::{ConnectionId, Effect};
 use platform::{Planted, is_planted};
 use protocol::messages::FetchRequest;
 use protocol::{Chunk, Request, Response};
@@ -35,7 +36,17 @@ pub(crate) struct Meter {
 }
 
 impl Meter {
-    pub fn look_up(&mut self, table: Table<'_>) {
+    /// Applies changed quotas. A change ends the mute, so that the operator can correct a quota that was too low.
+    pub fn reconfigure(&mut self, turn: &mut Turn, connection: ConnectionId, table: Table<'_>) {
+        let old_limits = std::mem::take(&mut self.limits);
+        self.look_up(table);
+        if self.limits != old_limits && self.muted_until_us > turn.now.monotonic_us {
+            self.muted_until_us = turn.now.monotonic_us;
+            turn.effects.push(Effect::Mute { connection, until_monotonic_us: self.muted_until_us });
+        }
+    }
+
+    fn look_up(&mut self, table: Table<'_>) {
         self.limits =
             Kind::ALL.map(|kind| table.limit(kind, &self.principal, self.client_id.as_deref()).map(Arc::new));
     }
@@ -45,7 +56,8 @@ impl Shard {
     /// Handles the request of a connection that may have a quota.
     #[cold]
     pub(crate) fn dispatch_metered(&mut self, turn: &mut Turn, call: Call, mut request: Request) -> Answer {
-        let request_bytes = self.update_meter(&call, &request);
+        let request_bytes = self.update_meter(&call);
+        self.update_exemption(&call, &request);
         let mut payer = self.limit(&call, Kind::Request);
         match &mut request {
             Request::Produce(produce) => {
@@ -61,15 +73,16 @@ impl Shard {
             _ => {}
         }
         let Some(payer) = payer else { return dispatch(self, turn, call, request) };
-        let (answer, throttle_ms) =
-            self.run_paid(turn, payer, TRANSPORT_NS, |shard, turn| dispatch(shard, turn, call, request));
-        self.mute(turn, &call, throttle_ms);
+        let (answer, throttle_ms) = self.run_and_charge_time(turn, payer, TRANSPORT_NS, |shard, turn| {
+            dispatch(shard, turn, call, request)
+        });
+        self.extend_mute(turn, &call, throttle_ms);
         answer
     }
 
     /// Runs `work`, and charges its processor time and `extra_ns` to `payer`. Also returns the throttle time.
     #[cold]
-    pub(crate) fn run_paid<T>(
+    pub(crate) fn run_and_charge_time<T>(
         &mut self,
         turn: &mut Turn,
         payer: Arc<Limit>,
@@ -95,19 +108,18 @@ impl Shard {
         }
         if let Some(throttle_ms) = response.throttle_time_ms_mut() {
             // The controller may have set a throttle time for `controller_mutation_rate`.
-            *throttle_ms = self.mute(turn, call, *throttle_ms);
+            *throttle_ms = self.extend_mute(turn, call, *throttle_ms);
         }
     }
 
     /// Looks up the quotas if the connection is new or the client has changed. Returns the size of the request.
-    fn update_meter(&mut self, call: &Call, request: &Request) -> usize {
+    fn update_meter(&mut self, call: &Call) -> usize {
         let Some(connection) = self.requests.connections.get_mut(&call.connection) else { return 0 };
         let meter = self.quotas.meters.entry(call.connection).or_default();
         if meter.principal != connection.principal || meter.client_id != connection.client_id {
             (meter.principal, meter.client_id) = (connection.principal.clone(), connection.client_id.clone());
             meter.look_up(Table(&self.cluster.image.client_quotas));
         }
-        meter.is_exempt = is_exempt(call, request);
         if meter.limits.iter().all(Option::is_none) {
             self.quotas.meters.remove(&call.connection);
             // A login will change the principal.
@@ -116,14 +128,24 @@ impl Shard {
         connection.request_bytes
     }
 
+    fn update_exemption(&mut self, call: &Call, request: &Request) {
+        if self.quotas.meters.contains_key(&call.connection) {
+            let is_broker = is_between_brokers(call, request)
+                && self.authorize(call, Operation::ClusterAction, Resource::Cluster).is_ok();
+            let is_exempt = is_broker || is_handshake(call, request);
+            self.quotas.meters.entry(call.connection).and_modify(|meter| meter.is_exempt = is_exempt);
+        }
+    }
+
     /// Limits a fetch to the quota of one window, so that the consumer gets an even flow. Returns an answer without
     /// records if the debt is large. Otherwise a client could escape its quota by opening new connections.
     fn limit_fetch(&mut self, turn: &mut Turn, call: &Call, request: &mut FetchRequest) -> Option<Answer> {
         let limit = self.limit(call, Kind::Fetch)?;
         let windows = self.node.settings.quota_windows;
-        request.max_bytes = request.max_bytes.min((limit.rate * windows.one()) as i32);
+        request.max_bytes = request.max_bytes.min((limit.rate * windows.window_seconds()) as i32);
         let debt_seconds = self.quotas.accounts.ledger.bucket(turn.now.monotonic_us, &limit).debt_seconds();
-        (debt_seconds > windows.all()).then(|| handlers::fetch::answer_empty(self, turn, call, request))
+        (debt_seconds > windows.total_seconds())
+            .then(|| handlers::fetch::answer_empty(self, turn, call, request))
     }
 
     #[inline]
@@ -139,12 +161,12 @@ impl Shard {
     fn charge(&mut self, turn: &mut Turn, call: &Call, kind: Kind, amount: f64) {
         if let Some(limit) = self.limit(call, kind) {
             let throttle_ms = self.quotas.accounts.charge(turn, &mut self.timers, &limit, amount);
-            self.mute(turn, call, throttle_ms);
+            self.extend_mute(turn, call, throttle_ms);
         }
     }
 
     /// Mutes the connection, unless it is muted for longer already. Returns the milliseconds that the mute still lasts.
-    fn mute(&mut self, turn: &mut Turn, call: &Call, throttle_ms: i32) -> i32 {
+    fn extend_mute(&mut self, turn: &mut Turn, call: &Call, throttle_ms: i32) -> i32 {
         let Some(meter) = self.quotas.meters.get_mut(&call.connection) else { return throttle_ms };
         let mut until_monotonic_us = turn.after_ms(throttle_ms.into());
         if throttle_ms > 0 && until_monotonic_us > meter.muted_until_us {
@@ -158,18 +180,24 @@ impl Shard {
     }
 }
 
-/// Whether the request sets up a connection or comes from another broker. A default quota also matches brokers, and
-/// must not slow down replication or transactions.
-fn is_exempt(call: &Call, request: &Request) -> bool {
+/// Whether the request sets up its connection. A client may need two ApiVersions requests to agree on a version.
+fn is_handshake(call: &Call, request: &Request) -> bool {
+    match request {
+        Request::ApiVersions(_) => call.sequence < 2,
+        Request::SaslHandshake(_) | Request::SaslAuthenticate(_) => true,
+        _ => false,
+    }
+}
+
+/// Whether only brokers send such a request. A default quota also matches brokers, and must not slow down replication
+/// or transactions.
+fn is_between_brokers(call: &Call, request: &Request) -> bool {
     match request {
         Request::Fetch(request) => handlers::fetch::replica_id(call, request) >= 0,
         Request::ListOffsets(request) => request.replica_id >= 0,
         Request::OffsetForLeaderEpoch(request) => request.replica_id >= 0,
         Request::AddPartitionsToTxn(_) => call.api_version >= 4,
-        Request::WriteTxnMarkers(_)
-        | Request::ApiVersions(_)
-        | Request::SaslHandshake(_)
-        | Request::SaslAuthenticate(_) => true,
+        Request::WriteTxnMarkers(_) => true,
         _ => false,
     }
 }

@@ -34,7 +34,9 @@ impl Shard {
         let table = Table(&self.cluster.image.client_quotas);
         self.quotas.accounts.report(turn);
         self.quotas.accounts.ledger.reconfigure(turn.now.monotonic_us, table);
-        self.quotas.meters.values_mut().for_each(|meter| meter.look_up(table));
+        for (&connection, meter) in &mut self.quotas.meters {
+            meter.reconfigure(turn, connection, table);
+        }
         self.requests.connections.values_mut().for_each(|connection| connection.may_have_quota = true);
         if self.id == ShardId(0) {
             let rates = table.address_rates();
