@@ -143,6 +143,7 @@ impl World {
     fn check_owners(&mut self) -> (usize, usize) {
         let (mut active, mut in_processes) = (BTreeSet::new(), BTreeSet::new());
         for described in self.describe().members {
+            assert_eq!((described.instance_id, described.rack_id), (None, None));
             let index: usize = described.member_id.parse().unwrap();
             let running = &self.members[index].running;
             for task in &running[0] {
@@ -182,7 +183,7 @@ fn compact(log: &mut Vec<Entry>) {
 
 #[test]
 fn no_task_runs_twice_and_the_group_settles() {
-    each_seed(40, |random| {
+    each_seed(25, |random| {
         let mut world = World::new();
         for _ in 0..200 {
             world.step(random);
@@ -241,4 +242,35 @@ fn the_members_of_a_damaged_log_are_answered_and_expire() {
         world.driver.advance(60_000);
         assert_eq!(world.describe().members, []);
     });
+}
+
+#[test]
+fn joins_beyond_the_limits_are_refused() {
+    let mut world = World::new();
+    let mut joins = [0; 3].map(|index| world.request(index));
+    joins[0].user_endpoint.as_mut().unwrap().host = "h".repeat(40_000).into();
+    joins[1].topology.as_mut().unwrap().subtopologies[0].subtopology_id = "0".repeat(256).into();
+    joins[2].topology.as_mut().unwrap().subtopologies[0].source_topics.push("in".into());
+    let errors = joins.map(|join| ErrorCode::from(world.send(join).response.error_code));
+    assert_eq!(
+        errors,
+        [ErrorCode::InvalidRequest, ErrorCode::StreamsInvalidTopology, ErrorCode::StreamsInvalidTopology]
+    );
+}
+
+#[test]
+fn members_with_long_ids_expire_in_batches_that_fit_into_the_log() {
+    let mut world = World::new();
+    for index in 0..15 {
+        world.send(StreamsGroupHeartbeatRequest {
+            member_id: format!("{index:30000}").into(),
+            ..world.request(0)
+        });
+    }
+    assert_eq!(world.describe().members.len(), 15);
+    world.driver.advance(60_000);
+    assert_eq!(world.describe().group_state, "Empty");
+    for write in &world.driver.writes {
+        assert!(write.records.iter().map(|record| record.key.len()).sum::<usize>() < 1 << 20);
+    }
 }

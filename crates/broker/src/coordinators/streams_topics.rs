@@ -53,7 +53,7 @@ pub(super) fn create_missing(
     context: &RequestContext,
     reply: &mut StreamsHeartbeatReply,
 ) {
-    let mut topics = std::mem::take(&mut reply.topics_to_create);
+    let topics = std::mem::take(&mut reply.topics_to_create);
     if topics.is_empty() {
         return;
     }
@@ -66,10 +66,10 @@ pub(super) fn create_missing(
     }
     let now_us = turn.now.monotonic_us;
     attempts.0.retain(|_, attempt| attempt.retry_at_us > now_us);
-    topics.retain(|topic| {
-        !attempts.0.contains_key(&topic.name) && !shard.requests.creating_topics.contains(&topic.name)
-    });
-    topics.truncate(shard.node.limits.auto_created_topics);
+    let is_requested =
+        |name: &Str| attempts.0.contains_key(name) || shard.requests.creating_topics.contains(name);
+    let wanted = topics.iter().filter(|topic| !is_requested(&topic.name));
+    let topics: Vec<_> = wanted.take(shard.node.limits.auto_created_topics).cloned().collect();
     // Within two heartbeat intervals, every member gets to see a failure.
     let retry_at_us = now_us + 2 * 1000 * u64::from(reply.response.heartbeat_interval_ms.unsigned_abs());
     attempts
@@ -93,6 +93,7 @@ fn add_to_status(reply: &mut StreamsHeartbeatReply, text: &str) {
     if let Some(status) =
         statuses.find(|status| status.status_code == StreamsStatusCode::MissingInternalTopics as i8)
     {
-        status.status_detail = format!("{}; {text}", status.status_detail).into();
+        // The text is cut, because Java's clients cannot read very long strings.
+        status.status_detail = format!("{}; {text:.2000}", status.status_detail).into();
     }
 }

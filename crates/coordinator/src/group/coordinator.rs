@@ -80,7 +80,7 @@ impl Coordinator for GroupCoordinator {
         let mut turn = GroupTurn::new(context, effects, &mut self.writes);
         let mut loaded = Vec::new();
         for (id, group) in &mut self.groups.by_id {
-            if let Some(modern) = group.modern_mut().filter(|modern| modern.member_count() > 0) {
+            if let Some(modern) = group.modern_mut() {
                 modern.on_loaded(&turn);
                 loaded.push(id.clone());
             }

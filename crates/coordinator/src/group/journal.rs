@@ -37,7 +37,7 @@ pub(crate) struct Edit {
 pub(crate) enum Undo {
     /// Puts back the whole group.
     Membership(Membership),
-    Streams(streams::OldPart),
+    Streams(streams::UndoStep),
     Consumer(consumer::Update),
 }
 

@@ -12,6 +12,9 @@ use crate::runtime::{Token, Topics, Write, WriteId, WriteRecord, append_error};
 
 /// The most tombstones in one write. A batch with this many is far below the smallest usual `max.message.bytes`.
 pub(crate) const TOMBSTONES_MAX: usize = 1_000;
+/// The most bytes of group ids and member ids whose tombstones a timer puts into one batch. Each id stands in about
+/// three tombstones. A batch above `max.message.bytes` would fail each time, and nothing would expire.
+pub(crate) const REMOVED_ID_BYTES_MAX: usize = 32 << 10;
 
 pub(crate) struct GroupTurn<'a> {
     pub now: Time,

@@ -13,7 +13,7 @@ use protocol::records::group::{
 use super::reconcile::CurrentAssignment;
 use super::records;
 use super::target::CheckedTopics;
-use super::tasks::{Assignment, Role, Task};
+use super::tasks::{Role, Task, Tasks};
 use super::topology::Topology;
 use crate::group::journal::{Edit, Undo};
 
@@ -30,7 +30,7 @@ pub(crate) struct StreamsGroup {
     pub(super) topology: Option<Arc<Topology>>,
     pub(super) members: BTreeMap<Str, Member>,
     pub(super) target_metadata: StreamsGroupTargetAssignmentMetadataValue,
-    pub(super) targets: BTreeMap<Str, Assignment>,
+    pub(super) targets: BTreeMap<Str, Tasks>,
     pub(super) assignments: BTreeMap<Str, CurrentAssignment>,
 
     // The fields below are not stored in the log. Their times are in monotonic microseconds.
@@ -38,6 +38,8 @@ pub(crate) struct StreamsGroup {
     pub(super) holders: BTreeMap<Task, BTreeSet<(Role, Str)>>,
     deadlines: BTreeMap<(Str, Timeout), u64>,
     pub(super) deadlines_by_time: BTreeSet<(u64, (Str, Timeout))>,
+    /// After a removal, further members expire only from this time on, when the outcome of its append is known.
+    pub(super) next_expiry_us: u64,
     /// Until this time, a group that was empty waits for more members.
     pub(super) initial_delay_end_us: Option<u64>,
     /// Members that have reported other tasks than they were given, and from when on they get their tasks again.
@@ -58,19 +60,19 @@ pub(super) enum Timeout {
 
 /// A new value for one part of a group. `Str` is a member id, and `None` removes the part.
 #[derive(Debug)]
-pub(super) enum Part {
+pub(super) enum Update {
     Metadata(StreamsGroupMetadataValue),
     Topology(Option<Arc<Topology>>),
     Member(Str, Option<Member>),
     TargetMetadata(StreamsGroupTargetAssignmentMetadataValue),
-    Target(Str, Option<Assignment>),
+    Target(Str, Option<Tasks>),
     Assignment(Str, Option<CurrentAssignment>),
     Deadline((Str, Timeout), Option<u64>),
 }
 
 /// The old value of a part, which the journal keeps until the new value is committed.
 #[derive(Debug)]
-pub(crate) struct OldPart(Box<Part>);
+pub(crate) struct UndoStep(Box<Update>);
 
 impl StreamsGroup {
     pub(super) fn new(id: &Str) -> StreamsGroup {
@@ -81,37 +83,37 @@ impl StreamsGroup {
     }
 
     /// Changes a part, and adds its record and its old value to the edit.
-    pub(super) fn change(&mut self, part: Part, edit: &mut Edit) {
+    pub(super) fn change(&mut self, part: Update, edit: &mut Edit) {
         edit.records.extend(records::encode(&self.id, &part));
-        edit.undo.push(Undo::Streams(OldPart(Box::new(self.apply(part)))));
+        edit.undo.push(Undo::Streams(UndoStep(Box::new(self.apply(part)))));
     }
 
-    pub fn undo(&mut self, OldPart(old): OldPart) {
+    pub fn undo(&mut self, UndoStep(old): UndoStep) {
         self.apply(*old);
     }
 
     /// Sets a part, and returns its old value.
-    pub(super) fn apply(&mut self, part: Part) -> Part {
+    pub(super) fn apply(&mut self, part: Update) -> Update {
         match part {
-            Part::Metadata(new) => Part::Metadata(replace(&mut self.metadata, new)),
-            Part::TargetMetadata(new) => Part::TargetMetadata(replace(&mut self.target_metadata, new)),
-            Part::Topology(new) => {
+            Update::Metadata(new) => Update::Metadata(replace(&mut self.metadata, new)),
+            Update::TargetMetadata(new) => Update::TargetMetadata(replace(&mut self.target_metadata, new)),
+            Update::Topology(new) => {
                 self.checked_topics = None;
-                Part::Topology(replace(&mut self.topology, new))
+                Update::Topology(replace(&mut self.topology, new))
             }
-            Part::Member(id, new) => Part::Member(id.clone(), set(&mut self.members, id, new)),
-            Part::Target(id, new) => Part::Target(id.clone(), set(&mut self.targets, id, new)),
-            Part::Assignment(id, new) => {
+            Update::Member(id, new) => Update::Member(id.clone(), set(&mut self.members, id, new)),
+            Update::Target(id, new) => Update::Target(id.clone(), set(&mut self.targets, id, new)),
+            Update::Assignment(id, new) => {
                 self.update_holders(&id, new.as_ref());
-                Part::Assignment(id.clone(), set(&mut self.assignments, id, new))
+                Update::Assignment(id.clone(), set(&mut self.assignments, id, new))
             }
-            Part::Deadline(key, new) => {
+            Update::Deadline(key, new) => {
                 let old = set(&mut self.deadlines, key.clone(), new);
                 if let Some(at) = old {
                     self.deadlines_by_time.remove(&(at, key.clone()));
                 }
                 self.deadlines_by_time.extend(new.map(|at| (at, key.clone())));
-                Part::Deadline(key, old)
+                Update::Deadline(key, old)
             }
         }
     }

@@ -10,13 +10,13 @@ use protocol::messages::{StreamsGroupHeartbeatRequest as Request, StreamsGroupHe
 use protocol::records::group::streams_group_member_metadata_value::{Endpoint, KeyValue};
 use protocol::{ErrorCode, Str};
 
-use super::group::{Part, StreamsGroup, Timeout};
+use super::group::{Member, StreamsGroup, Timeout, Update};
 use super::reconcile::MemberState;
-use super::status::StatusCode;
+use super::status::{StatusCode, shortened};
 use super::target::CheckedTopics;
 use super::tasks;
 use super::topology::Topology;
-use super::validation::{check_fields, check_member, check_tasks, invalid};
+use super::validation::{JOIN_EPOCH, UNCHANGED_TIMEOUT, check_fields, check_member, check_tasks, invalid};
 use crate::group::entry::Membership;
 use crate::group::groups::Groups;
 use crate::group::io::Response;
@@ -29,7 +29,7 @@ use crate::runtime::Caller;
 pub struct StreamsHeartbeatReply {
     pub response: StreamsGroupHeartbeatResponse,
     /// The missing internal topics. The broker creates them with the rights of the member.
-    pub topics_to_create: Vec<CreatableTopic>,
+    pub topics_to_create: Arc<[CreatableTopic]>,
 }
 
 impl StreamsHeartbeatReply {
@@ -49,7 +49,7 @@ pub(crate) fn heartbeat(groups: &mut Groups, caller: &Caller, request: &Request,
         Ok(reply) => Response::StreamsGroupHeartbeat(Box::new(reply)),
         Err(refusal) => {
             groups.revert(&request.group_id, std::mem::take(&mut edit));
-            StreamsHeartbeatReply::refusal(refusal.error, Some(refusal.message.into()))
+            StreamsHeartbeatReply::refusal(refusal.error, Some(shortened(&refusal.message)))
         }
     };
     groups.write_edit(&request.group_id, edit, Some((caller.token, response)), turn);
@@ -62,7 +62,7 @@ fn find_or_create<'a>(
     edit: &mut Edit,
 ) -> Result<&'a mut StreamsGroup, Refusal> {
     let id = &request.group_id;
-    if request.member_epoch == 0 {
+    if request.member_epoch == JOIN_EPOCH {
         let group = groups.entry(id);
         if matches!(group.membership, Membership::None | Membership::Classic(_)) && !group.has_members() {
             group.replace_membership(id, Membership::Streams(Box::new(StreamsGroup::new(id))), edit);
@@ -95,7 +95,7 @@ impl StreamsGroup {
             reply.response.member_epoch = request.member_epoch;
             return Ok(reply);
         }
-        let topics = &self.check_topology(request, edit, turn)?;
+        let topics = &self.accept_topology(request, edit, turn)?;
         if self.members.is_empty() {
             self.on_first_member(turn);
         }
@@ -119,7 +119,7 @@ impl StreamsGroup {
     }
 
     /// Stores the topology of the first member. A later member must have the same topology, or one of an older epoch.
-    fn check_topology(
+    fn accept_topology(
         &mut self,
         request: &Request,
         edit: &mut Edit,
@@ -133,7 +133,7 @@ impl StreamsGroup {
                     offered
                         .check()
                         .map_err(|reason| Refusal::new(ErrorCode::StreamsInvalidTopology, reason))?;
-                    self.change(Part::Topology(Some(Arc::new(offered))), edit);
+                    self.change(Update::Topology(Some(Arc::new(offered))), edit);
                 }
             }
         }
@@ -141,7 +141,7 @@ impl StreamsGroup {
         let no_topology = || {
             Refusal::new(ErrorCode::FencedMemberEpoch, "The group has no topology. The member must rejoin.")
         };
-        let topics = self.check_topics(turn.topics).ok_or_else(no_topology)?;
+        let topics = self.refresh_layout(turn.topics).ok_or_else(no_topology)?;
         if let Ok(layout) = &topics.layout {
             check_tasks(self, request, layout)?;
         }
@@ -165,14 +165,15 @@ impl StreamsGroup {
 
     /// Returns whether the member is new or has changed. A field that the request leaves out keeps its value.
     fn update_member(&mut self, id: &Str, caller: &Caller, request: &Request, edit: &mut Edit) -> bool {
-        let mut member = self.members.get(id).cloned().unwrap_or_default();
+        let new_member = || Member { instance_id: None, rack_id: None, ..Default::default() };
+        let mut member = self.members.get(id).cloned().unwrap_or_else(new_member);
         member.client_id = caller.client_id.clone();
         member.client_host = caller.client_host.clone();
         member.rack_id = request.rack_id.as_ref().map(Str::detached).or(member.rack_id);
         member.process_id = request.process_id.as_ref().map_or(member.process_id, Str::detached);
         member.topology_epoch =
             request.topology.as_ref().map_or(member.topology_epoch, |topology| topology.epoch);
-        if request.rebalance_timeout_ms != -1 {
+        if request.rebalance_timeout_ms != UNCHANGED_TIMEOUT {
             member.rebalance_timeout_ms = request.rebalance_timeout_ms;
         }
         if let Some(endpoint) = &request.user_endpoint {
@@ -188,7 +189,7 @@ impl StreamsGroup {
             return false;
         }
         let has_new_endpoint = old.is_some_and(|old| old.user_endpoint != member.user_endpoint);
-        self.change(Part::Member(id.clone(), Some(member)), edit);
+        self.change(Update::Member(id.clone(), Some(member)), edit);
         if has_new_endpoint {
             self.outdate_endpoints(id);
         }
@@ -204,13 +205,13 @@ impl StreamsGroup {
         turn: &GroupTurn,
     ) {
         let id = &response.member_id;
-        let mut has_new_tasks = request.member_epoch == 0;
+        let mut has_new_tasks = request.member_epoch == JOIN_EPOCH;
         if let Some(next) = self.next_assignment(request) {
             has_new_tasks |= self.assignments.get(id).is_none_or(|old| old.assigned != next.assigned);
             let deadline =
                 (next.state == MemberState::UnrevokedTasks).then(|| self.revocation_deadline(id, turn));
-            self.change(Part::Deadline((id.clone(), Timeout::Revocation), deadline), edit);
-            self.change(Part::Assignment(id.clone(), Some(next)), edit);
+            self.change(Update::Deadline((id.clone(), Timeout::Revocation), deadline), edit);
+            self.change(Update::Assignment(id.clone(), Some(next)), edit);
         }
         if has_new_tasks {
             self.outdate_endpoints(id);

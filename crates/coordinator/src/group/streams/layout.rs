@@ -1,6 +1,7 @@
 //! Compares a topology with the topics that exist. The result is either its tasks or the reason why it cannot run yet.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use protocol::Str;
 use protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
@@ -9,10 +10,12 @@ use protocol::records::group::streams_group_topology_value::{TopicConfig, TopicI
 
 use super::partition_counts::{Existing, PartitionCounts};
 use super::status::StatusCode;
-use super::topology::Topology;
+use super::topology::{Topology, inputs};
 
 /// The most tasks of one group. A short topology can ask for far more, and the assignor would block its shard.
 const TASKS_MAX: i64 = 100_000;
+/// The most pairs of a task and a topic that it reads. The list of endpoints in a reply grows with this number.
+const TASK_INPUTS_MAX: i64 = 1_000_000;
 /// The most topics that a status names.
 const NAMES_MAX: usize = 3;
 
@@ -29,7 +32,7 @@ pub(super) struct SubtopologyTasks {
 #[derive(Clone, Debug)]
 pub(super) struct NotReady {
     pub status: Status,
-    pub topics_to_create: Vec<CreatableTopic>,
+    pub topics_to_create: Arc<[CreatableTopic]>,
 }
 
 pub(super) fn lay_out(topology: &Topology, existing: Existing) -> Result<Layout, NotReady> {
@@ -39,12 +42,13 @@ pub(super) fn lay_out(topology: &Topology, existing: Existing) -> Result<Layout,
         let detail = format!("Source topics {} are missing.", summary(missing.into_iter()));
         return Err(NotReady {
             status: StatusCode::MissingSourceTopics.with(detail),
-            topics_to_create: Vec::new(),
+            topics_to_create: Arc::default(),
         });
     }
     let counts = PartitionCounts::decide(topology, existing).map_err(incorrectly_partitioned)?;
-    let mut layout = Layout::new();
+    let (mut layout, mut task_inputs) = (Layout::new(), 0);
     for one in &topology.subtopologies {
+        task_inputs += i64::from(counts.tasks(one)) * inputs(one).count() as i64;
         let is_stateful = !one.state_changelog_topics.is_empty();
         layout.insert(one.subtopology_id.clone(), SubtopologyTasks { count: counts.tasks(one), is_stateful });
     }
@@ -52,6 +56,11 @@ pub(super) fn lay_out(topology: &Topology, existing: Existing) -> Result<Layout,
     if total > TASKS_MAX {
         return Err(incorrectly_partitioned(format!(
             "The topology has {total} tasks, but a group may have at most {TASKS_MAX}. Use fewer partitions."
+        )));
+    }
+    if task_inputs > TASK_INPUTS_MAX {
+        return Err(incorrectly_partitioned(format!(
+            "The tasks have {task_inputs} inputs, but a group may have at most {TASK_INPUTS_MAX}. Use fewer topics."
         )));
     }
     check_internal_topics(topology, &counts, existing).map(|()| layout)
@@ -85,7 +94,10 @@ fn check_internal_topics(
 }
 
 fn incorrectly_partitioned(detail: String) -> NotReady {
-    NotReady { status: StatusCode::IncorrectlyPartitionedTopics.with(detail), topics_to_create: Vec::new() }
+    NotReady {
+        status: StatusCode::IncorrectlyPartitionedTopics.with(detail),
+        topics_to_create: Arc::default(),
+    }
 }
 
 fn creatable(topic: &TopicInfo, num_partitions: i32) -> CreatableTopic {

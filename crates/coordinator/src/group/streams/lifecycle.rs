@@ -7,7 +7,7 @@ use platform::{Planted, is_planted};
 use protocol::{ErrorCode, Str};
 use types::Uuid;
 
-use super::group::{Part, StreamsGroup, Timeout};
+use super::group::{StreamsGroup, Timeout, Update};
 use super::reconcile::MemberState;
 use super::records;
 use super::tasks::{Role, Task};
@@ -15,7 +15,7 @@ use crate::group::journal::Edit;
 use crate::group::member_epoch::{MemberEpoch, check_commit, check_fetch};
 use crate::group::modern::ModernGroup;
 use crate::group::offsets::Committer;
-use crate::group::turn::GroupTurn;
+use crate::group::turn::{GroupTurn, REMOVED_ID_BYTES_MAX};
 use crate::runtime::WriteRecord;
 
 impl ModernGroup for StreamsGroup {
@@ -82,7 +82,7 @@ impl ModernGroup for StreamsGroup {
             self.restart_session(&id, turn);
             if self.assignments.get(&id).is_some_and(|current| current.state == MemberState::UnrevokedTasks) {
                 let deadline = self.revocation_deadline(&id, turn);
-                self.apply(Part::Deadline((id, Timeout::Revocation), Some(deadline)));
+                self.apply(Update::Deadline((id, Timeout::Revocation), Some(deadline)));
             }
         }
         // Members remember an endpoints epoch of the previous coordinator. Counting from 0 again could repeat it.
@@ -92,15 +92,24 @@ impl ModernGroup for StreamsGroup {
     }
 
     fn timer_us(&self) -> Option<u64> {
-        self.deadlines_by_time.first().map(|(at, _)| *at).into_iter().chain(self.initial_delay_end_us).min()
+        let expiry = self.deadlines_by_time.first().map(|(at, _)| self.next_expiry_us.max(*at));
+        expiry.into_iter().chain(self.initial_delay_end_us).min()
     }
 
     fn on_timer(&mut self, edit: &mut Edit, turn: &mut GroupTurn) {
         let due = self.deadlines_by_time.iter().take_while(|(at, _)| turn.is_due(*at));
-        self.remove_members(&Vec::from_iter(due.map(|(_, (id, _))| id.clone())), edit);
+        let mut id_bytes = 0;
+        let fitting = due.map(|(_, (id, _))| id.clone()).take_while(|id| {
+            let has_room = id_bytes < REMOVED_ID_BYTES_MAX;
+            id_bytes += self.id.len() + id.len();
+            has_room
+        });
+        let expired: Vec<Str> = fitting.collect();
+        self.remove_members(&expired, edit);
+        self.next_expiry_us = turn.after_ms(1);
         if self.initial_delay_end_us.take_if(|at| turn.is_due(*at)).is_some()
             && !self.members.is_empty()
-            && let Some(topics) = self.check_topics(turn.topics)
+            && let Some(topics) = self.refresh_layout(turn.topics)
         {
             // Internal topics are usually created during the delay. The first target can then use them.
             self.update_epoch(false, &topics, edit, turn);
@@ -113,7 +122,7 @@ impl StreamsGroup {
     /// A heartbeat shows that the member is alive even if its write fails, so this change is never taken back.
     pub(super) fn restart_session(&mut self, id: &Str, turn: &GroupTurn) {
         let deadline = turn.after_ms(turn.config.streams.of(&self.id).session_timeout_ms);
-        self.apply(Part::Deadline((id.clone(), Timeout::Session), Some(deadline)));
+        self.apply(Update::Deadline((id.clone(), Timeout::Session), Some(deadline)));
     }
 
     pub(super) fn revocation_deadline(&self, id: &Str, turn: &GroupTurn) -> u64 {
@@ -125,7 +134,7 @@ impl StreamsGroup {
         for id in ids {
             self.repetitions_us.remove(id);
             for timeout in [Timeout::Session, Timeout::Revocation] {
-                self.change(Part::Deadline((id.clone(), timeout), None), edit);
+                self.change(Update::Deadline((id.clone(), timeout), None), edit);
             }
             // A join whose write has failed leaves a session without a member.
             if self.members.contains_key(id)
@@ -157,6 +166,6 @@ impl StreamsGroup {
 }
 
 /// The changes that remove a member. Kafka loads their tombstones only in this order.
-fn removal(id: &Str) -> [Part; 3] {
-    [Part::Assignment(id.clone(), None), Part::Target(id.clone(), None), Part::Member(id.clone(), None)]
+fn removal(id: &Str) -> [Update; 3] {
+    [Update::Assignment(id.clone(), None), Update::Target(id.clone(), None), Update::Member(id.clone(), None)]
 }

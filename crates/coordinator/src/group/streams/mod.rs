@@ -22,7 +22,7 @@ mod topology;
 mod validation;
 
 pub(super) use describe::{describe, refuse_describe};
-pub(super) use group::{OldPart, StreamsGroup};
+pub(super) use group::{StreamsGroup, UndoStep};
 pub use heartbeat::StreamsHeartbeatReply;
 pub(super) use heartbeat::heartbeat;
 pub(super) use records::{RECORD_TYPES, replay};

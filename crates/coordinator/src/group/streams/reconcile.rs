@@ -6,7 +6,7 @@ use protocol::Str;
 use protocol::messages::StreamsGroupHeartbeatRequest;
 
 use super::group::StreamsGroup;
-use super::tasks::{self, Assignment, HeldTasks, Role, Task};
+use super::tasks::{self, HeldTasks, Role, Task, Tasks};
 
 /// The numbers are those of the record.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -45,7 +45,7 @@ impl StreamsGroup {
         &self,
         request: &StreamsGroupHeartbeatRequest,
     ) -> Option<CurrentAssignment> {
-        let (no_assignment, no_target) = (CurrentAssignment::default(), Assignment::new());
+        let (no_assignment, no_target) = (CurrentAssignment::default(), Tasks::new());
         let current = self.assignments.get(&request.member_id).unwrap_or(&no_assignment);
         let target = self.targets.get(&request.member_id).unwrap_or(&no_target);
         let target_epoch = self.target_metadata.assignment_epoch;

@@ -12,9 +12,9 @@ use protocol::records::group::{
 };
 use protocol::{Message, Reader, Str};
 
-use super::group::{Part, StreamsGroup};
+use super::group::{StreamsGroup, Update};
 use super::reconcile::{CurrentAssignment, MemberState};
-use super::tasks::{self, Assignment, HeldTasks, ROLES, Role};
+use super::tasks::{self, HeldTasks, ROLES, Role, Tasks};
 use super::topology::Topology;
 use crate::group::entry::Membership;
 use crate::group::groups::Groups;
@@ -31,15 +31,15 @@ const TOPOLOGY: i16 = 23;
 pub(crate) const RECORD_TYPES: RangeInclusive<i16> = METADATA..=TOPOLOGY;
 
 /// The record of a part. `None` if the part is not stored.
-pub(super) fn encode(group: &Str, part: &Part) -> Option<WriteRecord> {
+pub(super) fn encode(group: &Str, part: &Update) -> Option<WriteRecord> {
     let (record_type, member, value) = match part {
-        Part::Metadata(metadata) => (METADATA, None, Some(value(metadata))),
-        Part::TargetMetadata(metadata) => (TARGET_METADATA, None, Some(value(metadata))),
-        Part::Topology(new) => (TOPOLOGY, None, new.as_ref().map(|topology| value(&topology.to_record()))),
-        Part::Member(id, member) => (MEMBER, Some(id), member.as_ref().map(value)),
-        Part::Target(id, target) => (TARGET, Some(id), target.as_ref().map(encode_target)),
-        Part::Assignment(id, current) => (ASSIGNMENT, Some(id), current.as_ref().map(encode_assignment)),
-        Part::Deadline(..) => return None,
+        Update::Metadata(metadata) => (METADATA, None, Some(value(metadata))),
+        Update::TargetMetadata(metadata) => (TARGET_METADATA, None, Some(value(metadata))),
+        Update::Topology(new) => (TOPOLOGY, None, new.as_ref().map(|topology| value(&topology.to_record()))),
+        Update::Member(id, member) => (MEMBER, Some(id), member.as_ref().map(value)),
+        Update::Target(id, target) => (TARGET, Some(id), target.as_ref().map(encode_target)),
+        Update::Assignment(id, current) => (ASSIGNMENT, Some(id), current.as_ref().map(encode_assignment)),
+        Update::Deadline(..) => return None,
     };
     Some(WriteRecord { key: key(record_type, group, member), value })
 }
@@ -75,7 +75,7 @@ fn decode(
     record_type: i16,
     key: &mut Reader,
     value: Option<&Bytes>,
-) -> Result<Option<(Str, Part)>, ReplayError> {
+) -> Result<Option<(Str, Update)>, ReplayError> {
     let id = bounded(&key.string())?;
     let member = if matches!(record_type, MEMBER | TARGET | ASSIGNMENT) {
         bounded(&key.string())?
@@ -84,12 +84,12 @@ fn decode(
     };
     key.check()?;
     let part = match record_type {
-        METADATA => Part::Metadata(decode_value(value)?.unwrap_or_default()),
-        TARGET_METADATA => Part::TargetMetadata(decode_value(value)?.unwrap_or_default()),
-        TOPOLOGY => Part::Topology(decode_value(value)?.map(Topology::new).map(Arc::new)),
-        MEMBER => Part::Member(member, decode_value(value)?),
-        TARGET => Part::Target(member, decode_value(value)?.map(decode_target)),
-        ASSIGNMENT => Part::Assignment(member, decode_value(value)?.map(decode_assignment)),
+        METADATA => Update::Metadata(decode_value(value)?.unwrap_or_default()),
+        TARGET_METADATA => Update::TargetMetadata(decode_value(value)?.unwrap_or_default()),
+        TOPOLOGY => Update::Topology(decode_value(value)?.map(Topology::new).map(Arc::new)),
+        MEMBER => Update::Member(member, decode_value(value)?),
+        TARGET => Update::Target(member, decode_value(value)?.map(decode_target)),
+        ASSIGNMENT => Update::Assignment(member, decode_value(value)?.map(decode_assignment)),
         _ => return Ok(None),
     };
     Ok(Some((id, part)))
@@ -113,14 +113,14 @@ fn value(message: &impl Message) -> Bytes {
     prefixed(0, message, 0)
 }
 
-fn encode_target(target: &Assignment) -> Bytes {
+fn encode_target(target: &Tasks) -> Bytes {
     let [active_tasks, standby_tasks, warmup_tasks] =
         tasks::to_lists(target, |subtopology_id, partitions| TaskIds { subtopology_id, partitions });
     value(&TargetValue { active_tasks, standby_tasks, warmup_tasks })
 }
 
-fn decode_target(value: TargetValue) -> Assignment {
-    let mut target = Assignment::new();
+fn decode_target(value: TargetValue) -> Tasks {
+    let mut target = Tasks::new();
     for (role, list) in ROLES.into_iter().zip([value.active_tasks, value.standby_tasks, value.warmup_tasks]) {
         for entry in list {
             target.extend(tasks::of_entry(role, entry.subtopology_id, &entry.partitions));

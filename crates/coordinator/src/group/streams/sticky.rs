@@ -8,16 +8,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use protocol::Str;
 
 use super::layout::Layout;
-use super::tasks::{Assignment, Role, Task};
+use super::tasks::{Role, Task, Tasks};
 
 /// A member as the assignor sees it.
 pub(super) struct Candidate<'a> {
     pub process_id: &'a Str,
-    pub previous: &'a Assignment,
+    pub previous: &'a Tasks,
 }
 
 /// Returns one assignment for each candidate. A task gets fewer standbys than asked for if there are too few processes.
-pub(super) fn assign(layout: &Layout, candidates: &[Candidate], standbys: usize) -> Vec<Assignment> {
+pub(super) fn assign(layout: &Layout, candidates: &[Candidate], standbys: usize) -> Vec<Tasks> {
     if candidates.is_empty() {
         return Vec::new();
     }
@@ -38,7 +38,7 @@ pub(super) fn assign(layout: &Layout, candidates: &[Candidate], standbys: usize)
 
 /// The assignment while it is built. Members and processes are identified by their indexes.
 struct Placement<'a> {
-    assignments: Vec<Assignment>,
+    assignments: Vec<Tasks>,
     process_of_member: Vec<usize>,
     processes: Vec<Process<'a>>,
     processes_by_load: BTreeSet<(Load, usize)>,
@@ -79,7 +79,7 @@ impl<'a> Placement<'a> {
             process.members.iter().for_each(|(_, member)| process_of_member[*member] = index);
         }
         Placement {
-            assignments: vec![Assignment::new(); candidates.len()],
+            assignments: vec![Tasks::new(); candidates.len()],
             process_of_member,
             processes_by_load: by_process.values().map(Process::load).zip(0..).collect(),
             processes: by_process.into_values().collect(),
@@ -90,7 +90,7 @@ impl<'a> Placement<'a> {
     /// Places each task once in this role. A task goes to its previous owner, or else to a previous standby, as long as
     /// that member has less than its fair share. The remaining tasks go to the idlest members.
     fn place(&mut self, mut tasks: Vec<&'a Task>, role: Role) {
-        let total = tasks.len() + self.assignments.iter().map(Assignment::len).sum::<usize>();
+        let total = tasks.len() + self.assignments.iter().map(Tasks::len).sum::<usize>();
         let share = total / self.assignments.len();
         let above_share = self.assignments.iter().filter(|tasks| tasks.len() > share).count();
         // The tasks do not divide evenly, so this many members may still take one task more than `share`.
@@ -148,7 +148,7 @@ mod tests {
     use super::super::layout::SubtopologyTasks;
     use super::*;
 
-    type Members = Vec<(Str, Assignment)>;
+    type Members = Vec<(Str, Tasks)>;
 
     fn reassign(layout: &Layout, members: &Members, standbys: usize) -> Members {
         let candidates: Vec<_> =
@@ -160,7 +160,7 @@ mod tests {
             .collect()
     }
 
-    fn active(assignment: &Assignment) -> BTreeSet<&Task> {
+    fn active(assignment: &Tasks) -> BTreeSet<&Task> {
         assignment.iter().filter(|(role, _)| *role == Role::Active).map(|(_, task)| task).collect()
     }
 
@@ -198,7 +198,7 @@ mod tests {
                 if before.len() > 1 && random.one_in(3) {
                     before.remove(random.below(before.len() as u64) as usize);
                 } else {
-                    before.push((random.below(4).to_string().into(), Assignment::new()));
+                    before.push((random.below(4).to_string().into(), Tasks::new()));
                 }
                 let after = reassign(&layout, &before, standbys);
                 check_copies(&layout, &after, standbys);
@@ -219,7 +219,7 @@ mod tests {
     #[test]
     fn a_standby_takes_over_the_task_of_a_member_that_leaves() {
         let layout = Layout::from([(Str::from("0"), SubtopologyTasks { count: 4, is_stateful: true })]);
-        let members = ["a", "b", "c", "d"].map(|process| (Str::from(process), Assignment::new()));
+        let members = ["a", "b", "c", "d"].map(|process| (Str::from(process), Tasks::new()));
         for leaver in 0..members.len() {
             let mut before = reassign(&layout, &members.to_vec(), 1);
             before.remove(leaver);

@@ -7,11 +7,11 @@ use protocol::messages::streams_group_heartbeat_response::Status;
 use protocol::records::group::streams_group_metadata_value::LastAssignmentConfig;
 use protocol::records::group::{StreamsGroupMetadataValue, StreamsGroupTargetAssignmentMetadataValue};
 
-use super::group::{Part, StreamsGroup};
+use super::group::{StreamsGroup, Update};
 use super::layout::{Layout, NotReady, lay_out};
 use super::status::StatusCode;
 use super::sticky::{self, Candidate};
-use super::tasks::Assignment;
+use super::tasks::Tasks;
 use super::topology::Topology;
 use crate::group::journal::Edit;
 use crate::group::topic_hash::metadata_hash;
@@ -32,7 +32,7 @@ pub(super) struct CheckedTopics {
 
 impl StreamsGroup {
     /// Returns the last result again unless topics have changed since. `None` if the group has no topology.
-    pub(super) fn check_topics(&mut self, topics: &dyn Topics) -> Option<Arc<CheckedTopics>> {
+    pub(super) fn refresh_layout(&mut self, topics: &dyn Topics) -> Option<Arc<CheckedTopics>> {
         if self.checked_topics.as_ref().is_none_or(|checked| checked.topics_version != topics.version()) {
             let topology = self.topology.clone()?;
             let metadata_hash = metadata_hash(topology.required_topics().into_iter(), topics);
@@ -63,13 +63,13 @@ impl StreamsGroup {
         };
         if has_member_changed || metadata != self.metadata {
             self.begin_epoch(metadata, edit);
-            edit.rebalances += 1;
         }
     }
 
     pub(super) fn begin_epoch(&mut self, metadata: StreamsGroupMetadataValue, edit: &mut Edit) {
+        edit.rebalances += 1;
         let epoch = self.metadata.epoch.saturating_add(1);
-        self.change(Part::Metadata(StreamsGroupMetadataValue { epoch, ..metadata }), edit);
+        self.change(Update::Metadata(StreamsGroupMetadataValue { epoch, ..metadata }), edit);
     }
 
     /// Computes a new target if the old one is outdated. Returns a status if the group must wait for it.
@@ -97,19 +97,19 @@ impl StreamsGroup {
         let standbys = usize::try_from(settings.standby_replicas).unwrap_or(0);
         for (id, target) in self.assign(topics.layout.as_ref().unwrap_or(&Layout::new()), standbys) {
             if self.targets.get(&id) != Some(&target) {
-                self.change(Part::Target(id, Some(target)), edit);
+                self.change(Update::Target(id, Some(target)), edit);
             }
         }
         let metadata = StreamsGroupTargetAssignmentMetadataValue {
             assignment_epoch: self.metadata.epoch,
             assignment_timestamp: turn.now.wall_ms,
         };
-        self.change(Part::TargetMetadata(metadata), edit);
+        self.change(Update::TargetMetadata(metadata), edit);
         None
     }
 
-    fn assign(&self, layout: &Layout, standbys: usize) -> Vec<(Str, Assignment)> {
-        let no_target = Assignment::new();
+    fn assign(&self, layout: &Layout, standbys: usize) -> Vec<(Str, Tasks)> {
+        let no_target = Tasks::new();
         let candidates = self.members.iter().map(|(id, member)| Candidate {
             process_id: &member.process_id,
             previous: self.targets.get(id).unwrap_or(&no_target),

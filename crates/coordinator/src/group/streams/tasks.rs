@@ -24,7 +24,7 @@ pub(super) enum Role {
 /// The roles in the order in which records and messages list them.
 pub(super) const ROLES: [Role; 3] = [Role::Active, Role::Standby, Role::Warmup];
 
-pub(super) type Assignment = BTreeSet<(Role, Task)>;
+pub(super) type Tasks = BTreeSet<(Role, Task)>;
 
 /// Tasks of a member, each with the member epoch in which the member got it.
 pub(super) type HeldTasks = BTreeMap<(Role, Task), i32>;

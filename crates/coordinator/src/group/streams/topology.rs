@@ -12,6 +12,9 @@ use protocol::records::group::streams_group_topology_value::{
 
 use super::partition_counts::repartition_counts;
 
+/// The longest subtopology id. Every comparison of two tasks reads their ids. Kafka Streams uses small numbers.
+const ID_BYTES_MAX: usize = 255;
+
 #[derive(Debug, PartialEq)]
 pub(super) struct Topology {
     pub epoch: i32,
@@ -107,6 +110,13 @@ pub(super) fn select<'a, T>(items: &'a [T], indexes: &[i16]) -> impl Iterator<It
 
 fn check_subtopology(subtopology: &Subtopology) -> Result<(), String> {
     let Subtopology { subtopology_id: id, source_topics, repartition_source_topics, .. } = subtopology;
+    if id.len() > ID_BYTES_MAX {
+        return Err(format!("A subtopology id may have at most {ID_BYTES_MAX} bytes."));
+    }
+    let mut seen = BTreeSet::new();
+    if let Some(topic) = inputs(subtopology).find(|topic| !seen.insert(*topic)) {
+        return Err(format!("Subtopology {id} reads topic {topic} twice."));
+    }
     if let Some(topic) = subtopology.state_changelog_topics.iter().find(|topic| topic.partitions != 0) {
         let TopicInfo { name, partitions, .. } = topic;
         return Err(format!(

@@ -9,6 +9,8 @@ use super::tasks;
 use crate::group::modern::Refusal;
 use crate::group::records::STRING_MAX;
 
+pub(super) const JOIN_EPOCH: i32 = 0;
+pub(super) const UNCHANGED_TIMEOUT: i32 = -1;
 /// The member epoch with which a static member leaves for a while.
 const STATIC_LEAVE_EPOCH: i32 = -2;
 
@@ -19,7 +21,7 @@ pub(super) fn invalid(message: impl Into<String>) -> Refusal {
 /// Checks the fields of a heartbeat without looking at its group.
 pub(super) fn check_fields(request: &Request) -> Result<(), Refusal> {
     let epoch = request.member_epoch;
-    let is_join = epoch == 0;
+    let is_join = epoch == JOIN_EPOCH;
     let is_blank = |text: &Str| text.trim().is_empty();
     let lists = [&request.active_tasks, &request.standby_tasks, &request.warmup_tasks];
     let lengths @ [active, standby, warmup] = lists.map(|list| list.as_ref().map(Vec::len));
@@ -35,11 +37,11 @@ pub(super) fn check_fields(request: &Request) -> Result<(), Refusal> {
         (is_blank(&request.group_id), "GroupId can't be empty."),
         (request.rack_id.as_ref().is_some_and(is_blank), "RackId can't be empty."),
         (
-            request.group_id.len().max(request.member_id.len()) > STRING_MAX,
-            "GroupId or MemberId is too long.",
+            stored_texts(request).any(|text| text.len() > STRING_MAX),
+            "An id, host, client tag or topic config is longer than 32767 bytes.",
         ),
         (
-            is_join && request.rebalance_timeout_ms == -1,
+            is_join && request.rebalance_timeout_ms == UNCHANGED_TIMEOUT,
             "RebalanceTimeoutMs must be provided in first request.",
         ),
         (is_join && active != Some(0), "ActiveTasks must be empty when (re-)joining."),
@@ -57,6 +59,21 @@ pub(super) fn check_fields(request: &Request) -> Result<(), Refusal> {
         return Err(invalid(format!("MemberEpoch is {epoch}, but must be greater than or equal to -2.")));
     }
     faults.into_iter().find(|(is_found, _)| *is_found).map_or(Ok(()), |(_, message)| Err(invalid(message)))
+}
+
+/// The strings that go into records and into the replies to other clients. Topic names and subtopology ids have stricter
+/// checks of their own.
+fn stored_texts(request: &Request) -> impl Iterator<Item = &Str> {
+    let subtopologies = request.topology.iter().flat_map(|topology| &topology.subtopologies);
+    let topics =
+        subtopologies.flat_map(|one| one.state_changelog_topics.iter().chain(&one.repartition_source_topics));
+    let pairs = topics.flat_map(|topic| &topic.topic_configs).chain(request.client_tags.iter().flatten());
+    let ids = [&request.group_id, &request.member_id]
+        .into_iter()
+        .chain(&request.rack_id)
+        .chain(&request.process_id);
+    let host = request.user_endpoint.iter().map(|endpoint| &endpoint.host);
+    ids.chain(host).chain(pairs.flat_map(|pair| [&pair.key, &pair.value]))
 }
 
 /// Checks that the tasks which the member reports exist. A task that the member was given is always accepted, because a
@@ -80,7 +97,7 @@ pub(super) fn check_tasks(group: &StreamsGroup, request: &Request, layout: &Layo
 pub(super) fn check_member(group: &StreamsGroup, request: &Request, max_size: usize) -> Result<(), Refusal> {
     let (id, received) = (&request.member_id, request.member_epoch);
     if !group.members.contains_key(id) {
-        if received != 0 {
+        if received != JOIN_EPOCH {
             let message = format!("Member {id} is not a member of group {}.", group.id);
             return Err(Refusal::new(ErrorCode::UnknownMemberId, message));
         }
