@@ -29,7 +29,6 @@ const STEPS: [&str; 21] = [
     "compat --all",
     "library",
     "library --macos",
-    "exactly-once streams connect mirror flink",
     "exactly-once streams streams-group connect mirror flink",
     "exactly-once copy",
     "chaos",
