@@ -11,6 +11,7 @@ mod compat;
 mod exactly_once;
 mod full;
 mod fuzz;
+mod group_referee;
 mod install;
 mod library;
 mod metadata_referee;
@@ -62,6 +63,8 @@ enum Command {
     StorageReferee(storage_referee::StorageReferee),
     /// Check that Apache Kafka and Barnabas read each other's metadata logs
     MetadataReferee(metadata_referee::MetadataReferee),
+    /// Check that Apache Kafka and Barnabas continue each other's consumer groups
+    GroupReferee,
     /// Check the alert rules, the dashboard and docs/MONITORING.md with Prometheus and three nodes
     Monitoring,
     /// Check small quorums under every order of events: docs/ARCHITECTURE.md
@@ -97,6 +100,7 @@ fn main() -> Result<()> {
         Command::Library(library) => library.run(),
         Command::StorageReferee(referee) => referee.run(),
         Command::MetadataReferee(referee) => referee.run(),
+        Command::GroupReferee => group_referee::run(),
         Command::Monitoring => monitoring::run(),
         Command::Model(model) => model.run(),
         Command::Package(package) => package.run(),

@@ -327,6 +327,10 @@ impl<'a> Member<'a> {
             (FieldType::String, true) => format!("r.nullable_string({when})"),
             (FieldType::Bytes | FieldType::Records, true) => format!("r.nullable_bytes({when})"),
             (FieldType::Array(_), true) => format!("r.nullable_array({when}, v)"),
+            // A tagged struct marks null with 0, where other structs have -1.
+            (FieldType::Struct(name), true) if self.field.tag.is_some() => {
+                format!("r.bool().then(|| {name}::read(r, v))")
+            }
             (FieldType::Struct(_), true) => format!("r.nullable_part({when}, v)"),
             (FieldType::Records, false) => "r.bytes()".to_owned(),
             (FieldType::Array(_), false) => "r.array(v)".to_owned(),

@@ -35,15 +35,15 @@ pub(crate) fn join(groups: &mut Groups, caller: &Caller, request: &JoinGroupRequ
     }
     if let Some(group) = groups.consumer(id).filter(|group| group.member_count() > 0) {
         let mut edit = Edit::default();
-        let response =
-            group.classic_join(caller, request, &mut edit, turn).map_or_else(refused, Response::JoinGroup);
+        let response = group.classic_join(caller, request, &mut edit, turn);
+        let response = Response::JoinGroup(response.unwrap_or_else(|error| join_refused("", error)));
         return groups.write_edit(id, edit, Some((caller.token, response)), turn);
     }
     match groups.by_id.get(id) {
         None if !request.member_id.is_empty() => {
             turn.reply(caller.token, refused(ErrorCode::UnknownMemberId))
         }
-        Some(group) if group.has_members() || group.type_name() == "share" => {
+        Some(group) if group.has_members() || matches!(group.membership, Membership::Unserved(_)) => {
             turn.reply(caller.token, refused(ErrorCode::InconsistentGroupProtocol))
         }
         _ => join_new_group(groups, caller, request, turn),
