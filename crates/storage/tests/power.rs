@@ -308,3 +308,15 @@ fn leader_epochs_are_those_of_the_records_after_an_undone_truncation() {
     }
     assert!(undone > 0);
 }
+
+#[test]
+fn a_flush_of_the_previous_log_does_not_count_for_its_replacement() {
+    let [mut previous, mut log] = [1, 2].map(|seed| create(&system_with_directory(seed), &config()));
+    append_records(&mut previous, 2, 0);
+    append_records(&mut log, 2, 0);
+    let (late, own) = (previous.flush_plan(0).unwrap(), log.flush_plan(0).unwrap());
+    log.flushed(late.to);
+    assert_eq!(log.flushed_offset(), Offset(0));
+    log.flushed(own.to);
+    assert_eq!(log.flushed_offset(), Offset(2));
+}

@@ -5,6 +5,7 @@
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use platform::{File, FileSystem, OpenMode, Planted, is_planted};
 use rustix::io::Errno;
@@ -20,6 +21,18 @@ use crate::segment::{CloseResult, Segment, rewrite};
 /// The most bytes that one plan writes back after recovery could not. Planning blocks the shard.
 const WRITE_BACK_MAX: u64 = 8 << 20;
 
+/// Tells one open log from all others. A partition can get a new log while a flush of its previous log still runs.
+/// The ids are only compared for equality, so their values cannot change a simulated run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct LogId(u64);
+
+impl LogId {
+    pub(super) fn unique() -> LogId {
+        static NEXT: AtomicU64 = AtomicU64::new(0);
+        LogId(NEXT.fetch_add(1, Ordering::Relaxed))
+    }
+}
+
 /// The offsets up to which a flush plan syncs the log. They are passed to `Log::flushed` when the plan is done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FlushedTo {
@@ -28,6 +41,7 @@ pub struct FlushedTo {
     /// The new recovery point. Below it, not only the records are synced but also the indexes.
     recovery_point: Offset,
     truncation_count: u32,
+    log: LogId,
 }
 
 /// The files and directories that a flush syncs, files first. If running the plan fails, the log directory has failed.
@@ -173,7 +187,7 @@ impl Log {
             // until a later plan has written them back.
             (offset, recovery_point) = (self.flushed_offset, self.recovery_point);
         }
-        let to = FlushedTo { offset, recovery_point, truncation_count: self.truncation_count };
+        let to = FlushedTo { offset, recovery_point, truncation_count: self.truncation_count, log: self.id };
         Ok(FlushPlan { files, directories, to, log_directory: self.folder.path.clone() })
     }
 
@@ -197,12 +211,17 @@ impl Log {
     }
 
     /// Must be called after a plan was run successfully, with the `to` of that plan. Changes nothing if the log was
-    /// truncated after the plan was made.
+    /// truncated after the plan was made, or if another log made the plan.
     pub fn flushed(&mut self, to: FlushedTo) {
-        if to.truncation_count == self.truncation_count {
+        if self.has_planned(to) && to.truncation_count == self.truncation_count {
             self.flushed_offset = self.flushed_offset.max(to.offset);
             self.recovery_point = self.recovery_point.max(to.recovery_point);
         }
+    }
+
+    /// True if `to` comes from a flush plan of this log.
+    pub fn has_planned(&self, to: FlushedTo) -> bool {
+        to.log == self.id
     }
 
     /// True if the last flush plan does not cover everything: after a recovery on a full disk, there are records that

@@ -71,6 +71,7 @@ pub struct Log {
     /// Number of truncations so far. A flush that was planned before a truncation says nothing about records that were
     /// appended after the truncation.
     truncation_count: u32,
+    id: flush::LogId,
     /// Small files that the next flush must sync.
     unsynced_files: Vec<Arc<dyn File>>,
     /// `partition.metadata` was written since the last flush.

@@ -8,6 +8,7 @@ use platform::{FileSystem, Planted, Random, is_planted};
 use types::{Offset, TopicPartition, Uuid};
 
 use super::Log;
+use super::flush::LogId;
 use super::gaps::UNCERTAIN_OFFSET_FILE;
 use super::swap::finish_swaps;
 use crate::checkpoint::{self, LEADER_EPOCH};
@@ -119,6 +120,7 @@ impl Log {
             snapshots: listing.snapshots.iter().copied().collect(),
             last_flush_ms: options.now_ms,
             truncation_count: 0,
+            id: LogId::unique(),
             unsynced_files: Vec::new(),
             partition_metadata_unsynced: false,
             parent_directory_unsynced: false,

@@ -407,6 +407,10 @@ impl Shard {
         let Some(future) = self.partitions.get_mut(id).and_then(|partition| partition.future.as_mut()) else {
             return;
         };
+        // The flush may belong to an earlier move of this replica that was cancelled.
+        if !future.log.has_planned(to) {
+            return;
+        }
         future.log.flushed(to);
         future.stage = Stage::Assigning;
         let directory = future.directory;
