@@ -13,7 +13,7 @@ use super::entry::Group;
 use super::groups::Groups;
 use super::io::Response;
 use super::java_order::timeline_position;
-use super::offsets::tombstone;
+use super::offsets::{is_committing, partitions_with_offsets, tombstone};
 use super::pending::Completion;
 use super::turn::GroupTurn;
 use crate::runtime::Token;
@@ -109,16 +109,13 @@ fn describe_classic(id: &Str, classic: &ClassicGroup) -> DescribedGroup {
 pub(crate) fn delete(groups: &mut Groups, token: Token, request: &DeleteGroupsRequest, turn: &mut GroupTurn) {
     let (mut records, mut deleted) = (Vec::new(), Vec::new());
     let mut response = DeleteGroupsResponse::default();
+    let empty = Group::default();
     for id in &request.groups_names {
-        let error = match groups.by_id.get(id) {
+        let error = match groups.by_id.get(id).or_else(|| is_committing(id, turn.writes).then_some(&empty)) {
             None => ErrorCode::GroupIdNotFound,
             Some(group) if group.has_members() => ErrorCode::NonEmptyGroup,
             Some(group) => {
-                let transactional =
-                    group.pending_transactional_offsets.values().flat_map(|offsets| offsets.iter());
-                let transactional = transactional
-                    .filter(|(topic, partition, _)| group.offsets.get(topic, *partition).is_none());
-                for (topic, partition, _) in group.offsets.iter().chain(transactional) {
+                for (topic, partition) in partitions_with_offsets(id, group, turn.writes) {
                     records.push(tombstone(id, topic, partition));
                 }
                 deleted.push(id.clone());

@@ -100,11 +100,6 @@ impl Group {
         self.pending_transactional_offsets.values().any(|offsets| offsets.get(topic, partition).is_some())
     }
 
-    pub fn has_offset(&self, topic: &str, partition: i32) -> bool {
-        self.offsets.get(topic, partition).is_some()
-            || self.has_pending_transactional_offset(topic, partition)
-    }
-
     pub fn is_subscribed_to(&self, topic: &str) -> bool {
         match self.classic() {
             Some(classic) => classic.is_subscribed_to(topic),

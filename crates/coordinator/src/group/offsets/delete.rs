@@ -23,6 +23,8 @@ pub(crate) fn delete(
     request: &OffsetDeleteRequest,
     turn: &mut GroupTurn,
 ) -> u64 {
+    let empty = Group::default();
+    let group = group.or_else(|| is_committing(&request.group_id, turn.writes).then_some(&empty));
     let group = match validate(group) {
         Ok(group) => group,
         Err(error) => {
@@ -33,6 +35,7 @@ pub(crate) fn delete(
         }
     };
     let mut tombstones = Vec::new();
+    let partitions = partitions_with_offsets(&request.group_id, group, turn.writes);
     let mut response = OffsetDeleteResponse::default();
     for topic in &request.topics {
         let error = if turn.topics.id(&topic.name).is_none() {
@@ -44,7 +47,7 @@ pub(crate) fn delete(
         };
         let mut answers = Vec::with_capacity(topic.partitions.len());
         for partition in topic.partitions.iter().map(|partition| partition.partition_index) {
-            if error == ErrorCode::None && group.has_offset(&topic.name, partition) {
+            if error == ErrorCode::None && partitions.contains(&(&topic.name, partition)) {
                 tombstones.push(tombstone(&request.group_id, &topic.name, partition));
             }
             answers
@@ -72,6 +75,27 @@ fn validate(group: Option<&Group>) -> Result<&Group, ErrorCode> {
 /// All offsets of a group: the committed ones, and those of each open transaction.
 fn stored(group: &Group) -> impl Iterator<Item = &Offsets> {
     std::iter::once(&group.offsets).chain(group.pending_transactional_offsets.values())
+}
+
+/// True if a commit of the group waits for replication. A new group exists only after its first commit, but a deletion
+/// must already treat it as existing.
+pub(crate) fn is_committing(id: &Str, writes: &PendingWrites) -> bool {
+    writes.iter().flat_map(|write| &write.changes).any(|change| change.committing_group() == Some(id))
+}
+
+/// The partitions for which a deletion must write a tombstone. Commits that still wait for replication count too:
+/// their offsets would otherwise appear after the deletion.
+pub(crate) fn partitions_with_offsets<'a>(
+    id: &Str,
+    group: &'a Group,
+    writes: &'a PendingWrites,
+) -> BTreeSet<(&'a Str, i32)> {
+    let unreplicated = writes.iter().flat_map(|write| &write.changes).filter_map(|change| match change {
+        Change::Offset { group, topic, partition, .. } if group == id => Some((topic, *partition)),
+        _ => None,
+    });
+    let stored = stored(group).flat_map(Offsets::iter).map(|(topic, partition, _)| (topic, partition));
+    stored.chain(unreplicated).collect()
 }
 
 /// Tombstones of the offsets for which `is_deleted` is true, including those of open transactions and of commits that

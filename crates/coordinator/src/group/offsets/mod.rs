@@ -7,7 +7,9 @@ mod fetch;
 mod store;
 
 pub(crate) use commit::{Committer, commit, commit_transactional};
-pub(crate) use delete::{delete, tombstone, tombstones_of_deleted_topics};
+pub(crate) use delete::{
+    delete, is_committing, partitions_with_offsets, tombstone, tombstones_of_deleted_topics,
+};
 pub(crate) use expiry::Sweep;
 pub(crate) use fetch::{awaited_write, fetch};
 pub use store::CommittedOffset;
