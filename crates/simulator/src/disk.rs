@@ -35,6 +35,10 @@ impl World {
         let Some(node) = &mut self.machines[machine].node else { return };
         let done = self.now.max(node.disk_free[actor]) + takes;
         node.disk_free[actor] = done;
+        if self.machines[machine].slow_flush {
+            // Slow jobs queue up, so they can delay requests long after the fault has ended.
+            self.model.skip_response_times_until(done);
+        }
         self.schedule_in_node(done - self.now, machine, actor, NodeEvent::Disk(job));
     }
 
