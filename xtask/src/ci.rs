@@ -6,8 +6,8 @@ use crate::shell::cargo;
 use crate::sim::Sim;
 use crate::{codegen, tidy};
 
-/// Number of nodes (`None`: one), and the number of seeds that run, always from seed 1. `cargo xtask sim --first` runs
-/// other seeds.
+/// The simulator runs in CI. Each entry gives the number of nodes (`None` means one) and the number of seeds, which
+/// always start at 1. Use `cargo xtask sim --first` to run other seeds.
 const SIMULATED: [(Option<u64>, u64); 5] =
     [(None, 1000), (Some(3), 1500), (Some(5), 200), (Some(7), 40), (Some(9), 10)];
 
@@ -51,8 +51,8 @@ pub fn test() -> Result<()> {
     cargo(&["xtask", "metadata-referee"])?;
     cargo(&["build", "--release", "--package", "barnabas"])?;
     cargo(&["xtask", "library", "--check"])?;
-    // real clients test the release binary; only those that install quickly run here
+    // Test the release binary with real clients. CI uses only the clients that are quick to install.
     cargo(&["xtask", "compat"])?;
-    // two of these clients test three nodes, and each node is killed while the clients are busy
+    // Run two of these clients against a three-node cluster, and kill each node in turn while the clients are busy.
     cargo(&["xtask", "compat", "--nodes", "3", "--only", "confluent", "--records", "2000"])
 }

@@ -1,5 +1,5 @@
-//! `cargo xtask full`: the checks that take too long for CI, several hours in all. A check that has passed for the
-//! same files does not run again, so an interrupted run continues where it stopped.
+//! `cargo xtask full`: runs the checks that take too long for CI, several hours in total. A check is skipped if it has
+//! already passed on an identical source tree, so an interrupted run resumes where it stopped.
 
 use std::fs;
 use std::path::Path;
@@ -86,7 +86,8 @@ fn has(passed: &[String], step: &str) -> bool {
     passed.iter().any(|one| one == step)
 }
 
-/// The steps that have passed, if the file belongs to the same tree.
+/// Reads the list of steps that have already passed from the file at `path`. The list is ignored if it was recorded for
+/// a different source tree.
 fn passed(path: &Path, tree: &str) -> Vec<String> {
     let text = fs::read_to_string(path).unwrap_or_default();
     let mut lines = text.lines();
@@ -96,7 +97,7 @@ fn passed(path: &Path, tree: &str) -> Vec<String> {
 
 /// A hash of all files that git does not ignore, committed or not.
 fn tree() -> Result<String> {
-    // git uses a separate index here, so that the developer's own does not change
+    // Use a separate git index, so that the developer's staging area is not changed.
     let index = root().join("target/full-index");
     fs::create_dir_all(root().join("target"))?;
     let git = |arguments: &[&str]| -> Result<String> {

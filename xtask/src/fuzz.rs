@@ -1,5 +1,5 @@
-//! `cargo xtask fuzz`: feeds random and mutated bytes to decoders, for many seeds and optimised. These are the
-//! ordinary tests of their crates; `FUZZ_FIRST` and `FUZZ_SEEDS` tell them which seeds to run.
+//! `cargo xtask fuzz`: feeds random and mutated bytes to the decoders, using an optimised build and many seeds. The
+//! fuzzers are ordinary tests in their crates, and `FUZZ_FIRST` and `FUZZ_SEEDS` tell them which seeds to run.
 
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -27,7 +27,7 @@ const TARGETS: &[(&str, &[&str])] = &[
     ("client", &["--lib", "fuzz::"]),
 ];
 
-/// Number of seeds that run before the time is checked again.
+/// The number of seeds to run between checks of the time limit.
 const ROUND: u64 = 100;
 
 #[derive(Args)]
@@ -56,7 +56,7 @@ impl Fuzz {
     }
 
     fn target(&self, package: &str, tests: &[&str]) -> Result<()> {
-        // the tests are built first, so that the build does not count towards the time
+        // build the tests first, so that building does not count towards the time limit
         if !cargo_test(package, tests).arg("--no-run").status()?.success() {
             bail!("the tests of {package} do not build");
         }

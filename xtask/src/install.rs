@@ -1,5 +1,5 @@
-//! Installs the programs and packages that the tests need besides Rust, each with its own package manager, into
-//! `$BARNABAS_CACHE` (`~/.cache/barnabas`). Packages are installed again only when the list of their versions changes.
+//! Installs the non-Rust programs and packages that the tests need into `$BARNABAS_CACHE` (`~/.cache/barnabas`), using
+//! each language's own package manager. Packages are reinstalled only when the file that lists their versions changes.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -19,7 +19,8 @@ pub fn cache() -> Result<PathBuf> {
     Ok(folder)
 }
 
-/// Runs `install`, unless `folder` was installed from the same text of `list`, the file with the versions.
+/// Runs `install` unless `folder` is up to date. It is up to date if `list`, the file with the package versions, has
+/// not changed since the last installation.
 fn once(folder: &Path, list: &Path, install: impl FnOnce() -> Result<()>) -> Result<()> {
     let wanted = fs::read_to_string(list).with_context(|| list.display().to_string())?;
     let stamp = folder.join(".installed");
@@ -33,7 +34,8 @@ fn once(folder: &Path, list: &Path, install: impl FnOnce() -> Result<()>) -> Res
     Ok(())
 }
 
-/// Runs a command and returns its standard output. If it fails, the error has the end of its output.
+/// Runs a command and returns its standard output. If the command fails, the error includes the last part of its
+/// output.
 pub fn quietly(command: &mut Command) -> Result<String> {
     let output = command.output().with_context(|| format!("{command:?}"))?;
     if !output.status.success() {
@@ -150,7 +152,7 @@ pub fn rust(folder: &str, program: &str) -> Result<PathBuf> {
     Ok(target.join("release").join(program))
 }
 
-/// Installs Debian's package of the same name, unless the program exists.
+/// If the program is not installed yet, installs the Debian package of the same name.
 pub fn debian(program: &str) -> Result<()> {
     package(program, program)
 }
@@ -194,15 +196,16 @@ pub fn helm() -> Result<PathBuf> {
     Ok(program)
 }
 
-/// Finds `prometheus` or `promtool`. If it is not installed, Debian's package is unpacked into the cache. Installing
-/// the package would start a service.
+/// Finds `prometheus` or `promtool`. If it is missing, Debian's package is unpacked into the cache rather than
+/// installed, because installing it would start a service.
 pub fn prometheus(program: &str) -> Result<PathBuf> {
     if found(program) {
         return Ok(program.into());
     }
     let folder = cache()?.join("prometheus");
     let path = folder.join("usr/bin").join(program);
-    // Debian 12 has both programs in one package. Later releases have a package for each.
+    // Debian 12 ships `prometheus` and `promtool` in one package, and later releases have a package for each, so try
+    // both names.
     for package in ["prometheus", program] {
         if !path.exists() {
             fs::create_dir_all(&folder)?;

@@ -1,5 +1,5 @@
-//! `cargo xtask library`: uses the client library as other projects do. A separate workspace builds the examples with a
-//! dependency by path and with one by git. Then they run against a broker.
+//! `cargo xtask library`: uses the client library as other projects do. A separate workspace builds the examples twice,
+//! with a path dependency and with a git dependency. The examples are then run against a broker.
 
 use std::fs;
 use std::path::Path;
@@ -79,31 +79,32 @@ fn write_project(folder: &Path) -> Result<()> {
         write_package(folder, &format!("old-by-{way}"), &format!("{dependencies}[lib]\npath = {path:?}\n"))?;
     }
     fs::write(folder.join("Cargo.toml"), WORKSPACE)?;
-    // The project starts with the versions that are already downloaded.
+    // Copy the lock file, so that the test project uses the dependency versions that are already downloaded.
     fs::copy(root().join("Cargo.lock"), folder.join("Cargo.lock"))?;
     Ok(())
 }
 
-/// Runs a command of cargo in the project.
+/// Runs a cargo command in the test project in `folder`.
 fn compile(folder: &Path, arguments: &[&str]) -> Result<()> {
     let manifest = format!("--manifest-path={}/Cargo.toml", folder.display());
     let target = format!("--target-dir={}/target", folder.display());
     cargo(&[arguments, &["--quiet", &manifest, &target]].concat())
 }
 
-/// Options for `cargo check` that skip the C code of the codecs. It is slow to compile, and needs the target's compiler.
+/// Options for `cargo check` that skip the C code of the compression codecs, which is slow to build and needs a C
+/// compiler for the target.
 fn without_c_code(target: &str) -> [String; 2] {
     ["zstd", "lz4"].map(|name| format!("--config=target.{target}.{name}.rustc-link-lib=[]"))
 }
 
-/// `rest` begins with the lines of the section `[dependencies]`.
+/// Writes the `Cargo.toml` of a package. `rest` is the text that follows the `[dependencies]` heading.
 fn write_package(folder: &Path, name: &str, rest: &str) -> Result<()> {
     fs::create_dir_all(folder.join(name))?;
     let manifest = format!("[package]\nname = \"{name}\"\nedition = \"2024\"\n[dependencies]\n{rest}");
     Ok(fs::write(folder.join(name).join("Cargo.toml"), manifest)?)
 }
 
-/// Commits the sources to a repository of their own, so that the check also sees changes that are not committed yet.
+/// Commits the working tree to a separate repository, so that the git dependency also includes uncommitted changes.
 fn commit_sources(repository: &Path) -> Result<()> {
     quietly(Command::new("git").args(["init", "--bare"]).arg(repository))?;
     let git = |arguments: &[&str]| {
@@ -118,7 +119,7 @@ fn commit_sources(repository: &Path) -> Result<()> {
     Ok(())
 }
 
-/// The topic and the group have the name of the package.
+/// Runs a package's examples against the broker, using the package name as the topic name and the group id.
 fn run_examples(folder: &Path, package: &str, bootstrap: &str) -> Result<()> {
     for (example, arguments, expected) in [
         ("administer", &[][..], "created"),

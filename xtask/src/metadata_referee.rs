@@ -1,5 +1,6 @@
-//! Checks the metadata log with Apache Kafka. Barnabas formats and writes a directory, Kafka dumps its logs and starts
-//! on it, and Barnabas opens it again. Barnabas also opens a directory that Kafka formatted and wrote.
+//! Checks that the metadata log is compatible with Apache Kafka. Barnabas formats and writes a directory, Kafka dumps
+//! the logs in it and starts from it, and then Barnabas opens it again. Barnabas also opens a directory that Kafka has
+//! formatted and written.
 
 use std::fs;
 use std::path::{Path, PathBuf};

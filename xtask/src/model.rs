@@ -1,5 +1,5 @@
-//! `cargo xtask model`: model-checks the quorum's state machine in larger configurations than its tests do,
-//! optimised.
+//! `cargo xtask model`: model-checks the quorum's state machine in an optimised build, with larger configurations than
+//! the regular tests use.
 
 use anyhow::Result;
 use clap::Args;

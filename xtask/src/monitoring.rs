@@ -1,5 +1,5 @@
-//! `cargo xtask monitoring`: a real Prometheus scrapes three nodes. Each metric that the rules and the manual name must
-//! exist, each panel of the dashboard must have data, and killed nodes must raise the right alerts.
+//! `cargo xtask monitoring`: a real Prometheus scrapes three nodes. Every metric mentioned in the rules or the
+//! documentation must exist, every dashboard panel must have data, and killing nodes must raise the right alerts.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -23,7 +23,7 @@ const PROPERTIES: &[(&str, &str)] = &[
     ("offsets.topic.num.partitions", "3"),
     ("group.initial.rebalance.delay.ms", "0"),
 ];
-/// The commands leave the group `readers` 600 records behind, in partitions that different nodes lead.
+/// Commands that leave the group `readers` with a lag of 600 records, spread over partitions with different leaders.
 const WORKLOAD: &[&str] = &[
     "kafka-topics --create --topic strict --partitions 3 --config min.insync.replicas=3",
     "kafka-topics --create --topic alone --replica-assignment 3",
@@ -78,7 +78,8 @@ fn check_dashboard(prometheus: &Prometheus, nodes: &mut Nodes) -> Result<()> {
     Ok(())
 }
 
-/// A pending alert counts here. `alerts-test.yml` checks how long each alert waits before it fires.
+/// Checks that killing nodes raises the expected alerts. A pending alert counts as raised; `alerts-test.yml` checks how
+/// long each alert waits before it fires.
 fn check_alerts(prometheus: &Prometheus, nodes: &mut Nodes) -> Result<()> {
     prometheus.wait_for(nodes, "absent(ALERTS)")?;
     for (id, alerts) in [(3, ONE_NODE_DOWN), (2, &["NoActiveController"][..])] {
@@ -91,7 +92,8 @@ fn check_alerts(prometheus: &Prometheus, nodes: &mut Nodes) -> Result<()> {
     Ok(())
 }
 
-/// Reads the node's own page, because Prometheus does not store a metric that has no samples yet.
+/// Checks that every metric mentioned in the rules, dashboard and docs exists. Reads the node's `/metrics` page
+/// directly, because Prometheus does not store a metric that has no samples yet.
 fn check_names(address: &str) -> Result<()> {
     install::debian("curl")?;
     let page =
@@ -125,7 +127,7 @@ struct Prometheus {
 
 impl Prometheus {
     fn start(folder: &Path, targets: &[String]) -> Result<Prometheus> {
-        // Prometheus reads JSON too, because it is valid YAML.
+        // Write the Prometheus configuration as JSON, which is valid YAML.
         let config = json!({
             "global": {"scrape_interval": "2s", "evaluation_interval": "2s"},
             "rule_files": [root().join(RULES)],

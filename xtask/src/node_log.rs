@@ -1,4 +1,4 @@
-//! Reads the logs of nodes.
+//! Parses the log messages that nodes print.
 
 use std::fs;
 use std::path::Path;
@@ -10,7 +10,7 @@ use anyhow::{Context, Result};
 pub struct Fenced {
     pub at_ms: i64,
     pub broker: usize,
-    /// Whether the broker was fenced because its session expired. Otherwise its connections failed.
+    /// True if the broker was fenced because its session expired, false if because its connections failed.
     pub by_session: bool,
     pub line: String,
 }

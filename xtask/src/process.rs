@@ -1,5 +1,5 @@
-//! Child processes that never outlive their owner. Each has its own process group, is waited for with a time limit,
-//! and is killed with its children when dropped.
+//! Child processes that never outlive their owner. Each process runs in its own process group, and is killed together
+//! with its children when its handle is dropped. Every wait for a process has a timeout.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -77,7 +77,7 @@ impl Process {
         }
     }
 
-    /// Sends SIGTERM to the program, as an operator does, and waits for its end.
+    /// Sends SIGTERM to the program, as an operator would, and waits for it to exit.
     pub fn terminate(&mut self, limit: Duration) -> Result<ExitStatus> {
         if self.child.try_wait()?.is_none()
             && let Some(pid) = self.pid()
@@ -109,7 +109,8 @@ impl Process {
     fn is_suspended(&self) -> Result<bool> {
         for thread in fs::read_dir(format!("/proc/{}/task", self.id()))? {
             let status = fs::read_to_string(thread?.path().join("stat"))?;
-            // the state follows the program's name, which is in parentheses and may contain anything
+            // in the `stat` file, the state follows the program's name, which is in parentheses and may contain any
+            // character
             let state = status.rsplit(") ").next().and_then(|rest| rest.chars().next());
             if state != Some('T') {
                 return Ok(false);
@@ -121,7 +122,7 @@ impl Process {
     /// Sends SIGKILL to the whole process group, and waits until the program has ended.
     pub fn kill(&mut self) {
         if let Some(pid) = self.pid() {
-            // an error means that the group has ended already
+            // ignore an error, which means that the process group has already exited
             let _ = kill_process_group(pid, Signal::KILL);
         }
         let _ = self.child.wait();

@@ -1,4 +1,5 @@
-//! Nodes of one quorum, each Barnabas or Apache Kafka. Their own tools format them and query their state.
+//! The nodes of one quorum, each of which runs either Barnabas or Apache Kafka. Each implementation's own tools are
+//! used to format its nodes and to query their state.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -49,7 +50,7 @@ impl Node {
         self.running = None;
     }
 
-    /// Stops the node in order.
+    /// Shuts the node down cleanly.
     pub fn stop(&mut self) -> Result<()> {
         self.running.take().map_or(Ok(()), Subject::stop)
     }
@@ -58,7 +59,7 @@ impl Node {
         self.running.as_ref()
     }
 
-    /// Returns an error if the node has ended by itself.
+    /// Returns an error if the node has exited unexpectedly.
     fn check(&mut self) -> Result<()> {
         if let Some(subject) = &mut self.running
             && let Some(status) = subject.process.has_ended()?
@@ -169,12 +170,12 @@ impl Nodes {
         running.map(|node| node.settings.bootstrap()).collect::<Vec<_>>().join(",")
     }
 
-    /// Returns an error if a node has ended by itself.
+    /// Returns an error if any node has exited unexpectedly.
     pub fn check(&mut self) -> Result<()> {
         self.0.iter_mut().try_for_each(Node::check)
     }
 
-    /// Calls `ask` until it returns a value. Fails if a node ends or it takes too long.
+    /// Calls `ask` until it returns a value. Fails if a node exits or the wait times out.
     pub fn until<T>(&mut self, what: &str, mut ask: impl FnMut(&Nodes) -> Result<Option<T>>) -> Result<T> {
         let deadline = Instant::now() + PATIENCE;
         let mut last = None;

@@ -1,6 +1,6 @@
-//! Checks the quorum with Apache Kafka: controllers of Barnabas and Kafka run in one quorum, in several proportions.
-//! Leaders of both kinds are killed, and topics are created through every broker. A new node joins from a snapshot
-//! and becomes a voter. At the end all metadata logs have the same bytes.
+//! Checks that the quorum is compatible with Apache Kafka, by running Barnabas and Kafka controllers in one quorum, in
+//! several different mixes. Leaders of both implementations are killed, and topics are created through every broker. A
+//! new node joins from a snapshot and becomes a voter. At the end, all metadata logs must be identical byte for byte.
 
 use std::fs;
 use std::path::PathBuf;
@@ -14,7 +14,8 @@ use crate::subject::{Kind, build};
 
 use Kind::{Barnabas, Kafka};
 
-/// Most leaders to kill until both kinds have led.
+/// Leaders are killed until both a Barnabas node and a Kafka node have been the leader. This is the maximum number of
+/// kills.
 const KILLS_MAX: usize = 12;
 
 #[derive(Args)]
@@ -79,7 +80,7 @@ fn all_caught_up(nodes: &mut Nodes) -> Result<()> {
     let count = nodes.0.len();
     nodes.until("all followers to catch up", |nodes| {
         let replicas = nodes.describe(None)?;
-        // the leader writes twice a second, so a small lag of the others is normal
+        // the leader appends to the metadata log twice a second, so allow the other replicas a small lag
         let behind = replicas.iter().find(|one| one.lag > 3 || one.end_offset <= 0);
         Ok((replicas.len() == count && behind.is_none()).then_some(()))
     })
@@ -121,14 +122,14 @@ fn leaders_are_killed(name: &str, mut nodes: Nodes) -> Result<()> {
     same_logs(name, &nodes)
 }
 
-/// Checks that all metadata logs have the same bytes, as far as the shortest one goes.
+/// Checks that all metadata logs are identical up to the length of the shortest log.
 fn same_logs(name: &str, nodes: &Nodes) -> Result<()> {
     let read = |node: &crate::quorum_nodes::Node| {
         let path = node.metadata_log().join("00000000000000000000.log");
         fs::read(&path).with_context(|| path.display().to_string())
     };
     let mut logs: Vec<Vec<u8>> = nodes.0.iter().map(read).collect::<Result<_>>()?;
-    // Kafka extends log files with zeros in advance, so these are removed before the comparison
+    // Kafka preallocates its log files with zeros, so strip the trailing zeros before comparing.
     logs.iter_mut()
         .for_each(|log| log.truncate(log.iter().rposition(|byte| *byte != 0).map_or(0, |at| at + 1)));
     let shared = logs.iter().map(Vec::len).min().unwrap_or(0);
@@ -166,7 +167,8 @@ fn one_joins(name: &str, mut nodes: Nodes) -> Result<()> {
     })?;
     all_know(&mut nodes, &topics)?;
     println!("{name}: {}; {} voters", said.trim(), voters.len());
-    // with one of two voters gone there is no majority for an orderly stop, so the nodes are killed
+    // Kill the nodes instead of shutting them down. Once one of the two voters is gone, the other lacks the majority
+    // that a clean shutdown needs.
     nodes.0.iter_mut().for_each(|node| node.kill());
     Ok(())
 }

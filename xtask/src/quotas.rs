@@ -14,10 +14,10 @@ use crate::shell::root;
 use crate::subject::{self, Kind, Settings};
 use crate::topic::Topic;
 
-/// The largest accepted difference between the quota and the measured rate.
+/// The largest accepted difference between the quota and the measured rate, as a fraction of the quota.
 const TOLERANCE: f64 = 0.05;
 
-/// The start of a metric's name, and a label that one of its samples must have.
+/// The metrics that must appear in `/metrics`, each as a name prefix and a label that one of its samples must have.
 const EXPECTED_METRICS: [(&str, &str); 5] = [
     ("kafka_server_produce_byte_rate", "client_id=\"limited\""),
     ("kafka_server_fetch_throttle_time", "client_id=\"limited\""),

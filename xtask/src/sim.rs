@@ -1,5 +1,5 @@
-//! `cargo xtask sim`: runs seeds of the simulator, optimised. For a seed that fails it prints the command that
-//! repeats it.
+//! `cargo xtask sim`: runs seeds in an optimised build of the simulator. If a seed fails, it prints the command that
+//! reproduces the failure.
 
 use anyhow::Result;
 use clap::Args;

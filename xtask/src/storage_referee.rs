@@ -1,6 +1,6 @@
-//! Checks the files of logs with Apache Kafka: its DumpLogSegments reads directories with every codec, headers,
-//! transactions and several segments, once after a clean close and once as a kill leaves them. It also reads a
-//! compacted log.
+//! Checks that Apache Kafka can read Barnabas' log files. Kafka's DumpLogSegments tool reads logs that cover every
+//! codec, record headers, transactions and several segments. This is done once after a clean shutdown and once with the
+//! files as a kill leaves them. The tool also reads a compacted log.
 
 mod cleaned;
 
@@ -26,7 +26,7 @@ pub struct StorageReferee {
 }
 
 const START: i64 = 1_700_000_000_000;
-/// Texts that Kafka's tool prints if a file is wrong.
+/// Messages that Kafka's dump tool prints when it finds a problem in a file.
 const COMPLAINTS: [&str; 8] = [
     "isvalid: false",
     "corrupt",
@@ -63,7 +63,8 @@ fn judge(root: &Path, class_path: &str) -> Result<()> {
     cleaned::judge(&root.join("cleaned"), class_path)
 }
 
-/// Number of records, markers, batches and aborted transactions that were written, to compare them with the dump.
+/// The numbers of records, markers, batches and aborted transactions written, for comparison with the output of Kafka's
+/// dump tool.
 #[derive(Default)]
 struct Written {
     records: usize,
@@ -183,7 +184,8 @@ fn dump(class_path: &str, flags: &[&str], files: &[&PathBuf]) -> Result<String> 
     Ok(text)
 }
 
-/// The output of the tool, and its first line about missing offsets.
+/// Runs Kafka's dump tool. Returns its output, and the first line in which it reports a gap in the offsets, if there is
+/// one.
 fn dump_with_gaps(class_path: &str, flags: &[&str], files: &[&PathBuf]) -> Result<(String, Option<String>)> {
     let names: Vec<String> = files.iter().map(|path| path.display().to_string()).collect();
     let output = Command::new("java")
@@ -197,9 +199,10 @@ fn dump_with_gaps(class_path: &str, flags: &[&str], files: &[&PathBuf]) -> Resul
     ensure!(output.status.success(), "DumpLogSegments ended with {}: {errors}", output.status);
     let mut gap = None;
     for line in text.lines().chain(errors.lines()) {
-        // the value of a record may contain one of these texts, so only the part before it counts
+        // Ignore the payload part of the line, because a record's value may happen to contain one of the error texts.
         let line = line.split(" payload: ").next().unwrap_or_default();
-        // before the first record of a later segment the tool reports a gap, but there is none
+        // The tool wrongly reports a gap from offset -1 before the first record of every later segment. Ignore these
+        // reports.
         let is_gap = line.contains(" is followed by ") && !line.trim().starts_with("-1 ");
         gap = gap.or_else(|| is_gap.then(|| line.to_owned()));
         if let Some(complaint) = COMPLAINTS.iter().find(|complaint| line.contains(*complaint)) {
@@ -239,7 +242,8 @@ fn check_dump(class_path: &str, files: &[PathBuf], written: &Written) -> Result<
     Ok(())
 }
 
-/// Checks that index entries point to the right batches. The tool needs the log beside the index.
+/// Checks that index entries point to the right batches. Kafka's dump tool needs the `.log` file to be next to the
+/// index.
 fn check_indexes(class_path: &str, files: &[PathBuf], clean: bool) -> Result<()> {
     let indexes = of_kind(files, "index");
     ensure!(indexes.len() == of_kind(files, "log").len() || !clean, "a log file has no index");

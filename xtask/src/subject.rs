@@ -16,9 +16,10 @@ use crate::process::Process;
 use crate::shell::{cargo, root};
 
 const READY_SECONDS: u64 = 120;
-/// Number of ports, from 23,000 on, for nodes that restart.
+/// The size of the port range, starting at 23,000, that is used for nodes that get restarted.
 const STEADY_PORTS: u16 = 1000;
-/// Longest time for a stop, in seconds. With ten thousand partitions on a slow disk, a stop takes minutes.
+/// How long to wait for the broker to shut down, in seconds. With ten thousand partitions on a slow disk, a shutdown
+/// takes minutes.
 const STOP_SECONDS: u64 = 300;
 const CLUSTER_ID: &str = "QmFybmFiYXMgdGVzdCBvbm";
 
@@ -43,7 +44,7 @@ pub struct Settings {
     pub kind: Kind,
     pub folder: PathBuf,
     pub port: u16,
-    /// Properties that replace the common ones.
+    /// Broker properties that override those common to all tests.
     pub properties: Vec<(String, String)>,
     /// Options of the Java virtual machine, for Kafka.
     pub java: Vec<String>,
@@ -51,11 +52,11 @@ pub struct Settings {
     pub processors: Option<String>,
     /// Whether Barnabas logs at level info, which `node_log` needs.
     pub logs_info: bool,
-    /// A binary of Barnabas that runs instead of the current one.
+    /// A Barnabas binary to run instead of the current build.
     pub program: Option<PathBuf>,
 }
 
-/// The options in Kafka's start script.
+/// The JVM options that Kafka's start script uses.
 pub const JAVA_AS_SHIPPED: &[&str] = &[
     "-Xmx1g",
     "-Xms1g",
@@ -66,7 +67,7 @@ pub const JAVA_AS_SHIPPED: &[&str] = &[
     "-XX:+ExplicitGCInvokesConcurrent",
 ];
 
-/// Options for tests that do not measure speed.
+/// JVM options for tests that do not measure speed.
 pub const JAVA_SMALL: &[&str] =
     &["-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"];
 
@@ -123,7 +124,8 @@ impl Settings {
         subject.until_ready()
     }
 
-    /// Formats an empty data folder if the broker needs that step, so that it does not count when a start is timed.
+    /// Formats an empty data folder if the broker requires that. This is a separate step so that formatting is not
+    /// included when a startup is timed.
     pub fn prepare(&self) -> Result<PathBuf> {
         fs::create_dir_all(&self.folder)?;
         let properties = self.write_properties(free_port()?)?;
@@ -161,7 +163,8 @@ impl Settings {
         self.folder.join("server.log")
     }
 
-    /// A command that runs on the chosen processors and ends with this tool, even if the tool is interrupted.
+    /// Builds a command whose process is pinned to the chosen processors. The process is terminated when this tool
+    /// exits, even if the tool is interrupted.
     fn pinned(&self, program: &str) -> Command {
         let mut command = Command::new("setpriv");
         command.args(["--pdeathsig", "KILL"]);
@@ -217,7 +220,8 @@ pub fn free_port() -> Result<u16> {
     Ok(TcpListener::bind(("127.0.0.1", 0))?.local_addr()?.port())
 }
 
-/// A port below the kernel's range for outgoing connections, so that a node finds it free again when it restarts.
+/// Picks a port below the kernel's ephemeral port range, so that no outgoing connection can take it while its node
+/// restarts.
 pub fn steady_port() -> Result<u16> {
     static TAKEN: AtomicU16 = AtomicU16::new(0);
     let first = u16::try_from(std::process::id() % u32::from(STEADY_PORTS))?;
@@ -262,10 +266,10 @@ impl Subject {
         lines.get(lines.len().saturating_sub(30)..).unwrap_or_default().join("\n")
     }
 
-    /// Stops the broker in order.
+    /// Shuts the broker down cleanly.
     pub fn stop(mut self) -> Result<()> {
         let status = self.process.terminate(Duration::from_secs(STOP_SECONDS))?;
-        // after SIGTERM, Java ends with status 143
+        // Java exits with status 143 after SIGTERM, so that counts as success too
         if !status.success() && status.code() != Some(143) {
             bail!("{} ended with {status}\n{}", self.settings.kind.name(), self.log_tail());
         }

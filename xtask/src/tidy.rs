@@ -1,5 +1,5 @@
-//! `cargo xtask tidy`: checks the rules of style that a program can check. They concern the dependencies between
-//! crates, the headers and sizes of files, and marks of unfinished work.
+//! `cargo xtask tidy`: enforces the style rules that can be checked automatically. They cover the dependencies between
+//! crates, file headers, file sizes, and markers of unfinished work.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

@@ -117,7 +117,7 @@ impl Torture {
         // slow connections must not take more memory than the limits of the broker allow
         let settings = self.settings("frames")?;
         let subject = settings.start()?;
-        // the client runs once before, so that memory which the broker allocates at first use does not count
+        // Do a warm-up run first, so that memory that the broker allocates on first use is not counted as growth.
         Judge::start(client, "frames", &settings, &["--frames=20000"])?.verdict(Duration::from_secs(300))?;
         let before = subject.resident_kib()?;
         let mut judge = Judge::start(client, "frames", &settings, &[&format!("--frames={}", self.frames)])?;
@@ -167,7 +167,7 @@ impl Judge {
         }
     }
 
-    /// Ends the client's input, and returns its result.
+    /// Closes the client's standard input, and returns the result that the client then prints.
     fn verdict(&mut self, limit: Duration) -> Result<String> {
         drop(self.process.take_stdin());
         let line = self.lines.recv_timeout(limit).context("the client printed no result")?;

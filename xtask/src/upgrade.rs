@@ -1,6 +1,6 @@
-//! `cargo xtask upgrade`: replaces the nodes of the last release one by one while a producer writes, uses the new
-//! features, and goes back the same way. A group reads after each step, and must get every record once and in order.
-//! With `--from-kafka` the old nodes are Apache Kafka, so the run follows the steps of `docs/MIGRATION.md`.
+//! `cargo xtask upgrade`: does a rolling upgrade from the last release while a producer writes, uses the new features,
+//! and then does a rolling downgrade. A group reads after each step, and must get every record once and in order. With
+//! `--from-kafka` the old nodes are Apache Kafka, so the run follows the steps of `docs/MIGRATION.md`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -30,7 +30,7 @@ const PROPERTIES: &[(&str, &str)] = &[
     ("group.initial.rebalance.delay.ms", "0"),
     ("log.cleaner.backoff.ms", "500"),
 ];
-/// The keys of the compacted topic. Number `n` has the key `n % KEYS`.
+/// The number of distinct keys in the compacted topic. Record `n` has the key `n % KEYS`.
 const KEYS: u64 = 20;
 const GROUP: &str = "--group upgrade";
 const NEW_PROTOCOL: &str = "--command-property group.protocol=consumer";
@@ -96,7 +96,8 @@ impl Upgrade {
         {
             call(&servers, &format!("kafka-topics --create --topic {topic}"))?;
         }
-        // Kafka also coordinates the transactional id before and after Barnabas. The last release has no transactions.
+        // With `--from-kafka`, also commit transactions with the same transactional id on Kafka, before and after
+        // Barnabas runs. Otherwise skip that, because the last Barnabas release has no transactions.
         let commit_with_old = || if self.from_kafka { commit_transactions(&servers) } else { Ok(0) };
         let committed_before = commit_with_old()?;
         let is_done = AtomicBool::new(false);
@@ -133,7 +134,7 @@ fn build_release() -> Result<PathBuf> {
     Ok(target.join("debug/barnabas"))
 }
 
-/// Writes to `committed`, always with the same transactional id. Returns the number of records.
+/// Writes transactions to the topic `committed`, always with the same transactional id. Returns the number of records.
 fn commit_transactions(servers: &str) -> Result<usize> {
     let line = format!(
         "kafka-producer-perf-test --topic committed --num-records {TRANSACTIONAL_RECORDS} --record-size 10 --throughput 200 \
@@ -143,7 +144,7 @@ fn commit_transactions(servers: &str) -> Result<usize> {
     Ok(TRANSACTIONAL_RECORDS)
 }
 
-/// Returns how many numbers the group has read.
+/// Upgrades the cluster and downgrades it again. Returns how many numbers the consumer group has read.
 fn there_and_back(nodes: &mut Nodes, old: &Program) -> Result<u64> {
     let (servers, mut read) = (nodes.bootstrap(None), 0);
     let before = finalized_levels(nodes)?;
@@ -177,7 +178,8 @@ fn finalized_levels(nodes: &Nodes) -> Result<Vec<String>> {
     Ok(levels)
 }
 
-/// Restarts each node with `program`. One node is killed instead of stopped, so that `program` recovers its logs.
+/// Restarts each node with the binary `program`. One node is killed instead of shut down, so that `program` has to
+/// recover that node's logs.
 fn roll(nodes: &mut Nodes, program: &Program, read: &mut u64) -> Result<()> {
     let servers = nodes.bootstrap(None);
     for id in 1..=3 {
@@ -204,7 +206,8 @@ fn roll(nodes: &mut Nodes, program: &Program, read: &mut u64) -> Result<()> {
     Ok(())
 }
 
-/// Writes numbers to `numbers` and `table` until `is_done` is set. Returns how many.
+/// Writes increasing numbers to the topics `numbers` and `table` until `is_done` is set. Returns how many numbers were
+/// written.
 fn produce(servers: &str, is_done: &AtomicBool) -> Result<u64> {
     let start = |topic| {
         let mut command = Command::new(binary()?);
@@ -233,7 +236,7 @@ fn produce(servers: &str, is_done: &AtomicBool) -> Result<u64> {
     Ok(count)
 }
 
-/// Checks that the group continues with the numbers from `first` on.
+/// Reads `count` records as the group `upgrade`, and checks that they are the consecutive numbers from `first` on.
 fn read_numbers(servers: &str, group_options: &str, first: u64, count: u64) -> Result<()> {
     let line = format!(
         "kafka-console-consumer --topic numbers {group_options} --from-beginning --max-messages {count}"
@@ -246,7 +249,7 @@ fn read_numbers(servers: &str, group_options: &str, first: u64, count: u64) -> R
     Ok(())
 }
 
-/// Checks that the old program serves what the new one has committed and cleaned.
+/// Checks that, after the downgrade, the old brokers serve the data that the new version committed and compacted.
 fn check_topics(servers: &str, written: u64, transactional: usize) -> Result<()> {
     let options = "--from-beginning --isolation-level read_committed --timeout-ms 15000";
     let read = |topic: &str| call(servers, &format!("kafka-console-consumer --topic {topic} {options}"));

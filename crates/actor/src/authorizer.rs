@@ -1,10 +1,10 @@
-//! The operations and resources that an authorizer decides about. There is no authorizer yet, so every operation is
-//! allowed, as in Kafka without one.
+//! The operations and resources that authorization checks refer to. There is no authorizer yet, so every operation is
+//! allowed, as in Kafka when none is configured.
 
 use metadata::image::ConfigResource;
 use protocol::ErrorCode;
 
-/// An operation, with its code in the protocol.
+/// An ACL operation. The discriminants are the protocol's codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operation {
     Read = 3,
@@ -63,8 +63,8 @@ impl Resource<'_> {
     }
 }
 
-/// The resource for which a client needs a permission if it describes or alters the configs of `name`: the topic or the
-/// group itself, and the cluster for all other types.
+/// Returns the resource on which a client needs permission to describe or alter the configs of `name`. For topic and
+/// group configs, this is the topic or group itself. For all other config types, it is the cluster.
 pub fn owner_of_configs(resource_type: i8, name: &str) -> Resource<'_> {
     match resource_type {
         ConfigResource::TOPIC => Resource::Topic(name),
@@ -92,8 +92,8 @@ pub const fn authorize_any_topic(_principal: &str, _operation: Operation) -> boo
     true
 }
 
-/// The operations that the principal may do on the resource, as responses list them: bit `n` stands for the
-/// operation with code `n`.
+/// Returns the operations that the principal may perform on the resource, as the bit field used in responses. Bit `n`
+/// is set if the operation with code `n` is allowed.
 pub fn authorized_operations(principal: &str, resource: Resource<'_>) -> i32 {
     let authorized = resource.operations().iter().filter(|&&one| authorize(principal, one, resource));
     authorized.fold(0, |bits, &operation| bits | 1 << operation as i32)
@@ -103,7 +103,7 @@ pub fn authorized_operations(principal: &str, resource: Resource<'_>) -> i32 {
 mod tests {
     use super::*;
 
-    /// The numbers are those of a Kafka broker without an authorizer.
+    /// The expected values are the bit fields that a Kafka broker returns when it has no authorizer.
     #[test]
     fn all_operations_are_authorized_without_an_authorizer() {
         for (resource, operations) in

@@ -1,4 +1,4 @@
-//! One request of a connection that waits for its response, and the frame of that response.
+//! Defines `Call`, a request that is waiting for its response, and encodes the response frame.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use protocol::{ApiKey, Chunk, EncodeError, Request, Response, ResponseHeader, Writer};
@@ -16,16 +16,16 @@ pub struct Call {
     pub api_version: i16,
 }
 
-/// The actor's action for the next frame of a connection.
+/// Tells the actor what to do with the next frame of a connection.
 #[derive(Debug)]
 #[allow(clippy::large_enum_variant, reason = "a box would cost an allocation for each request")]
 pub enum NextCall {
     /// Handle the request and answer the call.
     Handle(Call, Request),
-    /// Answer the call with this response, because it is an ApiVersions request in an unsupported version.
+    /// The request is ApiVersions in an unsupported version. Send this response without running a handler.
     Answer(Call, Response),
-    /// The request is invalid, so the connection has to be closed. `ClientConnection::depart` returns
-    /// `Departure::Close` after the outcomes of earlier calls.
+    /// The request is invalid, so the connection has to be closed. `ClientConnection::depart` first returns the
+    /// outcomes of all earlier calls, and then `Departure::Close`.
     Close,
 }
 
@@ -48,7 +48,8 @@ pub fn encode(call: &Call, response: &Response) -> Result<Vec<Chunk>, EncodeErro
     Ok(chunks)
 }
 
-/// Writes the size over the first four bytes. The bytes have no second owner yet, so nothing is copied.
+/// Overwrites the first four bytes with the frame size. The buffer is not shared yet, so it is modified in place
+/// without a copy.
 fn with_size(bytes: Bytes, size: u32) -> Bytes {
     let mut bytes = bytes.try_into_mut().unwrap_or_else(|shared| BytesMut::from(&shared[..]));
     if let Some(mut head) = bytes.get_mut(..4) {

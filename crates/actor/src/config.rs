@@ -45,7 +45,8 @@ pub struct NodeConfig {
     pub rack: Option<Arc<str>>,
     pub listeners: Vec<Listener>,
     pub log_directories: Vec<LogDirectoryConfig>,
-    /// Entries of `log.dirs` that could not be used when the node started. Their content is unknown.
+    /// Entries of `log.dirs` that could not be used when the node started. The node cannot tell which replicas they
+    /// hold.
     pub unusable_log_directories: Vec<PathBuf>,
     /// The directory with `__cluster_metadata-0`; normally the first log directory.
     pub metadata_log_directory: PathBuf,
@@ -57,8 +58,8 @@ pub struct NodeConfig {
 }
 
 impl NodeConfig {
-    /// The name of the listener that brokers use among each other: `inter.broker.listener.name`, or else the
-    /// value of `security.inter.broker.protocol`.
+    /// The name of the inter-broker listener: `inter.broker.listener.name` if it is set, otherwise the value of
+    /// `security.inter.broker.protocol`.
     pub fn inter_broker_listener(&self) -> &str {
         let given =
             |name: &str| self.properties.get(name).map(String::as_str).filter(|value| !value.is_empty());
@@ -71,8 +72,8 @@ impl NodeConfig {
         self.listeners.get(usize::from(id.0))
     }
 
-    /// The log directories of this broker that get no new replicas (KIP-1066), according to the broker's dynamic config
-    /// `cordoned.log.dirs`, or else to its configuration file.
+    /// Returns this broker's cordoned log directories, in which no new replicas are placed (KIP-1066).
+    /// `cordoned.log.dirs` is read from the broker's dynamic configs, with the configuration file as the fallback.
     pub fn cordoned_directories(&self, image: &MetadataImage) -> Vec<Uuid> {
         const NAME: &str = "cordoned.log.dirs";
         let set = image.properties(&ConfigResource::broker(self.node_id.0)).get(NAME);
@@ -96,13 +97,13 @@ impl NodeConfig {
     }
 }
 
-/// A function that replaces the variables in these properties by their values. The same properties define the providers
-/// of the values (`config.providers`). Returns a message for each variable that has no value and stays as it is. Fails
-/// if a provider cannot be used or cannot read a file.
+/// A function that substitutes config variables in the given properties, using the providers that `config.providers`
+/// defines in those properties. A variable that has no value is left unchanged, and the function returns a message
+/// about it. Fails if a provider cannot be used or cannot read a file.
 pub type ResolveVariables = fn(&mut BTreeMap<String, String>) -> Result<Vec<String>, String>;
 
-/// The properties of the configuration file that actors use, parsed. Names are Kafka's, with underscores instead of
-/// dots.
+/// The parsed configuration file properties that the actors use. Fields are named after the Kafka configs, with
+/// underscores instead of dots.
 #[derive(Clone, Debug)]
 pub struct Settings {
     pub auto_create_topics_enable: bool,
@@ -143,8 +144,8 @@ pub struct Settings {
     pub replication_quota_window_size_seconds: i32,
     pub quota_windows: quota::Windows,
     pub controller_quota_windows: quota::Windows,
-    /// Returns the processor time that the calling thread has used, for `request_percentage`. The server provides this
-    /// function, because actors have no clock. In tests and in the simulator this time stands still.
+    /// Returns the CPU time used by the calling thread, for the `request_percentage` quota. The server provides this
+    /// function, because actors have no clock. In tests and in the simulator it returns a constant.
     pub thread_time_ns: fn() -> u64,
     /// Whether ApiVersions lists the APIs of client telemetry.
     pub offers_telemetry: bool,
@@ -246,19 +247,20 @@ pub struct Limits {
     /// A connection with more than twice this many unanswered frames is closed. The server stops reading a connection
     /// long before that.
     pub queued_requests: usize,
-    /// The limit for fetches that wait for records. Further fetches are answered without waiting.
+    /// The maximum number of fetches that may wait for records at the same time. Any further fetch is answered
+    /// immediately.
     pub purgatory_rows: usize,
-    /// The limit for topics that one Metadata request creates.
+    /// The maximum number of topics that a single Metadata request may auto-create.
     pub auto_created_topics: usize,
     /// After this many appended bytes, a partition is flushed in the background, so that a recovery after a crash has
     /// less to read.
     pub background_flush_bytes: u64,
     /// A coordinator that loads its log replays this many bytes in one turn, but at least one batch.
     pub coordinator_load_bytes: u64,
-    /// At shutdown, up to this many logs of a directory are synced one by one. If there are more, the whole directory
-    /// is synced at once.
+    /// At shutdown, up to this many logs per log directory are synced individually. If there are more, the log
+    /// directory is synced as a whole.
     pub logs_synced_alone: usize,
-    /// The limit for file descriptors: the shard's connections and the open files of its logs together.
+    /// The maximum number of file descriptors for the shard, counting both its connections and its open log files.
     pub open_files: usize,
 }
 

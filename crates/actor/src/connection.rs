@@ -1,6 +1,7 @@
-//! A client's connection as an actor sees it. Frames wait in a queue until their request may start. A started request
-//! is a call. Invariants: responses leave in the order of the frames, and a call starts only when no earlier call is
-//! unanswered. Produce is the exception: it may start while only Produce calls are unanswered.
+//! An actor's view of a client connection. Incoming frames are queued until their request may start; a request that has
+//! started is a *call*. There are two invariants: responses are sent in request order, and a call starts only after all
+//! earlier calls have been answered. As an exception, a Produce request may start early if all unanswered calls are
+//! also Produce requests.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -14,11 +15,12 @@ use crate::event::{ConnectionId, ListenerId};
 use crate::message::WorkId;
 use crate::served_apis::{ServedApis, unsupported_api_versions};
 
-/// The number of a call within its connection.
+/// The position of a call among the calls on its connection.
 pub type Sequence = u64;
 
-/// Whether requests of this API may start while earlier requests of the same API are unanswered. Only Produce
-/// requests may: their records are appended at once, but with acks=all the response waits for the followers.
+/// Whether a request of this API may start while earlier requests of the same API are still unanswered. Only Produce is
+/// pipelined like this, because its records are appended immediately even though, with acks=all, its response has to
+/// wait for the followers.
 pub const fn is_pipelined(api_key: i16) -> bool {
     api_key == ApiKey::Produce as i16
 }
@@ -51,7 +53,7 @@ enum Outcome {
     Reply(Vec<Chunk>),
     /// The client expects no response (acks=0).
     Silence,
-    /// The connection closes. Later calls are dropped.
+    /// Close the connection and drop its later calls.
     Close,
 }
 
@@ -76,20 +78,22 @@ pub struct ClientConnection {
     pub peer: SocketAddr,
     pub principal: Arc<str>,
     pub authentication: Authentication,
-    /// The client id of the last request. Calls share it, so it is copied only when it changes.
+    /// The client id of the most recent request. The connection's calls share this allocation, so the id is copied only
+    /// when it changes.
     pub client_id: Option<Arc<str>>,
     /// The name and the version of the client's library, from its ApiVersions request.
     pub software: Option<Box<(Str, Str)>>,
-    /// False if the client is known to have no quota. A change of the principal, of the client id or of the quotas must
-    /// set it, so that the next request looks the quotas up again.
+    /// False if the client is known to have no quota. Must be reset to true whenever the principal, the client id or
+    /// the quotas change, so that the next request looks the quotas up again.
     pub may_have_quota: bool,
-    /// The size of the last request that has started.
+    /// The size of the most recently started request.
     pub request_bytes: usize,
-    /// The last fetch that had to wait; it may be answered by now. A connection has at most one waiting fetch.
+    /// The most recent fetch that had to wait. It may have been answered since. A connection has at most one waiting
+    /// fetch.
     pub fetch: Option<WorkId>,
     frames: VecDeque<Bytes>,
     calls: VecDeque<StartedCall>,
-    /// The sequence of the oldest call in `calls`.
+    /// The sequence number of the oldest call in `calls`.
     first: Sequence,
     closing: bool,
 }
@@ -125,7 +129,7 @@ impl ClientConnection {
         }
     }
 
-    /// Starts the call of the next frame. Returns `None` if no frame may start now.
+    /// Decodes the next queued frame and starts a call for it. Returns `None` if no frame is ready to be handled.
     pub fn next_call(&mut self, id: ConnectionId, served: ServedApis) -> Option<NextCall> {
         let frame = self.next_frame()?;
         self.request_bytes = frame.len();
@@ -136,8 +140,8 @@ impl ClientConnection {
         }))
     }
 
-    /// Returns `None` if the frame is not a request that this connection may make. The connection is then closed, as in
-    /// Kafka.
+    /// Decodes a frame into a call. Returns `None` if the frame is not a request that this connection may make. The
+    /// connection is then closed, as in Kafka.
     fn read_call(
         &mut self,
         connection: ConnectionId,
@@ -157,8 +161,8 @@ impl ClientConnection {
             return None;
         }
         if !served.versions_of(api_key).contains(api_version) {
-            // The response lists the supported versions. It has the format of version 0, which every client can read.
-            // The client then repeats the request in a supported version.
+            // An ApiVersions request in an unsupported version is answered with the list of supported versions, so that
+            // the client can retry with one of them. The response is encoded in version 0, which every client can read.
             return (api_key == ApiKey::ApiVersions)
                 .then(|| NextCall::Answer(Call { api_version: 0, ..call }, unsupported_api_versions()));
         }
@@ -166,7 +170,8 @@ impl ClientConnection {
         Some(NextCall::Handle(call, request))
     }
 
-    /// Removes and returns the next frame if it may start now.
+    /// Dequeues the next frame if it can be handled now: either no call is in progress, or both the frame and the
+    /// oldest call allow pipelining.
     fn next_frame(&mut self) -> Option<Bytes> {
         let frame = self.frames.front().filter(|_| !self.closing)?;
         let may_start = match self.calls.front() {
@@ -326,8 +331,8 @@ mod tests {
             (Complete, request(ApiKey::ApiVersions, 0, &[]), "handle"),
             (Required, request(ApiKey::ApiVersions, 0, &[]), "handle"),
             (Complete, request(ApiKey::ApiVersions, 99, &[0]), "answer"),
-            // These requests close the connection: an unsupported version, an API that is not served, an incomplete
-            // body, and a frame that is no request.
+            // These frames close the connection: an unsupported version, an API that is not served, a truncated body,
+            // and bytes that are not a request at all.
             (Complete, request(ApiKey::SaslHandshake, 99, b"\0\x05PLAIN"), "close"),
             (Complete, request(ApiKey::Heartbeat, 0, &[]), "close"),
             (Complete, request(ApiKey::SaslHandshake, 1, b"\0\x05PL"), "close"),

@@ -1,6 +1,6 @@
-//! The dynamic configs of this node, with the values of their variables (`config.providers`). The metadata keeps the
-//! text as it was set, and each node looks up the variables in its own environment and files. As with Kafka, values are
-//! looked up when a config of the node or of the cluster is set, and stay the same until the next config is set.
+//! Resolves the variables (`config.providers`) in this node's dynamic configs. The cluster metadata stores the
+//! unresolved text, and each node resolves it against its own environment and files. As in Kafka, variables are
+//! resolved whenever a per-node or cluster-wide config is set, and keep their values until the next time that happens.
 
 use std::sync::Arc;
 
@@ -15,12 +15,13 @@ use crate::config::NodeConfig;
 /// The prefix of `config.providers` and of the configs of each provider.
 const PROVIDERS: &str = "config.providers";
 
-/// The dynamic configs of a node and of its cluster, with values instead of variables.
+/// The per-node and cluster-wide dynamic configs, with their variables resolved.
 #[derive(Debug, Default)]
 pub struct DynamicConfigs {
     pub broker: Arc<Properties>,
     pub cluster: Arc<Properties>,
-    /// Variables that have no value on this node, and configs that are not applied because of that.
+    /// Warnings about variables that cannot be resolved on this node, and about the configs that are not applied as a
+    /// result.
     pub warnings: Vec<String>,
 }
 
@@ -42,10 +43,10 @@ impl DynamicConfigs {
         ConfigLayers { broker: &self.broker, cluster: &self.cluster, file: &node.properties }
     }
 
-    /// Checks the new dynamic configs of this node (if `per_broker` is true) or of the cluster. `wanted` has all of
-    /// them, not only the changes. An error is the message for the client. As in Kafka, there are two checks. The first
-    /// one checks each config alone, with variables from the providers in `wanted`. The second one checks `wanted`
-    /// together with the other configs of the node, whose providers it also uses.
+    /// Validates new dynamic configs for this node (if `per_broker` is true) or for the whole cluster. `wanted` is the
+    /// complete new set, not just the changes. On failure, returns the error message for the client. As in Kafka, there
+    /// are two steps. First, each config is checked on its own, using only the providers defined in `wanted`. Then
+    /// `wanted` is checked together with the node's other configs, using their providers as well.
     pub fn validate(
         &self,
         node: &NodeConfig,
@@ -69,7 +70,7 @@ impl DynamicConfigs {
     }
 }
 
-/// The dynamic configs of the node and of the cluster as they were set, with their variables.
+/// Returns the per-node and cluster-wide dynamic configs as they were set, with their variables unresolved.
 pub fn unresolved_layers<'a>(
     image: &'a MetadataImage,
     node: &NodeConfig,
@@ -77,8 +78,8 @@ pub fn unresolved_layers<'a>(
     [ConfigResource::broker(node.node_id.0), ConfigResource::cluster()].map(|one| image.configs.get(&one))
 }
 
-/// Changes the value of each synonym from the resolved one back to the text that was set, with its variables. The value
-/// of the entry itself stays resolved.
+/// Replaces the resolved value of each synonym with the original, unresolved text. The value of the entry itself stays
+/// resolved.
 pub fn show_unresolved_synonyms(entries: &mut [Entry], set: ConfigLayers<'_>) {
     for synonym in entries.iter_mut().flat_map(|entry| &mut entry.synonyms) {
         let layer = match synonym.source {
@@ -98,10 +99,10 @@ fn providers(layers: ConfigLayers<'_>) -> Properties {
     all
 }
 
-/// Replaces the variables of one layer by their values. Uses the providers in the same layer, and for variables that
-/// are left, the providers of all layers. Leaves out configs whose variables have no valid value. Kafka uses only the
-/// providers of all layers together: if a broker has other providers than the cluster, Kafka applies none of the
-/// broker's configs.
+/// Resolves the variables in one config layer. The layer's own providers are tried first, and then the providers of all
+/// layers. A config is omitted if its variables do not resolve to a valid value. Kafka differs here: it only uses the
+/// merged providers of all layers, so it applies none of a broker's configs if the broker defines different providers
+/// than the cluster.
 fn in_force(
     layer: &Properties,
     providers: &Properties,

@@ -17,23 +17,22 @@ use crate::message::Message;
 use crate::metrics::Metrics;
 use protocol::Chunk;
 
-/// Identifies a connection of one actor. An id is never used again after the connection has closed. The
-/// server numbers the connections that it accepts, below `DIALED`. An actor numbers the connections that it
-/// dials, from `DIALED` on.
+/// Identifies a connection within one actor. Ids are never reused. Accepted connections get their ids from the server,
+/// in the range below `DIALED`. Outgoing (dialed) connections get their ids from the actor, starting at `DIALED`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConnectionId(pub u64);
 
-/// The id of a dialed connection has its number in this many low bits, and its lane in the bits above. Each part of an
-/// actor that dials connections has its own lane.
+/// The id of a dialed connection consists of a counter in the low `LANE_SHIFT` bits and a *lane* in the bits above. A
+/// lane is a range of ids; each component of an actor that dials connections has its own.
 const LANE_SHIFT: u32 = 48;
 
 impl ConnectionId {
-    /// The first id of connections that actors dial.
+    /// Ids from this value upwards belong to outgoing (dialed) connections.
     pub const DIALED: u64 = 1 << 63;
-    /// How many lanes an actor can have.
+    /// The number of lanes per actor. A lane is a separate range of ids for outgoing connections.
     pub const LANES: u8 = 64;
 
-    /// The id of the `number`th connection that is dialed in this lane.
+    /// The id of the `number`th outgoing connection in `lane`. Each lane has its own range of ids.
     pub const fn dialed(lane: u8, number: u64) -> ConnectionId {
         let lane = (lane % ConnectionId::LANES) as u64;
         ConnectionId(ConnectionId::DIALED | lane << LANE_SHIFT | number & ((1 << LANE_SHIFT) - 1))
@@ -43,7 +42,7 @@ impl ConnectionId {
         self.0 >= ConnectionId::DIALED
     }
 
-    /// The lane of a dialed connection.
+    /// The `lane` that was passed to `ConnectionId::dialed` to build this id.
     pub const fn lane(self) -> u8 {
         (self.0 >> LANE_SHIFT) as u8 % ConnectionId::LANES
     }
@@ -80,28 +79,28 @@ pub struct ListenerId(pub u16);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct DirectoryIndex(pub u16);
 
-/// Identifies one flush or file write of one actor.
+/// Matches an actor's flush or file write with the `Event::DiskDone` that reports its result.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct DiskToken(pub u64);
 
 /// An actor of a node, as sender or receiver of messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ActorId {
-    /// The quorum: raft, the controller and the log of the metadata.
+    /// The actor that runs raft, the controller and the metadata log.
     Quorum,
     Shard(ShardId),
 }
 
-/// The failure of a disk operation. The log directory is lost, and no operation in it is tried again. There is one
-/// exception: if a file could not be written for lack of room, the directory stays in use, and the file is written
-/// again when it is next due.
+/// A failed disk operation. Normally the whole log directory is then considered lost, and nothing in it is retried. The
+/// exception is a file write that fails with `is_out_of_room`: the directory stays in use, and the file is written
+/// again at its next scheduled time.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("log directory {}: {reason}", directory.0)]
 pub struct DiskFailure {
     pub directory: DirectoryIndex,
     pub reason: String,
-    /// True if the disk is full or the process has reached its limit of open files. The operation then has changed
-    /// nothing.
+    /// True if the disk is full or the process has reached its open file limit. In that case, the failed operation has
+    /// changed nothing.
     pub is_out_of_room: bool,
 }
 
@@ -132,8 +131,8 @@ pub enum Event {
         connection: ConnectionId,
         bytes: Bytes,
     },
-    /// A message of another actor of this node. Messages between the same two actors arrive in the order in
-    /// which they were sent.
+    /// A message from another actor on this node. Messages between the same two actors arrive in the order in which
+    /// they were sent.
     Message {
         from: ActorId,
         message: Message,
@@ -145,9 +144,10 @@ pub enum Event {
     },
     /// An `Effect::Clean` is done.
     Cleaned(Box<Cleaning>),
-    /// The time of `Effect::WakeAt` has come. Early or additional ticks do no harm.
+    /// The time requested with `Effect::WakeAt` has been reached. Early or extra ticks are harmless.
     Tick,
-    /// The server is about to open a new listener while the node runs. `NodeConfig::listeners` does not have it.
+    /// The server is about to open a new listener at runtime. Such a listener is not included in
+    /// `NodeConfig::listeners`.
     ListenerOpened {
         id: ListenerId,
         listener: Arc<Listener>,
@@ -161,10 +161,11 @@ pub enum Event {
     Shutdown,
 }
 
-/// Something that the actor wants to have done.
+/// An action that the actor asks the server to perform.
 #[derive(Debug)]
 pub enum Effect {
-    /// The response to the oldest unanswered frame, with its size prefix, ready for the socket.
+    /// Send the response to the connection's oldest unanswered frame. `chunks` includes the size prefix and can be
+    /// written to the socket as is.
     Reply {
         connection: ConnectionId,
         chunks: Vec<Chunk>,
@@ -180,7 +181,7 @@ pub enum Effect {
         address: Address,
         security: SecurityProtocol,
     },
-    /// A request on a dialed connection, with its size prefix, ready for the socket.
+    /// Send a request on a dialed connection. `chunks` includes the size prefix and can be written to the socket as is.
     Request {
         connection: ConnectionId,
         chunks: Vec<Chunk>,
@@ -195,7 +196,7 @@ pub enum Effect {
         connection: ConnectionId,
         until_monotonic_us: u64,
     },
-    /// The quotas for new connections from now on.
+    /// Replace the quotas that limit the rate of new connections.
     ConnectionQuotas(quota::AddressRates, quota::Windows),
     Send {
         to: ActorId,
@@ -231,21 +232,21 @@ pub enum Effect {
         level: Level,
         text: String,
     },
-    /// Dynamic configs of this broker have changed. `properties` has all configs in force; dynamic ones
-    /// override those of the file. The server applies the configs that concern it.
+    /// This broker's dynamic configs have changed. `properties` holds all effective configs, with dynamic values
+    /// overriding the configuration file. The server applies the ones that it uses.
     Reconfigured {
         properties: Arc<Properties>,
     },
-    /// The levels of the loggers from now on.
+    /// Replace the current log levels with these.
     LogLevels(Arc<Levels>),
     /// The node cannot continue. The server prints the reason and ends the process with status 1.
     Fatal {
         reason: String,
     },
-    /// From the quorum, once: this broker is registered and unfenced, and its shards have the image. Clients
-    /// may connect.
+    /// Emitted once by the quorum, when this broker is registered and unfenced and its shards have the metadata image.
+    /// Clients may now connect.
     Ready,
-    /// From the quorum, after `Event::Leave`: the broker may stop.
+    /// Emitted by the quorum in response to `Event::Leave`, when the broker may stop.
     Left,
     /// The actor has closed everything that it owned.
     Stopped,

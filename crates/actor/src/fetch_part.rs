@@ -1,4 +1,5 @@
-//! The part of a fetch that one shard answers for another: the requested partitions and their results.
+//! The types with which one shard reads partitions on behalf of another shard's fetch: the requested partitions and
+//! their results.
 
 use platform::{Planted, is_planted};
 use protocol::messages::fetch_response::{
@@ -36,11 +37,11 @@ pub struct FetchPart {
     pub watch: bool,
 }
 
-/// The part of a follower's fetch for one of the shards that own the partitions of its session.
+/// The part of a follower's fetch that is sent to one shard. It covers the session's partitions that this shard owns.
 #[derive(Clone, Debug)]
 pub struct ReplicaFetchPart {
     pub session: i32,
-    /// Whether this is the first fetch of the session for this shard.
+    /// Whether this is the first time that the receiving shard gets a fetch in this session.
     pub is_new: bool,
     /// Partitions that are new in the session, or whose fetch offset has changed.
     pub items: Vec<(TopicIdPartition, PartitionFetch)>,
@@ -58,19 +59,21 @@ pub struct FetchConditions {
     pub replica_id: i32,
     /// The broker epoch of the replica, or -1 if the request does not have it.
     pub broker_epoch: i64,
-    /// True when the partitions are read for this fetch for the first time. A fetch that waits is read again later.
-    /// Only the first read updates the leader's view of the follower, because later ones show nothing new about it.
+    /// True on the first read for this fetch; a fetch that has to wait reads its partitions again later. Only the first
+    /// read updates the leader's view of the follower, because later reads carry no new information about the follower.
     pub is_first_read: bool,
     pub max_bytes: i32,
     pub read_committed: bool,
-    /// True for a consumer with a byte quota. It would pay for an incomplete last batch, which it cannot use.
+    /// True if the read must end at a batch boundary. Set for consumers with a byte quota, which would otherwise be
+    /// charged for a partial last batch that they cannot use.
     pub needs_whole_batches: bool,
-    /// The consumer's rack, if the leader may send the consumer to a replica in that rack (KIP-392).
+    /// The consumer's rack. Set only if the leader is allowed to redirect the consumer to a replica in that rack
+    /// (KIP-392).
     pub client_rack: Option<Str>,
 }
 
 impl FetchConditions {
-    /// The conditions for one of several shards that read at the same time: each gets an equal share of
+    /// Returns the conditions for each shard when `shares` shards read in parallel. Every shard gets an equal share of
     /// `max_bytes`.
     pub fn split_between(&self, shares: usize) -> FetchConditions {
         let shares = i32::try_from(shares.max(1)).unwrap_or(i32::MAX);
@@ -88,7 +91,8 @@ impl FetchConditions {
     }
 }
 
-/// The result for one partition. Some of the fields decide whether the response is sent at once.
+/// The result of reading one partition for a fetch. Some fields also determine whether the fetch is answered without
+/// waiting for more records.
 #[derive(Debug)]
 pub struct PartitionFetchResult {
     pub error: ErrorCode,
@@ -136,7 +140,7 @@ impl PartitionFetchResult {
         self.error.is_error() || self.redirects_fetcher() || self.concerns_follower || self.has_more
     }
 
-    /// Whether the result tells the fetcher to do something other than append records.
+    /// Whether the result tells the fetcher to truncate its diverged log or to fetch from another replica.
     pub fn redirects_fetcher(&self) -> bool {
         self.diverging.is_some() || self.preferred_read_replica.is_some()
     }

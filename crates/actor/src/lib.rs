@@ -1,6 +1,6 @@
-//! Code that both kinds of actor use, the shards and the quorum: events and effects, messages between actors, the
-//! node's configuration, connections to clients and to other nodes, and requests that broker and controller answer
-//! alike.
+//! Code shared by the two kinds of actor, the shards and the quorum. It covers events and effects, messages between
+//! actors, the node's configuration, connections to clients and other nodes, and the requests that brokers and
+//! controllers handle identically.
 
 pub mod authorizer;
 pub mod call;

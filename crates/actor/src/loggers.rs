@@ -1,5 +1,5 @@
-//! The loggers of the process and their levels. Each has the name of Kafka's logger for the same part of a
-//! node. The server knows which log messages belong to which logger.
+//! The loggers of the process and their levels. Each logger is named after the Kafka logger for the corresponding
+//! component. The server decides which logger a log message belongs to.
 
 use std::collections::BTreeMap;
 use std::ops::Index;
@@ -20,11 +20,11 @@ const LOGGERS: &[(&str, &str)] = &[
     ("org.apache.kafka.server.quota.ClientQuotaManager$ThrottledChannelReaper", "kafka.network"),
 ];
 
-/// Kafka's levels, in the order in which it lists them.
+/// Kafka's log levels, in the order in which Kafka lists them.
 pub const LEVELS: &[&str] = &["DEBUG", "ERROR", "FATAL", "INFO", "TRACE", "WARN"];
 
-/// The chosen level of each logger. Each actor has its own copy. The copies of two actors can be merged in
-/// any order: the later choice for a logger applies.
+/// The level that was set for each logger. Each actor has its own copy. Copies can be merged in any order, because the
+/// most recent change to a logger always wins.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Levels(BTreeMap<String, Choice>);
 
@@ -32,8 +32,8 @@ pub struct Levels(BTreeMap<String, Choice>);
 struct Choice {
     /// `None` if the logger's own level was removed.
     level: Option<&'static str>,
-    /// The number of the choice and the actor that made it. A choice with a higher number is later. If two actors have
-    /// used the same number, the id of the actor decides. `None` if the level was set at the start of the process.
+    /// Orders changes to the same logger, by a sequence number and the actor that made the change. A higher number
+    /// means a later change, and the actor id breaks ties. `None` if the level was set at startup.
     order: Option<(u64, ActorId)>,
 }
 
@@ -57,8 +57,8 @@ impl Levels {
         self.0.insert(name.to_owned(), Choice { level, order });
     }
 
-    /// Takes over the choices of `other` that are later than this actor's choices for the same logger. Returns false if
-    /// there are none.
+    /// Copies each logger's level from `other` if it was set there more recently than here. Returns false if nothing
+    /// was copied.
     fn merge(&mut self, other: &Levels) -> bool {
         let mut has_changed = false;
         for (name, choice) in &other.0 {
@@ -89,7 +89,7 @@ impl Index<&str> for Levels {
     }
 }
 
-/// The loggers of the process, as one actor knows them.
+/// One actor's copy of the process-wide log levels.
 #[derive(Clone, Debug, Default)]
 pub struct Loggers {
     chosen: Levels,
@@ -121,13 +121,14 @@ impl Loggers {
         name == ROOT || LOGGERS.iter().any(|(known, _)| *known == name) || self.chosen.get(name).is_some()
     }
 
-    /// Sets the level of a logger. With `None`, the level of its parent applies. `asked` is the actor that these
-    /// `Loggers` belong to.
+    /// Sets the level of a logger. `None` makes the logger inherit its parent's level. `asked` is the actor that owns
+    /// these `Loggers`.
     pub fn set(&mut self, name: &str, level: Option<&'static str>, asked: ActorId) {
         self.chosen.choose(name, level, asked);
     }
 
-    /// Takes over the choices of another actor that are later than this actor's own. Returns false if there are none.
+    /// Copies each logger's level from another actor if it was set there more recently than here. Returns false if
+    /// nothing was copied.
     pub fn merge(&mut self, others: &Levels) -> bool {
         self.chosen.merge(others)
     }

@@ -18,12 +18,12 @@ use crate::event::{ConnectionId, DirectoryIndex, ListenerId};
 use crate::fetch_part::{FetchPart, PartitionFetchResult, ReplicaFetchPart};
 use crate::loggers::Levels;
 
-/// Identifies a piece of work that waits in an actor, for example for the answer to a message. The answer has the same
-/// id. An actor never uses an id twice.
+/// Identifies a pending operation in an actor, for example one that is waiting for the reply to a message. The reply
+/// carries the same id. An actor never reuses an id.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct WorkId(pub u64);
 
-/// Where a request comes from, for handlers and the controller.
+/// Tells handlers and the controller where a request came from.
 #[derive(Clone, Debug)]
 pub struct RequestContext {
     pub connection: ConnectionId,
@@ -62,8 +62,8 @@ pub type PartitionPlace = (u32, u32);
 /// A message from one actor to another.
 #[derive(Debug)]
 pub enum Message {
-    /// Shard to quorum: a request that the controller decides. `ControllerReply` follows once its records are
-    /// committed and every shard has sent `ImageApplied` for them.
+    /// Shard to quorum: a request for the controller to handle. `ControllerReply` follows once the resulting metadata
+    /// records are committed and every shard has sent `ImageApplied` for them.
     ControllerRequest { id: WorkId, context: RequestContext, request: Box<Request> },
     /// Quorum to shard: the answer to a `ControllerRequest`.
     ControllerReply { id: WorkId, response: Box<Response> },
@@ -76,7 +76,8 @@ pub enum Message {
         /// `kraft.version`. It is not part of the image, because no metadata record contains it.
         kraft_version: i16,
     },
-    /// Shard to quorum: the image of `offset` is in use, and logs are created and deleted accordingly.
+    /// Shard to quorum: the shard has applied the metadata image at `offset`, and has created and deleted logs to match
+    /// it.
     ImageApplied { offset: i64 },
     /// Shard to quorum: asks for producer ids. `ProducerIds` follows.
     AllocateProducerIds,
@@ -85,43 +86,49 @@ pub enum Message {
     ProducerIds { block: Option<ProducerIdBlock> },
     /// Shard to quorum and to other shards: this log directory has failed.
     DirectoryFailed { directory: DirectoryIndex },
-    /// Shard to shard: one part of a request, for partitions of the receiver. `PartReply` follows. The sender joins the
-    /// replies and answers the client.
+    /// Shard to shard: the part of a request that concerns the receiving shard's partitions. `PartReply` follows. The
+    /// sender merges the replies and answers the client.
     Part {
         id: WorkId,
         part: Part,
         /// The offset of the newest metadata image that the sender has seen.
         image: i64,
-        /// The `request_percentage` quota that pays for the receiver's work.
+        /// The `request_percentage` quota to which the receiving shard charges its CPU time for this part.
         payer: Option<Arc<Limit>>,
     },
     /// Shard to shard: the answer to a `Part`.
     PartReply { id: WorkId, reply: PartReply },
-    /// Shard to shard: a partition of the sender has changed, and a fetch of the receiver waits for such a change. Sent
-    /// at most once for each `FetchPart` or `ReplicaFetchPart`.
+    /// Shard to shard: wakes a fetch that is waiting on the receiving shard, because one of its partitions has changed
+    /// on the sending shard. Sent at most once for each `FetchPart` or `ReplicaFetchPart`.
     FetchWake { id: WorkId },
-    /// From the actor that has changed log levels to all others: the levels of this process's loggers.
+    /// The current log levels of this process. An actor that changes a level sends this message to all other actors.
     LogLevels(Arc<Levels>),
-    /// Shard to shard: a fetch of the sender no longer waits. The receiver stops watching partitions for it.
+    /// Shard to shard: a fetch on the sending shard is no longer waiting, so the receiver can stop watching partitions
+    /// for it.
     CancelFetchWatch { id: WorkId },
-    /// Shard to shard: a fetch session that a follower has with the sender is over.
+    /// Shard to shard: a follower's fetch session on the sending shard has ended.
     SessionEnded { session: i32 },
-    /// Shard to all other shards: the amounts that clients of the sender have used since its last report.
+    /// Shard to all other shards: how much of each quota the sending shard's clients have used since the previous
+    /// report.
     QuotaUsage(Arc<[(Limit, f64)]>),
     /// Shard to shard 0, which keeps the telemetry of all clients. `TelemetryReply` follows.
     TelemetryRequest { call: Call, client: Box<telemetry::Client>, request: Box<Request> },
     /// Shard 0 to shard: the answer to a `TelemetryRequest`.
     TelemetryReply { call: Call, response: Box<Response> },
-    /// Between a shard and shard 0, which limits how many logs the node cleans at the same time.
+    /// Exchanged between a shard and shard 0, which hands out permits to limit how many logs the node cleans
+    /// concurrently.
     CleanerPermit(PermitMessage),
-    /// Shard to shard 0, which writes the checkpoint files of the log directories: the entries of one shard.
+    /// Shard to shard 0: the sender's checkpoint entries. Shard 0 writes the checkpoint files of the log directories
+    /// for all shards.
     Checkpoint(CheckpointPart),
-    /// Shard 0 to shard: the file of recovery points in this log directory has the receiver's entries of this
-    /// `CheckpointPart::sequence` or later ones. It has no entries of logs that had been deleted when these were sent.
+    /// Shard 0 to shard: the recovery point checkpoint in this log directory has been written. It contains the entries
+    /// that the receiver sent with this `CheckpointPart::sequence`, or newer entries. Logs that were already deleted
+    /// when the receiver sent those entries no longer appear in the file.
     RecoveryPointsWritten { directory: DirectoryIndex, sequence: u64 },
 }
 
-/// A shard requests the permit to clean one log, shard 0 grants it, and the shard releases it.
+/// Messages about permits to run the log cleaner. A shard requests a permit to clean one log, shard 0 grants it, and
+/// the shard releases it afterwards.
 #[derive(Clone, Copy, Debug)]
 pub enum PermitMessage {
     Request,
@@ -225,7 +232,7 @@ pub enum PartitionOutcome {
     ListOffset(protocol::messages::list_offsets_response::ListOffsetsPartitionResponse),
     EpochEnd(protocol::messages::offset_for_leader_epoch_response::EpochEndOffset),
     DeleteRecords(protocol::messages::delete_records_response::DeleteRecordsPartitionResult),
-    /// The error code of a `Move`.
+    /// The error code that resulted from a `PartitionOperation::Move`.
     Moves(i16),
     DescribeProducers(protocol::messages::describe_producers_response::PartitionResponse),
 }
@@ -237,18 +244,18 @@ pub struct CheckpointPart {
     pub entries: Vec<(DirectoryIndex, Arc<str>, i32, i64)>,
     /// True if the shard has closed its logs and sends no more entries.
     pub last: bool,
-    /// True if the file must be written at once, for example because a topic was deleted: an entry that outlives its
-    /// topic would be applied to the next topic of the same name.
+    /// True if the file must be written immediately. This is needed after a topic is deleted, for example, because a
+    /// stale entry would be applied to a new topic with the same name.
     pub at_once: bool,
-    /// True if the shard waits for `RecoveryPointsWritten`, for example because a log was truncated. It appends nothing
-    /// to that log before.
+    /// True if the shard is waiting for `RecoveryPointsWritten`, for example after truncating a log. The shard does not
+    /// append to that log until the message arrives.
     pub awaited: bool,
-    /// How many parts with recovery points the shard has sent, including this one.
+    /// How many `CheckpointPart`s with recovery points the shard has sent so far, including this one.
     pub sequence: u64,
-    /// The offset of the image that the shard has applied. Topics that this image has deleted are not among
-    /// the entries.
+    /// The offset of the metadata image that the shard has applied. The entries exclude topics that are deleted as of
+    /// that image.
     pub image_offset: i64,
-    /// The offset of the last applied image that has deleted topics.
+    /// The offset of the most recently applied metadata image in which topics were deleted.
     pub deletions_offset: i64,
 }
 

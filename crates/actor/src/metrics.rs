@@ -1,6 +1,6 @@
-//! Counters and gauges of one actor: plain data, copied when they are read. The server adds up the metrics of all
-//! actors and gives them their names. Counting something during a request costs one addition. Rows of partitions,
-//! groups and topics are made only when metrics are read.
+//! The counters and gauges of one actor. They are plain data and are copied when read. The server sums the metrics of
+//! all actors and assigns the metric names. Updating a counter during a request costs a single addition, and the
+//! per-partition, per-group and per-topic rows are only built when the metrics are read.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -9,14 +9,14 @@ use protocol::{ApiKey, ErrorCode, Response, Str};
 
 use crate::response_error::first_error;
 
-/// The traffic of one topic, or of all topics.
+/// Traffic counters for one topic, or summed over all topics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TopicCounts {
     pub messages_in: u64,
     pub bytes_in: u64,
     pub bytes_out: u64,
     pub bytes_rejected: u64,
-    /// The four counts of requests grow by one for each partition of a request, as in Kafka.
+    /// As in Kafka, the four request counters are incremented once for each partition in a request.
     pub produce_requests: u64,
     pub fetch_requests: u64,
     pub failed_produce_requests: u64,
@@ -36,7 +36,7 @@ impl TopicCounts {
     }
 }
 
-/// Counts and sizes of transactions. `server/metrics/transactions` has the meaning of each.
+/// Transaction metrics. See `server/metrics/transactions` for the meaning of each field.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct TransactionCounts {
     pub verifications: u64,
@@ -64,7 +64,7 @@ impl TransactionCounts {
     }
 }
 
-/// One partition of which this node has a replica.
+/// The metrics of one partition that has a replica on this node.
 #[derive(Clone, Debug)]
 pub struct PartitionRow {
     pub topic: Str,
@@ -99,7 +99,7 @@ impl PartitionRow {
     }
 }
 
-/// What the group coordinators of a shard have done.
+/// Counters for a shard's group coordinators.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct GroupCounts {
     pub classic_rebalances: u64,
@@ -108,7 +108,7 @@ pub struct GroupCounts {
     pub offset_commits: u64,
     pub offset_expirations: u64,
     pub offset_deletions: u64,
-    /// Partitions of `__consumer_offsets` whose groups are served.
+    /// The number of `__consumer_offsets` partitions whose coordinator is loaded and serving requests.
     pub active_partitions: u64,
     pub loading_partitions: u64,
     pub load_ms_max: u64,
@@ -128,7 +128,7 @@ impl GroupCounts {
     }
 }
 
-/// One group that this node coordinates.
+/// The metrics of one group that this node coordinates.
 #[derive(Clone, Debug)]
 pub struct GroupRow {
     pub group: Str,
@@ -169,7 +169,7 @@ pub struct QuorumRow {
     pub brokers: Vec<(i32, String)>,
 }
 
-/// The work of the log cleaner. The fields `last_*` describe the last pass of each shard.
+/// Log cleaner metrics. The `last_*` fields describe each shard's most recent pass.
 #[derive(Clone, Debug, Default)]
 pub struct CleanerMetrics {
     pub passes: u64,
@@ -205,18 +205,17 @@ impl CleanerMetrics {
     }
 }
 
-/// Counts since the actor started, and current sizes.
+/// An actor's metrics: counters since it started, and gauges of its current state.
 #[derive(Clone, Debug, Default)]
 pub struct Metrics {
     pub all_topics: TopicCounts,
     pub transactions: TransactionCounts,
     pub bytes_received: u64,
     pub flushes: u64,
-    /// Changes of the in-sync sets of partitions that this node leads: changes that removed replicas, and changes that
-    /// added some.
+    /// The number of ISR shrinks and ISR expansions in the partitions that this node leads.
     pub isr_shrinks: u64,
     pub isr_expands: u64,
-    /// Changes of in-sync sets that the controller refused and that are not sent again.
+    /// The number of ISR changes that the controller rejected and that are not retried.
     pub in_sync_refusals: u64,
     /// Bytes of records that this node has copied from leaders, and bytes that followers have read from this node.
     pub replication_bytes_in: u64,
@@ -224,7 +223,7 @@ pub struct Metrics {
     /// Responses that have an error at their top level or in any partition, by API and error code.
     pub errors: BTreeMap<(ApiKey, i16), u64>,
     pub offline_log_directories: u64,
-    /// Files that logs have open, how many they may open, and how many were closed to open others.
+    /// The number of open log files, the limit on that number, and the number of files closed to make room for others.
     pub log_files: u64,
     pub log_files_max: u64,
     pub log_files_closed_for_others: u64,
@@ -252,7 +251,7 @@ impl Metrics {
         }
     }
 
-    /// Adds the counts of another actor and takes over its rows.
+    /// Merges another actor's metrics into these: sums the counters and moves its rows over.
     pub fn add(&mut self, mut other: Metrics) {
         self.all_topics.add(&other.all_topics);
         self.transactions.add(&other.transactions);
@@ -266,7 +265,7 @@ impl Metrics {
         for (key, count) in other.errors {
             *self.errors.entry(key).or_default() += count;
         }
-        // Every shard counts the same directories, so their numbers are not added up.
+        // Every shard reports the same directories, so take the maximum instead of the sum.
         self.offline_log_directories = self.offline_log_directories.max(other.offline_log_directories);
         self.log_files += other.log_files;
         self.log_files_max = self.log_files_max.saturating_add(other.log_files_max);
@@ -289,7 +288,7 @@ impl Metrics {
         self.quorum = self.quorum.take().or(other.quorum);
     }
 
-    /// Sorts the rows by name.
+    /// Sorts the partition rows by topic and partition, and the group rows by group id.
     pub fn sort(&mut self) {
         self.partitions.sort_unstable_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
         self.groups.sort_unstable_by(|a, b| a.group.cmp(&b.group));

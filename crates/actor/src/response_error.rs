@@ -1,4 +1,5 @@
-//! The error under which the metrics count a response: the first one in any of its parts.
+//! Finds the error code under which a response is counted in the metrics. This is the first error anywhere in the
+//! response.
 
 use protocol::{ErrorCode, Response};
 

@@ -1,6 +1,5 @@
-//! The APIs that a listener serves, and what its ApiVersions responses say about them. Brokers and
-//! controllers have a table each. An API that is not in the table is not listed, and a request for it closes
-//! the connection.
+//! The APIs that a listener serves and advertises in ApiVersions. Brokers and controllers each have a table of APIs. An
+//! API that is not in the table is not advertised, and a request for it closes the connection.
 
 use protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use protocol::{ApiKey, ErrorCode, Listener, Response, Str, Versions, api_versions};
@@ -18,12 +17,12 @@ pub struct ListedFeatures {
     /// The lowest and highest supported level of each feature.
     pub supported: Vec<(&'static str, i16, i16)>,
     pub finalized: Vec<(Str, i16)>,
-    /// The metadata offset that the finalized levels belong to.
+    /// The metadata log offset as of which the levels in `finalized` apply.
     pub finalized_epoch: i64,
 }
 
 impl ServedApis {
-    /// The keys have to be in ascending order.
+    /// `api_keys` must be in ascending order.
     pub const fn new(listener: Listener, api_keys: &'static [ApiKey]) -> ServedApis {
         let mut index = 1;
         while index < api_keys.len() {
@@ -33,7 +32,7 @@ impl ServedApis {
         ServedApis { listener, api_keys, serves_unstable: false }
     }
 
-    /// Applies `unstable.api.versions.enable`. It adds the last version of InitProducerId.
+    /// Applies `unstable.api.versions.enable`. When it is set, the newest version of InitProducerId is served as well.
     pub const fn with_unstable(self, serves_unstable: bool) -> ServedApis {
         ServedApis { serves_unstable, ..self }
     }
@@ -49,7 +48,7 @@ impl ServedApis {
         self.api_keys.binary_search(api_key).is_ok()
     }
 
-    /// The served APIs with their versions, in the order of the keys.
+    /// The served APIs with their versions, ordered by API key.
     pub fn versions(self) -> impl Iterator<Item = (ApiKey, Versions)> {
         self.api_keys.iter().map(move |&api_key| (api_key, self.versions_of(api_key)))
     }
@@ -85,8 +84,8 @@ impl ServedApis {
     }
 }
 
-/// The versions of Kafka 4.3. Versions that later releases of Kafka have added are served only when this broker has the
-/// features that they need.
+/// Returns the API versions that Kafka 4.3 serves. A version added by a later Kafka release is served only once this
+/// broker implements the features it needs.
 pub const fn served_versions(api_key: ApiKey) -> Versions {
     api_key.previous_stable_versions()
 }

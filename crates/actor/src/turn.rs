@@ -5,7 +5,7 @@ use platform::Time;
 use crate::event::{ActorId, Effect, Level, ShardId};
 use crate::message::Message;
 
-/// The time of a step and the effects that it produces.
+/// The context of an actor's step: the current time, and the list that collects its effects.
 pub struct Turn<'a> {
     pub now: Time,
     pub effects: &'a mut Vec<Effect>,

@@ -1,4 +1,4 @@
-//! Creates a topic unless it exists, and prints where its partitions end: `administer localhost:9092 TOPIC`
+//! Creates a topic if it does not exist, and prints the end offset of each partition: `administer localhost:9092 TOPIC`
 
 use barnabas_client::messages::create_topics_request::CreatableTopic;
 use barnabas_client::{Admin, ClientConfig, Cluster, ErrorCode, LATEST, TopicPartition};

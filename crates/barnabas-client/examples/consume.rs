@@ -1,4 +1,5 @@
-//! Prints records as a member of a group, until it has at least COUNT: `consume localhost:9092 TOPIC GROUP COUNT`
+//! Joins a consumer group and prints records until at least COUNT have been read: `consume localhost:9092 TOPIC GROUP
+//! COUNT`
 
 use std::time::Duration;
 

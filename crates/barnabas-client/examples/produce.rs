@@ -12,7 +12,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         Cluster::new(ClientConfig { bootstrap_servers: vec![server.clone()], ..Default::default() });
     let producer = Producer::new(cluster, ProducerConfig::default());
 
-    // `send` only queues a record. The program waits afterwards, so that the records can share a batch.
+    // `send` only queues a record. Queue all records before waiting for any delivery, so that they can share a batch.
     let mut deliveries = Vec::new();
     for value in values {
         let value = Some(Bytes::from(value.clone()));

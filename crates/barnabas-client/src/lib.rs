@@ -7,7 +7,7 @@
 #![doc = include_str!("../examples/produce.rs")]
 //! ```
 
-// The code is in the package `client`. Cargo finds a dependency by the name of its package, so a new name there would
-// break the projects that depend on it.
+// This crate only re-exports the `client` package. Cargo finds dependencies by package name, so renaming `client`
+// itself would break the projects that depend on it.
 #[doc(inline)]
 pub use client::*;

@@ -1,4 +1,5 @@
-//! Parses the command lines that clap describes. A misspelled word gets one line, as in all other commands.
+//! Parses the arguments of commands that use clap. A misspelled argument produces a one-line error, as in all other
+//! commands.
 
 use std::ffi::OsString;
 

@@ -1,4 +1,4 @@
-//! `barnabas completion bash|zsh|fish`: prints the script with which a shell completes the commands.
+//! `barnabas completion bash|zsh|fish`: prints a shell completion script.
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -28,7 +28,8 @@ pub fn run(arguments: &[OsString]) -> ExitCode {
             print!("{HELP}");
             ExitCode::SUCCESS
         }
-        // The scripts call this with the words up to the cursor.
+        // The completion scripts run `barnabas completion -- WORDS...` with the words up to the cursor. Print the
+        // candidates.
         [separator, line @ ..] if separator == "--" => {
             candidates(line, &own()).iter().for_each(|word| println!("{word}"));
             ExitCode::SUCCESS
@@ -59,7 +60,7 @@ pub fn of_clap<T: clap::CommandFactory>(name: &str) -> Command {
     }
 }
 
-/// The commands that are not tools of Kafka.
+/// The commands that are specific to Barnabas, as opposed to the Kafka tools.
 pub fn own() -> Vec<Command> {
     vec![
         of_clap::<node::Start>("server"),

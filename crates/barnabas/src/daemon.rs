@@ -14,7 +14,7 @@ pub fn default_log() -> PathBuf {
 
 /// Starts `barnabas server` with the arguments, detached from the terminal, and returns at once.
 pub fn start(arguments: &[OsString], log: &Path) -> Result<Child> {
-    // The node has no place to report that it cannot open its log, so this process tries it first.
+    // A detached node has nowhere to report that it cannot open its log file, so try to open the file here first.
     crate::log_file::open(log).with_context(|| format!("cannot write to {}", log.display()))?;
     let mut command = Command::new(std::env::current_exe()?);
     command.arg("server").arg("--log-file").arg(std::path::absolute(log)?).args(arguments);

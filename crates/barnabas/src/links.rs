@@ -1,4 +1,4 @@
-//! `barnabas links DIR`: gives the binary the names of Kafka's scripts.
+//! `barnabas links DIR`: creates links to this binary that are named after Kafka's scripts.
 
 use std::ffi::OsString;
 use std::fs;
@@ -55,7 +55,8 @@ fn optional_names() -> impl Iterator<Item = String> {
     crate::missing_tools::names().chain(["kafka-run-class"]).map(|name| format!("{name}.sh"))
 }
 
-/// Creates the missing links. Without `force`, it creates none if another file has one of the names.
+/// Creates the missing links. If an unrelated file already has one of the names, no links are created unless `force` is
+/// set.
 fn create(binary: &Path, folder: &Path, force: bool) -> Result<()> {
     fs::create_dir_all(folder)
         .with_context(|| format!("cannot create the directory {}", folder.display()))?;

@@ -1,7 +1,7 @@
 //! Sends a node's output to a file, and rotates the file by size and by day.
 //!
-//! The file replaces standard output and standard error, so it also gets the message of a panic. A thread checks the
-//! file every second. The threads that write never wait for a rotation.
+//! Standard output and standard error are redirected to the log file, so it also receives panic messages. A background
+//! thread checks every second whether to rotate the file. Writing threads never wait for a rotation.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
@@ -30,11 +30,11 @@ pub fn open(path: &Path) -> io::Result<File> {
     OpenOptions::new().create(true).append(true).open(path)
 }
 
-/// From now on, all output of this process goes to the file.
+/// Redirects all further output of this process to the file at `path`.
 pub fn redirect_output(path: &Path, limits: Limits) -> io::Result<()> {
     let mut log = LogFile::open(std::path::absolute(path)?, limits)?;
     log.become_output()?;
-    // A link or a device, such as /dev/stdout, must never be renamed.
+    // Rotate only regular files. A symlink or a device, such as /dev/stdout, must never be renamed.
     if !fs::symlink_metadata(path)?.is_file() {
         return Ok(());
     }
@@ -65,7 +65,7 @@ fn day(time_ms: i64) -> String {
 struct LogFile {
     path: PathBuf,
     file: File,
-    /// The day of the lines in the file, in UTC.
+    /// The UTC date on which the lines in the current file were written.
     day: String,
     limits: Limits,
 }

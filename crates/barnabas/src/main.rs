@@ -27,9 +27,9 @@ mod zookeeper;
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
-/// Settings of jemalloc. Large buffers of requests are reused like small ones, instead of being returned to the system
-/// and faulted in again for each request. Memory that was unused for two seconds is returned by a thread that otherwise
-/// sleeps.
+/// The jemalloc settings. Large request buffers are reused just like small ones, instead of being returned to the
+/// operating system and faulted in again for every request. A background thread, which otherwise sleeps, returns memory
+/// that has been unused for two seconds.
 #[cfg(not(debug_assertions))]
 #[unsafe(export_name = "_rjem_malloc_conf")]
 static ALLOCATOR_SETTINGS: AllocatorSettings = AllocatorSettings(
@@ -37,7 +37,7 @@ static ALLOCATOR_SETTINGS: AllocatorSettings = AllocatorSettings(
         .as_ptr(),
 );
 
-/// The type of these settings: jemalloc reads them as a `const char *`.
+/// A pointer to jemalloc's option string, which jemalloc reads as a `const char *`.
 #[cfg(not(debug_assertions))]
 #[repr(transparent)]
 struct AllocatorSettings(*const std::ffi::c_char);
@@ -57,7 +57,7 @@ fn main() -> ExitCode {
         called.to_owned()
     } else {
         arguments.remove(0);
-        // Without a command, as after a plain `cargo run --release`, a node is started.
+        // If no command is given, as with a plain `cargo run --release`, default to `server`.
         if arguments.first().is_none_or(|first| names::is_server_flag(&first.to_string_lossy())) {
             arguments.insert(0, "server".into());
         }
@@ -66,7 +66,7 @@ fn main() -> ExitCode {
     run(&name, arguments)
 }
 
-/// Runs the command with this name. `arguments` start with the name that usage texts print.
+/// Runs the command with this name. The first element of `arguments` is the program name to show in usage messages.
 fn run(name: &str, mut arguments: Vec<OsString>) -> ExitCode {
     let short = name.strip_prefix("kafka-").unwrap_or(name);
     if !matches!(short, "server" | "server-start" | "container") {
@@ -99,7 +99,7 @@ fn run(name: &str, mut arguments: Vec<OsString>) -> ExitCode {
             print!("{}", names::HELP);
             ExitCode::SUCCESS
         }
-        // A tool does not get its own name as an argument.
+        // Strip the tool's own name from its arguments.
         _ => tools::run(name, arguments.split_off(1)).unwrap_or_else(|| refuse(name)),
     }
 }
@@ -112,7 +112,8 @@ fn command_name(word: &OsString) -> String {
 /// `barnabas help COMMAND [VERB]`. `arguments` start with the command.
 fn help(mut arguments: Vec<OsString>) -> ExitCode {
     let name = command_name(&arguments[0]);
-    // Flags are dropped. One of them could take `--help` as its value, and the command would then run.
+    // Drop all flags before appending `--help`. Otherwise a flag could consume `--help` as its value, and the command
+    // would actually run.
     let verb = arguments.drain(1..).next().filter(|word| !word.to_string_lossy().starts_with('-'));
     arguments.extend(verb.into_iter().chain(["--help".into()]));
     if let Some(text) = tools::help(&name) {
@@ -122,7 +123,7 @@ fn help(mut arguments: Vec<OsString>) -> ExitCode {
     run(&name, arguments)
 }
 
-/// Says in one line why there is no command of this name.
+/// Prints a one-line error for an unknown or unsupported command.
 fn refuse(name: &str) -> ExitCode {
     if let Some(text) = missing_tools::explain(name) {
         eprintln!("{text}");

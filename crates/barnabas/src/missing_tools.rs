@@ -1,4 +1,4 @@
-//! The scripts of Apache Kafka that Barnabas does not have. Each says which feature is missing.
+//! The Apache Kafka scripts that Barnabas does not implement. Running one prints which feature is missing.
 
 const SHARE_GROUPS: &str = "Barnabas has no share groups (KIP-932) yet. Use a consumer group";
 const CONNECT: &str =

@@ -66,7 +66,7 @@ pub struct Check {
 }
 
 pub fn start(arguments: Vec<OsString>) -> ExitCode {
-    // Kafka's script accepts -daemon with one dash, and clap does not.
+    // Kafka's script accepts `-daemon` with a single dash, but clap does not, so rewrite it to `--daemon`.
     let mut arguments: Vec<OsString> =
         arguments.into_iter().map(|word| if word == "-daemon" { "--daemon".into() } else { word }).collect();
     let start: Start = crate::arguments::parse(arguments.clone());
@@ -82,7 +82,7 @@ pub fn start(arguments: Vec<OsString>) -> ExitCode {
     exit_code(outcome)
 }
 
-/// Returns the exit code of a start, and prints the reason of a failure.
+/// Converts the result of starting a node into an exit code, and prints the error if there is one.
 pub fn exit_code(outcome: anyhow::Result<()>) -> ExitCode {
     outcome.map_or_else(|error| fail(&format!("{error:#}")), |()| ExitCode::SUCCESS)
 }
@@ -92,7 +92,7 @@ fn run(start: &Start) -> anyhow::Result<()> {
     check_end(server::node::run(&given)?)
 }
 
-/// Turns the end of a node that has failed into an error.
+/// Returns `Ok` if the node stopped normally, or an error with the reason if it failed.
 pub fn check_end(end: ProcessEnd) -> anyhow::Result<()> {
     match end {
         ProcessEnd::Stopped => Ok(()),
@@ -100,7 +100,8 @@ pub fn check_end(end: ProcessEnd) -> anyhow::Result<()> {
     }
 }
 
-/// The error that ends the node also goes to the original standard error, so that a failed start is not silent.
+/// Runs the node with its output redirected to a log file. A fatal error is also written to the original standard
+/// error, so that a failed start is not silent.
 fn run_with_log_file(start: &Start, path: &Path) -> anyhow::Result<()> {
     let mut original = File::from(std::io::stderr().as_fd().try_clone_to_owned()?);
     log_file::redirect_output(path, start.log_limits)
@@ -131,7 +132,7 @@ pub fn check_config(arguments: Vec<OsString>) -> ExitCode {
     }
 }
 
-/// The text to print for a file with which a node can start.
+/// Returns the report to print for a configuration file that a node can start with.
 fn describe(file: &str, startable: &Startable) -> String {
     let warnings: String = startable.warnings.iter().map(|text| format!("warning: {text}\n")).collect();
     let verdict = match &startable.command {

@@ -1,5 +1,6 @@
-//! Limits a static binary to `/etc/hosts` and DNS, which are built into its C library. For any other source in
-//! `/etc/nsswitch.conf`, it would load a module that was made for the machine's C library, and could crash.
+//! Restricts host name resolution in a statically linked binary to `/etc/hosts` and DNS, which are built into its C
+//! library. For any other source in `/etc/nsswitch.conf`, the binary would load a module built for the machine's C
+//! library, and could crash.
 
 use std::ffi::{c_char, c_int};
 

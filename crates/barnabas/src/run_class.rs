@@ -18,7 +18,8 @@ Examples:
 
 const PACKAGES: [&str; 3] = ["kafka.", "org.apache.kafka.", "org.apache.zookeeper."];
 
-/// Each class with its script. The packages are left out, because they differ between Kafka's versions.
+/// Maps Kafka's Java classes to the equivalent scripts. Package names are omitted, because they differ between Kafka
+/// versions.
 const CLASSES: &[(&str, &str)] = &[
     ("AclCommand", "kafka-acls"),
     ("BrokerApiVersionsCommand", "kafka-broker-api-versions"),
@@ -69,7 +70,7 @@ pub fn run(arguments: &[OsString]) -> ExitCode {
         print!("{HELP}");
         return ExitCode::SUCCESS;
     }
-    // The tool replaces this process, because kafka-server-stop recognizes a node by its command line.
+    // Use `exec` so that the process gets the tool's command line: that is how kafka-server-stop recognizes a node.
     let error = match (tool_line(arguments), std::env::current_exe()) {
         (Ok(line), Ok(program)) => Command::new(program).arg0("barnabas").args(line).exec().to_string(),
         (Err(message), _) => message,
@@ -79,7 +80,7 @@ pub fn run(arguments: &[OsString]) -> ExitCode {
     ExitCode::FAILURE
 }
 
-/// The name of the tool, followed by its arguments.
+/// Translates the arguments of `kafka-run-class` into the name of a tool, followed by that tool's arguments.
 fn tool_line(arguments: &[OsString]) -> Result<Vec<OsString>, String> {
     let mut rest = arguments.iter().cloned();
     let mut daemon = None;

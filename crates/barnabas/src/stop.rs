@@ -48,7 +48,7 @@ fn is_selected(pid: i32, line: &[String], arguments: &Arguments) -> bool {
         return true;
     }
     let file = line.iter().skip(1).find(|word| word.ends_with(".properties"));
-    // A relative path starts at the node's directory, not at the one of this process.
+    // Resolve a relative path against the node's working directory, not against the working directory of this process.
     let folder = format!("/proc/{pid}/cwd");
     let bytes = file.and_then(|file| std::fs::read(Path::new(&folder).join(file)).ok()).unwrap_or_default();
     let entries = text::properties::parse(&bytes).unwrap_or_default();
@@ -109,7 +109,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("node.properties");
         std::fs::write(&file, "node.id=7\nprocess.roles=broker\n").unwrap();
-        // Any process whose current directory is this folder can stand for a node. `cat` ends with its input.
+        // Any process with this working directory can stand in for a node. `cat` exits as soon as its stdin is closed.
         let mut node = Command::new("cat").current_dir(folder.path()).stdin(Stdio::piped()).spawn().unwrap();
         let pid = node.id() as i32;
         for (path, options, expected) in [

@@ -1,4 +1,4 @@
-//! Old instructions start ZooKeeper first. These commands exist so that such instructions still work.
+//! Older Kafka tutorials begin by starting ZooKeeper. These commands exist so that such tutorials still work.
 
 use std::process::ExitCode;
 

@@ -1,5 +1,5 @@
-//! The consumer and the tools with `group.protocol=consumer`, against three running nodes. `CONTROL_SERVER` names
-//! another cluster instead, such as an empty Apache Kafka with the settings of `SETTINGS`.
+//! Tests the consumer and the tools with `group.protocol=consumer` against three running nodes. Set `CONTROL_SERVER` to
+//! test against another cluster instead, such as an empty Apache Kafka cluster configured with `SETTINGS`.
 
 mod nodes;
 
@@ -43,7 +43,7 @@ async fn the_consumer_protocol_works() {
 }
 
 async fn moved_partitions_deliver_no_record_twice(case: Case) {
-    // Only a revocation and `close` commit here.
+    // The auto-commit interval is so long that offsets are committed only on revocation and on `close`.
     let config = ConsumerConfig {
         auto_commit: true,
         auto_commit_interval: 10 * PATIENCE,
@@ -178,7 +178,8 @@ fn the_tools_read(case: &Case) {
     }
 }
 
-/// Polls until the members have equal shares and `count` records have arrived. Returns the offsets of the records.
+/// Polls until the partitions are divided evenly among the members and `count` records have arrived. Returns the
+/// offsets of the records.
 async fn read(members: &mut [&mut Consumer], count: usize) -> Vec<i64> {
     let (start, mut offsets) = (Instant::now(), Vec::new());
     loop {
@@ -204,7 +205,7 @@ fn has_lost(member: &mut Consumer) -> bool {
     member.take_rebalances().iter().any(|event| matches!(event, Rebalance::Lost(_)))
 }
 
-/// A topic and a group with the same name. Each partition starts with one record.
+/// A test case with its own topic and group, both called `name`. Each partition starts with one record.
 struct Case {
     name: &'static str,
     client: ClientConfig,
@@ -259,7 +260,7 @@ impl Case {
         consumer
     }
 
-    /// Removes the only member without its knowledge, as the end of its session would.
+    /// Removes the group's only member without notifying it, as a session timeout would.
     async fn remove_member(&self) {
         let table = self.describe("--members");
         let member_id = table.lines().last().unwrap().split_whitespace().nth(1).unwrap().into();

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use nodes::{Nodes, PROGRAM, run};
 
 const PRODUCERS: usize = 5;
-/// Every producer has one record of this size in flight. Together these records are larger than the node's memory for
-/// requests.
+/// Every producer has one record of this size in flight. Together, these records exceed the node's request memory
+/// limit.
 const RECORD_SIZE: usize = 400_000;
 const RECORDS_EACH: usize = 3;
 

@@ -1,4 +1,4 @@
-//! Quotas in a cluster of real nodes, through the tools.
+//! Tests quotas on a cluster of real nodes, using the command-line tools.
 
 mod nodes;
 

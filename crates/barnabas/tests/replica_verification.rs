@@ -19,7 +19,8 @@ fn segment(nodes: &Nodes, node: u16) -> PathBuf {
     nodes.folder.path().join(format!("node-{node}/t-0/00000000000000000000.log"))
 }
 
-/// The first line of the tool's output that matches. The tool would never end by itself, so it is killed.
+/// Returns the first line of the tool's output that satisfies `wanted`. The tool is then killed, because it never exits
+/// on its own.
 fn verification_line(nodes: &Nodes, wanted: impl Fn(&str) -> bool) -> String {
     let mut command = Command::new(PROGRAM);
     command.args(["kafka-replica-verification", "--broker-list", &nodes.server(), "--topics-include", "t"]);

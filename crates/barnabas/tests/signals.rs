@@ -23,7 +23,8 @@ fn start(folder: &Path, ignoring: Option<&str>) -> Child {
         (format!("trap '' {}; exec \"$0\" \"$@\"", ignoring.unwrap_or("USR2")), folder.join("s"));
     let text = format!("{SETTINGS}log.dirs={}\n", folder.join("data").display());
     std::fs::write(&settings, text).unwrap();
-    // These tests may run under `nohup` themselves, whose ignored signal the node would inherit.
+    // Reset the signal handlers to their defaults. If the tests themselves run under `nohup`, the node would otherwise
+    // inherit an ignored SIGHUP.
     let mut command = Command::new("env");
     command.args(["--default-signal", "sh", "-c", &script, PROGRAM, "server"]).arg(settings);
     let mut node = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().unwrap();
@@ -36,7 +37,7 @@ fn send(node: &Child, signal: Signal) {
     kill_process(Pid::from_child(node), signal).unwrap();
 }
 
-/// The signal mask with this name in the status of the process.
+/// Reads the signal mask called `name` from the node's `/proc/PID/status`.
 fn mask(node: &Child, name: &str) -> u64 {
     let status = std::fs::read_to_string(format!("/proc/{}/status", node.id())).unwrap();
     let line = status.lines().find_map(|line| line.strip_prefix(name)).unwrap();

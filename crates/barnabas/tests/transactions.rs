@@ -1,4 +1,4 @@
-//! The transactional producer, consumers of committed records and the tools against three running nodes, with each
+//! Tests the transactional producer, `read_committed` consumers and the tools against three running nodes, at each
 //! level of `transaction.version`.
 
 mod nodes;
@@ -112,7 +112,7 @@ async fn a_transaction_times_out(case: Case, level: i16) {
     let mut producer = TransactionalProducer::init(case.client(), config).await.unwrap();
     let mut transaction = producer.begin().await.unwrap();
     transaction.send(case.record(0, "late")).await.unwrap();
-    // On a slow machine, the timeout is over before the record is written.
+    // Ignore the result, because on a slow machine the transaction can time out before the record is written.
     drop(transaction.flush().await);
     let start = Instant::now();
     while !case.tool("transactions describe --transactional-id NAME").contains("CompleteAbort") {
@@ -160,7 +160,7 @@ fn the_performance_test_commits(case: &Case) {
     assert!(case.tool("transactions describe --transactional-id NAME").contains("Commit"));
 }
 
-/// A topic, a group and a transactional id with the same name.
+/// A test case that uses `name` for its topic, its group and its transactional id.
 struct Case {
     server: String,
     name: String,
@@ -231,7 +231,7 @@ impl Case {
     }
 }
 
-/// Checks that these values come next in each partition.
+/// Asserts that the next records that the consumer reads from each partition have these values.
 async fn expect(consumer: &mut Consumer, values: &[&str]) {
     let mut read = vec![Vec::new(); PARTITIONS as usize];
     while read.iter().any(|of_partition| of_partition.len() < values.len()) {

@@ -13,7 +13,7 @@ use crate::partition::AckNeed;
 use crate::partitions::Slot;
 use crate::shard::{Shard, Turn};
 
-/// The result of an append. A batch that was appended before gets the offsets that it has in the log.
+/// The result of an append. For a duplicate batch, it contains the offsets of the original batch in the log.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Appended {
     pub base_offset: Offset,
@@ -24,7 +24,7 @@ pub(crate) struct Appended {
     pub log_start_offset: Offset,
     /// The condition that must still be met before the records are acknowledged; `None` if there is none.
     pub need: Option<AckNeed>,
-    /// True if the append has closed a segment, which must now be flushed.
+    /// True if the append rolled the log to a new segment. The previous segment must now be flushed.
     pub rolled: bool,
 }
 
@@ -72,10 +72,10 @@ impl Shard {
         self.append(turn, slot, records, -1, AppendOrigin::Coordinator).map_err(|refused| refused.error)
     }
 
-    /// Appends a marker, which ends a producer's transaction. Either a transaction coordinator has requested the
-    /// marker, or the cluster has no transaction coordinator and this shard ends the transaction itself. In a partition
-    /// of `__consumer_offsets`, the group coordinator is notified when the marker is committed, because the transaction
-    /// may contain committed offsets.
+    /// Appends a marker that ends a producer's transaction. Either a transaction coordinator requested the marker, or
+    /// this shard is ending the transaction itself because the cluster has no transaction coordinator. In
+    /// `__consumer_offsets`, the transaction may contain offset commits, so the group coordinator is notified once the
+    /// marker is committed.
     pub(crate) fn append_marker(
         &mut self,
         turn: &mut Turn,
@@ -107,7 +107,8 @@ impl Shard {
         };
         partition.check_leader(-1)?;
         if partition.awaits_recovery_points.is_some() {
-            // Of the errors that mean "not yet", all clients retry this one.
+            // The log cannot accept records until its recovery point is checkpointed. Use NOT_LEADER_OR_FOLLOWER for
+            // this temporary condition, because every client retries it.
             return Err(ErrorCode::NotLeaderOrFollower.into());
         }
         if acks == -1 && !partition.replica.has_enough_in_sync() {
@@ -124,8 +125,8 @@ impl Shard {
         let mut appended = match appended {
             Ok(appended) => appended,
             Err(mut refused) => {
-                // The batch was appended before. The producer may learn that only when the first append is
-                // acknowledged. Until then, NOT_ENOUGH_REPLICAS_AFTER_APPEND makes it retry.
+                // The batch is a duplicate, but the producer must not be told so until the original append can be
+                // acknowledged. Until then, return NOT_ENOUGH_REPLICAS_AFTER_APPEND so that the producer retries.
                 if refused.appended_below.is_some_and(|below| partition.ack_need(acks, below).is_some()) {
                     refused.error = ErrorCode::NotEnoughReplicasAfterAppend;
                 }

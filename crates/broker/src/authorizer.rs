@@ -32,8 +32,8 @@ impl Shard {
         }
     }
 
-    /// As `authorize`, for a topic that the request identifies by its name or, if the name is empty, by its id. An
-    /// unknown id is not refused here, because the handler has its own error for it.
+    /// Like `authorize`, but for a topic. The topic is identified by its name, or by its id if the name is empty. An
+    /// unknown id passes this check, because the handler reports its own error for that case.
     #[inline]
     pub(crate) fn authorize_topic(
         &self,
@@ -54,8 +54,8 @@ impl Shard {
         }
     }
 
-    /// Returns the error for a client that may not be an idempotent producer. To be one, a client needs the operation
-    /// IdempotentWrite on the cluster, or Write on any topic.
+    /// Checks that the client is allowed to be an idempotent producer. This requires either IdempotentWrite on the
+    /// cluster or Write on at least one topic.
     pub(crate) fn authorize_idempotent_write(&self, call: &Call) -> Result<(), ErrorCode> {
         self.authorize(call, Operation::IdempotentWrite, Resource::Cluster).or_else(|error| {
             if authorize_any_topic(self.principal(call), Operation::Write) { Ok(()) } else { Err(error) }

@@ -63,7 +63,8 @@ impl<'a> Topic<'a> {
     }
 }
 
-/// The error for a topic name that does not exist. A name that no topic may have gets another error.
+/// Returns the error for a topic that does not exist: INVALID_TOPIC_EXCEPTION if the name is not a valid topic name,
+/// and UNKNOWN_TOPIC_OR_PARTITION otherwise.
 pub(crate) fn unknown_name(name: &str) -> ErrorCode {
     if validate_name(name).is_ok() {
         ErrorCode::UnknownTopicOrPartition
@@ -72,7 +73,7 @@ pub(crate) fn unknown_name(name: &str) -> ErrorCode {
     }
 }
 
-/// The newest metadata image and the dynamic configuration that follows from it.
+/// The latest metadata image and the dynamic configs derived from it.
 pub(crate) struct Cluster {
     node: Arc<NodeConfig>,
     pub image: Arc<MetadataImage>,
@@ -81,7 +82,7 @@ pub(crate) struct Cluster {
     pub kraft_version: i16,
     /// The offset of the last image in which topics, their replicas or the racks of brokers changed.
     pub topics_changed_offset: i64,
-    /// The offset of the last image in which a topic was new.
+    /// The offset of the most recent metadata image that added a topic.
     pub topic_created_offset: i64,
     offset: i64,
 }
@@ -103,9 +104,9 @@ impl Cluster {
     pub fn replace(&mut self, image: Arc<MetadataImage>, offset: i64) -> Arc<MetadataImage> {
         self.offset = offset;
         let address = |image| unresolved_layers(image, &self.node).map(|layer| layer.map(Arc::as_ptr));
-        // Setting a config to the same text again may still change its value, because the text may refer to a file
-        // whose content has changed. So the texts are not compared, but their addresses in memory, which change
-        // whenever a config is set.
+        // Compare the configs by pointer, not by content; the pointer changes whenever a config is set. Even setting
+        // the same text again can change the resolved value, because the text may refer to a file whose content has
+        // changed.
         if address(&image) != address(&self.image) {
             self.dynamic = DynamicConfigs::new(&image, &self.node);
         }
@@ -221,7 +222,7 @@ impl Cluster {
         self.leader_of(&topic?.partition(partition))
     }
 
-    /// The brokers that may be in in-sync sets, with the epochs of their registrations.
+    /// Returns the brokers that are eligible to be in an ISR, with their broker epochs.
     pub fn active_brokers(&self) -> ActiveBrokers {
         let active = self.image.cluster.brokers.values().filter(|broker| broker.is_active());
         active.map(|broker| (NodeId(broker.id), broker.epoch)).collect()
@@ -296,13 +297,14 @@ impl Cluster {
         })
     }
 
-    /// The value that is set for this broker or, failing that, for all brokers.
+    /// The dynamic value of a broker config: the one set for this broker, or else the cluster-wide default.
     fn dynamic_value(&self, name: &str) -> Option<&String> {
         let layers = self.layers();
         layers.broker.get(name).or_else(|| layers.cluster.get(name))
     }
 
-    /// Finalized levels by feature name. `None` if the feature is not finalized.
+    /// Returns a function that maps a feature name to its finalized level, or to `None` if the feature is not
+    /// finalized.
     pub fn finalized_features(&self) -> impl Fn(&str) -> Option<i16> + '_ {
         |name| match name {
             KRAFT_VERSION => Some(self.kraft_version).filter(|level| *level > 0),

@@ -1,4 +1,4 @@
-//! The log directories of a node, which all its shards use, and the logs that were found in them at the start.
+//! A node's log directories, which all its shards share, and the logs found in them at startup.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -21,13 +21,13 @@ pub struct StartedDirectory {
     pub previous_broker_epoch: i64,
 }
 
-/// All log directories that were available at the start, in the order of `NodeConfig::log_directories`.
-/// Shared by the actors and never changed.
+/// All log directories that were available at startup, in the order of `NodeConfig::log_directories`. Shared by the
+/// actors and never changed.
 #[derive(Debug, Default)]
 pub struct Directories(pub Vec<StartedDirectory>);
 
-/// A log directory that is unavailable at the start. Its replicas are offline; the other directories are
-/// used.
+/// A log directory that is unavailable at startup. Its replicas are offline, and the node runs with the remaining
+/// directories.
 #[derive(Debug)]
 pub struct LostDirectory {
     pub path: PathBuf,
@@ -41,18 +41,18 @@ pub struct Start {
     found: Vec<PartitionDirectory>,
 }
 
-/// A log that was found at the start, for the shard that owns the partition.
+/// A log found on disk at startup. It is handed to the shard that owns its partition.
 #[derive(Clone, Debug)]
 pub struct FoundLog {
-    /// The topic id is zero if a crash lost the file that contains it. That can only happen before the first
-    /// flush of a record.
+    /// The topic id is zero if the file that stores it was lost in a crash. This can only happen if no record of the
+    /// log had been flushed yet.
     pub id: TopicIdPartition,
     pub directory: DirectoryIndex,
     pub found: PartitionDirectory,
 }
 
-/// Opens and locks the log directories. A directory that another process uses is an error. A directory with
-/// any other problem is returned as lost.
+/// Opens and locks the log directories. Fails if another process is using one of them. A directory with any other
+/// problem is returned as a `LostDirectory`.
 pub fn open_directories(
     file_system: &Arc<dyn FileSystem>,
     paths: &[PathBuf],
@@ -82,8 +82,8 @@ pub fn start_directories(directories: Vec<LogDirectory>) -> (Vec<Start>, Vec<Los
 }
 
 impl Start {
-    /// Reads the checkpoint files and finds the logs. Removes the clean-shutdown file, so that a crash from now on is
-    /// noticed, and the directories of deleted partitions.
+    /// Reads the checkpoint files and finds the logs. Also removes the directories of deleted partitions, and removes
+    /// the clean-shutdown file so that a later crash can be detected.
     fn of(directory: LogDirectory) -> storage::Result<Start> {
         let points = directory.read_checkpoints()?;
         let stop = directory.take_clean_shutdown()?;
@@ -104,24 +104,25 @@ impl Start {
 }
 
 fn is_wanted(directory: &LogDirectory, found: &PartitionDirectory) -> storage::Result<bool> {
-    // A future log is the copy of a replica that moves to another log directory. Without a topic id it is useless: the
-    // node crashed before it wrote the topic id.
+    // A future log is the copy made while a replica moves to another log directory. If it has no topic id, the node
+    // crashed before writing the id, and the copy is useless.
     let is_nothing = found.kind == DirectoryKind::Future && found.topic_id.is_none();
     if found.kind == DirectoryKind::Delete || is_nothing {
         directory.remove_directory(&found.path)?;
     }
     Ok(match found.kind {
-        // A log without a topic id and without records is not opened. The next partition of this name uses its
-        // directory.
+        // Do not open a log that has neither a topic id nor records. Its directory is reused when a partition with the
+        // same name is created.
         DirectoryKind::Current => found.topic_id.is_some() || directory.has_records(&found.path)?,
-        // The move continues after the start.
+        // Keep a usable future log, so that the interrupted move can resume after startup.
         DirectoryKind::Future => !is_nothing,
         DirectoryKind::Delete | DirectoryKind::Stray => false,
     })
 }
 
 impl Directories {
-    /// Starts these directories, and fails if one of them is unavailable. Returns them and the logs of each shard.
+    /// Reads the checkpoint files and finds the logs in each directory. Fails if any directory is unavailable. Returns
+    /// the directories, and their logs grouped by owning shard.
     pub fn start(
         directories: Vec<LogDirectory>,
         shards: u16,
@@ -130,7 +131,8 @@ impl Directories {
         Ok(Directories::of(starts, shards))
     }
 
-    /// Combines started directories. Returns them and the logs of each shard.
+    /// Combines the results of scanning each log directory. Returns the directories, and their logs grouped by owning
+    /// shard.
     pub fn of(starts: Vec<Start>, shards: u16) -> (Directories, Vec<Vec<FoundLog>>) {
         let mut by_shard: Vec<Vec<FoundLog>> = (0..shards.max(1)).map(|_| Vec::new()).collect();
         let mut all = Vec::with_capacity(starts.len());
@@ -148,8 +150,8 @@ impl Directories {
         (Directories(all), by_shard)
     }
 
-    /// The broker epoch of the last shutdown, if all directories agree. If they do not, or if a directory is in `lost`,
-    /// the result is -1, because the shutdown is not known to have been clean (KIP-966).
+    /// Returns the broker epoch recorded at the last shutdown. Returns -1 if the directories disagree or any directory
+    /// is in `lost`, because the shutdown is then not known to have been clean (KIP-966).
     pub fn previous_broker_epoch(&self, lost: &[PathBuf]) -> i64 {
         let mut epochs = self.0.iter().map(|started| started.previous_broker_epoch);
         let first = epochs.next().filter(|_| lost.is_empty()).unwrap_or(-1);
@@ -177,7 +179,7 @@ impl Directories {
     }
 }
 
-/// The log directories and the logs of one shard that were found in them.
+/// The node's log directories, together with the logs found in them that belong to one shard.
 #[derive(Debug, Default)]
 pub struct ShardLogs {
     pub directories: Arc<Directories>,

@@ -80,7 +80,7 @@ const SERVED: ServedApis = ServedApis::new(
     ],
 );
 
-/// The APIs of a broker's listeners with their versions, in the order of the keys.
+/// The APIs that a broker's listeners serve, with their versions, ordered by API key.
 pub fn served() -> impl Iterator<Item = (ApiKey, Versions)> {
     SERVED.versions()
 }

@@ -13,7 +13,7 @@ use actor::fetch_part::{PartitionFetch, TopicKey};
 use platform::Time;
 use protocol::ErrorCode;
 
-/// A session that was idle for longer than this may be replaced by any new one.
+/// A session that has been idle for longer than this may be evicted to make room for any new session.
 const EVICTION_MS: u64 = 120_000;
 
 /// The fields of a partition's fetch result that decide whether the response must contain the partition.
@@ -88,8 +88,8 @@ impl Session {
     }
 }
 
-/// Copies the topic name. It is a slice of the request's frame, which must not be kept as long as the
-/// session.
+/// Copies the topic name out of the request frame. Otherwise the name, which is a slice of the frame, would keep the
+/// whole frame in memory for as long as the session lives.
 fn detached(item: PartitionFetch) -> PartitionFetch {
     let topic = TopicKey { id: item.topic.id, name: item.topic.name.detached() };
     PartitionFetch { topic, ..item }
@@ -99,7 +99,7 @@ fn detached(item: PartitionFetch) -> PartitionFetch {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FetchKind {
     Sessionless,
-    /// The response contains all partitions. A session is created for them if there is room.
+    /// The response contains all requested partitions. A new session is created for them if the session cache has room.
     Full {
         privileged: bool,
         uses_topic_ids: bool,
@@ -152,7 +152,7 @@ impl FetchSessions {
         self.partitions
     }
 
-    /// Updates the session. Returns the partitions to read, in this order.
+    /// Updates the session and returns its partitions in the order in which they should be read.
     pub fn begin(
         &mut self,
         now: Time,
@@ -188,8 +188,8 @@ impl FetchSessions {
         Ok((FetchKind::Incremental { session: id }, items))
     }
 
-    /// Whether an incremental response must contain this partition. Remembers the reported offsets. `item`
-    /// must come from `begin`.
+    /// Whether an incremental response must include this partition. Also stores its high watermark and log start
+    /// offset, to compare with at the next fetch. `item` must be one of those returned by `begin`.
     pub fn must_answer(&mut self, session: i32, item: &PartitionFetch, answered: Answered) -> bool {
         let Some(session) = self.sessions.get_mut(&session) else { return true };
         let Some(cached) = session.cached(&item.topic, item.partition) else { return true };
@@ -198,8 +198,8 @@ impl FetchSessions {
             || answered.error != ErrorCode::None
             || cached.high_watermark != answered.high_watermark
             || cached.log_start_offset != answered.log_start_offset;
-        // After an error, the high watermark counts as -1. No offset is -1, so the next response contains the
-        // partition.
+        // After an error, cache -1 as the high watermark. It differs from every real offset, which forces the partition
+        // to be included in the next response.
         let failed = answered.error != ErrorCode::None;
         cached.high_watermark = if failed { -1 } else { answered.high_watermark };
         cached.log_start_offset = answered.log_start_offset;
@@ -209,7 +209,8 @@ impl FetchSessions {
         changed
     }
 
-    /// Creates a session with the partitions of a full fetch. Returns 0 if there is no room.
+    /// Creates a session with the partitions of a full fetch. Returns the session id, or 0 if the session cache has no
+    /// room.
     pub fn create(
         &mut self,
         now: Time,
@@ -276,9 +277,9 @@ impl FetchSessions {
         true
     }
 
-    /// The smallest session that a new one of `size` partitions may replace although it is in use. A
-    /// follower's session may replace any session of a consumer. Apart from that, a session may replace one
-    /// of its own kind that is older than `EVICTION_MS` and not larger.
+    /// Finds the smallest active session that may be evicted for a new session with `size` partitions. A new follower
+    /// session may evict any consumer session. In all other cases, the evicted session must be of the same kind as the
+    /// new one, older than `EVICTION_MS`, and no larger than `size`.
     fn evictable_session(&self, now_ms: u64, privileged: bool, size: usize) -> Option<i32> {
         let evictable = |session: &Session| {
             now_ms.saturating_sub(session.created_ms) > EVICTION_MS || privileged && !session.privileged

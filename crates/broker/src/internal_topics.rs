@@ -38,7 +38,7 @@ impl InternalTopic {
         }
     }
 
-    /// The topic as this broker asks the controller to create it.
+    /// Returns the CreateTopics entry that this broker sends to the controller to create the topic.
     pub fn creatable(self, settings: &Settings) -> CreatableTopic {
         let (num_partitions, replication_factor, configs) = match self {
             InternalTopic::ConsumerOffsets => (
@@ -83,8 +83,9 @@ fn config(name: &'static str, value: impl Into<Str>) -> CreatableTopicConfig {
     CreatableTopicConfig { name: Str::from_static(name), value: Some(value.into()) }
 }
 
-/// The absolute value of Java's `String.hashCode`, modulo the number of partitions, as in Kafka. The hash is over
-/// UTF-16 units. The smallest integer has no absolute value and counts as 0.
+/// Maps a key to a partition as Kafka does: the absolute value of Java's `String.hashCode`, modulo the partition count.
+/// The hash is computed over UTF-16 code units. A hash of `i32::MIN` is treated as 0, because its absolute value
+/// overflows.
 fn partition_of_key(key: &str, partitions: i32) -> i32 {
     coordinator::group::string_hash(key).checked_abs().unwrap_or(0) % partitions
 }
@@ -95,7 +96,7 @@ mod tests {
 
     #[test]
     fn keys_have_the_same_partitions_as_in_kafka() {
-        // String.hashCode: "" 0, "a" 97, "polygenelubricants" the smallest integer, "消" 0x6d88.
+        // Java's `String.hashCode` is 0 for "", 97 for "a", `i32::MIN` for "polygenelubricants", and 0x6d88 for "消".
         for (key, partition) in
             [("", 0), ("a", 47), ("polygenelubricants", 0), ("消", 0x6d88 % 50), ("test", 3556498 % 50)]
         {

@@ -22,7 +22,8 @@ pub mod shard;
 mod transactions;
 mod watch;
 
-// The unit tests use the node of the integration tests, which refers to this crate as `broker`.
+// The unit tests reuse the test node from the integration tests. That code refers to this crate as `broker`, so it
+// needs this alias.
 #[cfg(test)]
 extern crate self as broker;
 

@@ -1,5 +1,5 @@
-//! The log of a replica for the broker: converts between the types of the storage and those of the protocol,
-//! and storage errors to Kafka's.
+//! The broker's wrapper around a replica's log. It converts between storage types and protocol types, and maps storage
+//! errors to Kafka error codes.
 
 use bytes::Bytes;
 use platform::{Planted, Time, is_planted};
@@ -11,14 +11,14 @@ use types::{LeaderEpoch, Offset};
 
 use crate::append::Appended;
 
-/// The source of an append.
+/// Where the records being appended come from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AppendOrigin {
     /// Records of a producer. All validation rules apply.
     Client { api_version: i16 },
     /// Records built by a coordinator of this node.
     Coordinator,
-    /// The end of a producer's transaction, without records.
+    /// A marker that ends a producer's transaction. No records are passed with this kind of append.
     Marker(Marker),
 }
 
@@ -27,11 +27,11 @@ pub(crate) enum AppendOrigin {
 pub(crate) struct AppendRefused {
     pub error: ErrorCode,
     pub message: Option<String>,
-    /// The invalid records: the index in the batch and the message of each.
+    /// For each invalid record: its index in the batch and an error message.
     pub records: Vec<(i32, String)>,
     /// True if the log directory has failed.
     pub directory_failed: bool,
-    /// Set if the batch was appended before. Its records in the log are below this offset.
+    /// Set if the batch is a duplicate. The records of the original batch are below this offset in the log.
     pub appended_below: Option<Offset>,
 }
 
@@ -63,7 +63,7 @@ impl From<storage::Appended> for Appended {
 /// A record found by timestamp: timestamp, offset and leader epoch.
 pub(crate) type Found = Option<(i64, Offset, i32)>;
 
-/// The log of a replica. `stored` is the log itself, from crate `storage`.
+/// A replica's log. Wraps the `Log` of crate `storage`.
 #[derive(Debug)]
 pub(crate) struct ReplicaLog {
     pub stored: Log,
@@ -176,7 +176,7 @@ impl ReplicaLog {
         Ok((read.slice.map_or(Records::Empty, Records::from), size))
     }
 
-    /// Lowers the limit of a read, so that the read ends with a whole batch.
+    /// Returns the byte `limit`, reduced if necessary so that a read from `offset` ends at a batch boundary.
     #[cold]
     pub fn limit_at_batch_end(&mut self, offset: Offset, limit: u64, upper_bound: Offset) -> u64 {
         let cut =
@@ -217,7 +217,8 @@ impl ReplicaLog {
         self.stored.epochs().epoch_of(offset).map_or(-1, |epoch| epoch.0)
     }
 
-    /// The aborted transactions in the `size` bytes that `read` has returned for `from` and `upper_bound`.
+    /// Returns the aborted transactions in the data from an earlier `read`. `from` and `upper_bound` are the arguments
+    /// of that read, and `size` is the number of bytes it returned.
     pub fn aborted_transactions(
         &mut self,
         from: Offset,

@@ -1,9 +1,8 @@
-//! Counts the files that the logs of a shard keep open, and chooses the partition that closes some when there
-//! are too many.
+//! Tracks how many log files a shard has open. When there are too many, it chooses which partition has to close files.
 //!
-//! Partitions with open files are queued. To make room, the first partition in the queue closes those of its files that
-//! were not used since it was last at the front, and moves to the end. So files in use stay open, and the use of a file
-//! costs no more than setting a mark on it.
+//! Eviction uses the second-chance algorithm. Partitions with open files form a queue. To make room, the partition at
+//! the front closes any files that it has not used since it was last at the front, and then moves to the back. Busy
+//! files therefore stay open, and using a file only costs setting a flag.
 
 use std::collections::VecDeque;
 
@@ -13,16 +12,16 @@ use crate::partitions::Slot;
 pub(crate) struct OpenFiles {
     /// The number of files that the shard may have open.
     max: usize,
-    /// Partitions close files when more than this number are open. This is usually `max`. It is more if all open files
-    /// were in use when the shard last tried to close some.
+    /// The number of open files above which partitions start closing files. It normally equals `max`, but is higher if
+    /// the last attempt to close files found all of them in use.
     bound: usize,
     total: usize,
-    /// The open files of each partition, indexed by slot.
+    /// The number of open files per partition, indexed by slot.
     counts: Vec<Count>,
     queue: VecDeque<Slot>,
-    /// Files opened since the end of the last turn.
+    /// The number of files opened since the end of the last turn.
     opened: usize,
-    /// Files closed to make room for others.
+    /// The number of files that were closed so that others could be opened.
     pub closed_for_others: u64,
 }
 
@@ -73,8 +72,8 @@ impl OpenFiles {
         self.total > self.bound
     }
 
-    /// Called when no file could be closed. Raises the bound, so that the shard does not try again for each file that
-    /// it opens in this turn.
+    /// Called when no file could be closed. Raises the threshold for closing files, so that the shard does not retry
+    /// for every file that it opens in this turn.
     pub fn raise_bound(&mut self) {
         self.bound = self.bound.max(self.total.saturating_add(self.max / 16));
     }
@@ -99,7 +98,7 @@ impl OpenFiles {
         }
     }
 
-    /// Takes the next partition from the queue. `set` queues it again.
+    /// Pops the next partition whose files are candidates for closing. `set` puts it back in the queue.
     pub fn next(&mut self) -> Option<Slot> {
         let slot = self.queue.pop_front()?;
         if let Some(count) = self.counts.get_mut(slot.index()) {

@@ -18,7 +18,7 @@ use crate::replica_sessions::SessionKey;
 use crate::shard::{FutureLog, is_listed};
 use crate::watch::Watcher;
 
-/// The condition for an acknowledgement.
+/// The condition that must be met before appended records can be acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AckNeed {
     /// Every in-sync replica has the records (acks=all).
@@ -35,8 +35,8 @@ pub(crate) struct Waiter {
     pub place: PartitionPlace,
 }
 
-/// When one of these fields changes, the waiting fetches of followers are woken. The high watermark is not among them,
-/// because a new high watermark does not wake these fetches.
+/// The partition state whose changes wake waiting follower fetches. The high watermark is left out, because a new high
+/// watermark alone does not wake them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ReplicaFetchState {
     pub log_start_offset: Offset,
@@ -70,10 +70,10 @@ pub(crate) struct Partition {
     /// The offset from which a follower fetches while its log is empty. It may lie inside the leader's first
     /// batch.
     pub fetch_from: Offset,
-    /// The future log, if the replica moves to another log directory.
+    /// While the replica is moving to another log directory: the copy being built there.
     pub future: Option<Box<FutureLog>>,
-    /// Set while the checkpoint file may have a recovery point above that of this log. Nothing is appended until the
-    /// shard's recovery points with this `CheckpointPart::sequence` are written.
+    /// Set while the checkpoint file may contain a recovery point that is higher than this log's actual recovery point.
+    /// Appends are blocked until the shard's checkpoint with this `CheckpointPart::sequence` has been written.
     pub awaits_recovery_points: Option<u64>,
     pub config: Arc<TopicConfig>,
     /// True if the partition has changed in this turn. At the end of the turn, the requests that wait for it are
@@ -93,12 +93,12 @@ pub(crate) struct Partition {
     pub offline: bool,
     /// Monotonic time in microseconds of the oldest unflushed append, for `flush.ms`.
     pub unflushed_since_us: Option<u64>,
-    /// The traffic of clients, for metrics.
+    /// Client traffic counters, for metrics.
     pub counts: TopicCounts,
     /// Bytes appended since the last flush was planned.
     pub unflushed_bytes: u64,
-    /// Whether the topic's lists of throttled replicas contain this replica as a leader or as a follower.
-    /// Replication quotas then apply while the follower is out of sync.
+    /// Whether this replica appears in the topic's list of throttled leader replicas and throttled follower replicas,
+    /// respectively. If it does, the replication quota applies while the follower is out of sync.
     pub throttled_as_leader: bool,
     pub throttled_as_follower: bool,
     committed_waiters: VecDeque<Waiter>,
@@ -108,10 +108,10 @@ pub(crate) struct Partition {
 impl Partition {
     pub fn new(options: PartitionOptions) -> Partition {
         let PartitionOptions { id, topic, directory, mut log, config, mut replica } = options;
-        // The checkpointed high watermark may be outside the recovered log.
+        // The checkpointed high watermark may lie outside the recovered log, so clamp it to the log's range.
         replica.on_log_replaced(log.log_start_offset(), log.log_end_offset());
-        // The log learns the high watermark, so that transactions that ended below it count as ended. Without new
-        // records, the high watermark may never move, and the log would not learn it later.
+        // Pass the initial high watermark to the log, so that it treats transactions that ended below it as complete.
+        // This cannot be left to the next update, because the high watermark may never move if no new records arrive.
         log.on_high_watermark(replica.high_watermark());
         let mut partition = Partition {
             id,
@@ -175,7 +175,8 @@ impl Partition {
         self.config.flush_messages <= 1
     }
 
-    /// Applies the controller's state of the partition.
+    /// Applies the partition state from the metadata, such as the leader and its epoch. Returns how this replica's
+    /// leadership changed.
     pub fn assign(&mut self, now: Time, state: &PartitionState) -> LeadershipChange {
         let nodes = |ids: &[i32]| ids.iter().map(|&id| NodeId(id)).collect::<Vec<_>>();
         let given = Assignment {
@@ -194,15 +195,15 @@ impl Partition {
         assigned
     }
 
-    /// Fails if this replica is not the leader, or if `current_leader_epoch`, which the client has sent, is not the
-    /// current one. -1 stands for any epoch.
+    /// Fails if this replica is not the leader, or if the `current_leader_epoch` sent by the client does not match the
+    /// partition's leader epoch. A value of -1 matches any epoch.
     pub fn check_leader(&self, current_leader_epoch: i32) -> Result<(), ErrorCode> {
         self.check_epoch(current_leader_epoch)?;
         let leads = self.replica.is_leader() || is_planted(Planted::StaleLeaderAccepts);
         if leads { Ok(()) } else { Err(ErrorCode::NotLeaderOrFollower) }
     }
 
-    /// As `check_leader`, but a follower passes too if the partition has a leader.
+    /// Like `check_leader`, but also succeeds on a follower, provided that the partition has a leader.
     pub fn check_epoch(&self, current_leader_epoch: i32) -> Result<(), ErrorCode> {
         if self.offline {
             return Err(ErrorCode::KafkaStorageError);
@@ -218,20 +219,21 @@ impl Partition {
         }
     }
 
-    /// Takes note that a follower has all records before its fetch offset. Returns true if it should join the
-    /// in-sync set, which the controller must decide.
+    /// Records that a follower has replicated everything before its fetch offset. Returns true if the controller should
+    /// be asked to add the follower to the ISR.
     pub fn on_follower_fetch(&mut self, now: Time, fetch: &FollowerFetch) -> Result<bool, ErrorCode> {
         let end = self.log.log_end_offset();
         match self.replica.on_follower_fetch(fetch, end, now.monotonic_us) {
             Ok(_) => Ok(self.replica.propose_expansion(fetch.node)),
-            // The follower may know from newer metadata than this node's that it is a replica. It retries.
+            // The fetcher may have been made a replica by metadata that this node has not seen yet.
+            // UNKNOWN_LEADER_EPOCH makes it retry.
             Err(FollowerRefused::NotAReplica) => Err(ErrorCode::UnknownLeaderEpoch),
             Err(FollowerRefused::StaleBrokerEpoch) => Err(ErrorCode::NotLeaderOrFollower),
         }
     }
 
-    /// Proposes to add a follower to the in-sync set, if one outside the set is known to have caught up.
-    /// Returns true if the controller must be asked.
+    /// Proposes an ISR expansion if any follower outside the ISR is known to have caught up. Returns true if the
+    /// proposal must be sent to the controller.
     pub fn propose_any_expansion(&mut self) -> bool {
         let nodes: Vec<NodeId> = self.replica.followers().iter().map(|follower| follower.node).collect();
         nodes.into_iter().any(|node| self.replica.propose_expansion(node))
@@ -244,8 +246,8 @@ impl Partition {
         if moved {
             self.log.on_high_watermark(committed);
         }
-        // Records are deleted only up to this replica's high watermark. The leader's log does not start above it: the
-        // leader would have answered OFFSET_OUT_OF_RANGE instead.
+        // Never delete beyond this replica's high watermark. The leader's log start offset is not higher than that,
+        // because the leader would then have answered the fetch with OFFSET_OUT_OF_RANGE.
         let started = self.log.stored.delete_records(log_start_offset.min(committed), committed);
         moved || started.unwrap_or(false)
     }
@@ -265,8 +267,9 @@ impl Partition {
         self.log.stored.latest_epoch().unwrap_or(LeaderEpoch::NONE)
     }
 
-    /// True if this follower may not fetch now: either its log waits for a checkpoint, so that no records may be
-    /// appended, or it has unflushed records, which a fetch would report to the leader as flushed.
+    /// True if this follower must not fetch yet. There are two possible reasons. The log may be waiting for a
+    /// checkpoint, during which it cannot accept records. Or the log may have unflushed records, which the leader would
+    /// take as flushed if the follower fetched past them.
     pub fn must_wait_to_fetch(&self) -> bool {
         let waits = self.flushes_before_ack() && !is_planted(Planted::FollowerAheadOfDisk);
         let unflushed = waits && self.log.flushed_offset() < self.log.log_end_offset();
@@ -310,7 +313,7 @@ impl Partition {
         }
     }
 
-    /// The next produce request that no longer has to wait, and its result.
+    /// Dequeues the next produce request that no longer has to wait, and returns it with its error code.
     pub fn next_completed_waiter(&mut self) -> Option<(Waiter, ErrorCode)> {
         let error = match (self.offline, self.replica.is_leader()) {
             (true, _) => ErrorCode::KafkaStorageError,
@@ -320,7 +323,8 @@ impl Partition {
         let (high_watermark, flushed) = (self.replica.high_watermark(), self.log.flushed_offset());
         let queues = [(&mut self.committed_waiters, high_watermark), (&mut self.flushed_waiters, flushed)];
         for (at, (queue, reached)) in queues.into_iter().enumerate() {
-            // The second queue has the requests with acks=1, for which the number of in-sync replicas does not matter.
+            // `at > 0` means `flushed_waiters`. Those requests have acks=1, so the number of in-sync replicas does not
+            // matter.
             let is_enough = at > 0 || self.replica.has_enough_to_acknowledge();
             let done = queue.front().is_some_and(|waiter| waiter.required <= reached || error.is_error());
             if done {
@@ -360,12 +364,12 @@ impl Partition {
         self.logs().map(|(_, log)| log.open_files()).sum()
     }
 
-    /// Closes idle files. Returns true if some must be flushed first.
+    /// Closes idle files. Returns true if some remain open because they must be flushed first.
     pub fn close_idle_files(&mut self) -> bool {
         self.logs().fold(false, |any, (_, log)| log.close_idle_files() | any)
     }
 
-    /// Closes idle files and syncs them first if necessary. Blocks.
+    /// Closes idle files, syncing them first if necessary. This blocks the shard's thread.
     pub fn free_files(&mut self) -> Result<(), (DirectoryIndex, storage::Error)> {
         self.logs().try_for_each(|(directory, log)| log.free_files().map_err(|error| (directory, error)))
     }

@@ -1,5 +1,5 @@
-//! Reads one partition for a fetch: checks which offsets the reader may see, and adds the high watermark and
-//! other state to the records.
+//! Reads one partition for a fetch: checks which offsets the reader may see, and returns the records together with the
+//! high watermark and other partition state.
 
 use actor::event::ShardId;
 use actor::fetch_part::FetchConditions;
@@ -14,8 +14,8 @@ use crate::partition::Partition;
 use crate::partitions::Slot;
 use crate::shard::{Shard, Turn};
 
-/// How many bytes a response may still get. A response without records gets one batch, even if that is larger than the
-/// limits.
+/// The number of bytes that may still be added to a response. If the response has no records yet, one batch is added
+/// even if it exceeds the limits.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ReadBudget {
     bytes_left: u64,
@@ -90,14 +90,14 @@ impl Shard {
                 budget.take(outcome.size);
                 outcome
             }
-            // An OFFSET_OUT_OF_RANGE response contains no offsets: clients request the start or the end of
-            // the log instead.
+            // An OFFSET_OUT_OF_RANGE response does not include the log's offsets, because clients ask for the log start
+            // or end offset in a separate request.
             Err(refusal) => PartitionFetchResult::failed(refusal),
         }
     }
 
-    /// Counts a consumer's fetch of one partition. If another shard owns the partition, that shard counts the fetch for
-    /// the partition, and this one only in the total of all topics.
+    /// Updates the metrics for a consumer's fetch of one partition. If another shard owns the partition, that shard
+    /// updates the per-partition counters, and this shard only updates the total for all topics.
     pub(crate) fn count_read(
         &mut self,
         place: Option<(TopicIdPartition, ShardId)>,
@@ -113,14 +113,15 @@ impl Shard {
         }
     }
 
-    /// Counts a fetch that another shard serves from a partition of this shard.
+    /// Updates the metrics for a partition that this shard has read on behalf of another shard's fetch.
     pub(crate) fn count_read_for_other(&mut self, id: &TopicIdPartition, outcome: &PartitionFetchResult) {
         if let Some(partition) = self.partitions.get_mut(id) {
             partition.counts.add(&read_counts(outcome));
         }
     }
 
-    /// If another replica is nearer to the consumer than this leader, the response that names it (KIP-392).
+    /// Returns a result that redirects the consumer to a preferred read replica, if one is closer to the consumer than
+    /// this leader (KIP-392).
     fn nearest_replica(
         &self,
         now: Time,
@@ -177,8 +178,8 @@ impl Partition {
     ) -> Result<PartitionFetchResult, ErrorCode> {
         let offset = Offset(item.fetch_offset);
         if conditions.is_from_replica() && !self.has_replica(NodeId(conditions.replica_id)) {
-            // A follower that sends a leader epoch may have newer metadata than this node, in which it is a replica.
-            // That is what UNKNOWN_LEADER_EPOCH says.
+            // The fetcher is not a replica as far as this node knows. If it sent a leader epoch, it may have newer
+            // metadata that makes it a replica. UNKNOWN_LEADER_EPOCH tells it that this node is behind.
             let knows_epoch = item.current_leader_epoch >= 0;
             return Err(if knows_epoch {
                 ErrorCode::UnknownLeaderEpoch
@@ -205,10 +206,11 @@ impl Partition {
                 log_start_offset: Offset(item.log_start_offset),
                 broker_epoch: conditions.broker_epoch,
             };
-            // If there are too few file descriptors, this code runs twice, and only the first run sees the change. So
-            // the results of both runs are combined.
+            // This code runs a second time if the read runs out of file descriptors, and only the first run sees the
+            // state change. Use `|=` so that the second run does not overwrite that result.
             effects.joins_in_sync_set |= self.on_follower_fetch(now, &fetch)?;
-            // A DeleteRecords request may wait for the follower's log start offset.
+            // Also report a change if DeleteRecords requests are waiting, because this follower's log start offset may
+            // complete them.
             effects.has_changed |= self.advance_high_watermark(now) || !self.deletions.is_empty();
         }
         let mut outcome = self.empty_outcome();
@@ -229,7 +231,8 @@ impl Partition {
         Ok(outcome)
     }
 
-    /// The replicas that have the record at `offset`: this leader and its in-sync followers.
+    /// The replicas that a consumer could read `offset` from: this leader, and those in-sync followers that have the
+    /// record.
     fn candidates<'a>(
         &self,
         now: Time,
@@ -269,15 +272,16 @@ impl Partition {
         }
     }
 
-    /// If the fetcher's log diverges from this one: the newest epoch here that is not above the fetcher's last one, and
-    /// where it ends in this log. The common part of the logs ends there or earlier (KIP-595).
+    /// Checks whether the fetcher's log has diverged from this log (KIP-595). If so, returns the highest local epoch
+    /// that does not exceed the fetcher's last epoch, together with its end offset in this log. The two logs agree at
+    /// most up to that offset.
     fn divergence(&self, item: &PartitionFetch) -> Result<Option<(LeaderEpoch, Offset)>, ErrorCode> {
         if item.last_fetched_epoch < 0 {
             return Ok(None);
         }
         let (epoch, end) = self.log.end_offset_for_epoch(LeaderEpoch(item.last_fetched_epoch));
-        // The fetcher's epoch is above the last one of this log, or its offset is below the start of this log. After
-        // OFFSET_OUT_OF_RANGE, the fetcher asks for the start and the end of the log.
+        // Return OFFSET_OUT_OF_RANGE if the fetcher's epoch is newer than any in this log, or if its offset is below
+        // the log start offset. The fetcher then asks for the log's start and end offsets.
         if epoch.0 < 0 || end.0 < 0 || item.fetch_offset < self.log.log_start_offset().0 {
             return Err(ErrorCode::OffsetOutOfRange);
         }

@@ -8,7 +8,7 @@ use types::{TopicIdPartition, Uuid};
 use crate::open_files::OpenFiles;
 use crate::partition::Partition;
 
-/// The position of a partition in its shard.
+/// The index of a partition in its shard's partition table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Slot(u32);
 
@@ -26,7 +26,8 @@ pub(crate) struct Partitions {
     /// Partitions that changed in this turn, without duplicates.
     changed: Vec<Slot>,
     pub files: OpenFiles,
-    /// The partition that `at_mut` returned last. It may have opened files since.
+    /// The partition most recently returned by `at_mut`. It may have opened files since then, so its files have to be
+    /// counted again.
     in_use: Option<Slot>,
     /// Log directories in which a file could not be synced before it was closed.
     failed: Vec<(DirectoryIndex, storage::Error)>,
@@ -71,8 +72,8 @@ impl Partitions {
             *place = Some(Box::new(partition));
         }
         self.by_id.insert(id, Slot(index));
-        // The files that the new partition has opened are counted by the next call of `count_files`, because the
-        // partition is then the one in use.
+        // Count the files of the partition that was in use so far, then mark the new partition as in use. The next call
+        // to `count_files` then counts the files that the new partition has opened.
         self.count_files();
         self.in_use = Some(Slot(index));
         Slot(index)
@@ -124,7 +125,8 @@ impl Partitions {
         !self.changed.is_empty()
     }
 
-    /// Counts the files that the partition in use has opened. Closes files if the shard has too many.
+    /// Updates the open file count of the most recently accessed partition (`in_use`), and closes files if the shard
+    /// has too many open.
     fn count_files(&mut self) {
         let Some(slot) = self.in_use.take() else { return };
         let Some(partition) = self.slots.get_mut(slot.index()).and_then(Option::as_deref_mut) else { return };
@@ -137,13 +139,13 @@ impl Partitions {
         }
     }
 
-    /// Closes files until only `left` are open. Keeps more open if they are being read or synced. Unsynced
-    /// files are synced before they are closed, which blocks; `free_files_ahead` keeps the number of such
-    /// files small.
+    /// Closes files until only `left` remain open, skipping files that are being read or synced. A file with unsynced
+    /// data is synced before it is closed, which blocks the thread. `free_files_ahead` keeps the number of such files
+    /// small.
     fn free_files(&mut self, left: usize) {
         let before = self.files.total();
-        // A partition may have to be asked twice: the first time, its recently used files are only marked as
-        // idle.
+        // Go through the queue up to twice, because the first visit to a partition only marks its recently used files
+        // as idle.
         for _ in 0..self.files.queued().saturating_mul(2) {
             if self.files.total() <= left {
                 break;
@@ -161,8 +163,8 @@ impl Partitions {
         }
     }
 
-    /// Closes half of the shard's open files, because the system refuses to open more. Returns false if none could be
-    /// closed.
+    /// Closes half of the shard's open files. Called when the operating system refuses to open more. Returns false if
+    /// none could be closed.
     pub fn close_half(&mut self) -> bool {
         self.count_files();
         let before = self.files.total();
@@ -170,8 +172,8 @@ impl Partitions {
         self.files.total() < before
     }
 
-    /// Closes files of this partition that were not used since the last call. Returns true if the shard has nearly as
-    /// many open files as it may have, and could close more of this partition after a flush.
+    /// Closes the partition's files that have not been used since the last call. Returns true if the shard is near its
+    /// open file limit and flushing this partition would allow more files to be closed.
     pub fn close_idle_files(&mut self, slot: Slot) -> bool {
         let Some(partition) = self.slots.get_mut(slot.index()).and_then(Option::as_deref_mut) else {
             return false;
@@ -181,9 +183,9 @@ impl Partitions {
         left_unsynced && self.files.is_nearly_full()
     }
 
-    /// Called at the end of a turn. If nearly all files that the shard may have open are open, closes about
-    /// as many idle files as this turn has opened, so that the next turn has room for new ones. Returns
-    /// partitions whose idle files must be flushed first.
+    /// Called at the end of a turn. If the shard is near its open file limit, closes about as many idle files as were
+    /// opened during this turn, to leave room for the next turn. Returns the partitions that must be flushed before
+    /// their idle files can be closed.
     pub fn free_files_ahead(&mut self, max: usize) -> Vec<Slot> {
         self.count_files();
         self.files.set_max(max);

@@ -1,5 +1,5 @@
-//! Waiting requests, each with a deadline. The purgatory only finds requests by id and by deadline. Its
-//! owner, a module of the shard, decides when a request is complete.
+//! A collection of waiting requests, each with a deadline. The purgatory only indexes the requests by id and by
+//! deadline. The shard module that owns it decides when a request is complete.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -50,7 +50,7 @@ impl<R> Purgatory<R> {
         Some((deadline, row))
     }
 
-    /// Takes out the request with the earliest deadline, if that has passed.
+    /// Removes and returns the request with the earliest deadline, if that deadline has passed.
     pub fn take_expired(&mut self, now_us: u64) -> Option<(WorkId, R)> {
         let &(deadline, id) = self.deadlines.first()?;
         if deadline > now_us {

@@ -1,7 +1,7 @@
-//! Fetch sessions of followers (KIP-227) on the shards that own the partitions. A follower's session may
-//! contain thousands of partitions on several shards. Each owner remembers what the follower knows of its
-//! partitions and reads only those that may have changed, so idle partitions cost nothing. Sessions of
-//! consumers are small, and one shard holds all of such a session: see `fetch_session`.
+//! The state of follower fetch sessions (KIP-227) on the shards that own the partitions. A follower's session may
+//! contain thousands of partitions across several shards. Each shard remembers what it last reported to the follower,
+//! and reads only the partitions that may have changed since, so idle partitions cost nothing. Consumer sessions are
+//! small and are kept entirely on one shard; see `fetch_session`.
 //!
 //! Invariant: `ready` contains every partition that has something to report. It also contains the partitions of the
 //! last response. If the follower's next fetch does not mention such a partition, its fetch offset is unchanged, and
@@ -21,7 +21,7 @@ use crate::partition_read::ReadBudget;
 use crate::partitions::Slot;
 use crate::shard::{Shard, Turn};
 
-/// A follower's session and the shard that holds its connection.
+/// Identifies a follower's fetch session: the shard that holds the follower's connection, and the session id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SessionKey {
     pub shard: ShardId,
@@ -68,13 +68,14 @@ impl ReplicaSession {
 }
 
 impl Entry {
-    /// Whether the response must contain the partition. Remembers the reported offsets.
+    /// Whether the response must include this partition. Also stores its high watermark and log start offset, to
+    /// compare with at the next fetch.
     fn must_answer(&mut self, outcome: &mut PartitionFetchResult, is_full: bool) -> bool {
         let failed = outcome.error != ErrorCode::None;
         let high_watermark = if failed { -1 } else { outcome.high_watermark };
         let log_start_moved = self.log_start_offset != outcome.log_start_offset;
-        // A DeleteRecords request may wait for the follower to delete these records, too, so the follower gets the
-        // response at once.
+        // Tell the follower about a new log start offset immediately, because a DeleteRecords request may be waiting
+        // for the follower to delete the same records.
         outcome.concerns_follower = log_start_moved && !failed && !is_full;
         let is_answered = is_full
             || failed
@@ -131,7 +132,7 @@ impl Shard {
         outcomes
     }
 
-    /// Reads all partitions in `ready`. Removes those without anything to report.
+    /// Reads all partitions in `ready`, and removes from that queue the partitions that have nothing to report.
     fn read_ready(
         &mut self,
         turn: &mut Turn,
@@ -163,8 +164,8 @@ impl Shard {
         outcomes
     }
 
-    /// From now on, each change of the partition marks it as ready in the session. Returns true if the log has records
-    /// at or after `fetch_offset`.
+    /// Subscribes the session to the partition, so that every change to the partition marks it as ready in the session.
+    /// Returns true if the log has records at or after `fetch_offset`.
     fn subscribe(&mut self, key: SessionKey, id: &TopicIdPartition, fetch_offset: i64) -> bool {
         let Some(partition) = self.partitions.get_mut(id) else { return false };
         if !partition.sessions.contains(&key) {
@@ -194,7 +195,8 @@ impl Shard {
         }
     }
 
-    /// Called when the partition has changed. `wakes` is true if the change completes a waiting fetch.
+    /// Marks a changed partition as ready to read in every follower session that contains it. `wakes` is true if the
+    /// change should also complete those sessions' waiting fetches.
     pub(crate) fn mark_replica_sessions_ready(&mut self, slot: Slot, wakes: bool) {
         let Some(partition) = self.partitions.at(slot) else { return };
         for key in &partition.sessions {
@@ -206,7 +208,7 @@ impl Shard {
         }
     }
 
-    /// Called at the end of a turn: waiting fetches read the partitions that changed.
+    /// Called at the end of a turn. Makes followers' waiting fetches read the partitions that have changed.
     pub(crate) fn wake_replica_sessions(&mut self, turn: &mut Turn) {
         for key in std::mem::take(&mut self.replication.replica_sessions_to_wake) {
             let waiting =

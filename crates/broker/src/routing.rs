@@ -1,4 +1,4 @@
-//! Assigns partitions to shards. The function is fixed, so all actors agree without exchanging messages.
+//! Assigns partitions to shards. The mapping is deterministic, so all actors agree on it without exchanging messages.
 
 use actor::event::ShardId;
 use types::TopicIdPartition;

@@ -1,6 +1,6 @@
-//! Waiting fetches that watch partitions of this shard. The fetch may be waiting on another shard. A watch
-//! ends when one of its partitions changes: the fetch then reads again, and watches again if it still has to
-//! wait.
+//! Tracks which waiting fetches are watching this shard's partitions. The fetch itself may be waiting on another shard.
+//! A watch fires only once: when one of its partitions changes, the fetch reads again, and registers a new watch if it
+//! still has to wait.
 
 use actor::event::ShardId;
 use actor::message::{Message, WorkId};
@@ -47,7 +47,7 @@ impl Shard {
         }
     }
 
-    /// Ends all watches on a partition and wakes the fetches.
+    /// Wakes the fetches that are waiting on a partition, and unregisters them from it.
     pub(crate) fn wake_watchers(&mut self, turn: &mut Turn, slot: Slot) {
         let Some(partition) = self.partitions.at_mut(slot) else { return };
         let mut watchers = std::mem::take(&mut partition.waiting_fetches);

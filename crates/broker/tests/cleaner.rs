@@ -1,4 +1,4 @@
-//! The log cleaner in a node: when it runs, its limits for the whole node, its checkpoint, and what interrupts it.
+//! Tests the log cleaner in a node: when it runs, its node-wide limits, its checkpoint, and what interrupts it.
 
 mod support;
 
@@ -31,7 +31,8 @@ fn produce(node: &mut Node, key: &str, value: Option<&[u8]>) {
     assert!(response.responses[0].partition_responses.iter().all(|partition| partition.error_code == 0));
 }
 
-/// Creates the topic with the keys `a b`, `a b` and `a` in three segments.
+/// Creates the topic and fills three segments. The first two each hold the keys `a` and `b`, and the third holds only
+/// `a`.
 fn fill(node: &mut Node) -> Uuid {
     let id = node.create_topic(
         "t",
@@ -118,7 +119,7 @@ fn threads_and_rate_limit_the_whole_node() {
     set(&mut node, OF_CLUSTER, "log.cleaner.threads", "2");
     assert_eq!(running(&node), 2);
     node.release_disk();
-    // A pass reads and writes about 700 bytes, so two passes take 14 seconds.
+    // A pass reads and writes about 700 bytes, so two passes take 14 seconds at the throttled rate.
     (0..200).for_each(|_| node.pass(100));
     assert_eq!(logged(&node, "cleaned up to"), 2);
     set(&mut node, OF_CLUSTER, "log.cleaner.io.max.bytes.per.second", "1e300");

@@ -1,5 +1,5 @@
-//! Topics that are deleted and created again under the same name. The second topic inherits nothing from the
-//! first, whenever the power fails and in whichever order the shards apply the change.
+//! Tests topics that are deleted and then recreated under the same name. The new topic must inherit nothing from the
+//! old one, no matter when the power fails or in which order the shards apply the change.
 
 mod support;
 
@@ -90,8 +90,8 @@ fn acknowledged_deletion_survives_a_power_failure() {
     }
 }
 
-/// A start or a snapshot may show the deletion and the new topic in one image. A shard of the new topic may then apply
-/// the image before the shard of the old topic.
+/// After a restart or a snapshot, a single metadata image may contain both the deletion and the new topic. The shard
+/// that owns the new partition may then apply that image before the shard that owns the old partition does.
 #[test]
 fn recreated_topic_waits_for_its_directory_name() {
     let (mut refused, shards) = (0, 3);
@@ -114,7 +114,7 @@ fn recreated_topic_waits_for_its_directory_name() {
     assert!(refused > 0);
 }
 
-/// A power failure has removed the files with the topic ids.
+/// Simulates a power failure that loses the `partition.metadata` files, which hold the topic ids.
 #[test]
 fn logs_without_a_topic_id_are_renamed() {
     for shards in [1, 3] {
@@ -133,7 +133,7 @@ fn logs_without_a_topic_id_are_renamed() {
     }
 }
 
-/// The records have a message format that is not supported.
+/// The log is unreadable because its records use an unsupported message format.
 #[test]
 fn unreadable_log_is_deleted_with_its_topic() {
     let (mut node, old) = with_records(1);

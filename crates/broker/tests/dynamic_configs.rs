@@ -1,4 +1,4 @@
-//! Variables of `config.providers` in dynamic configs: what a node refuses, applies and describes.
+//! Tests `config.providers` variables in dynamic configs: what a node rejects, what it applies, and what it describes.
 
 mod support;
 
@@ -97,7 +97,7 @@ fn changes_are_validated_with_the_configured_providers() {
         (&[PROVIDER, ("log.retention.ms", "${env:NONE}")], "Invalid value ${env:NONE} for"),
         (&[PROVIDER, ("log.cleanup.policy", "${env:MINUTE}")], "Invalid value 60000 for"),
         (&[("config.providers", "vault")], "no provider vault"),
-        // Any string passes the type check, but the provider's value is not a list of hosts.
+        // Any string passes this config's type check, but the variable resolves to a value that is not a list of hosts.
         (&[("max.connections.per.ip.overrides", "${env:MINUTE}")], "Error parsing configuration property"),
     ] {
         let config = |(name, value): &(&str, &str)| AlterableConfig {

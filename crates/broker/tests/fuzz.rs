@@ -96,7 +96,7 @@ fn commit() -> OffsetCommitRequest {
     }
 }
 
-/// Valid requests that reach the inner parts of their handlers.
+/// Valid requests that exercise the deeper code paths of their handlers.
 fn deep(topic_id: Uuid) -> Vec<Bytes> {
     let list = list_offsets_request::ListOffsetsTopic {
         name: TOPIC.into(),
@@ -188,7 +188,7 @@ fn shallow() -> Vec<Bytes> {
 
 fn damaged(frames: &[Bytes], random: &mut Random) -> Bytes {
     let good = pick(frames, random);
-    // The header is usually left intact, so that the damage reaches the request itself.
+    // Usually leave the header intact, so that the corruption exercises the request body.
     let head = if random.one_in(8) { 0 } else { good.len().min(10) };
     let mut bytes = good[..head].to_vec();
     match random.below(8) {
@@ -252,7 +252,7 @@ fn one_frame(node: &mut Node, shard: usize, bytes: Bytes) {
     node.run();
     let mut waited = 0;
     while !is_done(node, connection, silences) {
-        // Requests choose their own timeouts, so the test waits longer than any timeout can be.
+        // A fuzzed request can carry any timeout, so keep advancing the clock until even the longest one has expired.
         assert!(waited < 64, "no answer to {bytes:?}");
         node.pass(1 << waited.min(30));
         waited += 1;
@@ -271,7 +271,7 @@ fn damaged_frames() {
         for _ in 0..40 {
             let frames = if random.one_in(3) { &shallow } else { &deep };
             let bytes = damaged(frames, random);
-            // The fake quorum cannot answer requests to the controller. The real one has its own test.
+            // Skip controller requests, because the fake quorum cannot answer them. The real quorum has its own test.
             if is_for_the_controller(&bytes) {
                 continue;
             }

@@ -53,7 +53,8 @@ fn joined(response: Option<Response>) -> JoinGroupResponse {
     }
 }
 
-/// A group with one member. It joins twice, as clients must, and assigns "a" to itself.
+/// Creates a group with one member. The member sends JoinGroup twice, as the protocol requires, and gives itself the
+/// assignment "a".
 fn member(node: &mut Node, connection: ConnectionId, group: &str) -> JoinGroupResponse {
     let first = joined(Some(node.call(connection, 5, join_request(group, ""))));
     assert_eq!(first.error_code, ErrorCode::MemberIdRequired.code());
@@ -105,7 +106,7 @@ fn commit(
     response.topics[0].partitions[0].error_code
 }
 
-/// Commits an offset for partition 2 without a group member.
+/// Commits an offset for partition 2 without being a member of the group.
 fn commit_of(node: &mut Node, connection: ConnectionId, topic: &str, group: &str, offset: i64) -> i16 {
     let partition =
         OffsetCommitRequestPartition { partition_index: 2, committed_offset: offset, ..Default::default() };
@@ -339,7 +340,8 @@ fn group_records_are_compressed_and_read_back() {
         node.stop();
         node.restart(1, false);
         let connection = node.connect(0);
-        // The earlier records of this group were written with the codecs of the earlier rounds.
+        // Check that the previous iteration's offset can be read back, although the group's earlier records were
+        // written with other codecs.
         let offset = expected.len() as i64;
         assert_eq!(committed(&mut node, connection, &["g"]), [("g".to_owned(), 0, offset - 1)], "{codec}");
         assert_eq!(commit_of(&mut node, connection, "t", "g", offset), 0);
@@ -381,7 +383,7 @@ fn a_damaged_batch_leaves_its_groups_without_a_coordinator() {
     }
 }
 
-/// The same responses as Kafka 4.3.1.
+/// The expected responses are those of Kafka 4.3.1.
 #[test]
 fn refused_joins_have_no_protocol_and_sync_requires_one() {
     for shards in [1, 3] {

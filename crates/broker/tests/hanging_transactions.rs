@@ -1,6 +1,5 @@
-//! Transactions without a coordinator: transactional batches are refused, and those that earlier releases
-//! accepted do not block consumers of committed records. Coordinators on other brokers can write their
-//! markers.
+//! Tests transactions that have no coordinator. New transactional batches are rejected, and batches accepted by earlier
+//! releases must not block `read_committed` consumers. Coordinators on other brokers can still write their markers.
 
 mod cluster;
 mod support;
@@ -76,7 +75,7 @@ fn transactional_batches_are_refused_entirely() {
     let client = cluster.connect(1, 0);
     let stray = |producer| transactional(producer, BatchOptions::default());
     let refused = ErrorCode::TransactionalIdAuthorizationFailed.code();
-    // The same responses as Kafka 4.3.1. In the fourth row no coordinator can confirm the transaction.
+    // The expected responses are those of Kafka 4.3.1. In the fourth row, no coordinator can confirm the transaction.
     for (id, acks, records, expected) in [
         (None, -1, vec![stray(5)], vec![refused]),
         (None, -1, vec![stray(-1)], vec![refused]),
@@ -114,7 +113,7 @@ fn a_transaction_without_a_coordinator_is_aborted_by_the_leader() {
         let logged = cluster.log.iter().filter(|(_, text)| text.contains("is aborted at 3")).count();
         assert_eq!(logged, 1);
 
-        // The next leader already has the marker and adds no other.
+        // The new leader has already replicated the abort marker, and must not write a second one.
         cluster.elect(topic, 2, &[1, 2, 3]);
         cluster.pass(21_000);
         let client = cluster.connect(2, 0);
@@ -159,8 +158,8 @@ fn leader_leaves_transactions_to_existing_coordinators() {
         let client = cluster.connect(1, 0);
         cluster.pass(60_000);
         assert_eq!(read(&mut cluster, client), (1, "a".into(), vec![]));
-        // The log names the transaction once, with the command that aborts it. The transaction already counts as old,
-        // because the timestamp of its batch is long past.
+        // The transaction is logged exactly once, together with the command that aborts it. It is already old enough to
+        // be reported, because its batch has a timestamp far in the past.
         let logged: Vec<_> =
             cluster.log.iter().filter(|(_, text)| text.contains("kafka-transactions")).collect();
         assert_eq!(logged.len(), 1, "{logged:?}");
@@ -174,7 +173,7 @@ fn leader_leaves_transactions_to_existing_coordinators() {
     }
 }
 
-/// The request of `kafka-transactions.sh find-hanging` to each broker.
+/// Sends the request that `kafka-transactions.sh find-hanging` sends to each broker.
 #[test]
 fn transaction_apis_report_no_transactions() {
     let mut cluster = Cluster::new(1, 1);
@@ -192,7 +191,7 @@ fn transaction_apis_report_no_transactions() {
     assert_eq!(response.transaction_states[0].error_code, ErrorCode::NotCoordinator.code());
 }
 
-/// A marker is written only after a second check in the same leader epoch.
+/// The leader writes an abort marker only after two checks in the same leader epoch have found the transaction hanging.
 #[test]
 fn leader_aborts_a_hanging_transaction_after_the_second_check() {
     let mut cluster = Cluster::new(2, 1);

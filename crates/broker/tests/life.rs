@@ -43,7 +43,7 @@ fn delete_records_waits_for_all_live_replicas() {
         // The followers learn the new log start offset at once, so the response comes without a delay.
         cluster.send(client, 2, delete_request(3, 30_000));
         assert_eq!(deleted(cluster.take_reply(client)), (ErrorCode::None, 3), "{shards} shards");
-        // No wait is needed for records that are deleted already.
+        // Deleting records that are already deleted returns immediately.
         assert_eq!(deleted(Some(cluster.call(client, 2, delete_request(2, 30_000)))), (ErrorCode::None, 3));
 
         cluster.kill(3, false);
@@ -92,7 +92,7 @@ fn config(resource_type: i8, resource: &str, name: &str, value: &str) -> Metadat
     })
 }
 
-/// Two nodes. The second lacks 4 MB of the topic `t` and starts to follow.
+/// Creates two nodes. The second starts following topic `t` with a lag of 4 MB.
 fn with_a_follower_that_lags(
     shards: u16,
     configs: &[(i8, &str, &str, &str)],
@@ -142,7 +142,8 @@ fn lagging_followers_are_throttled() {
             (&[(TOPIC, "t", leader, "*"), (BROKER, "1", leader_rate, "1000000")], 2500, 5000),
             (&[(TOPIC, "t", leader, "0:1"), (BROKER, "", leader_rate, "500000")], 5500, 9000),
             (&[(TOPIC, "t", follower, "0:2"), (BROKER, "2", follower_rate, "1000000")], 2500, 5000),
-            // Nothing is throttled if the lists name another partition, or if the rates are those of another broker.
+            // Nothing is throttled if the throttled replica lists name a different partition, or if the rates are set
+            // on a different broker.
             (&[(TOPIC, "t", leader, "1:1,0:2"), (BROKER, "1", leader_rate, "1000000")], 0, 1000),
             (&[(TOPIC, "t", leader, "*"), (BROKER, "2", leader_rate, "1000000")], 0, 1000),
             (&[(TOPIC, "t", follower, "*"), (BROKER, "1", follower_rate, "1000000")], 0, 1000),

@@ -155,7 +155,7 @@ fn a_replica_moves_while_producers_write() {
         assert_eq!(recorded(&cluster, topic), directory_ids(1)[to]);
         let wanted: Vec<i64> = (0..=last).collect();
         assert_eq!(offsets(&mut cluster, client), wanted, "{nodes} nodes, {shards} shards");
-        // The old log is deleted after its delay. A restart finds the replica in the new directory.
+        // The old log is removed after the deletion delay. After a restart, the replica is found in the new directory.
         cluster.pass(80_000);
         let files = cluster.nodes[&1].files.clone();
         let names = files.read_directory(DIRECTORIES[from].as_ref()).unwrap();
@@ -192,8 +192,8 @@ fn move_continues_after_a_kill_and_can_be_cancelled() {
     assert_eq!(places(&mut cluster, client), [(1 - from, false, 0)]);
 }
 
-/// A power failure removes the end of one segment of the future log and leaves the next segment. No recovery
-/// point shows what was synced.
+/// A power failure leaves a gap in the future log: the end of one segment is lost, but the next segment survives. There
+/// is no recovery point to tell which records had been synced.
 #[test]
 fn future_log_is_repaired_after_a_power_failure() {
     let mut cluster = Cluster::with_two_directories(1, 1);
@@ -219,8 +219,9 @@ fn future_log_is_repaired_after_a_power_failure() {
     assert_eq!(offsets(&mut cluster, client), (0..=last).collect::<Vec<_>>());
 }
 
-/// Imitates a power failure. The end of the replica's first segment is lost. If `is_at_the_end` is true, all later
-/// records are lost too, and the second segment is an empty file. No recovery point shows what was synced.
+/// Simulates a power failure that loses the end of the replica's first segment. If `is_at_the_end` is true, all later
+/// records are lost too, and the second segment is an empty file. Also removes the recovery point checkpoint, so
+/// nothing shows what was synced.
 fn lose_records(cluster: &Cluster, at: usize, is_at_the_end: bool) {
     let (files, directory) = (cluster.nodes[&1].files.clone(), Path::new(DIRECTORIES[at]));
     let cut = |name: &str, parts: u64| {
@@ -269,7 +270,8 @@ fn replica_with_a_gap_can_move() {
     }
 }
 
-/// The leader still has the lost records, but it is down while the replica moves.
+/// A follower loses records in a crash. The leader still has them, but is down while the follower's replica moves to
+/// another directory.
 #[test]
 fn moved_follower_still_fetches_records_lost_in_a_crash() {
     for (is_at_the_end, crashes) in [(false, false), (false, true), (true, false), (true, true)] {
@@ -315,7 +317,8 @@ fn names(cluster: &Cluster, directory: usize) -> Vec<String> {
 #[test]
 fn swap_interrupted_by_a_crash_is_resolved() {
     let (mut cluster, topic, mut client, _) = filled(1, 1);
-    // The replica moves there and back, because the outdated log is found first in one direction and last in the other.
+    // Move the replica in both directions, so that startup finds the outdated log first in one round and last in the
+    // other.
     for _ in 0..2 {
         let from = directory_ids(1).iter().position(|id| *id == recorded(&cluster, topic)).unwrap();
         let to = 1 - from;
@@ -323,14 +326,14 @@ fn swap_interrupted_by_a_crash_is_resolved() {
         cluster.pass(1000);
         let last = produce(&mut cluster, client, "after the swap");
         cluster.kill(1, false);
-        // The crash undoes the rename of the old log, and leaves another future log without a topic id.
+        // Simulate a crash that undoes the rename of the old log and leaves an extra future log without a topic id.
         let files = cluster.nodes[&1].files.clone();
         let [doomed] = &names(&cluster, from)[..] else { panic!() };
         let directory = Path::new(DIRECTORIES[from]);
         files.rename(&directory.join(doomed), &directory.join("t-0")).unwrap();
         let copy = format!("t-0.{}-future", "0".repeat(32));
         files.create_directory_all(&directory.join(copy)).unwrap();
-        // The crash also leaves future logs of cancelled moves.
+        // Also simulate future logs that cancelled moves left behind in the crash.
         for (place, name) in [(0, "1"), (0, "2"), (1, "3")] {
             let copy = format!("t-0.{}-future", name.repeat(32));
             let copy = Path::new(DIRECTORIES[place]).join(copy);
@@ -349,9 +352,9 @@ fn swap_interrupted_by_a_crash_is_resolved() {
     }
 }
 
-/// What a crash may leave of a swap if the controller has no directories on record. The original has its own
-/// name, is marked for deletion, or is gone. The future log has its own name or that of the replica. There
-/// may be a second future log.
+/// Covers the states in which a crash can leave a swap when the controller does not record directories. The original
+/// log may be untouched, marked for deletion, or gone. The future log may or may not have been renamed to the replica's
+/// name. There may also be a second future log.
 #[test]
 fn interrupted_swap_is_resolved_without_a_recorded_directory() {
     let rows = [
@@ -443,8 +446,7 @@ fn replica_that_starts_within_a_batch_moves_to_a_leftover_directory_name() {
     assert_eq!(delete_records(&mut cluster, client, 0), 4, "what was deleted stays so");
 }
 
-/// The producer repeats a batch because it has lost the response. In the meantime, the records of the batch were
-/// deleted.
+/// The producer retries a batch because the response was lost. In the meantime, the batch's records have been deleted.
 #[test]
 fn moved_replica_recognises_duplicates_of_deleted_batches() {
     let mut cluster = Cluster::with_two_directories(1, 1);
@@ -523,7 +525,7 @@ fn damaged_future_log_cancels_only_its_own_move() {
     assert_eq!(produce(&mut cluster, client, "a"), 0);
     cluster.pass(600);
     cluster.kill(2, false);
-    // The log has so many batches that it does not keep the positions of all in memory. So the truncation has to read
+    // Write so many batches that the log cannot keep all their positions in memory. This forces the truncation to read
     // the file.
     let long = "x".repeat(100_000);
     for text in std::iter::repeat_n("x", 200).chain(std::iter::repeat_n(&*long, 40)) {
@@ -558,8 +560,8 @@ fn damaged_future_log_cancels_only_its_own_move() {
     assert_eq!(places(&mut cluster, client), [(from, false, 0)]);
 }
 
-/// The log directory failed and works again. The future log in it has records of a former leader that the
-/// replica has truncated.
+/// The target directory fails and later recovers. Its future log still contains records from a former leader, which
+/// have since been truncated from the replica.
 #[test]
 fn future_log_of_a_failed_directory_is_truncated_at_the_divergence() {
     let mut cluster = Cluster::with_two_directories(2, 1);
@@ -616,7 +618,7 @@ fn new_replica_is_created_in_the_chosen_directory() {
             "not to a cordoned one"
         );
         cluster.commit(vec![config("cordoned.log.dirs", "")]);
-        // A client chooses the directory twice. The last choice counts.
+        // Request two different directories for a replica that does not exist yet. The last request wins.
         for path in [DIRECTORIES[1 - wanted], DIRECTORIES[wanted]] {
             assert_eq!(alter(&mut cluster, client, path, "t"), ErrorCode::ReplicaNotAvailable);
         }
@@ -635,7 +637,7 @@ fn new_replica_is_created_in_the_chosen_directory() {
         assert_eq!(places(&mut cluster, client), [(wanted, false, 0)], "{shards} shards");
         let directories = cluster.image().topics.partition(topic, 0).unwrap().directories.clone();
         assert_eq!(directories[1], directory_ids(1)[wanted]);
-        // The client's choice counted only for the creation of the replica, which can now move.
+        // The client's choice only applied to the creation of the replica, so the replica can now be moved elsewhere.
         assert_eq!(alter(&mut cluster, client, DIRECTORIES[1 - wanted], "t"), ErrorCode::None);
         cluster.pass(1000);
         assert_eq!(places(&mut cluster, client), [(1 - wanted, false, 0)]);

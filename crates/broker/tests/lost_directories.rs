@@ -18,7 +18,7 @@ use protocol::{ErrorCode, Response};
 use support::batch;
 use types::Uuid;
 
-/// A placeholder for the id of the directory that works.
+/// A placeholder for the id of whichever log directory is still available.
 const USABLE: Uuid = Uuid([0xff; 16]);
 
 fn produce(cluster: &mut Cluster, connection: ConnectionId, topic: &str) -> ErrorCode {
@@ -62,7 +62,7 @@ fn offline_replicas(cluster: &mut Cluster, connection: ConnectionId) -> Vec<i32>
         .clone()
 }
 
-/// The directories of node 1 that contain this name.
+/// Returns the indexes of node 1's log directories that contain an entry with this name.
 fn has_any(cluster: &Cluster, name: &str) -> Vec<usize> {
     let exists = |at: &usize| cluster.nodes[&1].files.exists(&Path::new(DIRECTORIES[*at]).join(name));
     (0..DIRECTORIES.len()).filter(exists).collect()
@@ -72,8 +72,8 @@ fn place_of(cluster: &Cluster) -> usize {
     has_any(cluster, "t-0")[0]
 }
 
-/// Creates a topic with one record and kills node 1. Returns the topic, the index of the directory with its
-/// replica, and the index of the other.
+/// Creates a topic with one record and kills node 1. Returns the topic id, the index of the log directory that holds
+/// the replica, and the index of the other log directory.
 fn killed_with_a_record(cluster: &mut Cluster, replicas: &[i32]) -> (Uuid, usize, usize) {
     let topic = cluster.create_topic("t", replicas, &[]);
     let client = cluster.connect(1, 0);
@@ -121,7 +121,7 @@ fn replicas_of_an_unavailable_directory_are_offline_until_it_returns() {
             register(&mut cluster, vec![directory_ids(1)[good]]);
         }
         cluster.pass(5000);
-        // A change of the partition does not create the replica either.
+        // A leader election must not recreate the offline replica either.
         cluster.elect(topic, 2, &[2]);
         cluster.pass(5000);
         assert!(
@@ -152,7 +152,7 @@ fn replicas_of_an_unavailable_directory_are_offline_until_it_returns() {
             assert_eq!(produce(&mut cluster, client, "new"), ErrorCode::None);
             assert_eq!(described(&mut cluster, client)[good].1, ["new"]);
         }
-        // Other brokers keep producing, and the replica returns with the directory.
+        // Producing continues on the other brokers, and the replica comes back when its directory does.
         let other = cluster.connect(2, 0);
         assert_eq!(produce(&mut cluster, other, "t"), ErrorCode::None);
         cluster.kill(1, false);
@@ -168,7 +168,8 @@ fn replicas_of_an_unavailable_directory_are_offline_until_it_returns() {
     }
 }
 
-/// Each row has the directory on record, whether the replica is in sync, and whether a new log is created.
+/// Each row holds the replica's directory according to the metadata, whether the replica is in sync, and whether a new
+/// log should be created.
 #[test]
 fn only_replicas_that_cannot_be_elected_are_recreated() {
     let gone = Uuid::from_halves(5, 5);
@@ -176,7 +177,7 @@ fn only_replicas_that_cannot_be_elected_are_recreated() {
     for (recorded, in_sync, is_made) in [
         (Some(UNASSIGNED), true, false),
         (Some(UNASSIGNED), false, true),
-        // The target directory of a cancelled move is still on record.
+        // The controller's metadata still names the target directory of a cancelled move.
         (Some(USABLE), true, false),
         (Some(USABLE), false, true),
         (Some(MIGRATING), false, false),
@@ -221,7 +222,7 @@ fn only_replicas_that_cannot_be_elected_are_recreated() {
     }
 }
 
-/// A crash during the swap left an old copy under the replica's name.
+/// A crash at the end of a move, while the two logs were being swapped, left a stale copy under the replica's name.
 #[test]
 fn old_copy_in_another_directory_is_not_used() {
     let mut cluster = Cluster::with_two_directories(2, 1);
@@ -240,7 +241,8 @@ fn old_copy_in_another_directory_is_not_used() {
     assert_eq!(cluster.image().topics.partition(topic, 0).unwrap().directories[0], directory_ids(1)[lost]);
 }
 
-/// Creates a future log of the replica, as a move does. The controller has not recorded it. Returns its name.
+/// Creates a future log for the replica, as a move would, without recording it in the metadata. Returns the name of its
+/// directory.
 fn copy_of(cluster: &Cluster, from: usize, to: usize) -> String {
     let files = &cluster.nodes[&1].files;
     let name = format!("t-0.{}-future", "7".repeat(32));
@@ -251,8 +253,8 @@ fn copy_of(cluster: &Cluster, from: usize, to: usize) -> String {
     name
 }
 
-/// If no directory is on record, a future log without an original is usually what a crash left of a swap.
-/// Here, the original is in an unavailable directory.
+/// When the controller records no directory, a future log without an original usually means that a crash interrupted
+/// the swap. In this test, however, the original still exists in an unavailable directory.
 #[test]
 fn future_log_does_not_replace_an_unavailable_replica() {
     let mut cluster = Cluster::with_two_unrecorded_directories(2, 1);
@@ -264,7 +266,7 @@ fn future_log_does_not_replace_an_unavailable_replica() {
     cluster.pass(5000);
     assert_eq!((has_any(&cluster, "t-0"), has_any(&cluster, &name)), (vec![lost], vec![good]));
     assert_eq!(cluster.in_sync(topic), [2]);
-    // When the original is available again, the move continues.
+    // Once the directory with the original log is available again, the move resumes.
     cluster.kill(1, false);
     cluster.lost.clear();
     cluster.start(1);
@@ -273,8 +275,8 @@ fn future_log_does_not_replace_an_unavailable_replica() {
     assert_eq!(cluster.in_sync(topic), [1, 2]);
 }
 
-/// The controller has recorded the target directory before the future log is complete. Records that are
-/// acknowledged meanwhile are only synced in the original.
+/// The controller records a move's target directory before the future log is complete. Records acknowledged in the
+/// meantime are synced only in the original log.
 #[test]
 fn incomplete_future_log_does_not_replace_its_replica_although_recorded() {
     let mut cluster = Cluster::with_two_directories(2, 1);
@@ -298,8 +300,7 @@ fn incomplete_future_log_does_not_replace_its_replica_although_recorded() {
     assert_eq!(produced(&mut cluster, client, "t"), (ErrorCode::None, 1));
 }
 
-/// The replica was created again beside a future log. After a power failure, only the name of the replica's directory
-/// is left.
+/// The replica was recreated while a future log existed. A power failure then leaves the replica's directory empty.
 #[test]
 fn empty_directory_is_replaced_by_the_future_log() {
     let mut cluster = Cluster::with_two_directories(2, 1);

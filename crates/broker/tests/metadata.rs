@@ -248,7 +248,7 @@ fn configs_log_sizes_and_producer_ids_are_returned() {
         assert_eq!((dirs.results.len(), partitions.len()), (1, 2), "{shards} shards");
         assert!(partitions.iter().any(|partition| partition.partition_size > 0));
 
-        // A block has three ids, so the fourth one requires another block.
+        // In tests, producer ids are allocated in blocks of three, so the fourth id requires a new block.
         let ids: Vec<_> = (0..5)
             .map(|_| {
                 let request = InitProducerIdRequest { transactional_id: None, ..Default::default() };

@@ -47,7 +47,7 @@ struct Node {
     ready: bool,
     stopped: usize,
     correlation: i32,
-    /// The sum over all actors.
+    /// The metrics of all actors, added together.
     metrics: Metrics,
 }
 
@@ -517,7 +517,7 @@ fn a_node_starts_on_a_full_disk_and_topics_can_be_deleted() {
             assert_eq!(node.create(connection, topic, 2, &[("flush.messages", "1")]), 0);
             assert_eq!(node.produce(connection, topic, 0), (0, 0));
         }
-        // The node starts several times without finding free space.
+        // Restart the node several times while the disk is still full.
         for turn in 0..5 {
             if turn % 3 == 2 {
                 node = node.restart(shards, false);
@@ -532,8 +532,8 @@ fn a_node_starts_on_a_full_disk_and_topics_can_be_deleted() {
                 let now = Time { monotonic_us: node.now.monotonic_us + 1_000_000, ..node.now };
                 node = Node::start(node.files, shards, now);
             }
-            // To start on a full disk, the quorum has released a piece of its reserved space. This fills the
-            // disk again.
+            // The quorum released part of its disk reserve in order to start on a full disk. Shrink the capacity so
+            // that the disk is full again.
             node.files.set_capacity(node.files.used());
             let connection = node.connect(0);
             let full = ErrorCode::KafkaStorageError.code();
@@ -562,8 +562,8 @@ fn a_node_starts_on_a_full_disk_and_topics_can_be_deleted() {
     }
 }
 
-/// The same errors as a broker of Kafka 4.3.1 without an authorizer, SASL and a secret key for delegation tokens.
-/// UNSUPPORTED_VERSION would tell clients that the broker is too old.
+/// Expects the errors that a Kafka 4.3.1 broker returns when it has no authorizer, no SASL and no delegation token
+/// secret. UNSUPPORTED_VERSION would be misleading, because it tells clients that the broker is too old.
 #[test]
 fn security_apis_return_specific_errors() {
     let mut node = Node::fresh(2);

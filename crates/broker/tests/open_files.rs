@@ -13,13 +13,13 @@ use support::{Node, batch, values};
 use types::Uuid;
 
 const PARTITIONS: i32 = 60;
-/// File descriptors of a shard. Its connections count, too.
+/// The file descriptor limit of each shard, which includes its connections.
 const SHARE: usize = 12;
 
 fn node(shards: u16, configs: &[(&str, &str)]) -> (Node, Uuid) {
     let mut node = Node::with(shards, &[], Limits { open_files: SHARE, ..Limits::default() });
-    // The system allows a few files more than the shares: reading a whole file needs one more for a moment, and opening
-    // a log needs three before others are closed.
+    // Set the system limit slightly above the sum of the shards' limits. Reading a whole file briefly needs one extra
+    // descriptor, and opening a log needs three before other files are closed.
     node.files.set_open_files_max(node.files.open_files() + usize::from(shards) * SHARE + 6);
     let topic = node.create_topic("t", PARTITIONS, configs);
     (node, topic)
@@ -54,7 +54,7 @@ fn many_partitions_are_written_and_read_with_few_files() {
         let (mut node, topic) = node(shards, configs);
         let client = node.connect(0);
         for round in ["first", "second", "third"] {
-            // First with one request for each partition, then with one request for all of them.
+            // Produce with one request per partition first, then with a single request for all partitions.
             for partition in 0..PARTITIONS {
                 assert_eq!(produce(&mut node, client, partition..partition + 1, round), [0], "{partition}");
             }

@@ -1,5 +1,5 @@
-//! Partitions apart from plain produce and fetch: leadership, failed disks, retention, LogAppendTime, epochs,
-//! shutdowns.
+//! Tests partition behaviour beyond plain produce and fetch: leadership, failed disks, retention, LogAppendTime,
+//! epochs, shutdowns.
 
 mod support;
 
@@ -355,7 +355,7 @@ fn shutdown_waits_for_pending_checkpoints_and_writes_final_ones() {
         node.hold_disk = true;
         (0..2).for_each(|_| node.pass(61_000));
         assert!(!node.held.is_empty());
-        // With several shards, the shutdown of one begins long before that of the next.
+        // Shut the shards down one at a time, with a long delay between them.
         for shard in 0..usize::from(shards) {
             node.step(shard, Event::Shutdown);
             node.pass(61_000);
@@ -472,7 +472,8 @@ fn shutdown_before_the_first_image_keeps_the_checkpoints() {
     }
 }
 
-/// Without the file, a start after a crash could not tell which records are lost.
+/// The recovery point checkpoint must be rewritten, because without it, startup after a crash could not tell which
+/// records were lost.
 #[test]
 fn recovery_points_lost_after_a_clean_shutdown_are_written_at_the_start() {
     for shards in [1, 3] {

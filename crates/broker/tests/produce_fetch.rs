@@ -271,8 +271,8 @@ fn fetches_out_of_range_or_by_non_replicas_fail() {
             assert_eq!((data.high_watermark, data.last_stable_offset, data.log_start_offset), (-1, -1, -1));
         }
     }
-    // A broker without a replica fetches. If its request has a leader epoch, it may have newer metadata than the
-    // leader, in which it is a replica.
+    // The fetch comes from a broker that is not a replica. If the request includes a leader epoch, the broker may have
+    // been made a replica by metadata that the leader has not seen yet.
     for (version, epoch, error) in [
         (8, -1, ErrorCode::NotLeaderOrFollower),
         (12, -1, ErrorCode::NotLeaderOrFollower),
@@ -420,7 +420,7 @@ fn pipelined_produce_is_answered_in_order() {
     }
 }
 
-/// Sets the quota of the tests' client id. The value 0 removes it.
+/// Sets a quota for the client id `test`. A value of 0 removes the quota.
 fn set_quota(node: &mut Node, key: &str, value: f64) {
     use protocol::records::metadata::{ClientQuotaRecord, MetadataRecord, client_quota_record};
     let entity = vec![client_quota_record::EntityData {
@@ -431,7 +431,8 @@ fn set_quota(node: &mut Node, key: &str, value: f64) {
     node.commit(vec![MetadataRecord::ClientQuota(record)]);
 }
 
-/// Sends a request that must be answered at once. Returns its throttle time, which must equal the mute.
+/// Sends a request that must be answered immediately. Returns the response's throttle time, and checks that the
+/// connection is muted for exactly that long.
 fn throttle_ms(node: &mut Node, connection: ConnectionId, request: impl Into<protocol::Request>) -> u64 {
     let throttle_ms = *node.call(connection, 11, request).throttle_time_ms_mut().unwrap() as u64;
     let muted_until = node.muted_until.remove(&connection).unwrap_or(node.now.monotonic_us);

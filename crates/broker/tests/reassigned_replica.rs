@@ -12,8 +12,8 @@ use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData
 use protocol::records::metadata::{MetadataRecord, PartitionChangeRecord};
 use support::batch;
 
-/// A replica is reassigned to another node and comes back. The checkpoint file still has the recovery point of its old
-/// log, which must not count for the new one: after a crash, unsynced records would be taken as synced.
+/// A replica is reassigned to another node and then back. The checkpoint file still contains the recovery point of the
+/// old log. It must not be applied to the new log, or recovery after a crash would treat unsynced records as synced.
 #[test]
 fn recovery_point_of_a_reassigned_replica_is_forgotten() {
     for shards in [1, 2] {

@@ -1,5 +1,5 @@
-//! Dynamic configs of a running broker: it applies them, passes them to the server, or logs that they have no
-//! effect. Also the levels of its loggers.
+//! Tests how a running broker handles dynamic configs: it applies them, passes them to the server, or logs that they
+//! have no effect. Also tests changes of log levels.
 
 mod support;
 

@@ -134,8 +134,8 @@ fn acks_all_waits_until_a_dead_replica_leaves_the_isr() {
     }
 }
 
-/// If waiting Produce requests kept their frames, there could be no memory left for the fetches of the followers that
-/// they wait for.
+/// If waiting Produce requests held on to their frames, they could use up all request memory and block the very
+/// follower fetches that they are waiting for.
 #[test]
 fn waiting_produce_request_does_not_keep_its_frame() {
     for (shards, version) in [(1, 10), (1, 13), (3, 10)] {
@@ -180,7 +180,8 @@ fn min_insync_replicas_is_checked_before_and_after_the_append() {
     let client = cluster.connect(1, 0);
     assert_eq!(produce(&mut cluster, client, &["a"], -1), (ErrorCode::None, 0));
     cluster.kill(2, false);
-    // This record is appended while two replicas are in sync, and it is not committed afterwards.
+    // This record is appended while two replicas are in sync. The in-sync set then shrinks below the minimum, so the
+    // record stays uncommitted.
     cluster.send(client, 10, produce_request(batch(&["b"]), -1, 100_000));
     cluster.elect(topic, 1, &[1]);
     cluster.pass(100);
@@ -316,8 +317,9 @@ fn new_leader_recognises_duplicates_older_than_five_batches() {
     }
     assert_eq!(send(&mut cluster, client, 3), (ErrorCode::None, 3));
     assert_eq!(send(&mut cluster, client, 1), (ErrorCode::DuplicateSequenceNumber, -1));
-    // The next six batches are only on the leader. The first of them is older than the five that the leader
-    // remembers. While it is not replicated, sending it again must not be acknowledged.
+    // The next six batches exist only on the leader. The leader remembers only a producer's last five batches, so it
+    // forgets the first of the six. A retry of that batch must still not be acknowledged until the batch has been
+    // replicated.
     cluster.kill(3, false);
     for sequence in 8..14 {
         let records = batch_of(&["x"], ProducerId(5), ProducerEpoch(0), sequence);
@@ -375,7 +377,7 @@ fn outdated_leader_commits_nothing() {
     assert_eq!(cluster.in_sync(topic), [1, 2]);
 }
 
-/// The leader's log starts at the beginning of a batch, or within one.
+/// Covers both cases: the leader's log start offset is at a batch boundary, or inside a batch.
 #[test]
 fn follower_resets_its_log_if_the_leader_deleted_more() {
     check_log_reset(&[&["b"], &["c"], &["d"]]);
@@ -481,7 +483,8 @@ fn epochs_without_records_cause_no_truncation() {
     let topic = cluster.create_topic("t", &[1, 2], &[]);
     let client = cluster.connect(1, 0);
     assert_eq!(produce(&mut cluster, client, &["a"], -1), (ErrorCode::None, 0));
-    // Node 2 never learns of the epochs in which node 1 leads alone without any records, and vice versa.
+    // The two nodes take turns as the sole leader without writing any records, so neither learns about the other's
+    // epochs.
     for leader in [1, 2, 1, 2, 2, 1] {
         cluster.kill(3 - leader, false);
         cluster.elect(topic, leader, &[leader]);
@@ -515,8 +518,8 @@ fn new_leader_is_followed_without_waiting_for_a_delayed_fetch() {
     }
 }
 
-/// Two changes of leader within 20 ms. A follower that has just restarted its connection to the second leader
-/// waits before it restarts it again, but no partition is forgotten.
+/// The leader changes twice within 20 ms. A follower that has just restarted its connection to the second leader has to
+/// wait before restarting it again, and must not lose track of any partition in the meantime.
 #[test]
 fn consecutive_leader_changes_are_followed_quickly() {
     for (first_leader, wait_ms) in [(2, 250), (3, 30)] {
@@ -637,8 +640,7 @@ fn new_coordinator_does_not_return_uncommitted_group_offsets() {
     cluster.elect(offsets, 2, &[2, 3]);
     let two = cluster.connect(2, 0);
     assert_eq!(committed(&mut cluster, two).0, ErrorCode::CoordinatorLoadInProgress);
-    // While groups are being loaded, Kafka answers heartbeats without an error too. Some clients terminate on any other
-    // answer.
+    // Heartbeats succeed while groups are loading, as in Kafka, because some clients terminate on any error.
     let heartbeat = HeartbeatRequest { group_id: "g".into(), ..Default::default() };
     let Response::Heartbeat(response) = cluster.call(two, 4, heartbeat) else { panic!() };
     assert_eq!(ErrorCode::from(response.error_code), ErrorCode::None);
@@ -659,7 +661,7 @@ fn truncation_of_flushed_records_survives_a_crash() {
         for (offset, text) in [(1, "x"), (2, "y"), (3, "z")] {
             assert_eq!(produce(&mut cluster, client, &[text], 1), (ErrorCode::None, offset));
         }
-        // By the end of this time, the whole log is synced and the recovery points are written.
+        // Wait long enough for the whole log to be synced and the recovery points to be written.
         cluster.pass(70_000);
         cluster.kill(1, true);
         cluster.start(2);
@@ -762,7 +764,7 @@ fn requests_to_a_wrong_broker_return_the_leader() {
     assert_eq!(data.error_code, ErrorCode::NotLeaderOrFollower.code());
     assert_eq!((data.current_leader.leader_id, data.current_leader.leader_epoch), (1, 0));
     assert_eq!((response.node_endpoints[0].node_id, response.node_endpoints[0].port), (1, 9001));
-    // In this version, the response has no field for the new leader's address, so it must not name the leader.
+    // A Fetch v12 response has no field for the new leader's address, so it must not name the leader.
     let Response::Fetch(response) = cluster.call(client, 12, fetch_request(0, -1)) else { panic!() };
     let data = &response.responses[0].partitions[0];
     assert_eq!((data.error_code, data.current_leader.leader_id), (ErrorCode::NotLeaderOrFollower.code(), -1));

@@ -59,8 +59,8 @@ impl World {
             acknowledged: 0,
             leaders: 0,
         };
-        // The empty logs are on the disk now. This test is not about logs that are incomplete after a power
-        // failure.
+        // Give the new, empty logs time to reach the disk. This test does not cover logs that a power failure leaves
+        // incomplete.
         world.produce();
         world.cluster.pass(3000);
         world
@@ -82,7 +82,8 @@ impl World {
         self.cluster.image().cluster.broker(node).unwrap().fenced
     }
 
-    /// The changes that the controller makes to the partition when a broker is fenced or registers again.
+    /// Returns the metadata records with which the controller would update the partition when `node` is fenced or
+    /// registers again.
     fn leave(&mut self, node: i32) -> Vec<MetadataRecord> {
         let state = self.state();
         let rest: Vec<i32> = state.in_sync_replicas.iter().copied().filter(|one| *one != node).collect();
@@ -126,7 +127,7 @@ impl World {
             return;
         }
         self.cluster.start(node);
-        // Sometimes the shards apply the image from before the new registration first.
+        // Sometimes let the shards first apply the metadata image from before the broker re-registered.
         if self.random.one_in(2) {
             self.cluster.run();
         }
@@ -157,7 +158,8 @@ impl World {
             return;
         }
         let state = self.state();
-        // Unsynced records may be lost only if another in-sync replica has them.
+        // Allow a crash that loses unsynced records only if another in-sync replica is up, or if this node is not in
+        // sync.
         let others = state.in_sync_replicas.iter().any(|&one| one != node && self.is_up(one));
         let is_in = state.in_sync_replicas.contains(&node);
         let crash = (others || !is_in) && self.random.one_in(3);
@@ -171,7 +173,7 @@ impl World {
         }
     }
 
-    /// The leader that clients find.
+    /// The leader according to the current metadata, if that node is running.
     fn leader(&self) -> Option<i32> {
         let leader = self.state().leader;
         (leader >= 0 && self.is_up(leader)).then_some(leader)
@@ -193,7 +195,7 @@ impl World {
         self.send();
     }
 
-    /// Repeats the batch without an acknowledgement, or sends a new one.
+    /// Resends the unacknowledged batch if there is one, and otherwise sends a new batch.
     fn send(&mut self) {
         let Some((_, connection)) = self.producer else { return };
         let (sequence, text) = match &self.pending_batch {
@@ -220,7 +222,8 @@ impl World {
                     self.acknowledged += 1;
                     self.sequence = sequence + 1;
                 }
-                // The response of a former leader with outdated metadata says nothing about the batch.
+                // This error is only a failure if it comes from the current leader. From a former leader with stale
+                // metadata, it says nothing about the batch.
                 ErrorCode::OutOfOrderSequenceNumber if self.leader() == self.producer.map(|(at, _)| at) => {
                     panic!("seed {}: a sequence was lost", self.seed)
                 }

@@ -211,7 +211,7 @@ fn a_small_fetch_lists_only_its_own_aborted_transactions() {
         assert_eq!(producer.produce(12, 0, &"x".repeat(400_000)), ErrorCode::None);
         producer.end(5, false);
     }
-    // The response of 1 MiB ends within the third transaction.
+    // The response is limited to 1 MiB, so it ends partway through the third transaction.
     assert_eq!(producer.read().2, [0, 2, 4]);
 }
 

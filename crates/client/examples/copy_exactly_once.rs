@@ -1,8 +1,9 @@
-//! Copies a topic exactly once, even if brokers or copiers are killed:
+//! Copies a topic with exactly-once semantics, even if brokers or instances of this program are killed:
 //!
 //!     cargo run -p client --example copy_exactly_once -- localhost:9092 FROM TO TRANSACTIONAL-ID
 //!
-//! Copiers with different transactional ids share the partitions. `TO` needs as many partitions as `FROM`.
+//! Instances with different transactional ids divide the partitions among themselves. `TO` needs as many partitions as
+//! `FROM`.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -34,7 +35,8 @@ async fn copy(
     let mut producer = TransactionalProducer::init(client.clone(), TransactionalConfig::new(id)).await?;
     let config = ConsumerConfig {
         group_id: Some(format!("copy-{from}-{to}")),
-        // A restarted copier gets its partitions back at once. Those of a dead one move after the session timeout.
+        // With static membership, a restarted copier gets its partitions back immediately. The partitions of a copier
+        // that stays down are reassigned after the session timeout.
         group_instance_id: Some(id.to_owned()),
         session_timeout: Duration::from_secs(6),
         heartbeat_interval: Duration::from_secs(1),

@@ -1,5 +1,5 @@
-//! Administration of a cluster: topics, configs and offsets. For everything without a method here, use `call`
-//! with a request of the protocol.
+//! Cluster administration: topics, configs and offsets. For operations that have no method here, pass a raw protocol
+//! request to `call`.
 
 mod streams_groups;
 mod transactions;
@@ -26,13 +26,14 @@ use crate::{Cluster, Error};
 
 /// `timeout_ms` of requests that change the cluster.
 const TIMEOUT_MS: i32 = 30_000;
-/// `resource_type` of a broker and of its loggers. Only the broker itself describes them completely.
+/// The `resource_type` codes for a broker and for its loggers. Only the broker in question can describe these resources
+/// completely.
 const BROKER_RESOURCES: [i8; 2] = [4, 8];
 
-/// Administers a cluster. A clone uses the same cluster.
+/// An admin client. Clones share the same `Cluster`.
 #[derive(Clone, Debug)]
 pub struct Admin {
-    /// The cluster that gets the requests.
+    /// The cluster that requests are sent to.
     pub cluster: Cluster,
 }
 
@@ -73,14 +74,14 @@ impl Admin {
         Ok(results.map(|one| (one.name.to_string(), outcome(one.error_code, one.error_message))).collect())
     }
 
-    /// Adds partitions to topics. Returns the first error. The other topics still get their partitions.
+    /// Adds partitions to topics. Returns the first error; a failure for one topic does not affect the others.
     pub async fn create_partitions(&self, topics: Vec<CreatePartitionsTopic>) -> Result<(), Error> {
         let request = CreatePartitionsRequest { topics, timeout_ms: TIMEOUT_MS, validate_only: false };
         let response = self.call(&request).await?;
         response.results.iter().try_for_each(|one| Error::check(one.error_code, one.error_message.as_ref()))
     }
 
-    /// Deletes topics by name. Returns the first error. The other topics are still deleted.
+    /// Deletes topics by name. Returns the first error; a failure for one topic does not affect the others.
     pub async fn delete_topics(&self, names: &[String]) -> Result<(), Error> {
         let connection = self.cluster.any().await?;
         let by_state = connection.version(ApiKey::DeleteTopics)? >= 6;
@@ -99,7 +100,8 @@ impl Admin {
     /// Deletes the records before `offset`; -1 deletes all below the high watermark. Returns the first
     /// remaining offset.
     pub async fn delete_records(&self, partition: &TopicPartition, offset: i64) -> Result<i64, Error> {
-        // Fails at once if the topic does not exist. `leader` alone would retry until the request timeout.
+        // Look the topic up first, to fail immediately if it does not exist. `leader` would retry until the request
+        // timeout.
         self.cluster.topic(&partition.topic).await?;
         let leader = self.cluster.leader(&partition.topic, partition.partition).await?;
         let of_partition = DeleteRecordsPartition { partition_index: partition.partition, offset };
@@ -132,7 +134,8 @@ impl Admin {
         let response = match broker.filter(|_| BROKER_RESOURCES.contains(&resource_type)) {
             Some(id) => match self.cluster.node(NodeId(id)).await {
                 Ok(broker) => broker.call(&request).await?,
-                // The broker cannot be reached. Another node may still return what the controllers know about it.
+                // The broker cannot be reached, so ask any other node, which may still return what the controllers know
+                // about that broker.
                 Err(_) => self.call(&request).await?,
             },
             None => self.call(&request).await?,
@@ -143,7 +146,7 @@ impl Admin {
         Ok(response.results)
     }
 
-    /// Offsets of partitions by timestamp, or by a sentinel such as `LATEST`, from their leaders. An offset is
+    /// Asks each partition's leader for the offset at a timestamp, or at a sentinel such as `LATEST`. The offset is
     /// negative if no record matches. Partitions whose leader is missing or has changed are retried until the request
     /// timeout.
     pub async fn offsets(

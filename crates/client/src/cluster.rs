@@ -17,7 +17,7 @@ use types::NodeId;
 use crate::random::SHARED;
 use crate::{Broker, ClientConfig, Connection, Error, Metadata, PartitionMetadata, TopicMetadata};
 
-/// A cluster that producers, consumers and admins share. A clone is the same cluster.
+/// A handle to a cluster, shared by producers, consumers and admin clients. Clones refer to the same cluster.
 #[derive(Clone, Debug)]
 pub struct Cluster {
     inner: Arc<Inner>,
@@ -27,13 +27,14 @@ pub struct Cluster {
 struct Inner {
     config: ClientConfig,
     state: Mutex<State>,
-    /// Held while a connection is opened, so that many callers do not open many connections.
+    /// Held while a connection is being opened, so that concurrent callers do not open duplicates.
     opening: tokio::sync::Mutex<()>,
 }
 
 #[derive(Debug, Default)]
 struct State {
-    /// The names of the bootstrap servers are checked once. A name server that fails later is a reason to try again.
+    /// Whether the bootstrap servers' host names have been checked. This is done only once, so a later DNS failure is
+    /// treated as retriable.
     has_checked_names: bool,
     metadata: Metadata,
     connections: BTreeMap<String, Connection>,
@@ -44,7 +45,8 @@ struct State {
 #[derive(Clone, Debug)]
 struct Failure {
     at: Instant,
-    /// How long after `at` callers get `error`. Then the broker is tried again.
+    /// For this long after `at`, callers get the cached `error`. After that, the client tries to connect to the broker
+    /// again.
     pause: Duration,
     error: Error,
 }
@@ -57,7 +59,7 @@ const RECONNECT_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// The `endpoint_type` of a DescribeCluster request that asks for controllers.
 const CONTROLLERS: i8 = 2;
 
-/// Suffix in the keys of connections that are only used for coordinators.
+/// Appended to an address to form the cache key of a connection that is reserved for coordinator requests.
 const COORDINATOR_SUFFIX: &str = " coordinator";
 
 /// The kind of coordinator that `Cluster::coordinator` looks for.
@@ -77,7 +79,7 @@ async fn check_names(config: &ClientConfig) -> Result<(), Error> {
     for server in &config.bootstrap_servers {
         match timeout(config.connect_timeout, tokio::net::lookup_host(server)).await {
             Ok(Err(error)) => unresolved.push(format!("{server}: {error}")),
-            // A slow name server proves nothing.
+            // A DNS timeout does not prove that the name is wrong, so it passes the check too.
             Ok(Ok(_)) | Err(_) => return Ok(()),
         }
     }
@@ -89,7 +91,7 @@ async fn check_names(config: &ClientConfig) -> Result<(), Error> {
 }
 
 impl Cluster {
-    /// Creates a cluster from its configuration. No connection is opened yet.
+    /// Creates a handle to a cluster. No connection is opened yet.
     pub fn new(config: ClientConfig) -> Cluster {
         Cluster {
             inner: Arc::new(Inner { config, state: Mutex::default(), opening: tokio::sync::Mutex::new(()) }),
@@ -101,7 +103,7 @@ impl Cluster {
         &self.inner.config
     }
 
-    /// The metadata that is known now, without a request.
+    /// Returns the cached metadata without sending a request.
     pub fn metadata(&self) -> Metadata {
         self.state().metadata.clone()
     }
@@ -110,8 +112,8 @@ impl Cluster {
         self.inner.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A connection to any broker: an open one, or else a new one. In a cluster of controllers, this is the connection
-    /// to the active controller.
+    /// Returns a connection to any broker, reusing an open one if possible. If the client was bootstrapped from
+    /// controllers, returns a connection to the active controller instead.
     pub async fn any(&self) -> Result<Connection, Error> {
         if self.inner.config.of_controllers {
             return self.active_controller().await;
@@ -119,8 +121,8 @@ impl Cluster {
         self.nearest().await
     }
 
-    /// An open connection, or else a new one to a known node. The bootstrap servers are tried only while no node is
-    /// known, or when no known node answers (KIP-899): they may have left the cluster.
+    /// Returns an open connection, or else connects to a known node. The bootstrap servers may have left the cluster,
+    /// so they are only tried if no node is known yet or none of the known nodes responds (KIP-899).
     async fn nearest(&self) -> Result<Connection, Error> {
         let known = {
             let state = self.state();
@@ -129,7 +131,7 @@ impl Cluster {
                 return Ok(open.clone());
             }
             let mut known: Vec<_> = state.metadata.brokers.values().map(|b| b.address()).collect();
-            // Each client begins with another broker, so that they do not all connect to the same one.
+            // Start at a random broker, so that clients do not all connect to the same one.
             let first = SHARED.below(known.len());
             known.rotate_left(first);
             known
@@ -209,7 +211,7 @@ impl Cluster {
         self.connect_as(address.to_owned(), address).await
     }
 
-    /// The shared connection with this key, which is opened if necessary.
+    /// Returns the connection cached under `key`, or opens one to `address` if necessary.
     async fn connect_as(&self, key: String, address: &str) -> Result<Connection, Error> {
         if let Some(open) = self.open_connection(&key) {
             return Ok(open);
@@ -246,7 +248,7 @@ impl Cluster {
         self.state().connections.get(address).filter(|c| !c.is_closed()).cloned()
     }
 
-    /// The APIs and features of one broker, whichever can be reached.
+    /// Returns the APIs and features supported by any one reachable broker.
     pub async fn versions(&self) -> Result<ApiVersionsResponse, Error> {
         Ok(self.any().await?.versions().clone())
     }
@@ -300,7 +302,7 @@ impl Cluster {
         known.ok_or(Error::Broker(ErrorCode::UnknownTopicOrPartition, None))
     }
 
-    /// The leader of a partition. While the partition has none, asks again with pauses, up to the request timeout.
+    /// The leader of a partition. While the partition has none, retries with backoff until the request timeout.
     pub async fn leader(&self, topic: &str, partition: i32) -> Result<NodeId, Error> {
         let deadline = Instant::now() + self.inner.config.request_timeout;
         for tries in 0.. {
@@ -322,14 +324,14 @@ impl Cluster {
         unreachable!("the loop ends by returning")
     }
 
-    /// Forgets the metadata of a topic, because a leader in it may be wrong. It is fetched again when it is needed
-    /// next.
+    /// Drops the cached metadata of a topic because its leader information may be stale. The metadata is fetched again
+    /// when it is next needed.
     pub fn forget(&self, topic: &str) {
         self.state().metadata.topics.remove(topic);
     }
 
-    /// A connection to the coordinator of a group or a transactional id. While there is no coordinator, asks again with
-    /// pauses, up to the request timeout.
+    /// A connection to the coordinator of a group or a transactional id. While there is no coordinator, retries with
+    /// backoff until the request timeout.
     pub async fn coordinator(&self, kind: CoordinatorKind, key: &str) -> Result<Connection, Error> {
         let deadline = Instant::now() + self.inner.config.request_timeout;
         for tries in 0.. {
@@ -382,8 +384,8 @@ mod tests {
     use super::*;
     use crate::test_broker::TestBroker;
 
-    /// Loses the connection to the bootstrap server, and connects again. The only known node has the port
-    /// `known`. Returns the outcome, and the number of connections that the bootstrap server has got.
+    /// Drops the connection to the bootstrap server and reconnects. `known` is the port of the only known node. Returns
+    /// the result and the number of connections that the bootstrap server has accepted.
     async fn reconnect(known: i32, rebootstraps: bool) -> (Result<Connection, Error>, usize) {
         let bootstrap = TestBroker::start();
         let config = ClientConfig { rebootstraps, ..bootstrap.cluster().config().clone() };

@@ -32,8 +32,8 @@ pub struct ClientConfig {
     pub metadata_max_age: Duration,
     /// Maximum size of a response. A larger one closes the connection.
     pub frame_bytes_max: usize,
-    /// Called with each warning: about a retry (a broker that cannot be reached, a topic that does not exist), and
-    /// about properties without effect when a producer or a consumer is created.
+    /// The callback for warnings. The client warns when it retries, for example because a broker is unreachable or a
+    /// topic does not exist. It also warns about properties that have no effect when a producer or consumer is created.
     pub warn: fn(&str),
 }
 
@@ -80,8 +80,8 @@ impl ClientConfig {
         Ok(config)
     }
 
-    /// The pause before retry number `tries`, counted from 0. As in Kafka, up to a fifth is added or taken away at
-    /// random, so that clients which failed together do not retry together.
+    /// Returns the backoff before retry number `tries`, counted from 0. As in Kafka, it has a random jitter of up to
+    /// 20%, so that clients that failed together do not retry together.
     pub fn backoff(&self, tries: u32) -> Duration {
         let pause = self.retry_backoff.saturating_mul(1 << tries.min(16)).min(self.retry_backoff_max);
         pause * (800 + SHARED.below(401) as u32) / 1000

@@ -1,5 +1,5 @@
-//! One connection to one broker. Requests are sent in the order of the calls, and responses arrive in the
-//! same order.
+//! One connection to one broker. Requests are sent in the order in which they are submitted, and responses arrive in
+//! the same order.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,8 +21,8 @@ use tokio::time::{Instant, timeout};
 use crate::throttle::Throttle;
 use crate::{ClientConfig, Error};
 
-/// A connection that clones share. Several requests can be in flight. After a response with a throttle time, requests
-/// wait for that time before they are sent.
+/// A connection to a broker. Clones share the same socket, and several requests can be in flight. After a response with
+/// a throttle time, new requests are held back for that long.
 #[derive(Clone, Debug)]
 pub struct Connection {
     inner: Arc<Inner>,
@@ -35,7 +35,8 @@ struct Inner {
     request_timeout: Duration,
     outgoing: mpsc::UnboundedSender<Outgoing>,
     closed: Arc<AtomicBool>,
-    /// The tasks that write to the socket and read from it. They own the pending responses, to which `waiting` refers.
+    /// The socket's writer task and reader task. They own the queue of pending responses; `waiting` is only a weak
+    /// reference to it.
     tasks: [AbortHandle; 2],
     waiting: Weak<PendingResponses>,
     versions: ApiVersionsResponse,
@@ -51,14 +52,14 @@ struct Outgoing {
 #[derive(Debug)]
 enum Reply {
     PendingResponse(PendingResponse),
-    /// The request has no response (acks=0). The receiver is notified once the request is written.
+    /// The request has no response (acks=0). This channel is signalled once the request has been written.
     None(oneshot::Sender<()>),
 }
 
 #[derive(Debug)]
 struct PendingResponse {
     reply: oneshot::Sender<Result<Bytes, Error>>,
-    /// The time from which the response is overdue.
+    /// The deadline for the response.
     until: Instant,
     time_limit: Duration,
 }
@@ -67,7 +68,7 @@ struct PendingResponse {
 type PendingResponses = Mutex<Option<VecDeque<PendingResponse>>>;
 type Waiting = Arc<PendingResponses>;
 
-/// What the writing task and the reading task have in common.
+/// State shared by a connection's writer task and reader task.
 #[derive(Clone)]
 struct Shared {
     waiting: Waiting,
@@ -76,8 +77,8 @@ struct Shared {
     address: String,
 }
 
-/// The least time between a response and the moment when the next one is overdue. A broker sends responses in order, so
-/// the earlier response may have delayed the next one.
+/// After a response arrives, the next response gets at least this long before it times out. A broker responds in order,
+/// so the next response may have been held up by the previous one.
 const RESPONSE_TIME_MIN: Duration = Duration::from_secs(1);
 
 impl Connection {
@@ -127,8 +128,9 @@ impl Connection {
         &self.inner.address
     }
 
-    /// Whether the connection is closed. Closes it first if the next response is overdue: the caller that waited for
-    /// the response may have given up, and then nothing else closes the connection.
+    /// Whether the connection is closed. If the next response is overdue, this call closes the connection first. That
+    /// is necessary because the caller that was waiting for the response may have given up, leaving nothing else to
+    /// detect the timeout.
     pub fn is_closed(&self) -> bool {
         if self.inner.next_deadline().is_some_and(|until| until <= Instant::now()) {
             self.inner.close();
@@ -136,7 +138,7 @@ impl Connection {
         self.inner.closed.load(Ordering::Acquire)
     }
 
-    /// Stops a cluster from returning this connection to new callers. Requests in flight continue.
+    /// Prevents `Cluster` from handing this connection out to new callers. Requests in flight are not affected.
     pub fn retire(&self) {
         self.inner.closed.store(true, Ordering::Release);
     }
@@ -182,8 +184,8 @@ impl Connection {
         self.inner.call(request, version, time_limit).await
     }
 
-    /// Queues the request now, so that requests keep the order of the calls. The returned future waits for
-    /// the response.
+    /// Queues the request immediately, so that requests are sent in the order in which `start` is called. The returned
+    /// future waits for the response.
     pub fn start<R: ApiRequest>(
         &self,
         request: &R,
@@ -199,9 +201,9 @@ impl Connection {
         self.start_unanswered(request, version).map(drop)
     }
 
-    /// Like `send_unanswered`. The returned future ends once the operating system has the whole request. If the broker
-    /// reads nothing for `request.timeout.ms`, the connection is closed. Otherwise the queued requests would wait until
-    /// the broker reads again.
+    /// Like `send_unanswered`, but returns a future that resolves once the whole request has been written to the
+    /// socket. If the broker reads nothing for `request.timeout.ms`, the connection is closed, so that queued requests
+    /// do not wait indefinitely for it to read again.
     pub(crate) fn start_unanswered<R: ApiRequest>(
         &self,
         request: &R,
@@ -240,8 +242,8 @@ impl Inner {
         for version in [4, 0] {
             let answer = self.queue(&request, version, self.request_timeout)?;
             let frame = self.wait(answer, self.request_timeout).await?;
-            // A broker that does not support version 4 answers in version 0 with UNSUPPORTED_VERSION. Then version 0 is
-            // tried.
+            // A broker that does not support ApiVersions v4 answers with UNSUPPORTED_VERSION in the v0 format. Retry
+            // with v0 in that case.
             let code = frame.get(4..6).map(|code| i16::from_be_bytes([code[0], code[1]]));
             let unknown = code == Some(ErrorCode::UnsupportedVersion.code());
             if unknown && version > 0 {
@@ -264,7 +266,7 @@ impl Inner {
         self.response::<R>(answer, version, time_limit).await
     }
 
-    /// Queues the request and returns the channel of its response.
+    /// Queues the request and returns the channel on which its response will arrive.
     fn queue<R: ApiRequest>(
         &self,
         request: &R,
@@ -286,7 +288,8 @@ impl Inner {
         let header = RequestHeader {
             api_key: R::KEY.code(),
             api_version: version,
-            // Responses arrive in order, so the id only helps people who read the network traffic.
+            // Responses are matched to requests by their order, so the correlation id is only an aid for reading
+            // network traces.
             correlation_id: i32::from(R::KEY.code()),
             client_id: self.client_id.clone(),
         };
@@ -310,9 +313,9 @@ impl Inner {
             .inspect(|response| self.throttle.on_response(R::throttle_time_ms(response)))
     }
 
-    /// Waits for a response. If it is overdue, the connection is closed, as in Kafka's clients, and the next request
-    /// gets a new connection. The broker's machine may be gone, which the operating system notices only after a quarter
-    /// of an hour.
+    /// Waits for a response. On a timeout, the connection is closed, as in Kafka's clients, and the next request opens
+    /// a new one. The reason is that the broker's host may be gone, which the operating system would take about 15
+    /// minutes to notice.
     async fn wait(
         &self,
         answer: oneshot::Receiver<Result<Bytes, Error>>,
@@ -322,8 +325,8 @@ impl Inner {
             Some(Ok(frame)) => frame,
             Some(Err(_)) => Err(disconnected(&self.address)),
             None => {
-                // The broker may hold back an older response, such as that of a join, and all later ones with it. So
-                // the connection is closed only if the next response in order is overdue.
+                // Close the connection only if the oldest pending response is overdue too. The broker may legitimately
+                // be holding an earlier request, such as a JoinGroup, which delays all responses behind it.
                 if self.next_deadline().is_none_or(|until| until <= Instant::now()) {
                     self.close();
                 }
@@ -365,8 +368,8 @@ async fn write(mut socket: OwnedWriteHalf, mut queue: mpsc::UnboundedReceiver<Ou
             match (reply, shared.waiting.lock().as_deref_mut()) {
                 (Reply::PendingResponse(awaited), Ok(Some(waiting))) => waiting.push_back(awaited),
                 (Reply::None(written), Ok(Some(_))) => unanswered.push(written),
-                // The broker has closed the connection. The socket might still accept bytes, but their loss
-                // would go unnoticed.
+                // The broker has closed the connection, so stop writing. The socket might still accept bytes, but they
+                // would be lost silently.
                 _ => return,
             }
             next = if buffer.len() < 1 << 20 { queue.try_recv().ok() } else { None };
@@ -388,7 +391,8 @@ async fn read(mut socket: OwnedReadHalf, shared: Shared, frame_max: usize) {
         if size > frame_max {
             break;
         }
-        // Memory is allocated only for a little more than has arrived, whatever size the response claims to have.
+        // Do not trust the size that the response claims to have. Allocate only a little more than has actually
+        // arrived.
         let mut frame = BytesMut::with_capacity(size.min(1 << 20));
         while frame.len() < size {
             frame.reserve((size - frame.len()).min(1 << 20));
@@ -473,7 +477,7 @@ mod tests {
         timeout(Duration::from_secs(10), tries).await.unwrap();
     }
 
-    /// As after a power cut at the broker: the client gets no sign that the connection is gone.
+    /// Simulates a power failure on the broker's host, where the client gets no indication that the connection is dead.
     #[tokio::test]
     async fn hanging_connection_is_replaced() {
         let broker = TestBroker::start();

@@ -1,6 +1,6 @@
-//! The consumer. It reads partitions that the program assigns, or those that it gets as a member of a group. It works
-//! while it is polled; only heartbeats, fetches, offset lookups and joins continue between polls. The future of a poll
-//! can be dropped at any time: the next poll continues the work in progress.
+//! The consumer. It reads partitions that are assigned either manually by the application or by a consumer group. Most
+//! of its work happens inside `poll`; only heartbeats, fetches, offset lookups and joins continue in the background.
+//! `poll` is cancel-safe: its future can be dropped at any time, and the next poll resumes the work in progress.
 
 mod assignor;
 mod config;
@@ -45,12 +45,12 @@ use rebalances::Rebalances;
 use reconciliation::RunningMembership;
 use subscription::Subscription;
 
-/// Reads partitions that the program or a group assigns.
+/// Reads records from partitions that are assigned either by the application or by a consumer group.
 ///
-/// `close` ends the consumer: it commits if auto-commit is on, and leaves the group. A consumer that is dropped instead
-/// also leaves the group, but commits nothing. The records since the last commit are then delivered again, to the
-/// member that gets the partitions. If the runtime ends at the same time, the group notices only after
-/// `session.timeout.ms` that the member is gone.
+/// Call `close` to shut the consumer down. It commits if auto-commit is enabled, and then leaves the group. Dropping
+/// the consumer also leaves the group but does not commit, so the records read since the last commit are redelivered to
+/// the partitions' next owner. If the runtime shuts down at the same time, the group only notices that the member is
+/// gone after `session.timeout.ms`.
 pub struct Consumer {
     cluster: Cluster,
     config: ConsumerConfig,
@@ -60,21 +60,22 @@ pub struct Consumer {
     positions: BTreeMap<TopicPartition, Position>,
     lookups: JoinSet<LookupResult>,
     group: Option<Arc<Group>>,
-    /// The task that runs before a join: it commits what was read, then finds the topics to subscribe to.
+    /// The task that prepares a join. It commits the consumed offsets and then determines which topics to subscribe to.
     preparing: Option<JoinHandle<Result<Vec<String>, Error>>>,
     joining: Option<JoinHandle<Result<Joined, Error>>>,
-    /// The runtime of the group's tasks.
+    /// The tokio runtime on which the group's background tasks run.
     runtime: Option<Handle>,
     /// Whether the consumer is a member of the group's current generation and has its partitions.
     joined: bool,
-    /// The identity with which the consumer got its latest assignment.
+    /// The member id and generation under which the consumer received its latest assignment.
     assigned_as: Option<Identity>,
-    /// Heartbeats, and the group leader's check for new topics. They end with the generation.
+    /// The tasks that run for the duration of one generation: the heartbeat task and, on the group leader, the task
+    /// that watches for new topics.
     member_tasks: JoinSet<()>,
-    /// Only in the consumer protocol.
+    /// The current group membership. Only used with `group.protocol=consumer`.
     membership: Option<RunningMembership>,
     fetcher: Fetcher,
-    /// Records of a batch that did not fit into the last poll.
+    /// Records left over from a batch because the previous poll reached `max.poll.records`.
     rest: VecDeque<ConsumerRecord>,
     /// Partitions that were revoked since the last poll started. Their offsets can still be committed.
     revoked: BTreeMap<TopicPartition, Position>,
@@ -82,7 +83,7 @@ pub struct Consumer {
     last_commit: Instant,
     committing: Option<JoinHandle<Result<(), Error>>>,
     refreshed: Instant,
-    /// The time of the last check for partitions without a leader. The user is warned about them.
+    /// When the consumer last checked for leaderless partitions in order to warn the user about them.
     leaders_checked: Instant,
 }
 
@@ -172,7 +173,7 @@ impl Consumer {
         self.subscription = subscription;
         self.subscription_is_new = true;
         if let Some(task) = self.preparing.take() {
-            // This task looks for the topics of the previous subscription, so its result is of no use.
+            // Abort the pending join preparation: it is looking up the topics of the previous subscription.
             task.abort();
         }
         Ok(())
@@ -183,10 +184,10 @@ impl Consumer {
         self.positions.keys()
     }
 
-    /// Changes of the assignment since the last call, in order. Only the last 100 are kept. Records arrive whether or
-    /// not a program calls this. Once a program has called it, `poll` returns early and without records when the
-    /// assignment changes. The group waits for revoked partitions until the next `poll`, so their offsets can be
-    /// committed:
+    /// Returns the assignment changes since the last call, oldest first. Only the last 100 are kept. Calling this is
+    /// optional; records are delivered either way. After the first call, `poll` returns early with no records whenever
+    /// the assignment changes. Revoked partitions are not released to the group until the following `poll`, which gives
+    /// the application a chance to commit their offsets:
     ///
     /// ```no_run
     /// # async fn example(mut consumer: client::Consumer) -> Result<(), client::Error> {
@@ -236,15 +237,15 @@ impl Consumer {
         self.rest.retain(|record| record.partition != partition.partition || record.topic != partition.topic);
     }
 
-    /// Stops or resumes the reading of an assigned partition. The consumer keeps the partition meanwhile.
+    /// Pauses or resumes fetching from an assigned partition. A paused partition stays assigned.
     pub fn pause(&mut self, partition: &TopicPartition, paused: bool) {
         if let Some(position) = self.positions.get_mut(partition) {
             position.paused = paused;
         }
     }
 
-    /// Returns records as soon as there are some, at most `max.poll.records`, or none after `wait`. It
-    /// returns earlier without records if the assignment has changed and the program uses `take_rebalances`.
+    /// Returns up to `max.poll.records` records as soon as any are available, or an empty list once `wait` has elapsed.
+    /// If the application uses `take_rebalances`, this also returns early with no records when the assignment changes.
     pub async fn poll(&mut self, wait: Duration) -> Result<Vec<ConsumerRecord>, Error> {
         self.revoked.clear();
         let outcome = timeout(wait, self.next_records()).await;
@@ -254,7 +255,8 @@ impl Consumer {
 
     async fn next_records(&mut self) -> Result<Vec<ConsumerRecord>, Error> {
         loop {
-            // A program that waits in a long poll is alive, so `max.poll.interval.ms` starts again in each round.
+            // An application that is waiting in a long `poll` is still alive, so restart the `max.poll.interval.ms`
+            // timer on each iteration.
             if let Some(group) = &self.group {
                 group.on_poll();
             }
@@ -269,7 +271,7 @@ impl Consumer {
             let errors = self.fetcher.handle_responses(&self.config);
             self.handle_errors(errors)?;
             let records = self.take_records()?;
-            // The next records are fetched while the program works on the returned ones.
+            // Prefetch the next records while the application processes the ones returned now.
             self.fetch();
             if !records.is_empty() {
                 return Ok(records);
@@ -298,7 +300,8 @@ impl Consumer {
         }
         let ready = self.positions.iter().filter(|(_, position)| !position.paused);
         let ready = ready.filter_map(|(partition, position)| Some((partition.clone(), position.offset?)));
-        // The rest of a batch is returned before the records after it, so its partition is not fetched yet.
+        // Do not fetch a partition that still has leftover records from a batch, because those records have to be
+        // returned first.
         let rest = self.rest.front();
         let ready = ready.filter(|(partition, _)| {
             !rest.is_some_and(|r| r.partition == partition.partition && r.topic == partition.topic)
@@ -348,7 +351,8 @@ impl Consumer {
             }
             let Some((records, next)) = fetched.next(fetched.fetch_offset)? else { continue };
             match records.is_empty() {
-                // The batch has no records for the program. The position must still move past it.
+                // The batch has no records that are visible to the application, but the position must still move past
+                // it.
                 true => position.offset = Some(next),
                 false => self.add_records(records, next, &mut out),
             }
@@ -421,7 +425,7 @@ impl Consumer {
         }
     }
 
-    /// Waits for the commit in progress, because it could otherwise overwrite the offsets of a later commit.
+    /// Waits for the commit in progress to finish, so that it cannot overwrite the offsets of a later commit.
     async fn finish_commit(&mut self) {
         if let Some(running) = &mut self.committing {
             let _ = running.await;
@@ -429,8 +433,8 @@ impl Consumer {
         }
     }
 
-    /// The committed offsets of the group. If an open transaction has offsets for one of the partitions, waits for its
-    /// end, for `request.timeout.ms` at most.
+    /// Returns the group's committed offsets. If an open transaction has pending offsets for any of the partitions,
+    /// waits up to `request.timeout.ms` for that transaction to end.
     pub async fn committed(
         &self,
         partitions: &[TopicPartition],
@@ -445,7 +449,7 @@ impl Consumer {
     }
 
     fn auto_commit(&mut self) {
-        // The coordinator refuses commits during a rebalance, so none is started then.
+        // Do not auto-commit during a rebalance, because the coordinator would reject the commit.
         let can = self.config.auto_commit && self.joining.is_none();
         let Some(group) = self.group.clone().filter(|_| can) else { return };
         if self.is_committing() || self.last_commit.elapsed() < self.config.auto_commit_interval {
@@ -480,7 +484,7 @@ impl Consumer {
         }
     }
 
-    /// Stops all work in progress. Returns the future that leaves the group, if there is a membership to end.
+    /// Stops all work in progress. If the consumer is a group member, returns a future that leaves the group.
     fn leave(&mut self, reason: &'static str) -> Option<impl Future<Output = ()> + Send + use<>> {
         let group = self.group.take()?;
         if let Some(task) = self.preparing.take() {
@@ -522,7 +526,7 @@ fn committable(positions: &BTreeMap<TopicPartition, Position>) -> BTreeMap<Topic
     known.collect()
 }
 
-/// Functions that decode bytes from outside, for the fuzz tests.
+/// Exposes the functions that decode untrusted input to the fuzz tests.
 #[cfg(test)]
 pub(crate) mod fuzzed {
     pub use super::assignor::{Assignor, Claim, Member, assigned, assignment, claim, subscription};

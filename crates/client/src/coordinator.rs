@@ -1,4 +1,5 @@
-//! Requests to the coordinator of one transactional id or group. They follow the coordinator when it moves.
+//! Sends requests to the coordinator of one transactional id or group, and looks the coordinator up again when it
+//! moves.
 
 use std::time::Duration;
 
@@ -8,14 +9,14 @@ use tokio::sync::Mutex;
 
 use crate::{Cluster, Connection, CoordinatorKind, Error, retry};
 
-/// Version 6 belongs to two-phase commits, which Kafka has not finished (KIP-939).
+/// Stop at version 5, because version 6 is for two-phase commit (KIP-939), which is not finished in Kafka.
 const INIT_PRODUCER_ID_VERSION_MAX: i16 = 5;
 
 pub struct Coordinator {
     cluster: Cluster,
     kind: CoordinatorKind,
     pub key: Str,
-    /// The time for one request with all its retries.
+    /// The time limit for one request, including all of its retries.
     time_limit: Duration,
     connection: Mutex<Option<Connection>>,
 }
@@ -31,8 +32,8 @@ impl Coordinator {
         }
     }
 
-    /// Sends the request until it succeeds or fails for good. `error_code` finds the error in a response. Returns the
-    /// response and the connection on which it came.
+    /// Sends the request, retrying until it succeeds or fails permanently. `error_code` extracts the error from a
+    /// response. Returns the response and the connection on which it arrived.
     pub async fn call<R: ApiRequest>(
         &self,
         request: &R,
@@ -55,8 +56,8 @@ impl Coordinator {
         retry::within(self.cluster.config(), self.time_limit, attempt).await
     }
 
-    /// Starts the next epoch of the transactional id, which ends its open transaction. With the `current` producer id
-    /// and epoch, the coordinator refuses a producer that a newer one has replaced.
+    /// Bumps the producer epoch of the transactional id, which ends any open transaction. If the `current` producer id
+    /// and epoch are given, the coordinator rejects the request when a newer producer has already taken over.
     pub async fn init_producer_id(
         &self,
         transaction_timeout: Duration,

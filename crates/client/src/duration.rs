@@ -1,4 +1,4 @@
-//! Durations in the notation of ISO 8601, for programs that read their own settings.
+//! Parses ISO 8601 durations, for applications to use in their own settings.
 
 use std::time::Duration;
 

@@ -5,7 +5,7 @@ use protocol::{ApiKey, DecodeError, EncodeError, ErrorCode};
 /// Why a call has failed. `is_retriable` says whether another attempt may succeed.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Error {
-    /// The configuration cannot work.
+    /// The configuration is invalid.
     #[error("{0}")]
     Config(String),
     /// No broker could be reached, or a connection was closed. The request may have been executed.

@@ -1,5 +1,5 @@
-//! Damaged messages of brokers and other members: responses on a connection, fetched records, subscriptions
-//! and assignments. Each must lead to an error or to usable data, in bounded memory.
+//! Fuzz tests with corrupted input from brokers and other group members: responses, fetched records, subscriptions and
+//! assignments. Every input must produce either an error or usable data, using a bounded amount of memory.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -26,8 +26,8 @@ fn batch(codec: Codec) -> Vec<u8> {
     builder.build_vec().unwrap()
 }
 
-/// A damaged batch. Two of three get a correct length and checksum, so that the damage reaches the decoder behind
-/// these checks.
+/// Returns a corrupted batch. In two out of three cases, the length and checksum are fixed up afterwards, so that the
+/// batch passes those checks and reaches the record decoder.
 fn damaged_batch(codec: Codec, random: &mut platform::Random) -> Vec<u8> {
     let good = batch(codec);
     if random.one_in(3) {
@@ -124,7 +124,7 @@ fn damaged_group_protocol() {
     });
 }
 
-/// The bytes that a broker sends for one request.
+/// Wraps `body` in a response frame, with a size prefix and a correlation id.
 fn answer(body: &[u8]) -> Vec<u8> {
     [&(body.len() as u32 + 4).to_be_bytes()[..], &3i32.to_be_bytes(), body].concat()
 }

@@ -1,6 +1,6 @@
-//! Checks the properties of a client: values as Kafka checks them, misspelled names, and settings without effect.
-//! Settings for encryption and authentication are refused, because this client supports neither: it would connect
-//! without protection, and the user would not notice.
+//! Validates client properties. Values are checked as in Kafka, and misspelled names and settings that have no effect
+//! are reported. Encryption and authentication settings are rejected because this client supports neither; ignoring
+//! them would leave the connection unprotected without the user noticing.
 
 use settings::{Definition, did_you_mean};
 
@@ -24,7 +24,8 @@ pub enum ClientKind {
 impl ClientKind {
     const ALL: [ClientKind; 3] = [ClientKind::Producer, ClientKind::Consumer, ClientKind::Admin];
 
-    /// The settings that take effect, and those that do not.
+    /// The two tables of settings specific to this kind of client: those that take effect, and those that are accepted
+    /// but ignored.
     fn tables(self) -> [&'static [Definition]; 2] {
         match self {
             ClientKind::Producer => [PRODUCER, PRODUCER_IDLE],
@@ -33,7 +34,7 @@ impl ClientKind {
         }
     }
 
-    /// The definition, and whether the setting takes effect.
+    /// Looks up a setting by name. Returns its definition and whether it has any effect in this client.
     fn find(self, name: &str) -> Option<(&'static Definition, bool)> {
         let [own, own_idle] = self.tables();
         let tables =
@@ -49,10 +50,10 @@ fn names() -> impl Iterator<Item = &'static str> {
     own.chain([COMMON, COMMON_IDLE, SECURITY]).flatten().map(|row| row.name)
 }
 
-/// Checks properties that clients of these kinds share. Returns warnings about settings that have no effect
-/// on any of them, and about names that Kafka does not know. A program that prints these warnings itself
-/// clears `warnings` in the configurations that it creates. Otherwise `ClientConfig::warn` would repeat them,
-/// and add warnings about the properties that the program has set.
+/// Validates a set of properties that is shared by the given kinds of client. Returns warnings about settings that
+/// affect none of these clients, and about names that Kafka does not know. An application that prints these warnings
+/// itself should clear `warnings` in the configurations it creates. Otherwise `ClientConfig::warn` would report them
+/// again, along with warnings about properties that the application itself has set.
 pub fn check_properties(kinds: &[ClientKind], properties: &Properties) -> Result<Vec<String>, Error> {
     let (properties, mut warnings) = resolved_with_warnings(properties)?;
     warnings.extend(check(kinds, &properties)?);
@@ -82,8 +83,9 @@ pub(crate) fn check(kinds: &[ClientKind], properties: &Properties) -> Result<Vec
     Ok(warnings)
 }
 
-/// Warnings about settings that the chosen group protocol does not use. Kafka's consumer refuses them. This one has
-/// always accepted them, and it needs those of the classic protocol if the cluster has no other.
+/// Warnings about settings that the chosen group protocol does not use. Kafka's consumer rejects such settings. This
+/// client has always accepted them, and it needs the classic protocol's settings when it has to fall back to that
+/// protocol.
 fn of_other_group_protocol(properties: &Properties) -> impl Iterator<Item = String> {
     let chosen = properties.get("group.protocol").map_or("classic", |name| name.trim()).to_lowercase();
     let unused: &[&str] = match chosen.as_str() {
@@ -95,7 +97,7 @@ fn of_other_group_protocol(properties: &Properties) -> impl Iterator<Item = Stri
 }
 
 fn unknown(name: &str) -> Option<String> {
-    // These are parameters of config providers, and their names can be anything.
+    // Do not warn about parameters of config providers, which can have any name.
     if name.starts_with("config.providers.") {
         return None;
     }
@@ -114,9 +116,9 @@ fn closest_name(name: &str) -> Option<&'static str> {
 
 const PROTOCOL: &str = "security.protocol";
 
-/// Refuses settings for encryption or authentication, even if they are misspelled. With
-/// `security.protocol=PLAINTEXT` the user has declined both. The other settings then have no effect, as in
-/// Kafka.
+/// Rejects encryption and authentication settings, even if they are misspelled. The exception is an explicit
+/// `security.protocol=PLAINTEXT`, with which the user has opted out of both. The other security settings are then
+/// ignored, as in Kafka.
 pub(crate) fn check_protection(properties: &Properties) -> Result<(), Error> {
     for name in properties.keys().filter(|name| *name != PROTOCOL) {
         if !names().any(|known| known == name) && closest_name(name) == Some(PROTOCOL) {
@@ -311,7 +313,7 @@ mod tests {
         let warn = |text: &str| WARNINGS.lock().unwrap().push(text.to_owned());
         let cluster = Cluster::new(ClientConfig { warn, ..Default::default() });
         let properties = given("group.id=g\ngroup.remote.assignor=range");
-        // The consumer gives the same warnings if the program has checked the properties before.
+        // The consumer emits the same warnings even if the application has already called `check_properties`.
         let checked = check_properties(&[ClientKind::Consumer], &properties).unwrap();
         let mut config = ConsumerConfig::from_properties(&properties).unwrap();
         drop(Consumer::new(cluster.clone(), config.clone()));

@@ -49,7 +49,8 @@ pub use producer::{
 pub use properties::{Properties, parse_properties};
 pub use record::{ConsumerRecord, Header, ProducerRecord, RecordMetadata};
 
-// The functions above take and return these types of other crates. A program needs no dependency of its own for them.
+// Types from other crates that appear in this crate's API, re-exported so that applications need not depend on those
+// crates.
 pub use bytes::Bytes;
 pub use protocol::{self, ApiKey, ApiRequest, ErrorCode, Str, messages};
 pub use records::{Codec, Compression, TimestampType};

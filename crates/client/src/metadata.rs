@@ -11,18 +11,18 @@ use types::{NodeId, Uuid};
 /// A broker, with the address that it advertises to this client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Broker {
-    /// Its `node.id`.
+    /// The broker's `node.id`.
     pub id: NodeId,
     /// A host name or an IP address.
     pub host: String,
     /// The TCP port.
     pub port: i32,
-    /// Its `broker.rack`, if it has one.
+    /// The broker's `broker.rack`, if it has one.
     pub rack: Option<String>,
 }
 
 impl Broker {
-    /// `host:port`, an IPv6 address in brackets.
+    /// Formats the address as `host:port`, with brackets around an IPv6 host.
     pub fn address(&self) -> String {
         if self.host.contains(':') {
             format!("[{}]:{}", self.host, self.port)
@@ -35,7 +35,7 @@ impl Broker {
 /// The leader and the replicas of a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionMetadata {
-    /// The number of the partition, from 0.
+    /// The partition index, starting at 0.
     pub partition: i32,
     /// `ErrorCode::None`, or the reason why the partition cannot be used.
     pub error: ErrorCode,
@@ -56,7 +56,7 @@ pub struct PartitionMetadata {
 pub struct TopicMetadata {
     /// The name of the topic.
     pub name: String,
-    /// Zero if the broker does not send it.
+    /// The topic id, or zero if the broker does not send one.
     pub id: Uuid,
     /// `ErrorCode::None`, or the reason why the topic cannot be used.
     pub error: ErrorCode,
@@ -80,7 +80,7 @@ pub struct Metadata {
     pub cluster_id: Option<String>,
     /// The node that takes admin requests. With `bootstrap.controllers` it is the active controller.
     pub controller: Option<NodeId>,
-    /// The live brokers, or the controllers with `bootstrap.controllers`.
+    /// The live brokers. If `bootstrap.controllers` is set, this holds the controllers instead.
     pub brokers: BTreeMap<NodeId, Broker>,
     /// The topics that this client has asked about, by name.
     pub topics: BTreeMap<String, Arc<TopicMetadata>>,

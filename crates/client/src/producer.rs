@@ -35,14 +35,15 @@ pub use transactional::{
 use crate::random::Random;
 use crate::{Cluster, Error, ProducerRecord, RecordMetadata, TopicMetadata};
 
-/// Sends records. A clone is the same producer.
+/// Sends records. Clones are handles to the same producer.
 ///
-/// Every record that `send` has accepted is sent, or its `Delivery` returns an error; this needs no `close`. When the
-/// last clone is dropped, a task of the runtime sends the remaining records at once, for `delivery.timeout.ms` at most.
-/// If the runtime is dropped before that, as at the end of `main`, the drop of the runtime waits until the records are
-/// sent, for the same time at most. The drop of a producer whose runtime has already ended waits in the same way.
-/// Records are lost if the process ends first (`exit`, a signal, `Runtime::shutdown_background`): call `close` or
-/// `flush` before. With `acks=0`, a record counts as sent once the operating system has it.
+/// Every record that `send` accepts is either sent or reported as failed through its `Delivery`, even if `close` is
+/// never called. When the last clone is dropped, a background task starts sending the remaining records immediately,
+/// for up to `delivery.timeout.ms`. If the runtime is dropped before that task finishes, as happens at the end of
+/// `main`, dropping the runtime blocks until the records are sent, with the same time limit. Dropping a producer whose
+/// runtime has already shut down blocks in the same way. Records are lost if the process ends first (through `exit`, a
+/// signal or `Runtime::shutdown_background`), so call `close` or `flush` beforehand. With `acks=0`, a record counts as
+/// sent once it has been handed to the operating system.
 #[derive(Clone)]
 pub struct Producer {
     handle: Arc<Handle>,
@@ -63,8 +64,8 @@ struct Inner {
     random: Random,
 }
 
-/// The outcome of one record, known after `delivery.timeout.ms` at the latest. As with Kafka's producer, a
-/// record that was already sent may be written although it has failed with `Error::TimedOut`.
+/// The outcome of sending one record. It is known within `delivery.timeout.ms`. As with Kafka's producer, a record that
+/// fails with `Error::TimedOut` after it was sent may still have been written.
 pub struct Delivery(oneshot::Receiver<Result<RecordMetadata, Error>>);
 
 impl Delivery {
@@ -163,7 +164,7 @@ impl Drop for SkipLinger<'_> {
 }
 
 impl Inner {
-    /// `free` is the number of free bytes of memory.
+    /// `free` is the number of bytes of `buffer.memory` that are available initially.
     fn new(cluster: Cluster, config: ProducerConfig, free: usize) -> Inner {
         Inner {
             cluster,
@@ -185,7 +186,7 @@ impl Inner {
         SkipLinger(self)
     }
 
-    /// Checks the condition whenever a batch has an outcome, until it holds.
+    /// Waits until the condition holds, checking it again each time a batch completes.
     async fn wait_until(&self, condition: impl Fn(&Accumulator) -> bool) {
         loop {
             let completed = self.idle.notified();
@@ -216,7 +217,7 @@ impl Inner {
     }
 
     fn check_size(&self, size: usize) -> Result<(), Error> {
-        // Kafka counts the header of the batch too.
+        // Include the batch header in the size, as Kafka does.
         let size = size + records::HEADER_SIZE;
         let limits = [
             (self.config.max_request_bytes, "max.request.size"),
@@ -288,7 +289,7 @@ impl Inner {
         }
     }
 
-    /// Reserves memory. While memory is short, no batch waits for `linger.ms`.
+    /// Reserves buffer memory. While there is not enough free memory, batches are sent without waiting for `linger.ms`.
     async fn reserve(&self, size: usize, deadline: Instant) -> Result<(), Error> {
         let permits = u32::try_from(size).unwrap_or(u32::MAX);
         if let Ok(taken) = self.memory.try_acquire_many(permits) {
@@ -313,7 +314,7 @@ impl Inner {
         }
     }
 
-    /// Adds the record to a batch. Its memory must be reserved.
+    /// Adds the record to a batch. The caller must already have reserved `size` bytes of `buffer.memory`.
     fn enqueue(
         &self,
         record: &ProducerRecord,
@@ -369,8 +370,8 @@ impl Inner {
     }
 }
 
-/// The text of Kafka's client for a topic whose name is invalid, or which the client may not use. None for other
-/// errors.
+/// Returns the message that Kafka's client uses for an invalid topic name or a topic authorization failure. Returns
+/// `None` for all other errors.
 fn refusal(code: i16, topic: &str) -> Option<protocol::Str> {
     let text = match ErrorCode::from(code) {
         ErrorCode::InvalidTopicException => format!("Invalid topics: [{topic}]"),

@@ -1,5 +1,5 @@
-//! The properties of clients: files of `java.util.Properties`, and typed values from them, with the error
-//! texts of Kafka's ConfigException.
+//! Parses client properties files in the `java.util.Properties` format and reads typed values from them. Error messages
+//! match Kafka's ConfigException.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -26,7 +26,8 @@ pub(crate) fn resolved(properties: &Properties) -> Result<Cow<'_, Properties>, E
     resolved_with_warnings(properties).map(|(properties, _)| properties)
 }
 
-/// Like `resolved`. Also returns a warning about each variable that has no value, and so stays in the text.
+/// Like `resolved`, but also returns a warning for each variable that has no value. Such variables are left in the text
+/// unchanged.
 pub(crate) fn resolved_with_warnings(
     properties: &Properties,
 ) -> Result<(Cow<'_, Properties>, Vec<String>), Error> {
@@ -41,7 +42,7 @@ pub(crate) fn resolved_with_warnings(
     Ok((Cow::Owned(values), unresolved.iter().map(ToString::to_string).collect()))
 }
 
-/// Reads typed values. If a property is absent, the value stays as it was.
+/// Reads typed property values into variables. If a property is absent, its variable is left unchanged.
 pub(crate) struct PropertyReader<'a>(pub &'a Properties);
 
 impl PropertyReader<'_> {
@@ -98,7 +99,7 @@ impl PropertyReader<'_> {
         Ok(())
     }
 
-    /// Reads one of a list of words.
+    /// Reads a property whose value must be one of the names in `choices`, ignoring case.
     pub fn choice<T: Copy>(&self, key: &str, choices: &[(&str, T)], into: &mut T) -> Result<(), Error> {
         let Some(value) = self.0.get(key) else { return Ok(()) };
         match choices.iter().find(|(name, _)| name.eq_ignore_ascii_case(value.trim())) {

@@ -1,4 +1,4 @@
-//! Random numbers that need not be secret: for the choice of partitions and brokers, and for pauses.
+//! Non-cryptographic random numbers, used to choose partitions and brokers and to add jitter to backoffs.
 
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// The generator that all clients of this process share.
 pub static SHARED: LazyLock<Random> = LazyLock::new(Random::new);
 
-/// A splitmix64 sequence with a different start in each process.
+/// A splitmix64 random number generator, seeded differently in each process.
 #[derive(Debug)]
 pub struct Random {
     state: AtomicU64,

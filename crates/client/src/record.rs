@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use records::TimestampType;
 
-/// A name and a value. Names may repeat.
+/// A record header. A record can have several headers with the same name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Header {
     /// The name.
@@ -19,7 +19,8 @@ pub struct Header {
 pub struct ProducerRecord {
     /// The name of the topic.
     pub topic: Arc<str>,
-    /// None: the producer chooses the partition by the key. Without a key, it chooses so that batches fill up.
+    /// If `None`, the producer chooses the partition from the key. Records without a key stick to one partition at a
+    /// time, so that batches fill up.
     pub partition: Option<i32>,
     /// Milliseconds since 1970. None: the current time.
     pub timestamp: Option<i64>,
@@ -36,7 +37,7 @@ pub struct ProducerRecord {
 pub struct RecordMetadata {
     /// The partition that has the record.
     pub partition: i32,
-    /// -1 if the broker does not send it (acks=0).
+    /// The record's offset, or -1 with acks=0, where the broker does not report it.
     pub offset: i64,
     /// Milliseconds since 1970. This is the broker's time if the topic uses `LogAppendTime`.
     pub timestamp: i64,

@@ -7,8 +7,9 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::{ClientConfig, Error};
 
-/// The pause after `tries` earlier pauses. CONCURRENT_TRANSACTIONS is the usual answer while a coordinator writes the
-/// markers of the previous transaction. That takes milliseconds, so these pauses start at one millisecond.
+/// Returns the backoff after `tries` earlier retries. For CONCURRENT_TRANSACTIONS, the backoff starts at just one
+/// millisecond. That error is normal while the coordinator writes the previous transaction's markers, which only takes
+/// milliseconds.
 pub fn pause(config: &ClientConfig, error: &Error, tries: u32) -> Duration {
     match error.code() {
         Some(ErrorCode::ConcurrentTransactions) => {

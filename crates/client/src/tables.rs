@@ -1,5 +1,5 @@
-//! Every setting of Apache Kafka's clients: type, default and valid values. Settings in the `IDLE` tables
-//! have no effect here yet.
+//! Every setting of Apache Kafka's clients: type, default and valid values. Settings in the `*_IDLE` tables are
+//! accepted, but have no effect in this client yet.
 
 use settings::definition::*;
 

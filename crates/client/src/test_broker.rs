@@ -17,8 +17,8 @@ use tokio::time::sleep;
 use crate::consumer::fuzzed::assignment;
 use crate::{ClientConfig, Cluster};
 
-/// The supported APIs with their highest versions. They are so low that requests contain the names of topics and not
-/// their ids.
+/// The supported APIs with their highest versions. The versions are kept low enough that requests identify topics by
+/// name rather than by id.
 const SERVED: [(ApiKey, i16); 16] = [
     (ApiKey::AddPartitionsToTxn, 3),
     (ApiKey::EndTxn, 4),
@@ -38,7 +38,7 @@ const SERVED: [(ApiKey, i16); 16] = [
     (ApiKey::DescribeCluster, 0),
 ];
 
-/// How often `until` checks its condition: for about a minute.
+/// The maximum number of times that `until` checks its condition, which adds up to about a minute.
 const WAITS_MAX: usize = 12_000;
 
 #[derive(Default)]
@@ -47,11 +47,10 @@ pub struct State {
     pub port: i32,
     /// Number of requests by API.
     pub requests: BTreeMap<ApiKey, usize>,
-    /// Batches, each with the offset after it.
+    /// The stored batches, each with the offset that follows its last record.
     log: Vec<(i64, Bytes)>,
     producers: i64,
-    /// The epoch of each idempotent producer, and for each of its batches the first sequence and the one
-    /// after the last.
+    /// For each idempotent producer, its epoch and the sequence range of each of its batches, with an exclusive end.
     sequences: BTreeMap<i64, (i16, Vec<(i32, i32)>)>,
     /// The requests of the group's member, in order.
     pub group: Vec<String>,
@@ -62,9 +61,9 @@ pub struct State {
     generation: i32,
     /// The responses to heartbeats ask the member to join again.
     pub rebalances: bool,
-    /// Partitions of the topic in addition to the first. They are empty.
+    /// How many partitions the topic has besides partition 0. They are always empty.
     pub partitions_added: i32,
-    /// The added partitions have no leader.
+    /// If true, the partitions counted by `partitions_added` have no leader.
     pub lacks_leaders: bool,
     /// The throttle time in Metadata responses.
     pub throttle_time_ms: i32,
@@ -74,17 +73,17 @@ pub struct State {
     committed: Option<i64>,
     /// The member gets no partition when it joins.
     pub gives_nothing: bool,
-    /// The delay of commits in this generation.
+    /// A generation, and how long to delay offset commits that are made in that generation.
     pub slow_commits: Option<(i32, Duration)>,
     /// The broker reads nothing any more, like a stopped process.
     pub is_frozen: bool,
-    /// The connection of the next request stays open, but transfers nothing any more.
+    /// When the next request arrives, its connection hangs: it stays open but transfers no more data.
     pub hangs: bool,
-    /// The next request closes its connection and is not executed.
+    /// If true, the broker closes the connection on the next request instead of executing it.
     pub disconnects: bool,
-    /// The next response is lost with its connection.
+    /// Drop the connection instead of sending the next response.
     pub loses_answer: bool,
-    /// The error for the next new batch of an idempotent producer, which is then not written.
+    /// If set, the broker rejects the next new batch from an idempotent producer with this error.
     pub refuses: Option<ErrorCode>,
     /// Produce requests are executed but never answered.
     pub keeps_answers: bool,
@@ -207,7 +206,7 @@ impl TestBroker {
     }
 
     async fn serve(self, mut socket: TcpStream) {
-        // A response is written in two parts. Without this option, the second part would wait for 40 ms.
+        // A response is written in two parts. Without `TCP_NODELAY`, the second part would be delayed by 40 ms.
         socket.set_nodelay(true).unwrap();
         let mut is_silent = false;
         while let Ok(size) = socket.read_u32().await {
@@ -244,7 +243,8 @@ impl TestBroker {
             if std::mem::take(&mut self.state().loses_answer) {
                 return;
             }
-            // Responses are sent in order, so none can follow a missing one.
+            // Responses must be sent in order, so once a response has been withheld, all later responses are withheld
+            // too.
             is_silent |= response.is_none() && self.state().keeps_answers;
             let Some(response) = response.filter(|_| !is_silent) else { continue };
             let mut writer = Writer::new();
@@ -258,7 +258,7 @@ impl TestBroker {
         }
     }
 
-    /// Waits until there are records to fetch, for as long as the consumer allows.
+    /// Waits until there are records to fetch, or until the request's `max_wait_ms` has passed.
     async fn hold(&self, fetch: &FetchRequest) {
         let mut partitions = fetch.topics.iter().flat_map(|topic| &topic.partitions);
         let from = partitions.find(|p| p.partition == 0).map_or(i64::MAX, |p| p.fetch_offset);

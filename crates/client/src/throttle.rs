@@ -1,13 +1,13 @@
-//! The pause that a broker demands of a client that has exceeded a quota (KIP-219). The broker answers at once, and
-//! then reads nothing from the connection for the throttle time. So the client holds its requests back for that time,
-//! and the pause does not count towards their timeouts.
+//! Client-side throttling after a quota is exceeded (KIP-219). The broker answers immediately, then stops reading from
+//! the connection for the throttle time. The client therefore holds its requests back for that long, and does not count
+//! the pause towards their timeouts.
 
 use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
-/// The end of the latest pause of one connection. Clones share it.
+/// When a connection's most recent throttle period ends. Clones share this value.
 #[derive(Clone, Debug, Default)]
 pub struct Throttle(watch::Sender<Option<Instant>>);
 
@@ -19,7 +19,7 @@ impl Throttle {
         }
     }
 
-    /// Ends the pause, so that requests on a closed connection fail at once.
+    /// Ends the throttle period early, so that requests on a closed connection fail immediately.
     pub fn lift(&self) {
         self.0.send_replace(None);
     }
@@ -28,7 +28,7 @@ impl Throttle {
         *self.0.borrow()
     }
 
-    /// Moves a deadline, so that the broker has the whole `time_limit` after the pause.
+    /// Extends `deadline` if necessary, so that the broker has the full `time_limit` to answer after throttling ends.
     pub fn postpone(&self, deadline: Instant, time_limit: Duration) -> Instant {
         self.end().and_then(|end| end.checked_add(time_limit)).map_or(deadline, |later| later.max(deadline))
     }
@@ -40,7 +40,8 @@ impl Throttle {
         }
     }
 
-    /// Waits for the future for `time_limit` after the latest pause. Returns None if that time is over.
+    /// Awaits `future` with a timeout of `time_limit`, which restarts at the end of each throttle period. Returns
+    /// `None` on timeout.
     pub async fn timeout<F: Future + Unpin>(&self, time_limit: Duration, mut future: F) -> Option<F::Output> {
         let mut deadline = Instant::now() + time_limit;
         loop {

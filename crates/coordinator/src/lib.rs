@@ -1,6 +1,6 @@
-//! Coordinators as pure state machines over the partitions of internal topics. A command yields replies and records.
-//! The driver appends the records, and tells the coordinator when they are committed. The crate reads no log, clock or
-//! socket.
+//! Coordinators as pure state machines, one for each partition of an internal topic. A command produces replies and
+//! records. The *driver* (the code that hosts a coordinator) appends the records and tells the coordinator when they
+//! are committed. This crate uses no log, clock or socket.
 
 pub mod group;
 pub mod runtime;

@@ -1,6 +1,6 @@
-//! Loads damaged records of `__consumer_offsets`. A record that cannot be decoded is reported as an error. With the
-//! other records the coordinator must work: it answers requests, runs its timers, and writes records that it can
-//! load again.
+//! Fuzz test that loads corrupted `__consumer_offsets` records. Records that cannot be decoded must be reported as
+//! errors. After loading the rest, the coordinator must still answer requests, run its timers, and write records that
+//! it can load again.
 
 #[path = "../../../fuzz/fuzzing.rs"]
 mod fuzzing;
@@ -37,8 +37,7 @@ fn log() -> Vec<ReplayRecord> {
     entries.chain(unserved_group_records()).collect()
 }
 
-/// Keys and values of the newer protocols in Kafka's format: record types 3 and up, whose keys begin with the group
-/// id.
+/// Records of the non-classic group types in Kafka's format: record types 3 and up, whose keys begin with the group id.
 fn unserved_group_records() -> impl Iterator<Item = ReplayRecord> {
     (3..=20i16).map(|kind| {
         let mut key = kind.to_be_bytes().to_vec();
@@ -194,7 +193,7 @@ fn a_coordinator_works_after_loading_damaged_records() {
         assert!(peak <= 64 * bytes + (1 << 20), "{peak} bytes for {bytes}");
         drop(coordinator);
         let mut driver = Driver::new(random.next_u64());
-        // `reload` takes readable records only.
+        // Drop the records that cannot be decoded, because `Driver::reload` does not accept them.
         driver.log = entries.into_iter().filter(readable).collect();
         exercise(&mut driver);
     });
@@ -220,8 +219,8 @@ fn readable(entry: &Entry) -> bool {
     }
 }
 
-/// The client id is the beginning of the member id, and both are written to the group's record, whose strings have a
-/// limit.
+/// The member id starts with the client id, and both are stored in the group's record, where strings have a maximum
+/// length.
 #[test]
 fn a_client_id_that_does_not_fit_into_the_record_is_refused() {
     let mut driver = Driver::new(1);

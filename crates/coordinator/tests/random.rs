@@ -29,7 +29,7 @@ struct Run {
     driver: Driver,
     random: Random,
     clients: Vec<Client>,
-    /// For each token without a reply: the client, and the member id in its request.
+    /// For each unanswered request, by token: the index of the client and the member id that it sent.
     asked: BTreeMap<u64, (usize, Str)>,
     /// Clients that have joined and not sent their SyncGroup.
     joined: Vec<usize>,
@@ -213,7 +213,8 @@ impl Run {
         self.driver.fail(ErrorCode::NotEnoughReplicas);
     }
 
-    /// Loads the log again. A generation that is not in the log is lost, so its number may be used again.
+    /// Reloads the coordinator from the log. Also forgets the generations seen so far, because one that never reached
+    /// the log is lost and its number may be reused.
     fn reload(&mut self) {
         self.driver.reload();
         self.unwritten.clear();
@@ -258,8 +259,8 @@ impl Run {
         assert!(is_leader || response.members.is_empty(), "only the leader gets the list of members");
         assert!(!is_leader || ids.contains(&response.member_id), "a leader is a member");
         if GROUPS[group] == "h" {
-            // The size limit and the leader are checked only in the group without static members. Static members stay
-            // in a group beyond the size limit until their sessions end, and the id of a static leader may change.
+            // Check the size limit and the leader only for the group without static members. Static members can keep a
+            // group over its size limit until their sessions expire, and a static leader's member id can change.
             assert!(response.members.len() <= self.driver.config.max_size);
             let leader =
                 self.leaders.entry((group, response.generation_id)).or_insert(response.leader.clone());

@@ -1,5 +1,6 @@
-//! Streams groups under random histories and under damaged input. Members join, leave and lose replies, writes fail, and
-//! the coordinator is replaced. No task may ever run twice, and the group must settle when the faults end.
+//! Tests streams groups with random event sequences and corrupt input. Members join, leave and lose replies, writes
+//! fail, and the coordinator is replaced. No task may ever be active on two members, and the group must stabilize once
+//! the faults stop.
 
 #[path = "../../../fuzz/fuzzing.rs"]
 mod fuzzing;
@@ -31,7 +32,8 @@ struct Member {
     epoch: i32,
     /// The active tasks and the standby tasks of the last reply.
     given: [Vec<String>; 2],
-    /// The member starts new tasks at once, but it gives up old ones only when it works.
+    /// The active and standby tasks that the member is running. It starts new tasks immediately, but gives up old ones
+    /// only when the test calls `World::work`.
     running: [BTreeSet<String>; 2],
 }
 
@@ -60,7 +62,7 @@ impl World {
         streams_text::heartbeat(&Words(line.split(' ').collect()))
     }
 
-    /// While the driver holds writes back, the write of the heartbeat fails.
+    /// Sends a heartbeat and returns the reply. If `driver.hold` is set, the heartbeat's write is made to fail.
     fn send(&mut self, request: StreamsGroupHeartbeatRequest) -> StreamsHeartbeatReply {
         self.driver.command(0, "c", Command::StreamsGroupHeartbeat(Box::new(request)));
         self.driver.fail(ErrorCode::NotEnoughReplicas);
@@ -111,7 +113,7 @@ impl World {
                 self.send(self.request(index));
                 self.members[index].epoch = 0;
             }
-            // The reply is lost.
+            // Send a heartbeat and discard the reply, as if it had been lost.
             1..=3 => drop(self.send(self.request(index))),
             4 | 5 => self.check_unchanged_by(|world| {
                 world.driver.hold = true;

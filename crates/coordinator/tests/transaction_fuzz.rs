@@ -1,6 +1,6 @@
-//! Loads damaged records of `__transaction_state`. A record that cannot be decoded is reported as an error. With the
-//! other records the coordinator must work: it answers requests, runs its timers, and writes records that it can load
-//! again.
+//! Fuzz test that loads corrupted `__transaction_state` records. Records that cannot be decoded must be reported as
+//! errors. After loading the rest, the coordinator must still answer requests, run its timers, and write records that
+//! it can load again.
 
 #[path = "../../../fuzz/fuzzing.rs"]
 mod fuzzing;
@@ -40,7 +40,7 @@ fn run(driver: &mut Driver, line: &str) {
     assert_eq!(driver.answered[&token.0], 1, "{line}");
 }
 
-/// A log with every state.
+/// Builds a log that contains every transaction state.
 fn log() -> Vec<ReplayRecord> {
     let mut driver = Driver::new();
     for line in [

@@ -25,37 +25,38 @@ const PARTITIONS: u64 = 4;
 const EMPTY: i8 = 0;
 const ONGOING: i8 = 1;
 
-/// A producer id and an epoch. New producer ids are higher than old ones, so a newer producer is a greater one.
+/// A producer id and an epoch. Producer ids are allocated in increasing order, so a newer producer always compares as
+/// greater.
 type Producer = (i64, i16);
 
-/// The last record of an id, and the partitions whose marker has been written since.
+/// The latest record of a transactional id, and the partitions that have received a marker since that record.
 #[derive(Clone, Default)]
 struct Logged {
     value: TransactionLogValue,
     marked: BTreeSet<(Str, i32)>,
 }
 
-/// A request without a reply.
+/// A request that has not been answered yet.
 struct Asked {
     client: usize,
     sent: Producer,
-    /// The newest producer that the id had when the request was sent.
+    /// The transactional id's latest producer id and epoch at the time the request was sent.
     newest: Producer,
 }
 
 struct Run {
     driver: Driver,
     random: Random,
-    /// The producers of all clients: `CLIENTS` for each id.
+    /// The producer id and epoch of every client. There are `CLIENTS` clients per transactional id.
     clients: Vec<Producer>,
     asked: BTreeMap<u64, Asked>,
     newest: [Producer; IDS.len()],
-    /// Each producer that a client has got, with the one that the client had before.
+    /// Maps each producer id and epoch that was given to a client to the pair that the client had before.
     owners: BTreeMap<Producer, Producer>,
     logged: BTreeMap<Str, Logged>,
     /// How much of the log was checked.
     checked: usize,
-    /// Markers that were reported before.
+    /// Markers whose results have already been reported to the coordinator, kept for `report_again`.
     reported: Vec<TransactionMarkers>,
     ended: usize,
     granted: usize,
@@ -172,7 +173,8 @@ impl Run {
         self.send(client, version, Command::EndTxn(request));
     }
 
-    /// Writes some of the oldest markers. Of the others, some are written although the coordinator hears the contrary.
+    /// Reports results for the oldest marker message. At random, each partition either gets its marker or is reported
+    /// as failed.
     fn write_markers(&mut self) {
         let Some(markers) = self.driver.markers.pop_front() else { return };
         let random = &mut self.random;
@@ -195,7 +197,7 @@ impl Run {
         logged.marked.extend(marked);
     }
 
-    /// Reports old markers a second time, as if all were written.
+    /// Reports the results of a random earlier marker message a second time, with success for every partition.
     fn report_again(&mut self) {
         if self.reported.is_empty() {
             return;
@@ -205,7 +207,8 @@ impl Run {
         self.driver.report(&markers, |_, _| MarkerOutcome::Answered(ErrorCode::None));
     }
 
-    /// Another broker takes over. It has some of the records whose commit this one has not seen.
+    /// Simulates a failover to another broker. The new coordinator's log includes some of the records that the old
+    /// coordinator had not yet seen committed.
     fn crash(&mut self) {
         let replicated = self.random.below(self.driver.held.len() as u64 + 1) as usize;
         for write in self.driver.held.drain(..replicated).collect::<Vec<_>>() {
@@ -229,8 +232,9 @@ impl Run {
         }
     }
 
-    /// The records of an id follow Kafka's table of transitions, and the last record of a transaction comes after all
-    /// its markers. So a transaction ends once, and with one result.
+    /// Checks that an id's records follow Kafka's state transition table, and that a transaction's completion record
+    /// comes after all of its markers. Together, these ensure that a transaction ends exactly once, with a single
+    /// outcome.
     fn check_record(&mut self, record: &ReplayRecord) {
         let TransactionKey::TransactionLog(key) = TransactionKey::decode(record.key.clone()).expect("a key");
         let before = self.logged.get(&key.transactional_id).cloned();
@@ -270,7 +274,7 @@ impl Run {
         self.logged.insert(key.transactional_id, Logged { value, marked: BTreeSet::new() });
     }
 
-    /// Markers have the result and the producer of the last record.
+    /// Checks that markers carry the same outcome and producer as the id's latest record.
     fn check_markers(&self, TransactionMarkers { marker, .. }: &TransactionMarkers) {
         let is_ended = |logged: &&Logged| logged.value.producer_id == marker.producer_id;
         let value = &self.logged.values().find(is_ended).expect("markers are for an id in the log").value;
@@ -319,7 +323,7 @@ impl Run {
         }
     }
 
-    /// What clients can see of all ids.
+    /// Returns the client-visible state of all transactional ids.
     fn snapshot(&mut self) -> Vec<Event> {
         let transactional_ids = IDS.map(Str::from).to_vec();
         let describe = DescribeTransactionsRequest { transactional_ids };
@@ -353,7 +357,7 @@ impl Run {
     }
 }
 
-/// The record of a producer that has few epochs left.
+/// A record for a producer whose epoch is close to `i16::MAX`.
 fn exhausted_producer() -> WriteRecord {
     let key = protocol::records::transaction::TransactionLogKey { transactional_id: Str::from(IDS[0]) };
     let value = TransactionLogValue {

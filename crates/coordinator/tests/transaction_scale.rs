@@ -14,7 +14,7 @@ use transaction::Driver;
 
 const IDS: usize = 100_000;
 
-/// Creates the log of many ids. Every tenth has an open transaction.
+/// Creates a log with many transactional ids. Every tenth one has an open transaction.
 fn log() -> Vec<ReplayRecord> {
     let mut driver = Driver::new();
     for number in 0..IDS {

@@ -15,7 +15,7 @@ pub const ELIGIBLE_LEADER_REPLICAS_VERSION: &str = "eligible.leader.replicas.ver
 pub const SHARE_VERSION: &str = "share.version";
 pub const STREAMS_VERSION: &str = "streams.version";
 
-/// Each level with its name, and whether its records differ from those of the previous level.
+/// Each level with its name and a flag that is true if the record formats changed at that level.
 const LEVELS: &[(i16, &str, bool)] = &[
     (7, "3.3-IV3", true),
     (8, "3.4-IV0", true),
@@ -109,7 +109,7 @@ impl MetadataVersion {
         self.0 >= 30
     }
 
-    /// Before 3.6-IV0, each removal of in-sync replicas increases the leader epoch.
+    /// Whether shrinking the in-sync set increases the leader epoch, as it does before 3.6-IV0.
     pub fn bumps_leader_epoch_on_shrink(self) -> bool {
         self.0 < 12
     }
@@ -150,7 +150,7 @@ pub fn record_version(record: &MetadataRecord, metadata_version: MetadataVersion
 pub struct Feature {
     pub name: &'static str,
     pub max: i16,
-    /// Each level, and the lowest `metadata.version` at which a new cluster starts with it.
+    /// For each feature level, the lowest `metadata.version` at which that level is the default for a new cluster.
     pub bootstrap: &'static [(i16, i16)],
     /// Each level, and the lowest `metadata.version` that it requires.
     pub needs: &'static [(i16, i16)],

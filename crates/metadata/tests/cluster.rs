@@ -71,11 +71,11 @@ fn a_controller_that_was_blocked_extends_all_sessions() {
     let mut node = Harness::ready(3);
     create(&mut node, "t", &[&[1, 2, 3]], &[]);
     let schedule = node.controller.schedule(0);
-    // Sessions of 9 s are checked every 1,125 ms.
+    // With a session timeout of 9 s, the controller checks for expired sessions every 1,125 ms.
     for (now_ms, blocked_ms) in [(1125, 0), (2250, 0), (2251, 1126), (20_000, 18_875)] {
         assert_eq!(schedule.blocked_ms(Task::FenceStaleBroker, now_ms), blocked_ms, "{now_ms}");
     }
-    // One heartbeat is read before the sessions are checked.
+    // After the stall, the controller reads only broker 2's heartbeat before it checks the sessions.
     node.now_ms = 20_000;
     let epoch = node.epoch(2);
     node.heartbeat(2, epoch, false, false);
@@ -113,7 +113,8 @@ fn a_broker_without_heartbeats_is_fenced_until_it_returns() {
             "BrokerRegistrationChange 1 fenced=1"
         ]
     );
-    // The next removal leaves fewer than `min.insync.replicas`, so the removed replica stays eligible.
+    // Fencing broker 3 shrinks the in-sync set below `min.insync.replicas`, so broker 3 becomes an eligible leader
+    // replica.
     let epoch = node.epoch(3);
     let (lines, _) = node.heartbeat(3, epoch, true, false);
     assert_eq!(
@@ -158,7 +159,7 @@ fn a_controlled_shutdown_waits_for_the_other_brokers() {
         lines,
         ["BrokerRegistrationChange 1 inControlledShutdown", "PartitionChange t-0 isr=[2] leader=2"]
     );
-    // Broker 2 has not read this record yet, so broker 1 must not stop.
+    // Broker 2 has not yet seen the record that makes it the leader, so broker 1 must not stop.
     let (lines, response) = node.heartbeat(1, epoch, false, true);
     assert!(lines.is_empty() && !response.should_shut_down);
     node.heartbeat(2, other, false, false);
@@ -221,8 +222,8 @@ fn a_new_incarnation_needs_the_old_session_to_end() {
     node.now_ms = 9000;
     let next = node.next_offset;
     let (lines, response) = node.run(|controller, context| controller.register_broker(&request, 4, context));
-    // After an unclean shutdown the replica is neither in sync nor eligible. The epoch is the offset of the first
-    // record.
+    // After an unclean shutdown, the replica is neither in sync nor eligible. The new broker epoch is the offset of the
+    // first record that the registration writes.
     assert_eq!(
         lines,
         [
@@ -295,8 +296,8 @@ fn a_reassignment_ends_when_the_new_replicas_are_in_sync() {
     let listed = metadata::controller::list_partition_reassignments(node.controller.image(), &request).topics;
     assert_eq!(listed[0].partitions[0].adding_replicas, [3, 4]);
     assert_eq!(alter_isr(&mut node, 1, "t", &[1, 2, 3]).0, ["PartitionChange t-0 isr=[1, 2, 3]"]);
-    // The change removes the sender from the partition. Its request succeeds, but the response says that there is a new
-    // leader.
+    // This AlterPartition completes the reassignment, which removes its sender, broker 1, from the partition. The
+    // change is applied, but the response is NEW_LEADER_ELECTED (108).
     let (lines, code) = alter_isr(&mut node, 1, "t", &[1, 2, 3, 4]);
     assert_eq!(
         lines,
@@ -308,7 +309,7 @@ fn a_reassignment_ends_when_the_new_replicas_are_in_sync() {
         reassign(&mut node, "t", Some(&[3])).0,
         ["PartitionChange t-0 isr=[3] replicas=[3] leader=3 directories=1"]
     );
-    // After the cancellation everything is as before.
+    // Cancelling a reassignment restores the previous replicas.
     reassign(&mut node, "t", Some(&[3, 1]));
     assert_eq!(
         reassign(&mut node, "t", None).0,
@@ -316,8 +317,9 @@ fn a_reassignment_ends_when_the_new_replicas_are_in_sync() {
     );
 }
 
-/// Kafka would keep a list of the first reassignment. The second reassignment would then never end, because broker 3
-/// would be both added and removed. Or broker 2 would be removed although it is in the target.
+/// Kafka would carry over the adding or removing list from the first reassignment. Then either the second reassignment
+/// would never finish, because broker 3 would be in both lists, or broker 2 would be removed although it is in the
+/// target.
 #[test]
 fn a_reassignment_that_replaces_another_ends_with_its_own_target() {
     for (target, first, then) in [

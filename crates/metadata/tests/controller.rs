@@ -1,4 +1,4 @@
-//! Tests of the controller as its caller uses it: the records of each decision are applied immediately. The expected
+//! Tests the controller through its public interface, applying the records of each decision immediately. The expected
 //! responses are those of Apache Kafka 4.3.1.
 
 mod harness;
@@ -249,7 +249,7 @@ fn configs_are_changed_as_by_kafka() {
             Some("Cluster-level min.insync.replicas cannot be removed while ELR is enabled."),
             0,
         ),
-        // A broker config is written even if its value is the same.
+        // Setting a broker config writes a record even if the value is unchanged.
         (4, "1", 0, "log.retention.ms", Some("5000"), 0, None, 1),
         (4, "1", 0, "log.retention.ms", Some("5000"), 0, None, 1),
         (4, "7", 0, "log.retention.ms", Some("5000"), 102, Some("No node with id 7 found."), 0),

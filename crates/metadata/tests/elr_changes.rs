@@ -1,7 +1,8 @@
-//! Tests changes of `eligible.leader.replicas.version` and `min.insync.replicas` while no replica is in sync. A
-//! replica with all committed records must become the leader when it returns. Apache Kafka 4.3.1 has no leader after
-//! a change to level 0, nor after a change to level 1 if the last in-sync replica was killed. It was tested with a
-//! controller and two brokers, which were shut down cleanly or killed before each change.
+//! Tests changes to `eligible.leader.replicas.version` and `min.insync.replicas` while the ISR is empty. A replica that
+//! has all committed records must become the leader when it returns. Apache Kafka 4.3.1 leaves the partition leaderless
+//! after a change to level 0, and also after a change to level 1 if the last in-sync replica was killed. Kafka's
+//! behaviour was observed with one controller and two brokers, which were either shut down cleanly or killed before
+//! each change.
 
 mod harness;
 
@@ -12,7 +13,8 @@ use protocol::records::metadata::{FeatureLevelRecord, MetadataRecord};
 
 const FEATURE: &str = "eligible.leader.replicas.version";
 
-/// A topic with replicas 1, 2 and 3, of which two must be in sync. All brokers have left: first 1, then 3, then 2.
+/// Builds a cluster with one topic that has replicas 1, 2 and 3, of which two must be in sync. All brokers then leave
+/// the cluster: first 1, then 3, then 2.
 fn without_brokers(level: i16) -> Harness {
     let mut node = Harness::ready(3);
     node.set_level(FEATURE, level);
@@ -34,7 +36,7 @@ fn without_brokers(level: i16) -> Harness {
     node
 }
 
-/// Registers a new incarnation of a broker and unfences it. Returns the changes of partitions.
+/// Registers a new incarnation of a broker and unfences it. Returns the resulting partition changes.
 fn restart(node: &mut Harness, id: i32, clean: bool) -> Vec<String> {
     node.now_ms += 10_000;
     let mut request = node.registration(id);
@@ -63,22 +65,23 @@ fn eligible_replicas_are_in_sync_after_a_change_to_level_0() {
         "ClearElr ",
         "FeatureLevel eligible.leader.replicas.version=0",
     ];
-    // The same incarnations return.
+    // The brokers come back without having restarted.
     let mut node = without_brokers(1);
     assert_eq!(node.set_level(FEATURE, 0), lowered);
     assert_eq!(unfence(&mut node, 1), [""; 0], "it lacks records");
     assert_eq!(unfence(&mut node, 3), ["PartitionChange t-0 isr=[3] leader=3"]);
     assert_eq!(unfence(&mut node, 2), [""; 0], "its leader says when it is in sync");
-    // A new incarnation returns after a clean shutdown.
+    // Broker 3 restarts after a clean shutdown and becomes the leader.
     let mut node = without_brokers(1);
     assert_eq!(node.set_level(FEATURE, 0), lowered);
     assert_eq!(restart(&mut node, 3, true), ["PartitionChange t-0 isr=[3] leader=3"]);
-    // The brokers were killed: the last in-sync replica becomes the leader, as always at this level.
+    // The brokers restart after being killed. The last in-sync replica becomes the leader, as it always does when ELR
+    // is disabled.
     let mut node = without_brokers(1);
     assert_eq!(node.set_level(FEATURE, 0), lowered);
     assert_eq!(restart(&mut node, 2, false), ["PartitionChange t-0 isr=[3]"]);
     assert_eq!(restart(&mut node, 3, false), ["PartitionChange t-0 leader=3"]);
-    // The level is changed back before any broker returns.
+    // The ELR feature is disabled and then enabled again before any broker returns.
     let mut node = without_brokers(1);
     assert_eq!(node.set_level(FEATURE, 0), lowered);
     assert_eq!(node.set_level(FEATURE, 1), ["FeatureLevel eligible.leader.replicas.version=1"]);
@@ -156,8 +159,8 @@ fn eligible_replicas_are_in_sync_after_a_change_of_min_insync_replicas() {
     }
 }
 
-/// When Kafka's controller changes the level, it only writes the new level, and the eligible replicas stay in the
-/// log.
+/// When Kafka's controller changes the ELR feature level, it writes only the new level. The eligible leader replicas
+/// recorded in the metadata log are not cleared.
 #[test]
 fn changes_by_kafkas_controller_are_handled() {
     let lower_level_as_kafka = |node: &mut Harness| {
@@ -165,12 +168,13 @@ fn changes_by_kafkas_controller_are_handled() {
         node.controller.replay(&MetadataRecord::FeatureLevel(record), node.next_offset).unwrap();
         node.next_offset += 1;
     };
-    // There was no leader since the change.
+    // The partition has no leader at any time between disabling ELR and enabling it again.
     let mut node = without_brokers(1);
     lower_level_as_kafka(&mut node);
     node.set_level(FEATURE, 1);
     assert_eq!(restart(&mut node, 3, true), ["PartitionChange t-0 isr=[3] elr=[2] lastKnownElr=[] leader=3"]);
-    // Broker 2, which was eligible before the change, is active, but there is no leader.
+    // Broker 2 was an eligible leader replica before ELR was disabled. When ELR is enabled again, that broker is active
+    // but the partition has no leader.
     let mut node = without_brokers(1);
     lower_level_as_kafka(&mut node);
     assert_eq!(unfence(&mut node, 1), ["PartitionChange t-0 elr=[]"]);
@@ -182,7 +186,7 @@ fn changes_by_kafkas_controller_are_handled() {
             "FeatureLevel eligible.leader.replicas.version=1"
         ]
     );
-    // There is a leader.
+    // The partition has a leader while ELR is disabled and enabled again.
     let mut node = without_brokers(1);
     unfence(&mut node, 3);
     lower_level_as_kafka(&mut node);

@@ -1,5 +1,5 @@
-//! Tests that every config either takes effect, because some code reads it, or is listed in `unsupported`. A listed
-//! config is refused, or it has no effect and no code reads it.
+//! Checks that every config is either read by some code or listed in `unsupported`. A config listed there must either
+//! be rejected, or be ignored and not read by any code.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -9,7 +9,7 @@ use metadata::configs::registry::{self, Scope};
 use metadata::configs::synonyms::of_topic_config;
 use metadata::configs::unsupported::{is_refused, reason_without_effect};
 
-/// The crates of a running node.
+/// The crates whose code runs in a node.
 const CRATES: &[&str] = &[
     "metadata",
     "actor",
@@ -24,7 +24,7 @@ const CRATES: &[&str] = &[
     "telemetry",
     "text",
 ];
-/// Code that only validates values. It does not count as code that reads a config.
+/// Source paths that only validate config values. A config that appears only there does not count as being read.
 const VALIDATION_CODE: &[&str] = &[
     "configs/tables",
     "configs/unsupported.rs",
@@ -37,7 +37,8 @@ const VALIDATION_CODE: &[&str] = &[
     "configs/validator.rs",
     "server/src/configuration",
 ];
-/// Code that copies a value to a field, which other code must read.
+/// Files that only copy config values into struct fields. Such a config counts as read only if other code reads the
+/// field.
 const FIELDS: &[&str] = &["configs/topic_config.rs", "server/src/node_config.rs"];
 
 struct Source {
@@ -74,7 +75,8 @@ fn sources() -> Vec<Source> {
     files.into_iter().map(read).collect()
 }
 
-/// The name before the last single colon: the field or parameter that is set to the config's value.
+/// Returns the identifier before the last single `:` in the text. This is the field or parameter that receives the
+/// config's value.
 fn last_field(text: &str) -> &str {
     let is_name = |c: char| c.is_alphanumeric() || c == '_';
     let before =
@@ -82,7 +84,8 @@ fn last_field(text: &str) -> &str {
     before.map_or("", |before| before.rsplit(|c| !is_name(c)).next().unwrap_or_default())
 }
 
-/// Whether any code reads the config. If the value is only copied to a field, code must read the field.
+/// Whether any code reads the config `name`. Copying its value into a struct field counts only if some code reads that
+/// field.
 fn is_read(sources: &[Source], name: &str) -> bool {
     let quoted = format!("\"{name}\"");
     let uses = |field: &str| {
@@ -126,9 +129,9 @@ fn every_config_takes_effect_or_is_listed_as_without_effect() {
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
 }
 
-/// Dynamic broker configs that take effect while a node runs, in addition to the defaults of topics, which shards
-/// always look up. They are implemented in `cleaner`, `cluster`, `dynamic_configs`, `directories` and `throttles` of the
-/// broker, and in `dynamic_listeners` of the server.
+/// The dynamic broker configs that take effect at runtime. Topic defaults are not listed, because shards always look up
+/// their current values. These configs are implemented in the broker's `cleaner`, `cluster`, `dynamic_configs`,
+/// `directories` and `throttles` modules, and in the server's `dynamic_listeners`.
 const WHILE_RUNNING: &[&str] = &[
     "config.providers",
     "cordoned.log.dirs",

@@ -1,5 +1,5 @@
-//! Fuzz tests for records of the metadata log and for configurations. Damaged records lead to an error, or to an
-//! image that can be written as a snapshot and read again.
+//! Fuzz tests for metadata log records and for configurations. Replaying damaged records must either fail with an error
+//! or produce an image that can be written as a snapshot and read back.
 
 #[path = "../../../fuzz/fuzzing.rs"]
 mod fuzzing;
@@ -16,7 +16,7 @@ use records::Batches;
 
 const LOG: &[u8] = include_bytes!("../testdata/kafka-metadata.log");
 
-/// The records of a Kafka node on which nearly every operation was done.
+/// Metadata records captured from a Kafka node on which nearly every kind of operation was performed.
 fn values() -> Vec<Bytes> {
     let mut values = Vec::new();
     for batch in Batches::new(LOG).map(Result::unwrap).filter(|batch| !batch.is_control()) {

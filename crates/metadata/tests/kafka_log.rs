@@ -1,5 +1,6 @@
-//! Tests with the metadata log of an Apache Kafka 4.3.1 node on which nearly everything was created, changed and
-//! deleted. The log is read, written again to the same bytes, and leads to the same state as on that node.
+//! Tests against a metadata log captured from Apache Kafka 4.3.1, in which nearly every kind of object was created,
+//! changed and deleted. The log must decode, re-encode to the same bytes, and produce the same state as on the Kafka
+//! node.
 
 mod harness;
 
@@ -13,7 +14,7 @@ use records::Batches;
 
 const LOG: &[u8] = include_bytes!("../testdata/kafka-metadata.log");
 
-/// All records with their offsets, versions and bytes.
+/// Decodes the data records in `LOG`. Returns each with its offset, version and encoded bytes.
 fn log() -> Vec<(i64, MetadataRecord, i16, Vec<u8>)> {
     let mut all = Vec::new();
     for batch in Batches::new(LOG) {
@@ -74,7 +75,7 @@ fn the_image_contains_what_was_done_on_the_node() {
     assert!(image.topics.by_name("nope").is_none());
     assert_eq!(image.feature_level("transaction.version"), 2);
     assert_eq!(image.client_quotas.len(), 3);
-    // The node was shut down cleanly at the end.
+    // The Kafka node that wrote this log was shut down cleanly, so its broker ends up in controlled shutdown or fenced.
     assert!(image.cluster.broker(1).is_some_and(|broker| broker.in_controlled_shutdown || broker.fenced));
     let snapshot = image.snapshot_records();
     let mut again = MetadataImage::from_snapshot(&snapshot, 0).unwrap();
@@ -148,7 +149,8 @@ fn configs_are_described_as_by_the_kafka_node() {
     add("GROUP", "nog", describe::group(own(32, "nog"), layers));
     add("CLIENT_METRICS", "s", describe::client_metrics(own(16, "s")));
     let table = include_str!("../testdata/describe-configs.tsv");
-    // Kafka hides log.retention.hours of the file while log.retention.ms is set at run time. Barnabas shows it.
+    // Exclude a known difference. Kafka hides the file's `log.retention.hours` while `log.retention.ms` is set
+    // dynamically, whereas Barnabas shows it.
     actual.retain(|line| !line.starts_with("BROKER\t1\tlog.retention.hours\t"));
     let kafka: Vec<&str> = table.lines().filter(|line| !line.starts_with('#')).collect();
     let kafka: Vec<&str> =

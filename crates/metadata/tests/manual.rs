@@ -1,11 +1,12 @@
-//! Tests that `docs/CONFIGS.md` agrees with the tables of configs.
+//! Tests that `docs/CONFIGS.md` agrees with the config tables in the code.
 
 use std::collections::BTreeMap;
 
 use metadata::configs::registry::{self, Scope};
 use metadata::configs::unsupported::{is_refused, reason_without_effect};
 
-/// The cells of each table row under a heading of the page. A row counts if it begins with a name in backticks.
+/// Returns the cells of each table row under `heading` in `docs/CONFIGS.md`. Only rows that begin with a name in
+/// backticks are included.
 fn rows(heading: &str) -> Vec<Vec<String>> {
     let page =
         std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/CONFIGS.md")).unwrap();

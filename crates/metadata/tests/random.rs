@@ -1,5 +1,5 @@
-//! Random operations on a cluster of five brokers. All records can be applied, written and read, and the invariants
-//! hold after each step.
+//! Runs random operations on a cluster of five brokers. Checks that every resulting record can be applied, encoded and
+//! decoded, and that the invariants hold after each step.
 
 mod harness;
 
@@ -164,8 +164,8 @@ fn invariants_hold_after_random_operations() {
             _ => &[],
         };
         let mut node = Harness::with(seed, extra);
-        // At an old level of `metadata.version`, the controller must not use fields that the records do not have
-        // yet.
+        // Include old `metadata.version` levels, to check that the controller does not use record fields that were
+        // added later.
         let version = [30, 7, 30, 16, 30, 22][seed as usize / 3 % 6];
         node.activate_at(MetadataVersion(version));
         for id in 1..=5 {
@@ -180,8 +180,8 @@ fn invariants_hold_after_random_operations() {
             let (published, delta) = node.controller.publish();
             assert_eq!(published, after);
             let found = Delta::between(&before, &after);
-            // The delta may contain a partition that has changed back. It must contain every partition that is
-            // different.
+            // The delta must contain every partition that differs. It may also contain partitions that changed and then
+            // changed back.
             for (topic, partitions) in &found.partitions {
                 assert!(partitions.is_subset(&delta.partitions[topic]), "seed {seed} step {number}");
             }

@@ -1,5 +1,5 @@
-//! Tests that the controller enforces the operator's rules when topics are created, get more partitions or change
-//! configs, also with `validate_only`.
+//! Tests that the controller enforces the operator's topic policy when a topic is created, gains partitions or has its
+//! configs changed, including in `validate_only` requests.
 
 mod harness;
 
@@ -86,7 +86,7 @@ fn changes_of_topics_must_follow_the_rules() {
     for (name, value, code) in [
         ("retention.ms", Some("86400001"), POLICY_VIOLATION),
         ("retention.ms", Some("86400000"), 0),
-        // Without a value of its own, the topic has the broker's value, which the rules allow too.
+        // Without an override, the topic falls back to the broker's default, which the policy also allows.
         ("retention.ms", None, 0),
         ("segment.bytes", Some("2000000"), 0),
     ] {

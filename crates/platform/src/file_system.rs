@@ -1,5 +1,6 @@
-//! Files as the core uses them: positioned reads and writes, and the few metadata calls that a log needs. A crash may
-//! lose everything that is not synced. New names and renames are durable only after `sync_directory`.
+//! The file system interface used by the core: positioned reads and writes, and the few metadata operations that a log
+//! needs. A crash may lose anything that has not been synced. Creating or renaming a file is only durable after
+//! `sync_directory`.
 
 use std::fmt::Debug;
 use std::io::{self, ErrorKind, IoSlice};
@@ -28,7 +29,7 @@ pub struct DirEntry {
 /// An exclusive lock on a file. It is released when the value is dropped.
 pub trait Lock: Send + Sync + Debug {}
 
-/// Syncs all files and names below `path` one by one. Files for which `is_excluded` is true are not opened.
+/// Syncs every file and directory under `path`, one at a time. Files that match `is_excluded` are not opened.
 pub(crate) fn sync_below<F: FileSystem + ?Sized>(
     system: &F,
     path: &Path,
@@ -44,8 +45,8 @@ pub(crate) fn sync_below<F: FileSystem + ?Sized>(
             false => system.open(&inner, OpenMode::Read).and_then(|file| file.sync()),
         };
         match synced {
-            // There is nothing to sync: the file was removed since the directory was read, or it belongs to the volume
-            // itself, as `lost+found` does.
+            // Skip the entry. It was either removed after the directory was listed, or belongs to the volume itself,
+            // like `lost+found`.
             Err(error) if [ErrorKind::NotFound, ErrorKind::PermissionDenied].contains(&error.kind()) => {}
             synced => synced?,
         }
@@ -61,14 +62,14 @@ pub trait FileSystem: Send + Sync + Debug {
     fn exists(&self, path: &Path) -> bool;
     /// The size in bytes.
     fn file_size(&self, path: &Path) -> io::Result<u64>;
-    /// Milliseconds since the Unix epoch.
+    /// The file's modification time, in milliseconds since the Unix epoch.
     fn modified_ms(&self, path: &Path) -> io::Result<i64>;
     fn set_modified_ms(&self, path: &Path, wall_ms: i64) -> io::Result<()>;
-    /// Atomic. Replaces an existing file at `to`.
+    /// Renames `from` atomically, replacing any existing file at `to`.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
     fn remove_file(&self, path: &Path) -> io::Result<()>;
     fn remove_directory_all(&self, path: &Path) -> io::Result<()>;
-    /// Makes new, renamed and removed names in this directory durable.
+    /// Makes the creation, renaming and removal of entries in this directory durable.
     fn sync_directory(&self, path: &Path) -> io::Result<()>;
     /// As `sync_directory`, but succeeds if `path` no longer exists, because the directory was renamed or removed.
     fn sync_directory_if_exists(&self, path: &Path) -> io::Result<()> {
@@ -77,12 +78,12 @@ pub trait FileSystem: Send + Sync + Debug {
             result => result,
         }
     }
-    /// Makes every file and name below this directory durable, one by one if the system cannot do it in a single
-    /// call. The call may also wait for other data on the same volume.
+    /// Makes all files and directory entries under this directory durable. Falls back to syncing them one at a time if
+    /// the system has no single call for this. The call may also have to wait for unrelated data on the same volume.
     fn sync_everything(&self, path: &Path) -> io::Result<()> {
         sync_below(self, path, &|_| false)
     }
-    /// Takes a lock that is exclusive to this process. Fails with `WouldBlock` if the lock is taken.
+    /// Locks the file at `path` exclusively for this process. Fails with `WouldBlock` if it is already locked.
     fn lock(&self, path: &Path) -> io::Result<Box<dyn Lock>>;
     /// Total and usable bytes of the volume that holds the path.
     fn space(&self, path: &Path) -> io::Result<(u64, u64)>;
@@ -101,8 +102,8 @@ pub trait FileSystem: Send + Sync + Debug {
         Ok(bytes)
     }
 
-    /// Replaces a file. After a crash it has either the whole new content or the old one: the content is written to a
-    /// temporary file, synced and renamed, and the directory is synced.
+    /// Replaces a file atomically, so that after a crash it has either the complete old content or the complete new
+    /// content. It writes and syncs a temporary file, renames it, and then syncs the directory.
     fn write_atomically(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
         let mut temporary = path.as_os_str().to_owned();
         temporary.push(".tmp");
@@ -119,12 +120,12 @@ pub trait FileSystem: Send + Sync + Debug {
     }
 }
 
-/// An open file. It is shared: a reader can use it after its name was removed.
+/// A shared handle to an open file. A reader can keep using it after the file has been unlinked.
 pub trait File: Send + Sync + Debug {
     /// Returns the number of bytes read, which is smaller than the buffer only at the end of the file.
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize>;
-    /// Writes all buffers in order (`pwritev`). After an error, any part of them may be written. The call may change
-    /// the slices in `buffers`.
+    /// Writes all buffers in order (`pwritev`). If the call fails, any part of the data may have been written. The call
+    /// may modify the slices in `buffers`.
     fn write_at(&self, buffers: &mut [IoSlice<'_>], position: u64) -> io::Result<()>;
     fn size(&self) -> io::Result<u64>;
     fn set_size(&self, size: u64) -> io::Result<()>;
@@ -132,7 +133,8 @@ pub trait File: Send + Sync + Debug {
     fn allocate(&self, size: u64) -> io::Result<()> {
         write_zeros(self, size)
     }
-    /// Makes content and size durable. An error means that the log directory has failed; a sync is never tried again.
+    /// Makes the file's content and size durable. An error means that the log directory has failed, so a failed sync is
+    /// never retried.
     fn sync(&self) -> io::Result<()>;
     /// The descriptor for `sendfile`; `None` for files in memory.
     fn raw_fd(&self) -> Option<std::os::fd::RawFd>;
@@ -150,7 +152,7 @@ pub(crate) fn write_zeros(file: &(impl File + ?Sized), size: u64) -> io::Result<
     Ok(())
 }
 
-/// A range of a file that is sent in a response without being read. It keeps the file open.
+/// A range of a file that is sent in a response without first being read into memory. It keeps the file open.
 #[derive(Clone, Debug)]
 pub struct FileSlice {
     pub file: Arc<dyn File>,

@@ -1,5 +1,5 @@
-//! The version of Linux. It matters for calls that older versions accept without doing all that the caller needs. Calls
-//! that an older version lacks fail, so they need no check of the version.
+//! Detects the Linux kernel version. This is needed for system calls that succeed on older kernels but give weaker
+//! guarantees there. Calls that an older kernel lacks entirely need no version check, because they simply fail.
 
 use std::sync::OnceLock;
 
@@ -14,7 +14,8 @@ impl KernelVersion {
         *RUNNING.get_or_init(|| KernelVersion::parse(&rustix::system::uname().release().to_string_lossy()))
     }
 
-    /// Parses a release name: `6.1.0-18-amd64` is 6.1. A name without a version counts as the oldest.
+    /// Parses a kernel release string; for example, `6.1.0-18-amd64` is version 6.1. A string with no version number is
+    /// treated as the oldest possible version.
     fn parse(release: &str) -> KernelVersion {
         let mut numbers = release.split(|c: char| !c.is_ascii_digit()).map(|digits| digits.parse().ok());
         match (numbers.next().flatten(), numbers.next().flatten()) {

@@ -1,7 +1,8 @@
-//! The core's only access to the operating system: time, random numbers and files. `OsFileSystem` is the real file
-//! system. `MemoryFileSystem` is that of the simulator, with crashes and faults.
+//! The core's only interface to the operating system, covering time, random numbers and files. `OsFileSystem` is the
+//! real file system. `MemoryFileSystem` is used by the simulator, and can inject crashes and faults.
 //!
-//! The client and the tools use this crate on other systems too. They need none of the parts that are only for Linux.
+//! The client and the tools also use this crate on operating systems other than Linux. They need none of its Linux-only
+//! parts.
 
 mod entropy;
 mod file_system;

@@ -1,5 +1,5 @@
-//! The real file system, through rustix: positioned reads, vectored writes, fdatasync, statvfs and locks. Calls that
-//! an old kernel or an unusual file system does not support are replaced by others.
+//! The real file system, accessed through rustix: positioned reads, vectored writes, fdatasync, statvfs and locks. It
+//! falls back to other system calls where an old kernel or an unusual file system lacks support.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -25,10 +25,10 @@ pub struct OsFileSystem;
 #[derive(Debug)]
 struct OsFile(fs::File);
 
-/// The record lock that Java takes too, so that Kafka and this program exclude each other. An additional `flock`
-/// would be refused on NFS, where the two kinds of locks conflict. A record lock belongs to the whole process and is
-/// released when any of the process's descriptors of the file is closed. `locked_files` therefore refuses a second
-/// lock in this process before the file is opened.
+/// A POSIX record lock. Java uses the same kind of lock, so Kafka and this program exclude each other. No `flock` is
+/// taken in addition, because the two kinds of lock conflict on NFS. A record lock belongs to the whole process, and is
+/// released as soon as the process closes any descriptor for the file. `locked_files` therefore rejects a second lock
+/// attempt from this process before the file is even opened.
 #[derive(Debug)]
 struct OsLock {
     file: Option<fs::File>,
@@ -83,10 +83,10 @@ impl FileSystem for OsFileSystem {
         let mut entries = Vec::new();
         for entry in fs::read_dir(path)? {
             let entry = entry?;
-            // This program uses only names in UTF-8, so all other entries are skipped.
+            // Skip entries whose names are not valid UTF-8, because this program never uses such names.
             let Ok(name) = entry.file_name().into_string() else { continue };
-            // Most file systems return the type of each entry with its name. Metadata is read only where the type is
-            // unknown or a symbolic link, because reading it for 100,000 entries would take long.
+            // Most file systems return an entry's type along with its name. Only read the metadata if the type is
+            // unknown or is a symbolic link, because doing so for 100,000 entries would be slow.
             let is_directory = match entry.file_type() {
                 Ok(kind) if !kind.is_symlink() => kind.is_dir(),
                 _ => fs::metadata(entry.path()).is_ok_and(|m| m.is_dir()),
@@ -165,8 +165,8 @@ impl FileSystem for OsFileSystem {
     }
 }
 
-/// `None` if files have to be synced one by one, because the system has no call to sync a whole volume, or because the
-/// call does not report write errors.
+/// Syncs a whole volume with `syncfs`. Returns `None` if that call is unavailable or does not report write errors on
+/// this kernel. The caller must then sync the files one by one.
 fn sync_volume(kernel: KernelVersion, syncfs: impl FnOnce() -> Result<(), Errno>) -> Option<io::Result<()>> {
     if !kernel.syncfs_reports_errors() {
         return None;
@@ -177,8 +177,8 @@ fn sync_volume(kernel: KernelVersion, syncfs: impl FnOnce() -> Result<(), Errno>
     }
 }
 
-/// Some file systems of virtual machines and network shares refuse to sync a directory. They have no such operation,
-/// because they make changes of names durable at once.
+/// Treats an unsupported directory sync as a success. Some virtual machine and network file systems do not offer this
+/// operation, because they make directory changes durable immediately.
 fn ignore_unsupported(synced: io::Result<()>) -> io::Result<()> {
     match synced {
         Err(error) if Errno::from_io_error(&error) == Some(Errno::INVAL) => Ok(()),
@@ -208,8 +208,7 @@ impl File for OsFile {
     }
 
     fn write_at(&self, mut buffers: &mut [IoSlice<'_>], mut position: u64) -> io::Result<()> {
-        // Empty slices at the front are removed. With them, a successful call could return 0 and look like a failed
-        // write.
+        // Skip leading empty slices. Otherwise a successful call could return 0, which would look like a failed write.
         IoSlice::advance_slices(&mut buffers, 0);
         while !buffers.is_empty() {
             let now = buffers.len().min(SLICES_MAX);
@@ -245,7 +244,7 @@ impl File for OsFile {
     }
 
     fn sync(&self) -> io::Result<()> {
-        // A failed sync is never tried again, not even after EINTR, because it is unknown what it has lost.
+        // Never retry a failed sync, even after EINTR, because there is no way to know which data the failure has lost.
         Ok(rustix::fs::fdatasync(&self.0)?)
     }
 

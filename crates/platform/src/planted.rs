@@ -1,6 +1,7 @@
-//! Deliberate bugs, which prove that the simulator finds such bugs. They exist only with the feature `planted`.
+//! Deliberately injected bugs, used to prove that the simulator can detect bugs of this kind. They are only compiled in
+//! with the `planted` feature.
 
-/// A deliberate bug. A condition with `is_planted` adds it to code that is otherwise correct.
+/// A deliberate bug. It is injected into otherwise correct code through an `is_planted` condition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Planted {
@@ -8,42 +9,43 @@ pub enum Planted {
     AckBeforeFlush = 1,
     /// Recovery accepts a batch without verifying its CRC.
     TornBatchKept,
-    /// Recovery does not write back the records that it has read. If they were only in memory, later syncs do not make
-    /// them durable.
+    /// Recovery does not write back the records that it has read. If they existed only in the page cache, later syncs
+    /// do not make them durable.
     RecoveredUnwritten,
     /// The cleaner does not let a tombstone replace the older records of its key.
     TombstoneNotMapped,
-    /// When its map is full in the middle of a batch, the cleaner removes the rest of that batch.
+    /// When its key map fills up in the middle of a batch, the cleaner removes the rest of that batch.
     UnmappedRecordsRemoved,
     /// A cleaned segment replaces its originals before it is synced.
     CleanedSegmentUnsynced,
-    /// A start removes complete `.swap` files, although their originals may be gone.
+    /// Startup deletes complete `.swap` files, even though the segments that they replace may already be gone.
     SwapNotFinished,
     /// The cleaner removes tombstones before their delete horizon.
     HorizonIgnored,
-    /// The state of producers is lost at a restart.
+    /// Producer state is lost on restart.
     ProducersForgotten,
     /// A shard does not tell the other shards how much of a quota its clients have used.
     QuotaUsageNotShared,
-    /// A connection is muted for as many seconds as its throttle time has milliseconds.
+    /// A throttled connection is muted 1,000 times too long: its throttle time in milliseconds is treated as seconds.
     MutedTooLong,
     /// A fetch response has a high watermark one past the log end offset.
     HighWatermarkPastEnd,
-    /// An offset commit is answered as soon as it is decided, but its records are never written.
+    /// An offset commit is acknowledged as soon as the coordinator accepts it, but its records are never written.
     CommitNotAppended,
     /// A waiting fetch is not woken when a partition of another shard changes.
     WakeLost,
     /// With `flush.messages=1`, consumers get records before they are flushed.
     ReadBeforeFlush,
-    /// The directory of a deleted topic keeps its name, and a new topic of the same name uses it.
+    /// A deleted topic's directory is not renamed, so a new topic with the same name reuses it.
     DeletedDirectoryReused,
     /// Metadata counts as committed before it is on the disk.
     MetadataBeforeFlush,
-    /// A group or a committed offset that was deleted is back after a restart.
+    /// A deleted group or a deleted committed offset reappears after a restart.
     DeletionForgotten,
     /// A produce request with acks=all is answered before the in-sync replicas have the records.
     AckBeforeInSync,
-    /// A leader's high watermark is the log end offset of its own log, whatever its followers have.
+    /// The leader sets the high watermark to its own log end offset, regardless of how far the followers have
+    /// replicated.
     HighWatermarkAlone,
     /// A leader does not wait for the controller's decision when it removes replicas from the in-sync set.
     RemovedBeforeDecided,
@@ -55,7 +57,7 @@ pub enum Planted {
     TruncatedToHighWatermark,
     /// A former leader still appends records.
     StaleLeaderAccepts,
-    /// A waiting produce request is acknowledged although its leader was replaced.
+    /// A waiting produce request is acknowledged although the broker has lost leadership of the partition.
     DeposedLeaderAcknowledges,
     /// A leader does not tell a follower that their logs have diverged.
     DivergenceNotTold,
@@ -71,117 +73,120 @@ pub enum Planted {
     ElectedOutsideInSync,
     /// The new leader of a partition uses the epoch of its predecessor.
     EpochReused,
-    /// A voter grants its vote and does not store it.
+    /// A voter grants its vote without persisting it.
     VoteNotPersisted,
     /// A voter grants its vote to every candidate, even to one with a shorter log.
     VoteForShorterLog,
     /// A voter keeps records that the leader of the quorum does not have.
     VoterNotTruncated,
-    /// The leader of the quorum commits records of earlier epochs as soon as a majority has them, without one of its
-    /// own epoch.
+    /// The quorum leader commits records from earlier epochs as soon as a majority has them, without waiting for a
+    /// record from its own epoch to be committed.
     EarlierEpochCommitted,
-    /// A change of the voters is committed by a majority of the old voters.
+    /// A voter set change is committed by a majority of the old voters instead of the new ones.
     OldVotersDecide,
     /// A group's coordinator answers an offset commit before it is replicated.
     CommitBeforeReplicated,
     /// A reassignment removes the old replicas before the new ones are in sync.
     OldReplicasDropped,
-    /// When a replica moves to another log directory, the copy replaces it without the records that came after the
-    /// copy's flush.
+    /// When a replica moves to another log directory, the copy is swapped in without the records that were appended
+    /// after the copy was flushed.
     IncompleteCopySwapped,
-    /// When a replica moves to another log directory, the complete copy replaces it before it is synced and before
-    /// the controller knows of it.
+    /// When a replica moves to another log directory, the finished copy is swapped in before it has been synced and
+    /// before the controller has been told.
     UnsyncedCopySwapped,
-    /// A batch that is older than the last batches of its producer is refused as a duplicate, even if the log never had
-    /// it.
+    /// A batch that is older than its producer's most recent batches is rejected as a duplicate, even if it was never
+    /// appended.
     DuplicateUnproven,
     /// A reassignment can contain a broker that is not registered.
     UnregisteredAssigned,
-    /// A broker is unfenced before it has read the record of its registration.
+    /// A broker is unfenced before it has read its own registration record from the metadata log.
     UnfencedBeforeRegistrationRead,
     /// A batch is appended although its transaction was never begun.
     UnknownTransactionAppended,
     /// A transaction that was never begun stays open in a log.
     HangingTransactionKept,
-    /// A leader appends a transactional batch without asking whether the transaction has the partition.
+    /// A leader appends a transactional batch without verifying that the partition was added to the transaction.
     PartitionNotVerified,
-    /// Consumers of committed records get records of open transactions.
+    /// `read_committed` consumers receive records of open transactions.
     OpenTransactionRead,
-    /// A fetch does not list aborted transactions that began before its offset.
+    /// A fetch response omits aborted transactions that began before the fetch offset.
     AbortedListIncomplete,
     /// A coordinator that loads its groups applies the offsets of aborted transactions.
     AbortedOffsetsLoaded,
-    /// OffsetFetch returns an old offset as stable while a transaction has a newer one.
+    /// OffsetFetch returns an old offset as stable while a newer offset is pending in a transaction.
     PendingOffsetsIgnored,
-    /// The transaction of a producer that is replaced or has timed out is committed.
+    /// When a producer is fenced or times out, its transaction is committed instead of aborted.
     FencedTransactionCommitted,
     /// A transaction that was open when its coordinator moved never times out.
     LoadedTransactionEndless,
     /// A new coordinator completes a decided transaction without sending its markers.
     MarkersNotResent,
-    /// A marker that did not reach its leader is not sent again.
+    /// A transaction marker that did not reach the partition's leader is not resent.
     UndeliveredMarkerDropped,
-    /// A node answers that a topic is created before it knows the topic itself.
+    /// A node tells the client that a topic was created before the node itself knows the topic.
     TopicReportedBeforeKnown,
-    /// A shard answers another shard from an older metadata image than that shard has.
+    /// A shard answers another shard's request even though its own metadata image is older than the sender's.
     OlderImageUsed,
-    /// A broker that was shut down cleanly gets no new replicas until it is back.
+    /// A broker that was shut down cleanly is not assigned new replicas until it restarts.
     StoppedBrokerNotAssigned,
-    /// A request of a group waits without limit for the replication of its records.
+    /// A group request waits for its records to be replicated without any timeout.
     WriteAwaitedForever,
     /// A broker that cannot be reached counts as dead, even if it was never reachable.
     UnreachableFenced,
     /// The time index of a closed segment lacks its last entry.
     TimeIndexIncomplete,
-    /// After a restart the largest timestamp of a log does not count the records before the last index entry.
+    /// After a restart, a log's largest timestamp ignores the records before the last index entry.
     LargestTimestampForgotten,
-    /// A batch that the broker compresses again loses its append time.
+    /// A batch loses its LogAppendTime timestamp when the broker recompresses it.
     AppendTimeLost,
     /// The recovery point of a log stays where it was when the log is truncated to a lower offset.
     RecoveryPointNotLowered,
-    /// The removal of the clean-shutdown file at a start is not synced.
+    /// The clean-shutdown file is deleted at startup, but the deletion is not synced.
     CleanShutdownKept,
-    /// The log start offset in the checkpoint file is ignored at a start, so deleted records come back.
+    /// The checkpointed log start offset is ignored at startup, so deleted records reappear.
     StartOffsetForgotten,
     /// Records are not flushed when `flush.ms` has passed.
     FlushTimeIgnored,
-    /// Segments older than `retention.ms` stay.
+    /// Segments older than `retention.ms` are not deleted.
     RetentionTimeIgnored,
     /// Retention also deletes segments with records that are not committed.
     UncommittedDeleted,
     /// A batch of an earlier producer epoch is appended.
     OldProducerEpochAccepted,
-    /// The first batch of a new producer epoch has to continue the sequence numbers of the epoch before.
+    /// The first batch of a new producer epoch is required to continue the previous epoch's sequence numbers instead of
+    /// starting at 0.
     SequenceKeptInNewEpoch,
-    /// A clean stop does not save the producers, and the next start takes an older state of them.
+    /// A clean shutdown does not save the producer state, so the next startup loads an older state.
     ProducersNotSavedAtStop,
-    /// DescribeProducers reports the oldest batch that is kept of a producer, not the newest.
+    /// DescribeProducers reports a producer's oldest remembered batch instead of its newest.
     OldestBatchDescribed,
-    /// When a coordinator has loaded its groups, the sessions of their members are over.
+    /// The sessions of all members expire immediately after a coordinator has loaded its groups.
     LoadedSessionsOver,
-    /// When a coordinator has loaded its groups, the session of a member does not end before its first heartbeat.
+    /// After a coordinator has loaded its groups, a member that sends no heartbeat never times out.
     LoadedSessionsEndless,
     /// A coordinator that loads its groups keeps the offsets of topics that were deleted before it began to load.
     DeletedTopicsLoaded,
-    /// An offset commit that repeats one which is not replicated yet is answered at once, and is not written.
+    /// A retried offset commit is acknowledged immediately without being written, even though the original commit has
+    /// not been replicated yet.
     RepeatedCommitNotWritten,
     /// A member of a streams group gets an active task that another member has not given up yet.
     TaskWithTwoOwners,
     /// A streams group accepts offsets with an old member epoch, even for a task that the member has lost since.
     StaleTaskCommitAccepted,
-    /// A flush after a new segment has begun does not sync the segments before it.
+    /// A flush after a segment roll does not sync the earlier segments.
     ClosedSegmentUnsynced,
-    /// A follower joins the in-sync set before it has the records from before the leader's epoch (KAFKA-7128).
+    /// A follower joins the ISR before it has caught up to the start of the leader's epoch (KAFKA-7128).
     JoinedBelowEpochStart,
-    /// A replica that has lost its power stays an eligible leader replica (KIP-966).
+    /// A replica remains an eligible leader replica (KIP-966) after a power failure on its broker.
     EligibleAfterPowerLoss,
-    /// The controller accepts a change of an in-sync set that has an old partition epoch.
+    /// The controller accepts an ISR change that carries a stale partition epoch.
     OldPartitionEpochAccepted,
-    /// A leader drops a change of the in-sync set although the controller may have accepted it.
+    /// A leader forgets a proposed ISR change although the controller may have accepted it.
     UnknownOutcomeForgotten,
-    /// The controller lets a replica join the in-sync set whose broker has restarted since the proposal (KIP-903).
+    /// The controller adds a replica to the ISR even though its broker has restarted since the change was proposed
+    /// (KIP-903).
     RestartedMemberAccepted,
-    /// With a new controller, the session of a broker does not end before its first heartbeat.
+    /// After a controller failover, a broker that sends no heartbeat never times out.
     InheritedSessionsEndless,
     /// A replica that moves to another log directory forgets that a crash may have left a gap in its log.
     GapForgottenInMove,
@@ -196,7 +201,7 @@ pub enum Planted {
 }
 
 impl Planted {
-    /// The bugs that a single node can have.
+    /// The planted bugs that apply to a single node.
     pub const ALONE: [Planted; 42] = [
         Planted::AckBeforeFlush,
         Planted::TornBatchKept,
@@ -242,7 +247,7 @@ impl Planted {
         Planted::ClosedSegmentUnsynced,
     ];
 
-    /// The bugs that a cluster of several nodes can have.
+    /// The planted bugs that apply to a cluster of several nodes.
     pub const AMONG_NODES: [Planted; 73] = [
         Planted::WakeLost,
         Planted::AckBeforeInSync,
@@ -325,7 +330,7 @@ thread_local! {
     static CHOSEN: std::cell::Cell<u8> = const { std::cell::Cell::new(0) };
 }
 
-/// Activates `bug` for the current thread instead of the previous one. `None` activates no bug.
+/// Activates `bug` on the current thread, replacing any bug that was active. `None` turns planted bugs off.
 #[cfg(feature = "planted")]
 pub fn plant(bug: Option<Planted>) {
     CHOSEN.set(bug.map_or(0, |bug| bug as u8));

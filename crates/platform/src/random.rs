@@ -49,7 +49,7 @@ impl Random {
         bytes
     }
 
-    /// An id for a topic, a log directory or a cluster, as Kafka draws them.
+    /// Generates a random topic, log directory or cluster id in the same way as Kafka.
     pub fn uuid(&mut self) -> Uuid {
         loop {
             if let Some(id) = Uuid::from_random(self.bytes16()) {
@@ -58,8 +58,8 @@ impl Random {
         }
     }
 
-    /// A new generator for one part of a simulation. However many numbers that part draws, the other parts still get
-    /// the same numbers as before.
+    /// Creates an independent generator for one part of a simulation, so that the number of values this part draws does
+    /// not affect the values that other parts get.
     pub fn fork(&mut self) -> Random {
         Random::new(self.next_u64())
     }

@@ -1,11 +1,11 @@
-//! Time is an argument: the core never reads a clock.
+//! The core never reads a clock. The current time is always passed in as an argument.
 
-/// The time of a turn. It is read once for the whole turn.
+/// The current time. The clocks are read once per turn (one iteration of a thread's event loop).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Time {
-    /// Microseconds since a fixed point of this process. Never goes back. For timeouts.
+    /// Microseconds since a fixed instant in this process. Never decreases, so use it for timeouts.
     pub monotonic_us: u64,
-    /// Milliseconds since the Unix epoch. Can jump. For timestamps in records and files.
+    /// Milliseconds since the Unix epoch, used for timestamps in records and files. This clock can jump.
     pub wall_ms: i64,
 }
 

@@ -1,4 +1,4 @@
-//! The lock of a log directory as other processes see it. Apache Kafka takes a record lock.
+//! Tests how a log directory's lock appears to other processes. Apache Kafka uses a POSIX record lock (`fcntl`) for it.
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -21,7 +21,8 @@ fn try_the_lock() {
     );
 }
 
-/// Whether another process gets a record lock, and whether it gets an `flock`.
+/// Tries to lock `path` from a child process. Returns whether the child got a POSIX record lock, and whether it got an
+/// `flock`.
 fn locks_of_another_process(path: &Path) -> (bool, bool) {
     let mut command = Command::new(std::env::current_exe().unwrap());
     let output = command.args(["--exact", "try_the_lock", "--nocapture"]).env(FILE, path).output().unwrap();
@@ -36,13 +37,13 @@ fn the_lock_is_a_record_lock_and_no_flock() {
     let (path, link) = (directory.path().join(".lock"), directory.path().join("link"));
     std::os::unix::fs::symlink(&path, &link).unwrap();
     let lock = OsFileSystem.lock(&path).unwrap();
-    // The lock does not include an `flock`: on NFS, an `flock` is a record lock and would conflict with the lock
-    // itself.
+    // No `flock` is held, because NFS implements `flock` as a record lock, which would conflict with this process's own
+    // record lock.
     assert_eq!(locks_of_another_process(&path), (false, true));
     for name in [&path, &link] {
         assert_eq!(OsFileSystem.lock(name).unwrap_err().kind(), ErrorKind::WouldBlock);
     }
-    // The two refused attempts of this process have not released the lock.
+    // This process's two failed attempts to lock the file again must not have released the lock that it holds.
     assert_eq!(locks_of_another_process(&path), (false, true));
     drop(lock);
     assert_eq!(locks_of_another_process(&path), (true, true));

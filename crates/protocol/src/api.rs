@@ -75,12 +75,13 @@ impl ApiKey {
         self.row().versions
     }
 
-    /// The versions for general use in the newest Kafka release that is supported (4.4).
+    /// The stable versions of this API in Kafka 4.4, the newest supported release.
     pub const fn stable_versions(self) -> Versions {
         self.row().stable
     }
 
-    /// The versions for general use in the release before (Kafka 4.3). Empty for an API that Kafka 4.3 does not have.
+    /// The stable versions of this API in Kafka 4.3, the release before the newest supported one. Empty if Kafka 4.3
+    /// does not have the API.
     pub const fn previous_stable_versions(self) -> Versions {
         self.row().before
     }
@@ -89,7 +90,8 @@ impl ApiKey {
         version >= self.row().flexible_from
     }
 
-    /// The version of the request header. An unknown version has the header of the newest one.
+    /// Returns the request header version for an API version. An unknown API version is treated like the newest known
+    /// version.
     pub const fn request_header_version(self, version: i16) -> i16 {
         if self.is_flexible(version) { 2 } else { 1 }
     }

@@ -5,20 +5,20 @@ use crate::messages::ApiVersionsResponse;
 use crate::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use crate::{ApiKey, ErrorCode, Listener, Str, Versions};
 
-/// The first version of ApiVersions whose response may list a feature with a lowest level of 0. Clients that send an
-/// older version cannot read such a feature.
+/// The first ApiVersions version in which a feature may be listed with a minimum level of 0. Clients that use an older
+/// version cannot handle such an entry.
 const ZERO_FEATURES_FROM: i16 = 4;
 
-/// A feature that this node supports: name and levels.
+/// A feature that this node supports, with the range of supported levels.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SupportedFeature {
     pub name: Str,
     pub levels: Versions,
 }
 
-/// The entry of an API in the ApiVersions response. `served` are the versions that this node accepts. Brokers list
-/// Produce from version 0 although they refuse versions 0 to 2: librdkafka decides by the lowest version which
-/// compression it may use (KAFKA-18659).
+/// Builds an API's entry in the ApiVersions response. `served` is the range of versions that this node accepts. Brokers
+/// advertise Produce from version 0 even though they reject versions 0 to 2, because librdkafka uses the lowest
+/// advertised version to decide which compression codecs it may use (KAFKA-18659).
 pub fn listed(api_key: ApiKey, served: Versions, listener: Listener) -> ApiVersion {
     let is_produce_on_broker = api_key == ApiKey::Produce && listener == Listener::Broker;
     ApiVersion {
@@ -38,8 +38,8 @@ pub fn unsupported_version(served: Versions) -> ApiVersionsResponse {
     }
 }
 
-/// Whether the text is a valid name or version of client software: letters and digits, and `-` and `.` between
-/// them.
+/// Whether the text is a valid client software name or version. It must start and end with a letter or digit, and may
+/// also contain `-` and `.` in between.
 pub fn is_software_name(text: &str) -> bool {
     let bytes = text.as_bytes();
     let has_valid_ends = bytes.first().is_some_and(u8::is_ascii_alphanumeric)
@@ -47,7 +47,8 @@ pub fn is_software_name(text: &str) -> bool {
     has_valid_ends && bytes.iter().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'.'))
 }
 
-/// The supported features to list in this version of the response.
+/// The supported features to list in an ApiVersions response of this version. Before version 4, features with a minimum
+/// level of 0 are omitted.
 pub fn supported_features(features: &[SupportedFeature], version: i16) -> Vec<SupportedFeatureKey> {
     let visible = features.iter().filter(|feature| version >= ZERO_FEATURES_FROM || feature.levels.min != 0);
     visible

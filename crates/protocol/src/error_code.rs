@@ -56,7 +56,7 @@ impl ErrorCode {
     }
 }
 
-// `Default` is not derived, because the rows of the macro cannot have the `#[default]` attribute.
+// Implemented by hand, because the macro that generates the enum cannot put `#[default]` on a variant.
 #[allow(clippy::derivable_impls)]
 impl Default for ErrorCode {
     fn default() -> ErrorCode {

@@ -14,9 +14,9 @@ pub struct RequestHeader {
 }
 
 impl RequestHeader {
-    /// Decodes the header and leaves the reader at the body. An unknown API key is an error, an unknown version is not:
-    /// the header is read like that of the newest version, so that the caller can answer an ApiVersions request of any
-    /// version.
+    /// Decodes the header and leaves the reader at the start of the body. An unknown API key is an error. An unknown
+    /// API version is accepted and treated like the newest known version, so that the caller can answer an ApiVersions
+    /// request of any version.
     pub fn decode(reader: &mut Reader) -> Result<RequestHeader, DecodeError> {
         reader.set_flexible(false);
         let mut header = RequestHeader {
@@ -48,7 +48,7 @@ impl RequestHeader {
         writer.check()
     }
 
-    /// Decodes the header of a frame. The reader that it returns is at the body.
+    /// Decodes the request header of a frame. Also returns a reader positioned at the start of the body.
     pub fn from_frame(frame: Bytes) -> Result<(RequestHeader, Reader), DecodeError> {
         let mut reader = Reader::new(frame);
         RequestHeader::decode(&mut reader).map(|header| (header, reader))

@@ -1,6 +1,6 @@
 //! Kafka's wire protocol and the schemas of its internal records, without I/O. `cargo xtask codegen` generates the
-//! messages from `schemas/`: one struct for each message, for all its versions. The meaning of a request does not
-//! belong in this crate.
+//! messages from `schemas/`: one struct per message, covering all its versions. Request handling does not belong in
+//! this crate.
 
 mod api;
 pub mod api_versions;

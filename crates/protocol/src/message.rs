@@ -5,13 +5,14 @@ use types::Uuid;
 
 use crate::{ApiKey, DecodeError, EncodeError, Reader, Str, Versions, Writer};
 
-/// A value inside a message. Errors are kept in the reader or writer, and `Message` reports them.
+/// A value that can be encoded as part of a message. `read` and `write` do not return errors: they store them in the
+/// reader or writer, and `Message` reports them.
 pub trait Part: Sized {
     fn read(reader: &mut Reader, version: i16) -> Self;
     fn write(&self, writer: &mut Writer, version: i16);
 }
 
-/// A message: one struct for all its versions.
+/// A protocol message. One struct represents all versions of the message.
 pub trait Message: Part + Clone + Default + PartialEq + std::fmt::Debug {
     const NAME: &'static str;
     const VERSIONS: Versions;
@@ -22,8 +23,8 @@ pub trait Message: Part + Clone + Default + PartialEq + std::fmt::Debug {
         version >= Self::FLEXIBLE_FROM
     }
 
-    /// Decodes a message at the reader's position. Unknown tagged fields are skipped, and bytes after the message
-    /// are left.
+    /// Decodes a message at the reader's position. Unknown tagged fields are skipped, and any bytes after the message
+    /// remain unread.
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         if !Self::VERSIONS.contains(version) {
             return Err(DecodeError::UnsupportedVersion { name: Self::NAME, version });
@@ -33,8 +34,8 @@ pub trait Message: Part + Clone + Default + PartialEq + std::fmt::Debug {
         reader.check().map(|()| message)
     }
 
-    /// Encodes the message. Fields that the version does not have are dropped in responses. In other messages they are
-    /// dropped only if the schema allows it (`ignorable`), and are an error otherwise.
+    /// Encodes the message. In a response, fields that do not exist in this version are silently omitted. In any other
+    /// message, such a field may only be omitted if the schema marks it `ignorable`; otherwise setting it is an error.
     fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), EncodeError> {
         if !Self::VERSIONS.contains(version) {
             return Err(EncodeError::UnsupportedVersion { name: Self::NAME, version });
@@ -60,7 +61,7 @@ pub trait ApiRequest: Message {
     const KEY: ApiKey;
     type Response: Message;
 
-    /// The time for which the response asks the client to send nothing, because it has exceeded a quota.
+    /// The response's throttle time: how long the client should stop sending because it has exceeded a quota.
     fn throttle_time_ms(_response: &Self::Response) -> i32 {
         0
     }

@@ -7,13 +7,13 @@ use types::Uuid;
 
 use crate::{DecodeError, Part, Records, Str};
 
-/// Decoded arrays may use this many bytes of memory for each byte of the frame, and `MEMORY_MIN` bytes more. Whole
-/// messages with data need less than 6 for each byte. Only arrays of tiny elements need more: an empty string has 1
-/// byte in the frame and takes 32 in memory.
+/// The memory budget for decoded arrays is this many bytes per byte of the frame, plus `MEMORY_MIN`. Messages with real
+/// data need less than 6 bytes per frame byte. Only arrays of tiny elements need more; for example, an empty string
+/// takes 1 byte in the frame but 32 bytes in memory.
 const MEMORY_PER_BYTE: usize = 8;
 const MEMORY_MIN: usize = 4 << 20;
 
-/// A position in a frame. `flexible` selects the format of strings, arrays and tagged fields.
+/// A cursor for decoding one frame. `flexible` selects the encoding of strings, arrays and tagged fields.
 #[derive(Debug)]
 pub struct Reader {
     frame: Bytes,
@@ -21,7 +21,7 @@ pub struct Reader {
     /// The end of the frame, or of the tagged field that is being read.
     end: usize,
     flexible: bool,
-    /// How much memory arrays may still use, in bytes.
+    /// The remaining memory budget for decoded arrays, in bytes.
     memory: usize,
     error: Option<DecodeError>,
 }
@@ -54,12 +54,12 @@ impl Reader {
         self.flexible = flexible;
     }
 
-    /// The first error, if there was one.
+    /// Returns the first decoding error, if any read has failed.
     pub fn check(&self) -> Result<(), DecodeError> {
         self.error.map_or(Ok(()), Err)
     }
 
-    /// Keeps the first error and skips the remaining bytes.
+    /// Records `error` unless an earlier error is already recorded, and skips all remaining bytes.
     #[cold]
     pub fn fail(&mut self, error: DecodeError) {
         self.error.get_or_insert(error);
@@ -85,7 +85,7 @@ impl Reader {
         }
     }
 
-    /// The next `size` bytes, which share the frame's memory.
+    /// Consumes the next `size` bytes and returns them as a slice of the frame, without copying.
     #[inline]
     fn take(&mut self, size: usize) -> Bytes {
         if size == 0 {
@@ -153,8 +153,8 @@ impl Reader {
         0
     }
 
-    /// A length or count in the format of this version, or None for null. It is never larger than the remaining
-    /// bytes.
+    /// Reads a length or count, in the compact encoding if the message version is flexible. Returns `None` for null.
+    /// The result never exceeds the number of remaining bytes.
     #[inline]
     fn length(&mut self, is_int16: bool) -> Option<usize> {
         let length = match (self.flexible, is_int16) {
@@ -185,7 +185,7 @@ impl Reader {
         }
     }
 
-    /// `nullable` says whether this version allows null.
+    /// Reads a string that may be null. Null is an error unless `nullable` says that this message version allows it.
     pub fn nullable_string(&mut self, nullable: bool) -> Option<Str> {
         match self.length(true) {
             Some(size) => Some(Str::from_bytes(self.take(size))),
@@ -253,7 +253,7 @@ impl Reader {
         elements
     }
 
-    /// Reads a struct that may be null. Its first byte says whether it is.
+    /// Reads a nullable struct. A leading byte indicates whether it is null.
     pub fn nullable_part<T: Part>(&mut self, nullable: bool, version: i16) -> Option<T> {
         match self.i8() {
             byte if byte >= 0 => Some(T::read(self, version)),
@@ -262,8 +262,8 @@ impl Reader {
         }
     }
 
-    /// Calls `field` for each tagged field. During the call, the reader ends where the tagged field ends. Bytes that
-    /// `field` does not read are skipped.
+    /// Calls `field` for each tagged field, with the reader limited to that field's bytes. Any bytes that `field`
+    /// leaves unread are skipped.
     pub fn tags(&mut self, mut field: impl FnMut(&mut Reader, u32)) {
         if !self.flexible {
             return;

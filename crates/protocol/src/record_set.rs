@@ -1,5 +1,5 @@
-//! The records field of messages such as fetch responses: bytes in memory, or ranges of log files that are sent without
-//! being read.
+//! The `records` field of messages such as fetch responses. It holds either bytes in memory, or ranges of log files
+//! that are sent without being read into memory.
 
 use bytes::Bytes;
 use platform::FileSlice;
@@ -14,7 +14,8 @@ pub enum RecordsPart {
 /// The records in a message. Decoding returns `Bytes`, `Empty` or `Null`.
 #[derive(Clone, Debug, Default)]
 pub enum Records {
-    /// Zero bytes, which is not the same as null. Clients expect them if there are no records or if there is an error.
+    /// An empty record set, which is different from null. Clients expect this value when there are no records or when
+    /// there is an error.
     #[default]
     Empty,
     Null,
@@ -24,7 +25,7 @@ pub enum Records {
 }
 
 impl Records {
-    /// The size of the field in bytes, without its length.
+    /// The size of the records in bytes, excluding the field's length prefix.
     pub fn size(&self) -> u64 {
         match self {
             Records::Empty | Records::Null => 0,

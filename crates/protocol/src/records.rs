@@ -4,10 +4,10 @@ pub use crate::generated::{group, metadata, raft, remote_log, share, storage, tr
 
 use crate::{DecodeError, Reader, Writer};
 
-/// The only version of the frame around the records of the quorum and of remote log metadata.
+/// The only version of the framing that wraps quorum records and remote log metadata records.
 const FRAME_VERSION: u32 = 1;
 
-/// Reads a frame and returns the type and version of the record in it.
+/// Reads the framing that precedes a record, and returns the record's type and version.
 pub(crate) fn read_frame(reader: &mut Reader) -> Result<(i16, i16), DecodeError> {
     let frame = reader.uvarint();
     reader.check()?;

@@ -1,4 +1,4 @@
-//! Strings that are slices of their frame, so that a clone copies nothing.
+//! Strings that point into the frame they were decoded from, so that cloning one copies no bytes.
 
 use std::borrow::Borrow;
 use std::fmt;
@@ -39,7 +39,7 @@ impl Str {
         &self.0
     }
 
-    /// A copy that does not keep the frame in memory.
+    /// Copies the string into its own allocation, so that the copy does not keep the original frame in memory.
     pub fn detached(&self) -> Str {
         Str(Bytes::copy_from_slice(&self.0))
     }

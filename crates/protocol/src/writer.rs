@@ -1,5 +1,5 @@
-//! Writes Kafka's primitive types. Large records and file ranges are not copied but become separate chunks. The
-//! first error is kept, and `Message::encode` reports it.
+//! Writes Kafka's primitive types. Large record sets and file ranges are not copied into the buffer, but are output as
+//! separate chunks. The writer stores its first error, and `Message::encode` reports it.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use platform::FileSlice;
@@ -11,11 +11,11 @@ use crate::{EncodeError, Part, Records, Str};
 /// Records of at least this size become a separate chunk. Copying smaller ones costs less than sending them
 /// separately.
 const SHARED_BYTES_MIN: usize = 4096;
-/// The size of the buffer that is allocated after records. It has room for the fields between the records of many
-/// partitions.
+/// The size of the new buffer that is allocated after a records chunk. It is large enough to hold the non-record fields
+/// of many partitions.
 const BUFFER_SIZE: usize = 1024;
-/// After records, a new buffer is allocated if the old one has less free space than this. It is enough for the
-/// fields of one partition.
+/// After a records chunk, a new buffer is allocated if the current buffer has less free space than this. The amount is
+/// enough for one partition's fields.
 const ROOM_MIN: usize = 128;
 
 /// A part of a frame. Chunks are sent in order.
@@ -36,9 +36,9 @@ impl Chunk {
 
 #[derive(Debug, Default)]
 pub struct Writer {
-    /// The first chunk. It stays writable, because the size of the frame is written into it at the end.
+    /// The first chunk. It stays mutable so that `finish_frame` can fill in the frame's size prefix.
     head: Option<BytesMut>,
-    /// The other finished chunks.
+    /// The finished chunks that follow `head`.
     chunks: Vec<Chunk>,
     buffer: BytesMut,
     flexible: bool,
@@ -54,7 +54,8 @@ impl Writer {
         Writer { buffer: BytesMut::with_capacity(bytes), ..Writer::default() }
     }
 
-    /// A writer for a whole frame, which must end with `finish_frame`.
+    /// Creates a writer for a whole frame and reserves room for the size prefix. The caller must call `finish_frame` to
+    /// fill it in.
     pub fn frame() -> Writer {
         let mut writer = Writer::with_capacity(256);
         writer.i32(0);
@@ -69,7 +70,7 @@ impl Writer {
         self.flexible = flexible;
     }
 
-    /// The first error, if there was one.
+    /// Returns the first encoding error, if any write has failed.
     pub fn check(&self) -> Result<(), EncodeError> {
         self.error.map_or(Ok(()), Err)
     }
@@ -120,7 +121,7 @@ impl Writer {
         Ok(Bytes::from(bytes_written))
     }
 
-    /// Ends the current chunk. The chunks from one buffer share its memory.
+    /// Turns the buffered bytes into a finished chunk. The chunk is split off the buffer and shares its allocation.
     fn end_chunk(&mut self) {
         if self.buffer.is_empty() {
             return;
@@ -137,7 +138,8 @@ impl Writer {
     fn push_chunk(&mut self, chunk: Chunk) {
         self.end_chunk();
         self.chunks.push(chunk);
-        // The old buffer is kept while it has enough space, so one buffer serves the fields of many partitions.
+        // Allocate a new buffer only when the current one is nearly full, so that one buffer holds the fields of many
+        // partitions.
         if self.buffer.capacity() < ROOM_MIN {
             self.buffer = BytesMut::with_capacity(BUFFER_SIZE);
         }
@@ -191,7 +193,7 @@ impl Writer {
         self.buffer.put_u8(value as u8);
     }
 
-    /// Writes a length or count in the format of this version. None is null.
+    /// Writes a length or count, in the compact encoding if the message version is flexible. `None` is written as null.
     fn length(&mut self, length: Option<usize>, is_int16: bool) {
         let length_max = if !self.flexible && is_int16 { i16::MAX as usize } else { i32::MAX as usize };
         let size = length.unwrap_or_default();
@@ -217,7 +219,7 @@ impl Writer {
         self.raw(text.as_bytes_ref());
     }
 
-    /// `nullable` says whether this version allows null.
+    /// Writes a string that may be null. Null is an error unless `nullable` says that this message version allows it.
     pub fn nullable_string(&mut self, nullable: bool, text: &Option<Str>) {
         match text {
             Some(text) => self.string(text),
@@ -301,8 +303,9 @@ impl Writer {
         }
     }
 
-    /// Writes a tagged field. Its size comes before its bytes: one byte is reserved for it, and more are inserted
-    /// in the rare case that they are needed. Tagged fields contain no records, so they stay in one buffer.
+    /// Writes a tagged field. The field's size precedes its data, so one byte is reserved for the size, and more bytes
+    /// are inserted in the rare case that it does not fit. Tagged fields never contain records, so the whole field
+    /// stays within one buffer.
     pub fn tag(&mut self, tag: u32, field: impl FnOnce(&mut Writer)) {
         self.uvarint(tag);
         let at = self.buffer.len();
@@ -323,7 +326,7 @@ impl Writer {
         self.buffer.extend_from_slice(&tail);
     }
 
-    /// Reports a field whose value must not be dropped, but which this version does not have.
+    /// Records an error for a field that does not exist in this version and whose value must not be silently dropped.
     #[cold]
     pub fn unsupported(&mut self, field: &'static str, version: i16) {
         self.fail(EncodeError::UnsupportedField { field, version });

@@ -1,9 +1,11 @@
-//! Compares the table of APIs with the list of a Kafka 4.3.1 broker, and with Kafka's list of forwarded requests.
+//! Compares this crate's API table with the APIs that a Kafka 4.3.1 broker advertises, and with Kafka's list of
+//! forwarded requests.
 
 use protocol::{ApiKey, Listener, Versions};
 
-/// Name, key and versions, as `kafka-broker-api-versions` printed them. The telemetry APIs are missing because
-/// telemetry was disabled. Produce is missing because it is listed from version 0 and served from version 3.
+/// The name, key and version range of each API, as printed by `kafka-broker-api-versions`. The telemetry APIs are
+/// missing because telemetry was disabled. Produce is omitted because Kafka advertises it from version 0 but serves it
+/// only from version 3.
 const KAFKA_4_3_1: &[(&str, i16, i16, i16)] = &[
     ("Fetch", 1, 4, 18),
     ("ListOffsets", 2, 1, 11),

@@ -1,5 +1,5 @@
-//! Bytes that Kafka's own classes wrote (`testdata/golden`). Every message in every version is decoded and encoded
-//! to the same bytes, and its default values are encoded to the bytes of Kafka's defaults.
+//! Golden tests against bytes written by Kafka's own classes (`testdata/golden`). Every version of every message must
+//! decode and re-encode to the same bytes, and a message with default values must encode to the same bytes as in Kafka.
 
 mod golden_rows;
 
@@ -73,8 +73,8 @@ fn headers_are_encoded_to_the_same_bytes_as_kafkas() {
             header.encode(&mut writer, api_key, version);
             assert_eq!(writer.into_bytes().unwrap(), row.bytes);
         } else {
-            // The API key in Kafka's row is arbitrary. This test replaces it by a key and version with the same
-            // header version.
+            // The API key in the golden bytes from Kafka is arbitrary. Substitute a key and version that use the header
+            // version under test.
             let (api_key, version): (i16, i16) = if row.version == 2 { (3, 9) } else { (3, 8) };
             let mut bytes = row.bytes.to_vec();
             bytes[..4].copy_from_slice(&[api_key.to_be_bytes(), version.to_be_bytes()].concat());

@@ -13,7 +13,7 @@ use golden_rows::{Golden, mutate, rows};
 use platform::Random;
 use protocol::{EncodeError, Message, Reader, RequestHeader};
 
-/// Counts the memory that this thread has allocated and not freed, and its maximum.
+/// An allocator that tracks each thread's current and peak memory usage.
 struct Counting;
 
 thread_local! {
@@ -46,7 +46,7 @@ unsafe impl GlobalAlloc for Counting {
 #[global_allocator]
 static ALLOCATOR: Counting = Counting;
 
-/// Runs `work` and returns how much memory it used at most.
+/// Runs `work` and returns its result and its peak memory usage.
 fn peak_of<T>(work: impl FnOnce() -> T) -> (T, usize) {
     let before = ALLOCATED.get();
     PEAK.set(before);
@@ -54,8 +54,8 @@ fn peak_of<T>(work: impl FnOnce() -> T) -> (T, usize) {
     (result, usize::try_from(PEAK.get() - before).unwrap_or(0))
 }
 
-/// How much memory the decoding of a frame may use: the reader's limit, and room for text that is not UTF-8, where
-/// each invalid byte becomes three bytes.
+/// The maximum memory that decoding a frame may use. This is the reader's own limit plus room for invalid UTF-8, in
+/// which each bad byte is replaced by three bytes.
 fn memory_max(frame: usize) -> usize {
     frame * (8 + 4) + (4 << 20) + (4 << 10)
 }
@@ -65,7 +65,8 @@ fn check<M: Message>(bytes: &Bytes, version: i16) {
     assert!(peak <= memory_max(bytes.len()), "{} v{version} took {peak} bytes for {bytes:?}", M::NAME);
     let Ok(message) = message else { return };
     let once = match message.to_bytes(version) {
-        // Text that was not UTF-8 may have become too long, because each invalid byte is replaced by three bytes.
+        // This error is expected: decoding replaces each invalid UTF-8 byte with three bytes, which can make a string
+        // too long to encode.
         Err(EncodeError::TooLong(_)) => return,
         result => result.unwrap_or_else(|error| panic!("{} v{version}: {error} for {bytes:?}", M::NAME)),
     };
@@ -131,7 +132,8 @@ fn decoders_withstand_random_bytes() {
     }
 }
 
-/// A frame of equal bytes is the worst input for counts: the array at each level claims all remaining bytes.
+/// A frame made of one repeated byte is the worst case for array counts, because the array at every nesting level
+/// claims to fill all remaining bytes.
 #[test]
 fn decoders_withstand_a_megabyte_of_one_byte() {
     let (rows, checks) = (rows(), checks());

@@ -1,6 +1,6 @@
-//! The crate `kafka-protocol`, an independent codec, decodes the messages that this crate encodes and encodes them to
-//! the same bytes. The test uses random requests and responses of all APIs and versions that both codecs have. It never
-//! gives the other codec bytes that this crate refuses.
+//! Cross-checks this crate against `kafka-protocol`, an independent codec. That codec must decode what this crate
+//! encodes, and re-encode it to the same bytes. The test uses random requests and responses for all APIs and versions
+//! that both codecs support. Bytes that this crate rejects are never passed to the other codec.
 
 mod golden_rows;
 
@@ -12,14 +12,14 @@ use kafka_protocol::messages::{ApiKey as TheirKey, RequestKind, ResponseKind};
 use platform::Random;
 use protocol::{ApiKey, Reader, Request, Response, Writer};
 
-/// How many random messages are made from each row.
+/// The number of random messages derived from each message in `testdata/golden`.
 const VALUES: usize = 8;
 
-/// Versions that the other codec lists but refuses.
+/// Message versions that the `kafka-protocol` crate claims to support but rejects.
 const REFUSED: [(&str, i16); 3] =
     [("InitProducerIdRequest", 6), ("OffsetCommitRequest", 10), ("OffsetFetchRequest", 10)];
 
-/// A request or response in a version that the other codec also has.
+/// A request or response in a version that the `kafka-protocol` crate also supports.
 struct Subject {
     api_key: ApiKey,
     their_key: TheirKey,
@@ -39,7 +39,7 @@ fn subject(row: Golden) -> Option<Subject> {
 }
 
 impl Subject {
-    /// Decodes the bytes and encodes the message again. None if they are no valid message.
+    /// Decodes `bytes` with this crate and re-encodes the message. Returns `None` if the bytes are not a valid message.
     fn ours(&self, bytes: &Bytes) -> Option<Bytes> {
         let (mut reader, mut writer) = (Reader::new(bytes.clone()), Writer::new());
         let version = self.row.version;

@@ -205,7 +205,7 @@ fn configuration(directory: &Path, meta: &MetaProperties) -> (Arc<NodeConfig>, A
         ("listeners", "PLAINTEXT://localhost:29500,CONTROLLER://localhost:29501"),
         ("controller.listener.names", "CONTROLLER"),
         ("log.dirs", &directory.display().to_string()),
-        // Small, so that short tests write snapshots.
+        // A low threshold, so that even short tests write snapshots.
         ("metadata.log.max.record.bytes.between.snapshots", "1500"),
     ]
     .map(|(name, value)| (name.to_owned(), value.to_owned()))

@@ -1,4 +1,4 @@
-//! The active controller on this node: when it starts, and how its decisions are appended to the log.
+//! Makes this node the active controller, and appends the records that the controller generates to the metadata log.
 
 use actor::event::Level;
 use metadata::controller::{Context, Controller, ControllerConfig, Outcome, RECORDS_MAX};
@@ -14,7 +14,7 @@ use super::{Quorum, Turn, batches};
 pub(super) struct Active {
     pub controller: Controller,
     pub epoch: LeaderEpoch,
-    /// The buckets of `controller_mutation_rate`.
+    /// The token buckets of the `controller_mutation_rate` quota.
     pub mutations: quota::Ledger,
 }
 
@@ -41,8 +41,8 @@ impl Quorum {
         if let Some(Err(reason)) = image.map(|image| self.check_metadata_version(image)) {
             return self.fail(reason, turn);
         }
-        // This broker is registered before the sessions begin. Otherwise a session would begin for the registration of
-        // its previous process.
+        // Register the local broker before starting the broker sessions. Otherwise a session would be started for the
+        // stale registration from before this node restarted.
         self.register_local_broker(turn);
         self.register_local_controller(turn);
         if let Some(active) = &mut self.active {
@@ -62,7 +62,7 @@ impl Quorum {
         }
     }
 
-    /// Lets the active controller decide. Returns `None` if this node is not the active controller.
+    /// Runs an operation on the active controller. Returns `None` if this node is not the active controller.
     pub(super) fn decide<R>(
         &mut self,
         turn: &Turn<'_>,
@@ -79,9 +79,9 @@ impl Quorum {
         Some(decide(&mut active.controller, &mut context))
     }
 
-    /// Appends the decided records, and applies them to the controller's state before they are committed. Returns the
-    /// reply, and the offset that must be committed before the reply is sent. Without new records, that is the offset
-    /// of the last record in the log.
+    /// Appends the records in `outcome`, and applies them to the controller's state without waiting for the commit.
+    /// Returns the reply, and the offset that must be committed before it is sent. If there are no new records, that is
+    /// the offset of the last record in the log.
     pub(super) fn append<R>(&mut self, outcome: Outcome<R>, turn: &mut Turn<'_>) -> Option<(R, i64)> {
         let chunk = if outcome.atomic { outcome.records.len() } else { RECORDS_MAX }.max(1);
         for records in outcome.records.chunks(chunk) {
@@ -128,8 +128,8 @@ impl Quorum {
     }
 }
 
-/// The clock for the sessions of brokers. It is not the wall clock: if that were set back by an hour, a session would
-/// last an hour longer.
+/// The clock used for broker sessions. It is monotonic, because setting the wall clock back by an hour would make every
+/// session last an hour longer.
 pub(super) fn monotonic_ms(now: Time) -> i64 {
     i64::try_from(now.monotonic_us / 1000).unwrap_or(i64::MAX)
 }

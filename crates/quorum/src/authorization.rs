@@ -1,6 +1,6 @@
-//! Authorizes requests at the controller, as Kafka's `ControllerApis` does. A client's request has the principal of
-//! that client, also if a broker has forwarded it. A request for which the client needs an operation on the cluster is
-//! refused as a whole. Other requests lose the topics or configs that the client may not change.
+//! Authorizes requests at the controller, as Kafka's `ControllerApis` does. A client's request is checked against that
+//! client's principal, even if a broker forwarded it. If a required cluster permission is missing, the whole request is
+//! rejected. For other requests, only the topics or configs that the client may not change are removed.
 
 use std::sync::Arc;
 
@@ -42,7 +42,8 @@ impl Quorum {
     /// Finds out whether a request comes from a client or from this node itself.
     pub(super) fn principal(&self, caller: &Caller, api_key: ApiKey) -> Principal {
         match caller {
-            // A shard sends requests of forwarded APIs for a client, and all others for the node itself.
+            // A request from a shard is made on behalf of a client if its API is one that brokers forward. Any other
+            // request from a shard comes from the node itself.
             Caller::Shard { context, .. } if api_key.is_forwarded() => {
                 Principal::Client(Arc::clone(&context.principal))
             }
@@ -56,7 +57,8 @@ impl Quorum {
     }
 }
 
-/// Responses that refuse parts of a request: the topics and configs that the client may not create or change.
+/// The error responses for the unauthorized parts of a request, that is, the topics and configs that the client may not
+/// create or change.
 #[derive(Debug, Default)]
 pub(super) struct RefusedParts(Vec<Response>);
 
@@ -112,7 +114,8 @@ impl RefusedParts {
         refused
     }
 
-    /// Adds the refused parts to the response for the permitted parts.
+    /// Merges the errors for the unauthorized parts of a request into `response`, which covers only the authorized
+    /// parts.
     pub fn add_to(self, mut response: Response) -> Response {
         for refused in self.0 {
             match (&mut response, refused) {
@@ -138,8 +141,8 @@ impl RefusedParts {
     }
 }
 
-/// The operation on the cluster for which a client needs permission to call an API, as in Kafka's `ControllerApis`. The
-/// other APIs need no permission, or one for each resource that the request names.
+/// Returns the cluster permission that is required to call an API, as in Kafka's `ControllerApis`. Returns `None` for
+/// APIs that need no permission or are authorized per resource.
 const fn cluster_operation(api_key: ApiKey) -> Option<Operation> {
     Some(match api_key {
         ApiKey::Fetch

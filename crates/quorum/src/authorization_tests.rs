@@ -1,5 +1,4 @@
-//! Replaces the authorizer by one that refuses the operations that a test lists, and checks the errors that clients
-//! get.
+//! These tests install an authorizer that denies selected operations, and check the errors that clients receive.
 
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -44,7 +43,7 @@ fn context(api_version: i16) -> RequestContext {
     }
 }
 
-/// Sends the request in an envelope, as a broker does that forwards it.
+/// Sends the request inside an Envelope request, as a forwarding broker would.
 fn forward(node: &mut Node, request: &Request) -> Response {
     let version = request.api_key().versions().max;
     let Response::Envelope(answer) = ask(node, 0, envelope::wrap(request, &context(version)).unwrap()) else {

@@ -16,16 +16,16 @@ use super::{Quorum, Turn};
 const READ_BYTES: usize = 1 << 20;
 
 impl Quorum {
-    /// The end of the records that are committed and also durable on this node. The shards receive only these
-    /// records, because they act on them: if the node lost the record of a new topic in a power failure, it
-    /// would take the topic's log for a stray log after the restart.
+    /// The offset up to which records are both committed and durable on this node. Shards only receive records below
+    /// it, because they act on what they receive. For example, if a shard created a topic's log and a power failure
+    /// then lost the topic's record, the log would be treated as a stray after the restart.
     fn committed_and_durable(&self) -> Offset {
         self.high_watermark.min(self.raft.flushed())
     }
 
-    /// Applies whole batches that are committed and durable, up to the first one that deletes topics. The
-    /// deletion is published before the next batch is applied. So no image has both the deletion of a topic
-    /// and the creation of a new topic with the same name.
+    /// Applies the batches that are committed and durable, stopping after the first batch that deletes topics. That
+    /// deletion is published before the next batch is applied, so a single image never both deletes a topic and creates
+    /// a new topic with the same name.
     pub(super) fn apply_committed(&mut self, turn: &mut Turn<'_>) {
         while self.applied < self.committed_and_durable()
             && !self.has_ended
@@ -99,22 +99,23 @@ impl Quorum {
         Ok(())
     }
 
-    /// Sends the shards a new image if it has changes for them. An image without changes is sent only if kraft.version
-    /// has changed, or if an answer or this node's broker waits until the shards have reached the image's offset.
+    /// Publishes a new metadata image to the shards if it contains changes that affect them. Otherwise the image is
+    /// only published if `kraft.version` has changed, or if a pending response or the local broker is waiting for the
+    /// shards to reach its offset.
     pub(super) fn publish(&mut self, turn: &mut Turn<'_>) {
         let last = self.applied.0 - 1;
-        // Nothing is published until this process knows a high watermark, because more records may be committed than it
-        // has applied.
+        // Publish nothing until this process has learned a high watermark. Until then, there may be committed records
+        // that it has not applied yet.
         if self.high_watermark.0 == 0 || self.published.is_some_and(|published| published >= last) {
             return;
         }
-        // The first image must have all committed records and the registration of this process. An older image may list
-        // replicas that this node no longer has.
+        // Hold back the first image until it includes all committed records and this process's broker registration. An
+        // earlier image might list replicas that this node no longer has.
         if self.published.is_none() && (self.applied < self.high_watermark || !self.is_broker_registered()) {
             return;
         }
-        // The next image waits until every shard has applied the last deletion of topics: a new topic with
-        // the name of a deleted one may belong to other shards, and the old directories must be removed first.
+        // Hold back the next image until every shard has applied the last topic deletion. A new topic with the same
+        // name may be placed on different shards, and the old directories must be gone before those shards create it.
         if self.deletion_published.is_some_and(|offset| self.applied_by_shards() < offset) {
             return;
         }
@@ -148,7 +149,7 @@ impl Quorum {
         }
     }
 
-    /// The metadata offset that heartbeats report. Every shard has applied all records up to this offset that concern
+    /// The metadata offset to report in heartbeats. Up to this offset, every shard has applied all records that affect
     /// it.
     pub(super) fn current_metadata_offset(&self) -> i64 {
         let applied = self.applied_by_shards();

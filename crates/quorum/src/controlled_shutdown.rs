@@ -1,5 +1,5 @@
-//! Controlled shutdown: before this broker stops, it asks the controller to move its partition leaderships to
-//! other brokers. The broker stops when the controller permits it, or when the permission takes too long.
+//! Controlled shutdown: before this broker stops, it asks the controller to move its partition leaderships to other
+//! brokers. The broker stops once the controller approves, or when the wait for approval times out.
 //!
 //! The states are NotStarted -> Requested -> Done. If this node is the active controller, they are NotStarted
 //! -> Requested -> Granted -> Done.
@@ -10,9 +10,9 @@ use protocol::messages::BrokerHeartbeatResponse;
 use super::local_broker::State;
 use super::{Quorum, Turn};
 
-/// Time from one request for permission to the next.
+/// How often the broker asks the controller for permission to shut down.
 const REQUEST_INTERVAL_US: u64 = 50_000;
-/// If the controller does not answer for this time, the broker stops without permission.
+/// If the controller does not respond for this long, the broker shuts down without its permission.
 const ANSWER_TIMEOUT_US: u64 = 5_000_000;
 /// If the controller answers but has not permitted the shutdown after this time, the broker stops without permission.
 const PERMISSION_TIMEOUT_US: u64 = 60_000_000;
@@ -22,12 +22,12 @@ pub(super) enum ControlledShutdown {
     NotStarted,
     Requested {
         next_request_us: u64,
-        /// If no answer arrives before this time, the broker stops without permission.
+        /// If the controller has not responded by this time, the broker shuts down without its permission.
         answer_deadline_us: u64,
         give_up_us: u64,
     },
-    /// This node's own controller has permitted the shutdown. The records that move the leaderships are at `offset` or
-    /// below. They may never be committed, because other voters may be stopping too.
+    /// The controller on this node has approved the shutdown. The records that move leadership away are at or below
+    /// `offset`. They might never be committed, because other voters may be shutting down as well.
     Granted {
         offset: i64,
         give_up_us: u64,

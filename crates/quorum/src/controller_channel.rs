@@ -1,7 +1,7 @@
-//! Requests to the active controller while it is another node. They come from this node's clients (in envelopes), its
-//! broker and its controller. A request waits while the quorum has no leader. If the receiver was not the active
-//! controller, or its connection ended, the request is sent again. So the controller may carry out a request twice, as
-//! with Kafka.
+//! Sends requests to the active controller when it runs on another node. The requests come from this node's clients
+//! (wrapped in envelopes), its broker and its controller. They are held while the quorum has no leader, and are resent
+//! if the receiver turns out not to be the active controller or the connection drops. As with Kafka, the controller may
+//! therefore execute a request twice.
 
 use std::collections::BTreeMap;
 
@@ -16,16 +16,17 @@ use super::refusals::{refusal, says_not_controller};
 use super::reply::Caller;
 use super::{Quorum, Turn, envelope};
 
-/// The connections to the active controller, one for each kind of request, as in Kafka. A controller answers the
-/// requests of one connection in order, and answers a change only when it is committed. If heartbeats shared a
-/// connection with changes, a controller that cannot commit would leave them unread, and would fence a healthy broker.
+/// Selects one of the connections to the active controller. As in Kafka, each kind of request has its own connection. A
+/// controller handles a connection's requests in order, and only answers a metadata change once it is committed. On a
+/// shared connection, heartbeats could get stuck behind a change that cannot be committed, and the controller would
+/// fence a healthy broker.
 #[derive(Clone, Copy, Debug)]
 enum Lane {
     /// Registrations and heartbeats.
     Lifecycle,
-    /// Clients' requests, in envelopes.
+    /// Client requests that are forwarded to the controller in Envelope requests.
     Forwarding,
-    /// Changes by the node itself: in-sync replicas, directories, producer ids.
+    /// Metadata changes that the node itself requests: ISR changes, directory assignments and producer id allocations.
     Changes,
 }
 
@@ -40,7 +41,7 @@ impl Lane {
         }
     }
 
-    /// The number that tells the connections of this lane from all others that the quorum dials. `network`
+    /// The lane number, which distinguishes these connections from the quorum's other outgoing connections. `network`
     /// uses 0, and `dead_broker_detection` uses 3.
     fn number(self) -> u8 {
         match self {
@@ -54,10 +55,10 @@ impl Lane {
 const RETRY_US: u64 = 20_000;
 /// A client's request that has no answer after this time fails with REQUEST_TIMED_OUT.
 const GIVE_UP_US: u64 = 60_000_000;
-/// How long an answer may take: the default of Kafka's `controller.socket.timeout.ms`.
+/// How long to wait for the controller's response. This is the default of Kafka's `controller.socket.timeout.ms`.
 const REQUEST_TIMEOUT_MS: u64 = 30_000;
 
-/// The part of this node that gets the answer.
+/// The component of this node that made a request and receives the controller's response.
 #[derive(Debug)]
 pub(super) enum Requester {
     Caller(Caller),
@@ -91,15 +92,15 @@ impl Pending {
     }
 }
 
-/// Pending requests and the connections that carry them. `add` accepts a request,
-/// `Quorum::poll_controller_channel` sends it and handles its answer.
+/// Pending requests to the active controller, and the connections that carry them. `add` queues a request.
+/// `Quorum::poll_controller_channel` sends it and handles the response.
 #[derive(Debug)]
 pub(super) struct ControllerChannel {
-    /// How long a registration or a heartbeat waits for its answer before it is sent again. This is half a
-    /// session, as in Kafka: a controller that cannot commit does not answer, but must receive the next
-    /// heartbeat before the session ends.
+    /// How long to wait for the response to a registration or heartbeat before sending it again. As in Kafka, this is
+    /// half the session timeout. A controller that cannot commit does not respond, but it must still receive another
+    /// heartbeat before the session expires.
     lifecycle_timeout_ms: u64,
-    /// One for each `Lane`.
+    /// Separate connections for each class of request, indexed by `Lane`.
     connections: [PeerConnections<u64>; 3],
     pending: BTreeMap<u64, Pending>,
     last: u64,
@@ -134,8 +135,8 @@ impl ControllerChannel {
         self.connections.iter_mut().for_each(|peers| peers.on_tick(now, effects));
     }
 
-    /// Called when the leader has changed. Requests that were sent to other nodes fail. If there is a new leader, all
-    /// waiting requests are sent to it at once.
+    /// Called when the quorum leader has changed. Fails the requests in flight to any node but the new leader. If there
+    /// is a new leader, all waiting requests are sent to it immediately.
     pub fn on_leader_changed(&mut self, now: Time, leader: Option<NodeId>, effects: &mut Vec<Effect>) {
         for peers in &mut self.connections {
             let others: Vec<NodeId> = peers.known().filter(|id| Some(*id) != leader).collect();
@@ -147,8 +148,8 @@ impl ControllerChannel {
         }
     }
 
-    /// When this channel next has to send a request or to end one, in monotonic microseconds. Without an active
-    /// controller, waiting requests cannot be sent, but they still time out.
+    /// The next time at which a request has to be sent or timed out, in monotonic microseconds. While there is no
+    /// active controller, queued requests cannot be sent but can still time out.
     pub fn deadline(&self, has_active_controller: bool) -> Option<u64> {
         let due = |one: &Pending| match one.send_us {
             Some(at) if has_active_controller => at,
@@ -192,7 +193,7 @@ impl ControllerChannel {
             };
             let peers = &mut self.connections[lane as usize];
             let Some(request) = request_on_the_wire(one) else {
-                // The request cannot be encoded, so it times out at once.
+                // The request cannot be encoded. Set its deadline to now, so that it fails with a timeout.
                 (one.send_us, one.give_up_us) = (Some(now.monotonic_us), now.monotonic_us);
                 continue;
             };
@@ -202,7 +203,7 @@ impl ControllerChannel {
     }
 }
 
-/// The request as it is sent: a client's request is wrapped in an envelope.
+/// Returns the request to send to the controller. A forwarded client request is wrapped in an Envelope.
 fn request_on_the_wire(one: &Pending) -> Option<Request> {
     match &one.requester {
         Requester::Caller(Caller::Shard { context, .. }) if one.request.api_key().is_forwarded() => {

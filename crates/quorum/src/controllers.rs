@@ -1,5 +1,5 @@
-//! Requests that the active controller decides. They come from the shards and from the controller's own
-//! listeners.
+//! Handles requests that only the active controller can process. They come from this node's shards and from the
+//! controller listeners.
 
 use actor::authorizer::{Operation, Resource};
 use actor::call::Call;
@@ -16,7 +16,7 @@ use super::controller_channel::Requester;
 use super::reply::Caller;
 use super::{Quorum, Turn, envelope};
 
-/// Free disk space that a metadata change needs. With less, the change is refused.
+/// The free disk space required for a metadata change. If less is available, the change is rejected.
 const CHANGE_BYTES: u64 = 256 << 10;
 
 impl Quorum {
@@ -47,8 +47,8 @@ impl Quorum {
             }
             return self.ask_raft(caller, asked, turn);
         }
-        // Without an active controller on this node, the request of a client is sent to another node, which also
-        // authorizes it.
+        // If this node is not the active controller, forward its own requests to the node that is. That node also
+        // authorizes them.
         if caller.is_own() && self.active.is_none() {
             return match self.answer_locally(&request, &caller) {
                 Some(response) => self.answer(caller, response, turn),
@@ -153,9 +153,8 @@ impl Quorum {
         }
     }
 
-    /// Handles another node's request while this node is not the active controller. The sender gets NOT_CONTROLLER
-    /// and has to find the active controller, except for the list of reassignments, which every controller can
-    /// answer.
+    /// Handles a request from another node while this node is a standby controller. The sender gets NOT_CONTROLLER and
+    /// has to find the active controller. The exception is ListPartitionReassignments, which any controller can answer.
     fn on_request_to_standby(&mut self, caller: Caller, request: &Request, turn: &mut Turn<'_>) {
         if let Request::ListPartitionReassignments(request) = request {
             let response = list_partition_reassignments(self.loader.head(), request);
@@ -187,9 +186,9 @@ impl Quorum {
                 if let Caller::Connection(call, _) = &caller {
                     self.dead_broker_detection.on_heartbeat(call.connection, &request);
                 }
-                // A broker may stop once all other brokers know the new leaders of its partitions. Their heartbeats
-                // tell the controller which metadata they know. This node's broker sends no heartbeats to its own
-                // controller, so they are added here.
+                // A broker may only shut down once all other brokers have seen the new leaders of its partitions. The
+                // controller learns this from the metadata offsets in their heartbeats. The broker on this node sends
+                // no heartbeats to its own controller, so synthesize one for it here.
                 let own = self.local_broker.epoch().filter(|_| request.want_shut_down);
                 let own = own.map(|epoch| self.heartbeat_request(epoch));
                 let outcome = self.decide(turn, |c, context| {
@@ -223,9 +222,10 @@ impl Quorum {
         }
     }
 
-    /// Whether the answer to a heartbeat reports committed state only, and can be sent at once. If such an answer
-    /// waited for uncommitted records or for this node's shards, a slow disk could delay it for longer than a session.
-    /// The session would then end, because a broker sends its next heartbeat only after the answer.
+    /// Whether a heartbeat response reflects only committed state and can therefore be sent immediately. Such a
+    /// response should not wait for uncommitted records or for this node's shards, because a slow disk could delay it
+    /// beyond the session timeout. A broker only sends its next heartbeat after it gets the response, so its session
+    /// would expire.
     fn says_only_committed_state(
         &self,
         request: &BrokerHeartbeatRequest,
@@ -271,8 +271,8 @@ impl Quorum {
         self.answer(caller, refused_with(response, ErrorCode::KafkaStorageError), turn);
     }
 
-    /// Whether the disk has room for the records that this response reports. Requests that help to free space may use
-    /// the reserve.
+    /// Whether the disk has room for the metadata records behind this response. Requests that help to free space are
+    /// allowed to use the disk reserve.
     fn has_room_for(&self, response: &Response) -> bool {
         match response {
             Response::DeleteTopics(_) | Response::AlterConfigs(_) | Response::IncrementalAlterConfigs(_) => {
@@ -338,8 +338,8 @@ impl Quorum {
     }
 }
 
-/// Copies a response, but with this error in all its parts. The copy is sent if the records were not written, or were
-/// not committed in time.
+/// Returns a copy of `response` with every error code set to `error`. The copy is sent instead if the request's records
+/// were not written, or were not committed in time.
 pub(super) fn refused_with(response: &Response, error: ErrorCode) -> Response {
     let code = error.code();
     let mut response = response.clone();

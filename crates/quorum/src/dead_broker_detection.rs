@@ -1,15 +1,14 @@
-//! Detects brokers whose process has died, before their sessions end.
+//! Detects brokers whose process has died, without waiting for their sessions to expire.
 //!
-//! The active controller knows on which connections a broker sends its heartbeats and fetches the metadata.
-//! When the last of them closes, the controller probes the broker: it connects to a listener that has
-//! accepted a connection from this process before (`reachability`). If the listener refuses, or does not
-//! accept within `barnabas.broker.probe.timeout.ms`, the broker is fenced, unless it sends a request
-//! meanwhile.
+//! The active controller tracks the connections on which each broker sends heartbeats and fetches metadata. When a
+//! broker's last connection closes, the controller *probes* the broker by connecting to a listener that it has reached
+//! successfully before (see `reachability`). If that connection is refused, or is not accepted within
+//! `barnabas.broker.probe.timeout.ms`, the broker is fenced, unless it has sent a request in the meantime.
 //!
-//! A process that is ending may still listen after its connections have closed. So an accepted probe is
-//! watched for a while, and if it closes, another probe follows. A new active controller probes all brokers
-//! once, because a broker that died earlier has no connection to it that could close. A broker that hangs or
-//! is cut off closes no connection: it is fenced when its session ends.
+//! An exiting process may still be listening after its connections have closed. A successful probe connection is
+//! therefore kept open for a while, and the broker is probed again if it closes. A newly active controller probes all
+//! brokers once, because it would never see a connection close for a broker that was already dead. A broker that hangs
+//! or is partitioned off does not close its connections, and is only fenced when its session expires.
 
 use std::collections::BTreeMap;
 
@@ -21,34 +20,36 @@ use types::NodeId;
 use super::reachability::{Reachability, ReachableEndpoint};
 use super::{Quorum, Turn};
 
-/// The lane number that tells the connections of probes and checks from all others that the quorum dials.
+/// The lane number for probes and reachability checks. It distinguishes their connections from the quorum's other
+/// outgoing connections.
 const LANE: u8 = 3;
 
 /// Broker id and broker epoch.
 type BrokerKey = (i32, i64);
 
-/// How often a probe is repeated at most, if the broker accepts it and then closes it. After that many probes the
-/// broker counts as alive, because it still listens.
+/// The maximum number of probes for a broker that keeps accepting the connection and then closing it. After that, the
+/// broker is considered alive, because it is still listening.
 const TRIES_MAX: u8 = 5;
-/// A probe that was accepted is watched for this many times the probe timeout. A reachability check fails if
-/// it is not accepted within the same time.
+/// How long an accepted probe connection is kept open, as a multiple of the probe timeout. The same duration is the
+/// connect timeout for reachability checks.
 const WATCH_TIMEOUTS: u64 = 10;
-/// A probe waits at least this many times as long as an earlier connection to the broker took. A healthy broker answers
-/// within this time.
+/// The minimum probe timeout, as a multiple of the time that it previously took to connect to the broker. This gives a
+/// healthy broker enough time to accept.
 const CONNECT_TIME_FACTOR: u64 = 4;
-/// If a deadline is handled more than this many microseconds late, this process was busy or suspended.
+/// If a probe's deadline is handled more than this many microseconds late, this process was busy or suspended, so the
+/// probe gets more time to connect.
 const LATE_HANDLING_US: u64 = 1000;
 
 #[derive(Debug)]
 struct Probe {
     broker: BrokerKey,
     deadline_us: u64,
-    /// How many earlier probes the broker has accepted and then closed.
+    /// How many earlier probe connections the broker has accepted and then closed.
     tries: u8,
     is_connected: bool,
 }
 
-/// A connection that shows whether a broker can be reached.
+/// A connection attempt that tests whether this controller can reach a broker.
 #[derive(Debug)]
 struct ReachabilityCheck {
     broker: i32,
@@ -56,10 +57,10 @@ struct ReachabilityCheck {
     began_us: u64,
 }
 
-/// The connections of the brokers, and the probes and checks in progress.
+/// Tracks the brokers' connections to this controller, and the liveness probes and reachability checks in progress.
 #[derive(Debug, Default)]
 pub(super) struct DeadBrokerDetection {
-    /// If this is 0, no broker is probed.
+    /// How long a probe waits for the broker to accept its connection. 0 disables probing.
     timeout_us: u64,
     broker_connections: BTreeMap<ConnectionId, BrokerKey>,
     probes: BTreeMap<ConnectionId, Probe>,
@@ -77,8 +78,8 @@ impl DeadBrokerDetection {
         self.timeout_us > 0
     }
 
-    /// When a probe or a check next has to be handled, in monotonic microseconds. New checks start only if
-    /// there is an active controller.
+    /// The next time at which a liveness probe or reachability check needs attention, in monotonic microseconds. New
+    /// checks start only if there is an active controller.
     pub fn deadline(&self, has_active_controller: bool) -> Option<u64> {
         let probes = self.probes.values().map(|probe| probe.deadline_us);
         let checks = self.checks.values().map(|check| self.check_deadline(check));
@@ -99,8 +100,7 @@ impl DeadBrokerDetection {
         self.broker_connections.values().any(|other| *other == broker)
     }
 
-    /// Forgets a closed connection. Returns the broker that used it, unless that broker has another
-    /// connection.
+    /// Forgets a closed connection. If it was a broker's last connection, returns that broker.
     fn on_closed(&mut self, connection: ConnectionId) -> Option<BrokerKey> {
         let broker = self.broker_connections.remove(&connection)?;
         (!self.has_connection(broker)).then_some(broker)
@@ -114,8 +114,8 @@ impl DeadBrokerDetection {
         connection
     }
 
-    /// Probes the broker at the endpoint that has accepted a connection before. At any other endpoint, a firewall may
-    /// refuse connections to a healthy broker.
+    /// Probes the broker at the endpoint that is known to have been reachable. Other endpoints are not used, because a
+    /// firewall may block them even though the broker is healthy.
     fn probe(&mut self, broker: BrokerKey, tries: u8, turn: &mut Turn<'_>) {
         if !self.is_enabled() || self.probes.values().any(|probe| probe.broker == broker) {
             return;
@@ -166,8 +166,8 @@ impl DeadBrokerDetection {
         }
     }
 
-    /// Gives a probe more time if its deadline is handled late. This process was then busy or suspended, and may have
-    /// received the broker's answer without having handled it.
+    /// Extends a probe's deadline if the deadline was noticed late. That means this process was busy or suspended, so
+    /// the broker may already have accepted the probe without this process having seen it.
     fn extend_missed_deadlines(&mut self, now_us: u64) {
         for probe in self.probes.values_mut().filter(|probe| !probe.is_connected) {
             if now_us.saturating_sub(probe.deadline_us) > LATE_HANDLING_US {
@@ -176,7 +176,7 @@ impl DeadBrokerDetection {
         }
     }
 
-    /// Removes the probes whose time is over.
+    /// Removes and returns the probes whose deadline has passed.
     fn take_overdue_probes(&mut self, now_us: u64) -> BTreeMap<ConnectionId, Probe> {
         let (late, others) =
             std::mem::take(&mut self.probes).into_iter().partition(|(_, probe)| probe.deadline_us <= now_us);
@@ -186,7 +186,7 @@ impl DeadBrokerDetection {
 }
 
 impl Quorum {
-    /// Handles an event of a probe or a check. Returns every other event.
+    /// Handles the event if it concerns a probe or a reachability check. Otherwise returns it to the caller.
     pub(super) fn on_probe_event(&mut self, event: Event, turn: &mut Turn<'_>) -> Option<Event> {
         let ours = |connection: &ConnectionId| connection.is_dialed() && connection.lane() == LANE;
         match event {
@@ -212,9 +212,9 @@ impl Quorum {
         None
     }
 
-    /// Called when a node has fetched the metadata on this connection. If the connection closes, the node's broker is
-    /// probed. Connections with heartbeats are not enough: a broker may die before a new active controller has received
-    /// its first heartbeat.
+    /// Records that a node has fetched metadata on this connection, so that its broker is probed if the connection
+    /// closes. Tracking only heartbeat connections is not enough, because a broker may die before it has sent its first
+    /// heartbeat to a new active controller.
     pub(super) fn on_metadata_fetch(&mut self, connection: ConnectionId, node: NodeId) {
         let Some(active) = &self.active else { return };
         if let Some(broker) = active.controller.image().cluster.broker(node.0) {
@@ -222,16 +222,16 @@ impl Quorum {
         }
     }
 
-    /// Called when a connection of the controller's listener has closed. If it was the last one of a broker, the broker
-    /// is probed.
+    /// Called when a connection to the controller listener has closed. If it was a broker's last open connection,
+    /// probes whether that broker is still alive.
     pub(super) fn on_broker_connection_closed(&mut self, connection: ConnectionId, turn: &mut Turn<'_>) {
         if let Some(broker) = self.dead_broker_detection.on_closed(connection) {
             self.probe_broker(broker, 0, turn);
         }
     }
 
-    /// Called when this node has become the active controller. A broker that died earlier has no connection to this
-    /// node that could close, so all brokers are probed.
+    /// Probes all brokers when this node becomes the active controller. A broker that is already dead has no connection
+    /// to this node, so no closing connection would ever trigger a probe for it.
     pub(super) fn probe_all_brokers(&mut self, turn: &mut Turn<'_>) {
         let Some(active) = &self.active else { return };
         let brokers = active.controller.image().cluster.brokers.values();
@@ -245,15 +245,15 @@ impl Quorum {
         }
     }
 
-    /// Whether this is another node's broker that is registered with this epoch and not fenced.
+    /// Whether `broker` runs on another node, is registered with the given epoch, and is not fenced.
     fn is_registered_and_unfenced(&self, broker: BrokerKey) -> bool {
         let Some(active) = &self.active else { return false };
         let known = active.controller.image().cluster.broker(broker.0);
         broker.0 != self.node.node_id.0 && known.is_some_and(|known| known.epoch == broker.1 && !known.fenced)
     }
 
-    /// Called when the registered brokers have changed. Every controller finds out where it can reach them, because it
-    /// may become the active one.
+    /// Called when the set of registered brokers has changed. Standby controllers also check where they can reach the
+    /// brokers, because they may become active later.
     pub(super) fn update_broker_endpoints(&mut self, turn: &Turn<'_>) {
         if self.node.is_controller && self.dead_broker_detection.is_enabled() {
             let (cluster, own) = (&self.loader.head().cluster, self.node.node_id.0);
@@ -262,18 +262,20 @@ impl Quorum {
         }
     }
 
-    /// Starts the checks that are due, and ends the probes and checks that have taken too long.
+    /// Starts the reachability checks that are due, and ends the liveness probes and reachability checks that have
+    /// timed out.
     pub(super) fn poll_probes(&mut self, turn: &mut Turn<'_>) {
         self.dead_broker_detection.end_overdue_checks(turn);
-        // Without an active controller no broker can be fenced, so no check starts. A failed one would only mark the
-        // broker's endpoint as unreachable.
+        // Do not start checks while there is no active controller. No broker can be fenced then, so the only effect of
+        // a failed check would be to mark the endpoint as unreachable.
         if self.has_active_controller() {
             self.dead_broker_detection.start_due_checks(turn);
         }
         self.dead_broker_detection.extend_missed_deadlines(turn.now.monotonic_us);
         for (connection, probe) in self.dead_broker_detection.take_overdue_probes(turn.now.monotonic_us) {
             turn.effects.push(Effect::Close { connection });
-            // A probe that was accepted and stays open shows that the broker is alive.
+            // Fence the broker only if the probe did not connect. A connection that was accepted and is still open
+            // shows that the broker is alive.
             if !probe.is_connected {
                 self.fence_dead_broker(probe.broker, "no answer in time", turn);
             }

@@ -1,4 +1,4 @@
-//! Tests in which a broker of another process joins the cluster of this node, and then its connections close.
+//! Tests of dead broker detection: a remote broker joins this node's cluster, and then its connections close.
 
 use std::sync::Arc;
 
@@ -100,7 +100,7 @@ impl Node {
         }
     }
 
-    /// Sends a request of broker 2 that fetches the metadata log. The answer is not read.
+    /// Sends a Fetch request for the metadata log as broker 2, without reading the response.
     fn fetch_metadata(&mut self, connection: ConnectionId) {
         let mut request = FetchRequest { max_wait_ms: 500, max_bytes: 1 << 20, ..Default::default() };
         request.replica_state.replica_id = 2;
@@ -146,8 +146,8 @@ fn a_broker_is_fenced_when_its_connection_closes_and_the_probe_fails() {
     }
 }
 
-/// The controller's process is suspended while the broker answers the probe. When it continues, it handles another
-/// event before that answer.
+/// The controller's process is suspended while the broker accepts the probe connection. On resuming, the controller
+/// handles another event before it sees the probe's result.
 #[test]
 fn a_probe_gets_more_time_after_the_controller_was_stopped() {
     for (is_answered, fenced) in [(true, false), (false, true)] {
@@ -170,8 +170,8 @@ fn a_probe_gets_more_time_after_the_controller_was_stopped() {
     }
 }
 
-/// A firewall, a proxy, or a listener for other clients may refuse connections. A failure at an endpoint that
-/// has never accepted one does not show that the broker has died.
+/// Connections may be refused by a firewall, a proxy, or a listener that is meant for other clients. A failed
+/// connection to an endpoint that has never been reachable is therefore no evidence that the broker has died.
 #[test]
 fn a_broker_that_was_never_reachable_is_not_fenced() {
     for is_refused in [true, false] {
@@ -212,8 +212,8 @@ fn a_broker_that_sends_a_heartbeat_during_the_probe_is_not_fenced() {
     assert!(!node.is_fenced());
 }
 
-/// A process that ends closes its connections before its listener. So the first probes may still connect, but
-/// the process never accepts them, and they close again.
+/// An exiting process closes its connections before it closes its listener. The first probes may therefore still
+/// connect, but they are closed again without the process ever accepting them.
 #[test]
 fn a_closed_probe_is_repeated_up_to_five_times() {
     for (closed, fenced) in [(1, true), (5, true), (6, false)] {
@@ -277,7 +277,8 @@ fn a_broker_with_another_connection_or_already_fenced_is_not_changed() {
     assert_eq!(node.images.last().expect("an image").1, end, "the failed probe changes nothing");
 }
 
-/// A connection that this node has closed itself must no longer show that the broker is alive.
+/// Once this node has closed a broker's connection itself, that connection must no longer count as evidence that the
+/// broker is alive.
 #[test]
 fn a_connection_closed_by_the_controller_is_no_sign_of_life() {
     let file_system = Arc::new(MemoryFileSystem::new(1));
@@ -293,8 +294,8 @@ fn a_connection_closed_by_the_controller_is_no_sign_of_life() {
     assert_eq!(node.dialed.len(), 1);
 }
 
-/// The answer to a heartbeat does not wait for the flush of a record that does not concern the broker, because the
-/// broker sends its next heartbeat only after the answer.
+/// A heartbeat response must not wait for an unrelated record to be flushed, because the broker does not send its next
+/// heartbeat until it gets the response.
 #[test]
 fn a_heartbeat_is_answered_while_a_flush_is_pending() {
     let file_system = Arc::new(MemoryFileSystem::new(1));

@@ -1,6 +1,6 @@
-//! Delays another controller's answers about new topics until this node has read the topics in the log. So a client
-//! that is told of a topic finds it at this node. After `DELAY_US_MAX` the answer is sent even without the topics,
-//! because this node may be cut off from the log.
+//! Holds back a remote controller's response about new topics until this node has read those topics from the metadata
+//! log. This ensures that a client that is told about a topic can find it on this node. After `DELAY_US_MAX` the
+//! response is sent regardless, because this node may be unable to fetch the log.
 
 use metadata::image::MetadataImage;
 use platform::{Planted, is_planted};
@@ -11,11 +11,11 @@ use types::Uuid;
 use super::reply::Caller;
 use super::{Quorum, Turn};
 
-/// The longest delay of an answer. Normally a node reads a record within milliseconds of the controller's
-/// answer.
+/// The longest time that a response is held back until this node knows its topics. Normally the metadata records arrive
+/// within milliseconds of the controller's response.
 const DELAY_US_MAX: u64 = 2_000_000;
 
-/// An answer that waits until this node knows `topics`.
+/// A controller response that is held back until this node's metadata contains `topics`.
 #[derive(Debug)]
 pub(super) struct DelayedAnswer {
     caller: Caller,
@@ -24,12 +24,12 @@ pub(super) struct DelayedAnswer {
     pub deadline_us: u64,
 }
 
-/// A topic that exists according to the answer.
+/// A topic that the controller's response reports as existing.
 #[derive(Debug)]
 struct AnnouncedTopic {
     name: Str,
-    /// Zero if the answer has no topic id. With an id, a deleted topic of the same name, which the image may still
-    /// have, is not taken for the new one.
+    /// The topic id, or zero if the response does not include it. The id prevents confusing the new topic with a
+    /// deleted topic of the same name that is still in the image.
     id: Uuid,
     /// The topic has at least this many partitions.
     partitions: usize,
@@ -49,7 +49,7 @@ impl DelayedAnswer {
     }
 }
 
-/// The topics that exist according to the answer.
+/// Returns the topics that `response` reports as existing.
 fn announced_topics(request: &Request, response: &Response) -> Vec<AnnouncedTopic> {
     match (request, response) {
         (Request::CreateTopics(asked), Response::CreateTopics(reply)) if !asked.validate_only => {
@@ -77,7 +77,7 @@ fn announced_topics(request: &Request, response: &Response) -> Vec<AnnouncedTopi
 }
 
 impl Quorum {
-    /// Answers a client of this node once its shards know the topics in the answer.
+    /// Sends `response` to a client of this node once the node's shards know the topics that the response mentions.
     pub(super) fn answer_when_applied(
         &mut self,
         caller: Caller,
@@ -93,16 +93,16 @@ impl Quorum {
         self.delayed_answers.push(DelayedAnswer { caller, response, topics, deadline_us });
     }
 
-    /// Sends the answers whose topics this node has read by now, and those whose time is over. Returns true if there
-    /// were any.
+    /// Sends the delayed responses whose topics this node now knows, as well as any that have timed out. Returns true
+    /// if there were any.
     pub(super) fn poll_delayed_answers(&mut self, turn: &mut Turn<'_>) -> bool {
         let before = self.delayed_answers.len();
         for one in std::mem::take(&mut self.delayed_answers) {
             if one.deadline_us <= turn.now.monotonic_us {
                 self.answer(one.caller, one.response, turn);
             } else if one.is_applied(self.loader.head()) {
-                // This node has read the topics in the log, but some shards may get them only with the next
-                // image.
+                // The quorum has read the topics from the log, but some shards may not get them until the next image,
+                // so wait for the shards as well.
                 self.answer_after(self.applied.0 - 1, one.caller, one.response);
             } else {
                 self.delayed_answers.push(one);

@@ -1,6 +1,6 @@
-//! Disk space that is reserved for the metadata log by a file of zeros beside it. If the disk is full, the
-//! file is shrunk piece by piece. This makes room for the few bytes that must be written when a node starts,
-//! or when a change frees space. The file is filled again when the disk has plenty of space.
+//! Reserves disk space for the metadata log by keeping a zero-filled file next to it. When the disk is full, the file
+//! is shrunk in steps. This makes room for the small writes that are needed to start the node, or to record a change
+//! that frees up space. The file is refilled once the disk has plenty of space again.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use platform::{File, FileSystem, OpenMode};
 const FILE_NAME: &str = "reserve";
 const RESERVE_BYTES: u64 = 1 << 20;
 const PIECE_BYTES: u64 = 64 << 10;
-/// The reserve is filled only if the disk has this many usable bytes.
+/// The reserve file is refilled only if the disk has at least this many usable bytes.
 const REFILL_USABLE_BYTES_MIN: u64 = 8 << 20;
 
 #[derive(Debug)]
@@ -19,12 +19,12 @@ pub(super) struct DiskReserve {
     file_system: Arc<dyn FileSystem>,
     directory: PathBuf,
     bytes: u64,
-    /// The reserve file, if it was filled after its last sync.
+    /// The reserve file, if it has been refilled since it was last synced.
     unsynced: Option<Arc<dyn File>>,
 }
 
 impl DiskReserve {
-    /// Opens the reserve as the last process left it.
+    /// Opens the disk space reserve in `directory`. Its file keeps the size that it had when the node last ran.
     pub fn open(file_system: &Arc<dyn FileSystem>, directory: &Path) -> io::Result<DiskReserve> {
         let path = directory.join(FILE_NAME);
         let bytes = if file_system.exists(&path) { file_system.file_size(&path)? } else { 0 };
@@ -36,8 +36,7 @@ impl DiskReserve {
         self.bytes == 0
     }
 
-    /// Runs a write. While the write fails because the disk is full, releases a piece of the reserve and runs
-    /// the write again.
+    /// Runs a write. Each time it fails because the disk is full, releases part of the reserve and retries.
     pub fn run<T>(&mut self, mut write: impl FnMut() -> Result<T, WriteError>) -> io::Result<T> {
         loop {
             match write() {
@@ -51,7 +50,8 @@ impl DiskReserve {
         }
     }
 
-    /// Shrinks the reserve file by one piece. Returns false if the file is already empty.
+    /// Frees up to `PIECE_BYTES` of disk space by shrinking the reserve file. Returns false if the file is already
+    /// empty.
     fn release_piece(&mut self) -> io::Result<bool> {
         let Some(left) = self.bytes.checked_sub(1).map(|bytes| bytes / PIECE_BYTES * PIECE_BYTES) else {
             return Ok(false);
@@ -61,8 +61,8 @@ impl DiskReserve {
         Ok(true)
     }
 
-    /// Fills the reserve if the disk has plenty of space. An error is ignored: the reserve stays as it was and is
-    /// filled another time.
+    /// Grows the reserve file to its full size if the disk has plenty of space. Errors are ignored: the reserve stays
+    /// as it was, and a later call tries again.
     pub fn fill(&mut self) {
         let has_plenty = || {
             self.file_system.space(&self.directory).is_ok_and(|(_, usable)| usable >= REFILL_USABLE_BYTES_MIN)
@@ -80,7 +80,8 @@ impl DiskReserve {
         }
     }
 
-    /// The reserve file, if it was filled and is not synced yet. Its directory must be synced too.
+    /// Takes the reserve file if it has been refilled but not yet synced. The caller must sync both the file and its
+    /// directory.
     pub fn take_unsynced(&mut self) -> Option<Arc<dyn File>> {
         self.unsynced.take()
     }

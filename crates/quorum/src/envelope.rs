@@ -1,5 +1,5 @@
-//! Envelopes (KIP-590): a broker forwards a client's request to the active controller, and gets the client's
-//! answer inside the envelope's answer. The controller trusts the broker about the client's identity.
+//! Envelopes (KIP-590): a broker forwards a client's request to the active controller, and the Envelope response
+//! carries the response for the client. The controller trusts the client identity that the broker reports.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use protocol::{
 /// Version of the serialized principal.
 const PRINCIPAL_VERSION: i16 = 0;
 
-/// The client of a forwarded request, and the fields of the request's header that are needed to encode the answer.
+/// Identifies the client behind a forwarded request, and holds the request header fields needed to encode the response.
 #[derive(Clone, Debug)]
 pub(super) struct Inner {
     pub api_key: ApiKey,

@@ -11,7 +11,8 @@ use raft::{Input, RaftLog};
 
 #[derive(Debug, Default)]
 pub(super) struct Flushing {
-    /// The generation of the flush that raft has asked for, if it has not started yet.
+    /// Set while a flush that raft has requested is waiting to start. The value is raft's log generation, which changes
+    /// with every truncation.
     requested: Option<u64>,
     running: Option<RunningFlush>,
     last_token: u64,

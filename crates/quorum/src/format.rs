@@ -1,6 +1,7 @@
-//! Formats log directories, for the command `kafka-storage format` and for the first start of a single node.
-//! Every directory gets `bootstrap.checkpoint`, then `meta.properties`, whose existence marks the directory
-//! as formatted. In a dynamic quorum, the metadata directory first gets the checkpoint 0-0 with the voters.
+//! Formats log directories, for `kafka-storage format` and for the first start of a single node. Each directory gets
+//! `bootstrap.checkpoint` and then `meta.properties`, whose presence marks the directory as formatted. With a dynamic
+//! quorum, the metadata directory first gets the initial voters in "checkpoint 0-0", the snapshot with offset 0 and
+//! epoch 0.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -17,14 +18,14 @@ use types::{LeaderEpoch, NodeId, Uuid};
 use super::log::directory_of;
 use super::snapshot_file::{self, BOOTSTRAP_FILE, Content};
 
-/// The voters with which the quorum of a formatted directory starts.
+/// The initial quorum voters to record when a directory is formatted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum InitialVoters {
-    /// The checkpoint 0-0 is not written, and kraft.version is 0. The node finds the voters in
-    /// `controller.quorum.voters`, or reads them in the log.
+    /// No initial snapshot (checkpoint 0-0) is written, and `kraft.version` is 0. The node takes the voters from
+    /// `controller.quorum.voters` or from the metadata log.
     None,
-    /// The checkpoint 0-0 has these voters, and kraft.version is 1. The voter of this node has the id of its
-    /// metadata directory.
+    /// These voters are written to the initial snapshot (checkpoint 0-0), and `kraft.version` is 1. This node's voter
+    /// entry carries the id of its metadata directory.
     Dynamic(Vec<Voter>),
 }
 
@@ -37,14 +38,14 @@ pub struct FormatOptions {
     pub directories: Vec<(PathBuf, Uuid)>,
     pub metadata_directory: PathBuf,
     pub voters: InitialVoters,
-    /// Records of the bootstrap checkpoint, as `bootstrap` returns them.
+    /// The records to write to `bootstrap.checkpoint`, as returned by `bootstrap`.
     pub records: Vec<MetadataRecord>,
     pub metadata_version: MetadataVersion,
     pub wall_ms: i64,
 }
 
-/// The records of the bootstrap checkpoint for a `metadata.version`. `levels` has features whose level differs from the
-/// default, and a level of 0 leaves a feature out.
+/// Returns the records of the bootstrap checkpoint for a `metadata.version`. `levels` overrides the default level of
+/// individual features; a level of 0 omits the feature.
 pub fn bootstrap(version: MetadataVersion, levels: &[(String, i16)]) -> Vec<MetadataRecord> {
     let mut records = bootstrap_records(version);
     for (name, level) in levels {
@@ -59,8 +60,8 @@ pub fn bootstrap(version: MetadataVersion, levels: &[(String, i16)]) -> Vec<Meta
     records
 }
 
-/// Formats all directories. The `meta.properties` of each directory is written last, so that after a crash the
-/// directory still counts as unformatted.
+/// Formats all directories. Each `meta.properties` is written last, so that a directory still counts as unformatted if
+/// a crash interrupts formatting.
 pub fn format(file_system: &dyn FileSystem, options: &FormatOptions) -> io::Result<()> {
     for (path, _) in &options.directories {
         make_directory(file_system, path)?;
@@ -86,7 +87,7 @@ pub fn format(file_system: &dyn FileSystem, options: &FormatOptions) -> io::Resu
     Ok(())
 }
 
-/// Creates a directory and makes its name durable.
+/// Creates a directory and syncs its parent, so that the new directory survives a crash.
 fn make_directory(file_system: &dyn FileSystem, path: &Path) -> io::Result<()> {
     file_system.create_directory_all(path)?;
     path.parent().map_or(Ok(()), |parent| file_system.sync_directory(parent))

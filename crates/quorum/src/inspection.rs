@@ -1,4 +1,4 @@
-//! The state of this node in the quorum, for observers such as the simulator.
+//! Exposes this node's quorum state to outside code such as the simulator.
 
 use metadata::image::MetadataImage;
 use raft::{RoleName, VoterSet};
@@ -9,20 +9,20 @@ use super::Quorum;
 /// The state of the quorum at one moment.
 #[derive(Clone, Copy, Debug)]
 pub struct Inspection<'a> {
-    /// The id that this life of the node registers its broker with.
+    /// The incarnation id with which this run of the node registers its broker.
     pub incarnation_id: Uuid,
     pub is_leader: bool,
-    /// This node leads or follows a leader.
+    /// Whether this node is the leader or is following one.
     pub has_leader: bool,
     pub epoch: LeaderEpoch,
     /// `None` if the high watermark is not known in this epoch yet.
     pub high_watermark: Option<Offset>,
     /// Every record before this offset survives a power loss.
     pub flushed: Offset,
-    /// The voters according to the whole log, committed or not.
+    /// The latest voter set in the log, even if it is not committed yet.
     pub voters: &'a VoterSet,
-    /// The image by which the active controller decides, with uncommitted records. `None` if this node is not
-    /// the active controller.
+    /// The metadata image on which the active controller bases its decisions, including uncommitted records. `None` if
+    /// this node is not the active controller.
     pub controller: Option<&'a MetadataImage>,
 }
 

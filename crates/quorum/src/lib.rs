@@ -87,34 +87,34 @@ pub struct Quorum {
     random: Random,
     log: MetadataLog,
     raft: Raft,
-    /// Outputs of raft that are not carried out yet.
+    /// Raft outputs that this actor has not processed yet.
     outputs: Vec<Output>,
-    /// The committed metadata below the offset `applied`.
+    /// The metadata state built from the committed records below `applied`.
     loader: Loader,
     /// Committed records below this offset have been applied to `loader`.
     applied: Offset,
     high_watermark: Offset,
     active: Option<Active>,
     bootstrap: Vec<MetadataRecord>,
-    /// The last offset of the image that was last sent to the shards.
+    /// The offset of the last record in the image most recently sent to the shards.
     published: Option<i64>,
     published_kraft_version: i16,
-    /// No record between the last published image and this offset concerns the shards.
+    /// The records after the last published image, up to this offset, change nothing that the shards use.
     unchanged_through: i64,
     /// The offset of the last published image that deletes topics. New topics may take the names of the deleted ones
     /// once every shard has applied that image.
     deletion_published: Option<i64>,
-    /// The offset that each shard has applied.
+    /// For each shard, the metadata offset up to which it has applied images.
     shard_offsets: Vec<i64>,
-    /// Answers whose records are not committed or not applied by every shard yet.
+    /// Responses that are waiting for their records to be committed and applied by every shard.
     waiting: Vec<Waiting>,
-    /// Answers of another node's controller about topics that this node does not know yet.
+    /// Responses from a remote controller that are held back until this node knows the topics they mention.
     delayed_answers: Vec<DelayedAnswer>,
     /// Raft's connections to the other nodes of the quorum.
     network: Network,
     /// Finds brokers whose process has died.
     dead_broker_detection: DeadBrokerDetection,
-    /// Requests to the active controller while it is another node.
+    /// Sends requests to the active controller when it runs on another node.
     controller_channel: ControllerChannel,
     connections: BTreeMap<ConnectionId, ClientConnection>,
     /// Callers of the requests that raft has not answered yet, by token.
@@ -130,7 +130,7 @@ pub struct Quorum {
     incarnation_id: Uuid,
     loggers: Loggers,
     snapshot_schedule: snapshot_schedule::SnapshotSchedule,
-    /// When the periodic tasks of the active controller are due.
+    /// The schedule of the active controller's periodic tasks.
     schedule: metadata::controller::Schedule,
     stopping: bool,
     /// True once the actor has failed or has closed its log. It then ignores all further events.
@@ -138,7 +138,7 @@ pub struct Quorum {
 }
 
 impl Quorum {
-    /// Handles one event and adds the effects to carry out. `Event::Tick` drives raft's timers.
+    /// Handles one event and appends the resulting effects to `effects`. `Event::Tick` drives raft's timers.
     pub fn step(&mut self, now: Time, event: Event, effects: &mut Vec<Effect>) {
         if self.has_ended {
             return;
@@ -166,7 +166,7 @@ impl Quorum {
                 self.on_broker_connection_closed(connection, turn);
             }
             Event::Frame { connection, bytes } => self.on_frame(connection, bytes, turn),
-            // `step` has already handled the events of all connections that this node has dialed.
+            // Nothing to do: `step` has already handled all events for this node's outgoing connections.
             Event::Dialed { .. } | Event::DialFailed { .. } => {}
             Event::Message { from, message } => self.on_message(from, message, turn),
             Event::DiskDone { token, result } => self.on_disk_done(token, result, turn),
@@ -175,9 +175,9 @@ impl Quorum {
                 self.controller_channel.on_tick(turn.now, turn.effects);
                 self.raft_step(Input::Tick, turn);
             }
-            // A listener that opens while the node runs is for clients, and the shards serve it.
+            // Nothing to do: listeners opened at runtime are client listeners, which the shards serve.
             Event::ListenerOpened { .. } => {}
-            // The metadata log is not compacted.
+            // Log cleaner events do not apply here, because the metadata log is never compacted.
             Event::Cleaned(_) => {}
             Event::ReadMetrics => self.report_metrics(turn),
             Event::Leave => self.begin_controlled_shutdown(turn),
@@ -205,7 +205,7 @@ impl Quorum {
         }
     }
 
-    /// Runs raft on one input and keeps its outputs.
+    /// Passes one input to raft and queues the results in `self.outputs`.
     fn raft_step(&mut self, input: Input, turn: &mut Turn<'_>) {
         let stepped = self.raft.step(turn.now, input, &mut self.log, &mut self.outputs);
         if let Err(fatal) = stepped {
@@ -218,22 +218,22 @@ impl Quorum {
         turn.effects.push(Effect::Fatal { reason });
     }
 
-    /// Runs the work that the event has caused, until the state stops changing. Then asks for the next wake-up.
+    /// Runs the follow-up work after an event until the state stops changing, then schedules the next wake-up.
     fn run_until_idle(&mut self, turn: &mut Turn<'_>) {
         while !self.has_ended {
             let mut outputs = std::mem::take(&mut self.outputs).into_iter().peekable();
             let before = (self.applied, self.published, self.waiting.len(), self.local_broker.state());
             while let Some(output) = outputs.next() {
-                // Of several states in a row only the last one is written, because no other node has seen the earlier
-                // ones. So a vote in a new epoch is one write, not two.
+                // If several `Persist` outputs follow each other, write only the last, because no other node has seen
+                // the intermediate states. Voting in a new epoch then takes one write instead of two.
                 if matches!((&output, outputs.peek()), (Output::Persist { .. }, Some(Output::Persist { .. })))
                 {
                     continue;
                 }
                 self.on_output(output, turn);
                 if self.has_ended {
-                    // The remaining outputs are dropped. One of them may send a vote that could not be written, and the
-                    // process does not end at once.
+                    // Drop the remaining outputs. The process does not exit immediately, so one of them could otherwise
+                    // send a vote that failed to be persisted.
                     return;
                 }
             }

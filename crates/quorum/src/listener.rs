@@ -1,5 +1,5 @@
-//! Serves the controller's listeners. Their frames become calls, and the responses are sent in the order of
-//! the frames. Requests that only controllers serve are answered here.
+//! Serves the controller listeners: decodes incoming frames into requests, and sends the responses in request order.
+//! Requests that only controllers serve are answered here.
 
 use actor::authorizer::{Operation, Resource, authorized_operations};
 use actor::call::NextCall;
@@ -17,7 +17,7 @@ use super::authorization::{Principal, authorize};
 use super::reply::Caller;
 use super::{Quorum, Turn, wire};
 
-/// The APIs of a controller's listeners.
+/// The APIs served on controller listeners.
 pub(crate) const SERVED: ServedApis = ServedApis::new(
     Listener::Controller,
     &[
@@ -65,7 +65,7 @@ pub(crate) const SERVED: ServedApis = ServedApis::new(
     ],
 );
 
-/// The APIs of a controller's listeners with their versions, in the order of the keys.
+/// The APIs served on controller listeners and their version ranges, ordered by API key.
 pub fn served() -> impl Iterator<Item = (ApiKey, Versions)> {
     SERVED.versions()
 }
@@ -104,7 +104,7 @@ impl Quorum {
         }
     }
 
-    /// Sends the finished responses of a connection, then starts the requests that have waited for them.
+    /// Sends a connection's finished responses, then starts the requests that were queued behind them.
     pub(super) fn send_finished_responses(&mut self, id: ConnectionId, turn: &mut Turn<'_>) {
         let Some(connection) = self.connections.get_mut(&id) else { return };
         let mut has_departed = false;
@@ -137,7 +137,7 @@ impl Quorum {
         }
     }
 
-    /// Lists the voters with their endpoints for the listener of the request.
+    /// Answers DescribeCluster with the voters and their endpoints on the listener that received the request.
     pub(super) fn describe_cluster(
         &self,
         request: &DescribeClusterRequest,
@@ -179,7 +179,8 @@ impl Quorum {
         response
     }
 
-    /// The operations on the cluster that the client may do. A client that may not describe the cluster sees none.
+    /// Returns the operations that the client is authorized to perform on the cluster. The set is empty if the client
+    /// lacks Describe permission on the cluster.
     fn cluster_operations(&self, caller: &Caller) -> i32 {
         match self.principal(caller, ApiKey::DescribeCluster) {
             Principal::Client(name) if authorize(&name, Operation::Describe, Resource::Cluster) => {
@@ -189,7 +190,7 @@ impl Quorum {
         }
     }
 
-    /// Passes a request to raft. If the request is invalid, `asked` is the response to it.
+    /// Passes a request to raft. For an invalid request, `asked` is an `Err` that holds the response to send instead.
     pub(super) fn ask_raft(
         &mut self,
         caller: Caller,

@@ -1,9 +1,10 @@
-//! The broker in this process while this node is the active controller. The broker is unfenced when its shards have
-//! caught up. It lives as long as the process, so it needs no heartbeats: its session is renewed whenever sessions are
-//! checked. `remote_registration` registers it with another node's controller.
+//! Manages this node's broker while this node is also the active controller. The broker is unfenced once its shards
+//! have caught up. It runs in the same process as the controller, so it needs no heartbeats; its session is simply
+//! renewed whenever sessions are checked. When another node is the active controller, `remote_registration` registers
+//! the broker instead.
 //!
-//! The states are Starting -> Registered -> Unfencing -> Running. Unfencing is left out if another node is
-//! the active controller. If that node fences the broker, the state is Registered again.
+//! The broker goes through Starting -> Registered -> Unfencing -> Running. It skips Unfencing if another node is the
+//! active controller, and returns to Registered if that controller fences it.
 
 use actor::config::NodeConfig;
 use actor::event::{DirectoryIndex, Effect};
@@ -19,8 +20,7 @@ pub(super) enum State {
     /// This process has no broker.
     NoBroker,
     Starting,
-    /// The broker is registered with this epoch, and still fenced. The record of the registration is at
-    /// `offset` or below.
+    /// The broker is registered with this epoch, but still fenced. Its registration record is at or below `offset`.
     Registered {
         epoch: i64,
         offset: i64,
@@ -35,7 +35,7 @@ pub(super) enum State {
     },
 }
 
-/// How far this node's broker is in joining or leaving the cluster.
+/// The progress of this node's broker in joining or leaving the cluster.
 #[derive(Debug)]
 pub(super) struct LocalBroker {
     pub(super) state: State,
@@ -58,7 +58,7 @@ impl LocalBroker {
         }
     }
 
-    /// The broker epoch of this broker's previous process if that stopped cleanly, else -1.
+    /// The broker epoch from before this broker restarted, or -1 if it did not shut down cleanly.
     pub fn previous_epoch(&self) -> i64 {
         self.previous_epoch
     }
@@ -84,8 +84,8 @@ impl LocalBroker {
         }
     }
 
-    /// Called when another node has become the active controller. Records that are not committed yet may be lost, so a
-    /// broker that waits for such a record registers again.
+    /// Called when another node has become the active controller. Uncommitted records may now be lost, so if the local
+    /// broker is waiting for such a record, it registers again.
     pub fn on_leadership_lost(&mut self, applied: Offset) {
         let is_committed = matches!(self.state, State::Registered { offset, .. } if offset < applied.0);
         if matches!(self.state, State::Registered { .. } | State::Unfencing { .. }) && !is_committed {
@@ -93,16 +93,16 @@ impl LocalBroker {
         }
     }
 
-    /// Called when another process has registered with this broker's id, perhaps by a late request of a dead process.
-    /// This broker registers again, and is refused as long as the other process lives. Kafka's broker waits for a
-    /// restart instead.
+    /// Called when another process has registered with this broker's id, possibly through a delayed request from a
+    /// process that has since died. This broker tries to register again, and is rejected for as long as the other
+    /// process is alive. A Kafka broker would instead need to be restarted.
     pub fn on_epoch_superseded(&mut self) {
         if self.epoch().is_some() {
             self.state = State::Starting;
         }
     }
 
-    /// Reports, once only, that clients may connect from now on.
+    /// Emits `Effect::Ready` to signal that clients may connect. Only the first call has an effect.
     pub fn become_ready(&mut self, turn: &mut Turn<'_>) {
         if !std::mem::replace(&mut self.was_ready, true) {
             turn.effects.push(Effect::Ready);
@@ -122,8 +122,8 @@ impl Quorum {
         let Some(outcome) = outcome else { return };
         let code = outcome.reply.error_code;
         if code == ErrorCode::DuplicateBrokerRegistration.code() {
-            // The session of this broker's previous process has not ended yet. The registration is tried again at the
-            // next event.
+            // The session from before this broker restarted has not expired yet. Retry the registration on the next
+            // event.
             return;
         }
         if code != 0 {
@@ -155,7 +155,8 @@ impl Quorum {
                 self.local_broker.state = State::Running { epoch };
                 self.local_broker.become_ready(turn);
             }
-            // The previous active controller has fenced this broker, because it received no heartbeat for too long.
+            // The previous active controller fenced this broker for missing heartbeats. This node is now the active
+            // controller, so unfence the broker.
             State::Running { epoch } if self.is_fenced_by_local_controller() => {
                 self.unfence_local_broker(epoch, turn)
             }
@@ -177,7 +178,8 @@ impl Quorum {
         self.active.is_some() && self.loader.head().cluster.broker(self.node.node_id.0).is_none()
     }
 
-    /// Whether this node has applied all committed records. A node without a broker is ready from then on.
+    /// Whether this node has applied all committed records. A controller-only node becomes ready as soon as this is
+    /// true.
     fn is_caught_up(&self) -> bool {
         self.raft.leader().is_some() && self.raft.high_watermark().is_some_and(|at| self.applied >= at)
     }
@@ -211,16 +213,16 @@ impl Quorum {
             return;
         }
         let request = self.controller_registration_request();
-        // A low metadata.version has no records for controllers. The controller then refuses the registration, which is
-        // not needed either.
+        // Old `metadata.version` levels do not support controller registration. The controller then rejects the
+        // request, which is harmless because no registration is needed at those levels.
         let outcome = self.decide(turn, |controller, _| controller.register_controller(&request));
         if let Some(outcome) = outcome {
             self.append(outcome, turn);
         }
     }
 
-    /// Called when a log directory has failed. Its replicas go offline. Without the directory of the metadata log, the
-    /// node stops.
+    /// Called when a log directory has failed. Its replicas go offline. If it contains the metadata log, the node
+    /// stops.
     pub(super) fn on_directory_failed(&mut self, directory: DirectoryIndex, turn: &mut Turn<'_>) {
         let Some(lost) = self.node.log_directories.get(usize::from(directory.0)) else { return };
         if lost.path == self.node.metadata_log_directory {
@@ -237,8 +239,8 @@ impl Quorum {
         }
     }
 
-    /// Reports this node's cordoned log directories to the controller, unless the committed metadata already has the
-    /// same ones.
+    /// Reports this node's cordoned log directories to the controller if they differ from those in the committed
+    /// metadata.
     pub(super) fn update_cordoned_directories(&mut self, turn: &mut Turn<'_>) {
         let State::Running { .. } = self.local_broker.state else { return };
         let image = self.loader.head();

@@ -25,7 +25,7 @@ impl Node {
         self.images.last().expect("an image").0.cluster.broker(1).is_some()
     }
 
-    /// Handles another node's answer to a heartbeat, then lets time pass.
+    /// Delivers a heartbeat response with `error` as if from a remote controller, then advances the clock.
     fn heartbeat_answered(&mut self, error: ErrorCode) {
         let reply = BrokerHeartbeatResponse { error_code: error.code(), ..Default::default() };
         let mut effects = Vec::new();
@@ -40,7 +40,7 @@ impl Node {
     }
 }
 
-/// The operator has removed the broker, so it does not register again. Kafka's broker does not either.
+/// A broker that the operator has unregistered must not register itself again. Kafka behaves in the same way.
 #[test]
 fn an_unregistered_broker_stays_out_of_the_cluster() {
     let mut node = Node::unregistered();
@@ -53,7 +53,8 @@ fn an_unregistered_broker_stays_out_of_the_cluster() {
     assert!(effects.iter().any(|effect| matches!(effect, Effect::Left)), "there is nothing to hand over");
 }
 
-/// A registration request of a dead process may arrive late. It then replaces the registration of the running process.
+/// A registration request from a broker process that has since died may arrive late and replace the registration of the
+/// running process.
 #[test]
 fn a_broker_registers_again_after_another_process_took_its_id() {
     let mut node = Node::unregistered();

@@ -16,7 +16,7 @@ use super::snapshot_file::{self, Download};
 
 pub(crate) const TOPIC: &str = "__cluster_metadata";
 const QUORUM_STATE: &str = "quorum-state";
-/// Free disk space for the records of a change that frees more space than the records take.
+/// The free disk space required to write a change that frees up more space than its records use.
 const SMALL_CHANGE_BYTES: u64 = 16 << 10;
 
 /// The metadata log with its snapshots and the quorum-state file.
@@ -25,7 +25,7 @@ pub(crate) struct MetadataLog {
     file_system: Arc<dyn FileSystem>,
     directory: PathBuf,
     log: Log,
-    /// In ascending order, with the checkpoint 0-0 if it exists.
+    /// The snapshots on disk in ascending order, including the initial snapshot (checkpoint 0-0) if it exists.
     snapshots: Vec<SnapshotId>,
     download: Option<Download>,
     reserve: DiskReserve,
@@ -69,9 +69,9 @@ impl MetadataLog {
             && (latest.epoch, latest.end_offset)
                 > (log.latest_epoch().unwrap_or(LeaderEpoch(0)), log.end_offset())
         {
-            // After a download, a crash left the new snapshot with the old log, so the old log is cleared. A log of
-            // earlier epochs is cleared even if it ends after the snapshot: its last records were never committed, and
-            // the leader would tell this node again and again to load the snapshot.
+            // The node crashed after downloading a snapshot but before clearing the old log, so clear the log now. This
+            // also applies to a log that extends beyond the snapshot but ends in an earlier epoch. Its last records
+            // were never committed, and keeping them would make the leader send this node the snapshot over and over.
             log.truncate_fully_and_start_at(latest.end_offset, now_ms).map_err(io_error)?;
         }
         let covered = snapshots.last().is_some_and(|latest| latest.end_offset >= log.start_offset());
@@ -82,8 +82,8 @@ impl MetadataLog {
             )));
         }
         reserve.run(|| Ok(log.flush(now_ms)?))?;
-        // After a download, a crash left an older snapshot. If it stayed, a leader would tell a follower that has just
-        // loaded the newest snapshot to load it again, and so on without end.
+        // Remove older snapshots left behind by a crash after a snapshot download. If this node kept them and became
+        // the leader, it would endlessly tell a follower that has just loaded the newest snapshot to load it again.
         let start = log.start_offset();
         let (older, snapshots): (Vec<_>, Vec<_>) =
             snapshots.into_iter().partition(|id| id.end_offset < start);
@@ -132,18 +132,19 @@ impl MetadataLog {
         Ok(())
     }
 
-    /// Whether the disk has at least this many usable bytes. A node that cannot write its metadata log stops, so
-    /// requests are refused before the disk is full.
+    /// Whether the disk has at least `least` usable bytes. Used to reject requests before the disk fills up, because a
+    /// node stops if it cannot write its metadata log.
     pub fn has_room(&self, least: u64) -> bool {
         self.file_system.space(&self.directory).map_or(true, |(_, usable)| usable >= least)
     }
 
-    /// Whether the disk has room for a change that helps to free space. Such a change may use the reserve.
+    /// Whether there is room to write a metadata change that helps to free disk space. Such a change may use the space
+    /// held by the reserve file.
     pub fn has_reserve(&self) -> bool {
         !self.reserve.is_empty() || self.has_room(SMALL_CHANGE_BYTES)
     }
 
-    /// Bytes of the log and of all snapshots.
+    /// The total size of the log and all snapshots, in bytes.
     pub fn size(&self) -> u64 {
         let snapshots = self.snapshots.iter().filter_map(|id| self.snapshot_size(*id));
         self.log.size() + snapshots.sum::<u64>()
@@ -179,7 +180,7 @@ impl MetadataLog {
         self.log.remove_deleted(self.now_ms).map_err(io_error)
     }
 
-    /// The files and directories to sync.
+    /// Tries to refill the disk space reserve, then returns the files and directories that the next flush must sync.
     pub fn flush_plan(&mut self) -> io::Result<FlushPlan> {
         self.reserve.fill();
         let mut plan = self.log.flush_plan(self.now_ms).map_err(io_error)?;
@@ -269,7 +270,8 @@ impl RaftLog for MetadataLog {
         let now_ms = self.now_ms;
         match self.reserve.run(|| Ok(self.log.append_as_follower(records, epoch, now_ms)?)) {
             Ok(_) => {}
-            // If the leader's records are not valid, the log drops them, and raft fetches them again.
+            // Nothing was appended, which happens if the leader's records are invalid. Ignore the error: raft will
+            // fetch them again.
             Err(error) if self.end_offset() == before => {
                 drop(error);
                 return Ok(Vec::new());

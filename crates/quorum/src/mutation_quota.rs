@@ -1,5 +1,5 @@
-//! The quota `controller_mutation_rate` (KIP-599). The active controller keeps its buckets, so it holds for the whole
-//! cluster.
+//! Enforces the `controller_mutation_rate` quota (KIP-599). Its token buckets live on the active controller, so the
+//! limit is cluster-wide.
 
 use actor::event::Effect;
 use metadata::controller::{Context, Controller, Outcome};
@@ -10,7 +10,8 @@ use super::reply::Caller;
 use super::{Quorum, Turn};
 
 impl Quorum {
-    /// As `decide`, for a request that creates or deletes partitions. The response gets the client's throttle time.
+    /// Like `decide`, but charges the partitions that the request creates or deletes to the client's quota, and sets
+    /// the throttle time in the response.
     pub(super) fn decide_within_quota<R: Into<Response>>(
         &mut self,
         caller: &Caller,
@@ -30,10 +31,11 @@ impl Quorum {
         let mut reply: Response = reply.into();
         let ledger = &mut self.active.as_mut()?.mutations;
         let throttle_ms = limit.map_or(0, |limit| ledger.charge(now_us, &limit, mutations.used as f64));
-        // A client that can be refused waits only after a refusal. An older client waits as soon as it has a debt.
+        // A client that understands THROTTLING_QUOTA_EXCEEDED is throttled only if it is getting that error. An older
+        // client is throttled as soon as it exceeds its quota.
         if throttle_ms > 0 && (mutations.has_refused || !may_refuse) {
             *reply.throttle_time_ms_mut()? = throttle_ms;
-            // If a broker has forwarded the request, that broker mutes the client.
+            // Mute only direct connections. For a forwarded request, the forwarding broker mutes the client.
             if let Caller::Connection(call, _) = caller {
                 let until_monotonic_us = turn.after_ms(throttle_ms.into());
                 turn.effects.push(Effect::Mute { connection: call.connection, until_monotonic_us });
@@ -55,7 +57,7 @@ impl Quorum {
         Table(&self.loader.head().client_quotas).limit(Kind::Mutation, principal, client_id.as_deref())
     }
 
-    /// Applies changed quotas to the buckets.
+    /// Updates the `controller_mutation_rate` token buckets after client quotas have changed.
     pub(super) fn reconfigure_mutation_quotas(&mut self, turn: &Turn<'_>) {
         if let Some(active) = &mut self.active {
             active

@@ -1,5 +1,4 @@
-//! Raft's messages to other nodes. Its requests are sent over `PeerConnections`; answers and failures are
-//! passed back to raft.
+//! Sends raft's requests to other nodes over `PeerConnections`, and passes responses and failures back to raft.
 
 use actor::event::{Address, Effect, Event};
 use actor::peers::{Done, Failure, PeerConnections, PeerSettings};
@@ -9,10 +8,11 @@ use raft::{Input, RaftErrorCode};
 
 use super::{Quorum, Turn, wire_answers, wire_requests};
 
-/// The lane of raft's connections. `controller_channel` lists the other lanes.
+/// The lane number that distinguishes raft's connections from this actor's other outgoing connections.
+/// `controller_channel` lists the other lanes.
 const LANE: u8 = 0;
 
-/// Raft's connections to other nodes. Their tokens are raft's correlation ids.
+/// Raft's connections to other nodes. The token of each request is its raft correlation id.
 #[derive(Debug)]
 pub(super) struct Network {
     peers: PeerConnections<u64>,
@@ -96,7 +96,7 @@ impl Quorum {
     }
 }
 
-/// The error code that Kafka's network layer reports to its raft for the same failure.
+/// Maps a connection failure to the error code that Kafka's network layer would report to its raft implementation.
 fn code_of(failure: Failure) -> RaftErrorCode {
     match failure {
         Failure::Disconnected | Failure::Refused => RaftErrorCode::BROKER_NOT_AVAILABLE,

@@ -33,11 +33,12 @@ pub struct QuorumOptions {
     pub config: Arc<StaticConfig>,
     pub file_system: Arc<dyn FileSystem>,
     pub random: Random,
-    /// The broker epoch in the clean-shutdown files (KIP-966) of all log directories, or -1 if they do not agree.
+    /// The broker epoch recorded in the log directories' clean-shutdown files (KIP-966), or -1 unless all directories
+    /// agree on it.
     pub previous_broker_epoch: i64,
 }
 
-/// Why a node cannot start on its metadata log.
+/// The reason why a node cannot start from its metadata log.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     #[error("cannot open the metadata log: {0}")]
@@ -119,7 +120,7 @@ impl Quorum {
         Ok(quorum)
     }
 
-    /// Reads the state again after raft has replaced the log by a snapshot.
+    /// Reloads the metadata state after raft has replaced the log with a snapshot.
     pub(super) fn reload(&mut self, turn: &mut super::Turn<'_>) {
         match load(&mut self.log, VoterSet::default()) {
             Ok((loader, applied, _)) => {
@@ -133,8 +134,8 @@ impl Quorum {
     }
 }
 
-/// Returns the state of the newest snapshot, the offset at which the log continues, and the quorum's voters
-/// and kraft.version according to the snapshot and the log.
+/// Loads the newest snapshot. Returns its metadata state, the log offset from which replay continues, and the voters
+/// and `kraft.version` found in the snapshot and the log.
 fn load(log: &mut MetadataLog, configured: VoterSet) -> Result<(Loader, Offset, raft::Quorum), OpenError> {
     let mut quorum = raft::Quorum::new(configured);
     let mut image = MetadataImage::default();
@@ -189,7 +190,7 @@ fn controller_listener(config: &StaticConfig) -> String {
     config.controller_listener_names.first().cloned().unwrap_or_else(|| "CONTROLLER".into())
 }
 
-/// The voters of `controller.quorum.voters`: they have ids, but no directory ids.
+/// The voters configured in `controller.quorum.voters`. They have node ids but no directory ids.
 fn static_voters(config: &StaticConfig) -> VoterSet {
     let listener = controller_listener(config);
     let voter = |voter: &metadata::configs::Voter| Voter {
@@ -235,8 +236,8 @@ fn settings(node: &NodeConfig, config: &StaticConfig, directory_id: Uuid) -> Set
     settings
 }
 
-/// The nodes to ask for the leader while it is not known. Servers that are given without a node id get the
-/// ids -2, -3 and so on.
+/// Returns the nodes to contact in order to discover the leader. Servers that are configured without a node id get the
+/// placeholder ids -2, -3 and so on.
 fn bootstrap_servers(config: &StaticConfig) -> Vec<Destination> {
     let fixed = config.voters.iter().map(|voter| (voter.id, voter.host.clone(), voter.port));
     let named = (2..).zip(&config.bootstrap_servers).map(|(n, (host, port))| (-n, host.clone(), *port));

@@ -1,5 +1,6 @@
-//! Warnings about nodes of the quorum whose log directories were formatted with another cluster id. These nodes and
-//! this one refuse each other's requests, so the quorum may never get a majority, and only a warning shows why.
+//! Warns about quorum nodes whose log directories were formatted with a different cluster id. Such a node and this node
+//! reject each other's requests, so the quorum may never reach a majority. Without the warning, the operator would have
+//! no indication of the cause.
 
 use std::collections::BTreeMap;
 
@@ -11,14 +12,15 @@ use types::NodeId;
 use super::reply::Caller;
 use super::{Quorum, Turn, wire};
 
-/// The warning about a node is repeated after this time.
+/// The minimum interval between warnings about the same node from another cluster.
 const REPEAT_US: u64 = 60_000_000;
-/// The warning about a node that refuses requests waits this long. Until then most nodes send a request with their own
-/// cluster id, which makes a better warning.
+/// How long to wait before warning about a node that rejects this node's requests. Within that time, the other node
+/// usually sends a request of its own, which reveals its cluster id and allows a more helpful warning.
 const REFUSAL_WAIT_US: u64 = 5_000_000;
-/// The highest number of nodes to remember, because a client could invent any number of node ids.
+/// The maximum number of nodes from other clusters to track. The limit is needed because a client could invent any
+/// number of node ids.
 const NODES_MAX: usize = 64;
-/// Longer cluster ids are cut off in warnings. Kafka's ids have 22 letters.
+/// Cluster ids longer than this are truncated in warnings. Kafka's ids have 22 characters.
 const ID_LENGTH_MAX: usize = 64;
 
 /// A node of another cluster.
@@ -34,8 +36,8 @@ struct Seen {
 pub(super) struct OtherClusters(BTreeMap<NodeId, Seen>);
 
 impl OtherClusters {
-    /// Whether a warning about the node may be logged now: there was none lately, and `wait_us` have passed since the
-    /// node was first seen.
+    /// Whether a warning about this node may be logged now. This requires that it has not been warned about recently,
+    /// and that `wait_us` has elapsed since it was first seen.
     fn may_name(&mut self, now_us: u64, node: NodeId, wait_us: u64) -> bool {
         self.0.retain(|_, seen| seen.since_us.saturating_add(REPEAT_US) > now_us);
         if self.0.len() >= NODES_MAX && !self.0.contains_key(&node) {
@@ -51,7 +53,7 @@ impl OtherClusters {
 }
 
 impl Quorum {
-    /// Called when a request of the quorum's protocol was refused. Warns if the sender has another cluster id.
+    /// Called when a raft request has been rejected. Logs a warning if the sender has a different cluster id.
     pub(super) fn on_refused_request(&mut self, caller: &Caller, request: &Request, turn: &mut Turn<'_>) {
         let Caller::Connection(call, _) = caller else { return };
         let own = &self.node.cluster_id;
@@ -67,8 +69,8 @@ impl Quorum {
         warn(&format!("node {node}{address} has the cluster id {other}, but this node has {own}"), turn);
     }
 
-    /// Warns if a node has refused a request because of this node's cluster id. The answer does not tell the node's own
-    /// cluster id.
+    /// Logs a warning if a peer rejected a request because of a cluster id mismatch. The response does not reveal the
+    /// peer's own cluster id.
     pub(super) fn on_peer_answer(&mut self, peer: NodeId, answer: &Answer, turn: &mut Turn<'_>) {
         let is_other = answer.top == RaftErrorCode::INCONSISTENT_CLUSTER_ID;
         if !is_other || !self.other_clusters.may_name(turn.now.monotonic_us, peer, REFUSAL_WAIT_US) {
@@ -76,7 +78,7 @@ impl Quorum {
         }
         let address = self.network.address(peer).map_or_else(String::new, ToString::to_string);
         let own = &self.node.cluster_id;
-        // A bootstrap server without a node id has a negative id, which the operator does not know.
+        // A bootstrap server without a node id has a negative placeholder id, which would mean nothing to the operator.
         let name =
             if peer.0 < 0 { format!("the node at {address}") } else { format!("node {peer} ({address})") };
         warn(&format!("{name} has another cluster id than this node, which has {own}"), turn);
@@ -114,7 +116,7 @@ mod tests {
         effects.into_iter().filter_map(warning).collect()
     }
 
-    /// Node 2 fetches the metadata log.
+    /// Sends a Fetch request for the metadata log as node 2, with the given cluster id.
     fn fetch(node: &mut Node, cluster_id: &str, now_ms: u64) -> Vec<String> {
         let fetch = FetchRequest {
             replica: ReplicaKey::without_directory(NodeId(2)),

@@ -1,10 +1,9 @@
-//! Finds out at which endpoints this controller can reach the brokers, before one of them fails. A refused
-//! connection shows that a broker has died only if the endpoint has accepted a connection before. Otherwise a
-//! firewall, or a listener that is meant for other clients, would get every healthy broker fenced when the
-//! controller changes.
+//! Determines in advance at which endpoint this controller can reach each broker. A refused connection only proves that
+//! a broker has died if the same endpoint was reachable earlier. Without this check, a firewall or a listener meant for
+//! other clients would cause every healthy broker to be fenced at a controller failover.
 //!
-//! Each controller, active or not, therefore connects to every unfenced broker: first to the inter-broker
-//! listener, then to the other listeners until one accepts, and again every minute.
+//! Every controller, active or standby, therefore connects to every unfenced broker. It tries the inter-broker listener
+//! first, and then the other listeners until one accepts. The check is repeated every minute.
 
 use std::collections::BTreeMap;
 
@@ -12,14 +11,14 @@ use actor::event::Address;
 use metadata::image::{Broker, Cluster};
 use platform::{Planted, is_planted};
 
-/// Time until a reachable endpoint is checked again, because a firewall may block it later. Also the longest wait after
-/// all endpoints of a broker have failed.
+/// How often a reachable endpoint is checked again, since a firewall may start blocking it later. This is also the
+/// maximum backoff after all of a broker's endpoints have failed.
 const RECHECK_US: u64 = 60_000_000;
-/// Wait after all endpoints of a broker have failed once. It doubles with each further round of failures. The
-/// first wait is short, because Kafka's brokers start to listen only a little after they are unfenced.
+/// The initial backoff after all of a broker's endpoints have failed. It doubles with each further failed round. It
+/// starts short because Kafka brokers only begin listening shortly after they are unfenced.
 const RETRY_US: u64 = 100_000;
-/// Wait after an endpoint that was reachable has failed. If the broker has just died, the active controller fences it
-/// during this wait, and no more checks are needed.
+/// The delay before the next check after a previously reachable endpoint has failed. If the broker has just died, the
+/// active controller fences it during this delay, which makes further checks unnecessary.
 const SUSPECT_RECHECK_US: u64 = 1_000_000;
 
 /// An endpoint that has accepted a connection, and how long that took.
@@ -29,13 +28,13 @@ pub(super) struct ReachableEndpoint {
     pub connect_us: u64,
 }
 
-/// The endpoints of one broker, and the state of this controller's checks of them.
+/// One broker's endpoints, and this controller's progress in checking which of them it can reach.
 #[derive(Debug, Default)]
 struct BrokerEndpoints {
-    /// The address of the inter-broker listener comes first.
+    /// The broker's listener addresses, with the inter-broker listener first.
     addresses: Vec<Address>,
     reached: Option<ReachableEndpoint>,
-    /// Failed checks in a row.
+    /// The number of consecutive failed reachability checks.
     failures: usize,
     /// When the next check starts. `None` while the broker is fenced or a check is running.
     due_us: Option<u64>,
@@ -51,7 +50,7 @@ impl BrokerEndpoints {
         }
     }
 
-    /// Counts a failed check. Returns how long to wait for the next one, in microseconds.
+    /// Records a failed reachability check. Returns the delay before the next check, in microseconds.
     fn on_failure(&mut self) -> u64 {
         self.failures += 1;
         let count = self.addresses.len().max(1);
@@ -69,16 +68,16 @@ impl BrokerEndpoints {
     }
 }
 
-/// The endpoints of all other brokers. `update` takes over the brokers of a new image, `take_due` returns the
-/// next check to start, and `on_result` takes its result.
+/// Tracks which endpoints of the other brokers are reachable. Call `update` with each new metadata image, `take_due` to
+/// get the next check to start, and `on_result` to report how that check went.
 #[derive(Debug, Default)]
 pub(super) struct Reachability {
     brokers: BTreeMap<i32, BrokerEndpoints>,
 }
 
 impl Reachability {
-    /// Takes over the brokers of a new image. `listener` is the name of the inter-broker listener in this
-    /// node's configuration.
+    /// Updates the set of brokers from a new metadata image. `listener` is the name of the inter-broker listener in
+    /// this node's configuration.
     pub fn update(&mut self, cluster: &Cluster, own: i32, listener: &str, now_us: u64) {
         self.brokers.retain(|id, _| cluster.broker(*id).is_some());
         for broker in cluster.brokers.values().filter(|broker| broker.id != own) {
@@ -98,7 +97,8 @@ impl Reachability {
         }
     }
 
-    /// The next broker to check, and its address. The caller must pass the result to `on_result`.
+    /// Returns a broker whose reachability check is due, and the address to connect to. The caller must report the
+    /// check's outcome to `on_result`.
     pub fn take_due(&mut self, now_us: u64) -> Option<(i32, Address)> {
         let is_due = |known: &BrokerEndpoints| known.due_us.is_some_and(|at| at <= now_us);
         let (id, known) = self.brokers.iter_mut().find(|(_, known)| is_due(known))?;
@@ -110,7 +110,8 @@ impl Reachability {
         self.brokers.values().filter_map(|known| known.due_us).min()
     }
 
-    /// The result of a check: the time until the connection was accepted, or `None` if it was not.
+    /// Records the result of a check. `connect_us` is the time that it took to connect, or `None` if the connection
+    /// failed.
     pub fn on_result(&mut self, broker: i32, address: Address, connect_us: Option<u64>, now_us: u64) {
         let Some(known) = self.brokers.get_mut(&broker).filter(|known| known.addresses.contains(&address))
         else {
@@ -133,7 +134,7 @@ impl Reachability {
     }
 }
 
-/// The addresses of a broker. The listener with this name comes first.
+/// Returns a broker's addresses, starting with the address of `listener`.
 fn addresses(broker: &Broker, listener: &str) -> Vec<Address> {
     let (wanted, others): (Vec<_>, Vec<_>) = broker.endpoints.iter().partition(|one| &*one.name == listener);
     wanted.into_iter().chain(others).map(|one| Address::new(&one.host, one.port)).collect()

@@ -1,5 +1,6 @@
-//! Answers that refuse a whole request with one error, because this node does not decide the request or cannot decide
-//! it now. They have the same form as Kafka's answers, so that clients find the error.
+//! Builds responses that reject a whole request with a single error, for requests that this node is not responsible for
+//! or cannot handle right now. The responses are laid out like Kafka's, so that clients find the error where they
+//! expect it.
 
 use std::collections::BTreeSet;
 
@@ -7,8 +8,8 @@ use actor::requests::describe_configs;
 use protocol::messages as m;
 use protocol::{ErrorCode, Request, Response, Str};
 
-/// Creates the answer that refuses a request with this error. Returns `None` for requests that the controller
-/// does not decide.
+/// Builds a response that rejects `request` with `error`. Returns `None` for requests that the controller does not
+/// handle.
 pub(super) fn refusal(request: &Request, error: ErrorCode) -> Option<Response> {
     let code = error.code();
     let text = || Some(Str::from(error.message()));
@@ -84,8 +85,8 @@ fn delete_topics(request: &m::DeleteTopicsRequest, code: i16) -> m::DeleteTopics
     m::DeleteTopicsResponse { responses: named.chain(topics).collect(), ..Default::default() }
 }
 
-/// Refuses the requests that `refusal` does not handle itself. Most of their answers have one error for the whole
-/// request.
+/// Builds the error response for the request types that `refusal` does not cover itself. Most of these responses have a
+/// single top-level error.
 fn other_refusal(request: &Request, error_code: i16, text: impl Fn() -> Option<Str>) -> Option<Response> {
     let error_message = text();
     Some(match request {

@@ -1,5 +1,5 @@
-//! Requests in which this node describes itself to the controller: the registration and heartbeats of its
-//! broker, and the registration of its controller.
+//! Builds the requests in which this node describes itself to the active controller: broker registration, broker
+//! heartbeat and controller registration.
 
 use metadata::features::{UNSTABLE_ENABLE, supported_features};
 use protocol::Str;
@@ -41,7 +41,7 @@ impl Quorum {
         supported_features(self.config.bool(UNSTABLE_ENABLE))
     }
 
-    /// The heartbeat of this node's broker.
+    /// Builds a heartbeat request for this node's broker.
     pub(super) fn heartbeat_request(&self, epoch: i64) -> BrokerHeartbeatRequest {
         BrokerHeartbeatRequest {
             broker_id: self.node.node_id.0,

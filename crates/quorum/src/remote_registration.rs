@@ -1,6 +1,6 @@
-//! Registers this node and sends its heartbeats while another node is the active controller, and handles the answers.
-//! One request of each kind is in flight at a time. A failed request is built again from the state at the time of the
-//! retry.
+//! Registers this node with the active controller on another node, sends heartbeats, and handles the responses. At most
+//! one request of each kind is in flight. A retry is rebuilt from the current state instead of resending the failed
+//! request.
 
 use actor::event::Level;
 use metadata::configs::StaticConfig;
@@ -12,12 +12,11 @@ use super::controller_channel::Requester;
 use super::local_broker::{LocalBroker, State};
 use super::{Quorum, Turn};
 
-/// Wait before a failed request is sent again. Also the time between two heartbeats while the broker is
-/// fenced.
+/// The delay before a failed request is retried. It is also the heartbeat interval while the broker is fenced.
 const RETRY_US: u64 = 20_000;
 
-/// When the next request of each kind is sent, in monotonic microseconds; `u64::MAX` while an answer is
-/// awaited.
+/// When to send the next request for this node's broker and for its controller, in monotonic microseconds. A time is
+/// `u64::MAX` while that request is in flight.
 #[derive(Debug)]
 pub(super) struct RequestTimes {
     interval_us: u64,
@@ -39,8 +38,8 @@ impl RequestTimes {
         }
     }
 
-    /// Sends the broker's next request without waiting for the interval, because the broker has news. While the broker
-    /// waits for an answer, nothing changes.
+    /// Sends the broker's next request early, because the broker has a change to report. Has no effect while a request
+    /// is already in flight.
     pub fn send_soon(&mut self) {
         if self.broker_at_us != u64::MAX {
             self.broker_at_us = 0;
@@ -53,7 +52,7 @@ impl RequestTimes {
 }
 
 impl LocalBroker {
-    /// Called when a request got no answer, or an unexpected one. The request is sent again soon.
+    /// Schedules a prompt retry after a request got no response, or an unexpected one.
     pub fn on_no_answer(&mut self, requester: &Requester, now: Time) {
         let soon = now.monotonic_us.saturating_add(RETRY_US);
         match requester {
@@ -96,7 +95,7 @@ impl Quorum {
             && !self.is_controller_registered()
     }
 
-    /// Whether the broker has left the cluster, or the process is stopping.
+    /// Whether the broker has finished its controlled shutdown, or the process is stopping.
     fn has_left(&self) -> bool {
         self.stopping || self.local_broker.controlled_shutdown == ControlledShutdown::Done
     }
@@ -139,8 +138,8 @@ impl Quorum {
             }
             Response::BrokerHeartbeat(reply) => self.on_heartbeat_refused(reply.error_code, turn),
             Response::ControllerRegistration(_) => {
-                // The request is sent again after the interval, unless this node has read the registration in
-                // the log by then.
+                // Send the request again after the interval, unless the registration has appeared in this node's
+                // metadata log by then.
                 let interval = self.local_broker.request_times.interval_us;
                 self.local_broker.request_times.controller_at_us =
                     turn.now.monotonic_us.saturating_add(interval);
@@ -161,9 +160,9 @@ impl Quorum {
         }
     }
 
-    /// Called when the controller has refused a heartbeat. A broker that the operator has unregistered stays out of the
-    /// cluster until it is restarted, as with Kafka. It still sends heartbeats, because a controller that has not read
-    /// the whole log may refuse one by mistake.
+    /// Called when the controller has rejected a heartbeat. As in Kafka, a broker that the operator has unregistered
+    /// stays out of the cluster until it is restarted. It keeps sending heartbeats, however, because the rejection may
+    /// have been a mistake by a controller that had not read the whole log yet.
     pub(super) fn on_heartbeat_refused(&mut self, code: i16, turn: &mut Turn<'_>) {
         if code != ErrorCode::StaleBrokerEpoch.code() {
             return self.on_request_refused("heartbeat", code, turn);
@@ -178,7 +177,7 @@ impl Quorum {
                 let text = "this broker was unregistered and stays out of the cluster: restart it to register it again";
                 self.retry_refused_request(code, text.to_owned(), turn);
             }
-            // This node has not read in the log yet why its heartbeat was refused.
+            // This node's metadata does not yet show why the heartbeat was rejected, so try again later.
             _ => self.retry_after_interval(turn),
         }
     }
@@ -192,14 +191,14 @@ impl Quorum {
         );
     }
 
-    /// Sends the next request after the heartbeat interval.
+    /// Schedules the broker's next registration or heartbeat request for one heartbeat interval from now.
     fn retry_after_interval(&mut self, turn: &Turn<'_>) {
         let interval = self.local_broker.request_times.interval_us;
         self.local_broker.request_times.send_broker_request_after(turn.now, interval);
     }
 
-    /// Sends the request again after the heartbeat interval. The error is logged, unless it is the one that was logged
-    /// last.
+    /// Schedules a retry of a rejected request after the heartbeat interval. Logs `text` unless `code` is the error
+    /// that was logged last.
     fn retry_refused_request(&mut self, code: i16, text: String, turn: &mut Turn<'_>) {
         self.retry_after_interval(turn);
         if self.local_broker.request_times.last_refusal.replace(code) != Some(code) {

@@ -1,5 +1,5 @@
-//! Sends answers to their callers. An answer that belongs to new records waits until they are committed and
-//! every shard has applied them.
+//! Sends responses to their callers. If a request produced new records, its response is held until those records are
+//! committed and every shard has applied them.
 
 use actor::call::{self, Call};
 use actor::event::{ActorId, Effect, Level, ShardId};
@@ -10,15 +10,14 @@ use protocol::{ApiKey, ErrorCode, Response};
 use super::envelope::Inner;
 use super::{Quorum, Turn, envelope};
 
-/// The sender of a request. It gets the answer.
+/// The sender of a request, to which the response must be delivered.
 #[derive(Clone, Debug)]
 pub(super) enum Caller {
-    /// A shard of this node, for one of its clients or for itself.
+    /// A shard of this node, acting on behalf of one of its clients or on its own behalf.
     Shard { shard: ShardId, id: WorkId, context: Box<RequestContext> },
-    /// A connection of this actor, with the name of its listener.
+    /// A peer connected directly to this actor, with the name of the listener that it connected to.
     Connection(Call, String),
-    /// A client of another broker. The broker has forwarded the request in an envelope over a connection of
-    /// this actor.
+    /// A client of another broker. That broker has connected to this actor and forwarded the request in an Envelope.
     Enveloped(Call, String, Inner),
     /// A shard that needs producer ids.
     ProducerIds(ShardId),
@@ -34,8 +33,8 @@ impl Caller {
         }
     }
 
-    /// Whether a shard of this node sent the request, for itself or for a client. If another node is the active
-    /// controller, this node sends the request there.
+    /// Whether the request came from one of this node's shards, either for the shard itself or on behalf of a client.
+    /// Such requests are forwarded if another node is the active controller.
     pub fn is_own(&self) -> bool {
         matches!(self, Caller::Shard { .. } | Caller::ProducerIds(_))
     }
@@ -48,14 +47,14 @@ impl Caller {
         }
     }
 
-    /// Whether a broker has received the request and sent it to the controller. The broker has validated such a request
-    /// already.
+    /// Whether the request came through a broker rather than directly to the controller. If so, the broker has already
+    /// validated it.
     pub fn is_forwarded(&self) -> bool {
         !matches!(self, Caller::Connection(..))
     }
 }
 
-/// An answer that waits for its records.
+/// A response that is held back until the request's metadata records are committed and applied.
 #[derive(Debug)]
 pub(super) struct Waiting {
     /// The answer is sent when this offset is committed and every shard has applied it.
@@ -70,7 +69,7 @@ impl Quorum {
         self.waiting.push(Waiting { offset, caller, response });
     }
 
-    /// Sends the waiting answers whose records have been applied.
+    /// Sends the held-back responses whose metadata records have been applied by this actor and by every shard.
     pub(super) fn release(&mut self, turn: &mut Turn<'_>) {
         let by_shards =
             if is_planted(Planted::TopicReportedBeforeKnown) { i64::MAX } else { self.applied_by_shards() };
@@ -129,7 +128,8 @@ impl Quorum {
     /// NOT_CONTROLLER and have to ask the next leader.
     pub(super) fn fail_waiting(&mut self, turn: &mut Turn<'_>) {
         for one in std::mem::take(&mut self.waiting) {
-            // The next leader may still commit the records. Callers can repeat these requests in either case.
+            // The next leader may still commit these records. The callers can retry their requests whether or not it
+            // does.
             let response = super::controllers::refused_with(&one.response, ErrorCode::NotController);
             self.answer(one.caller, response, turn);
         }

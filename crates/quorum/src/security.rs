@@ -1,5 +1,6 @@
-//! Requests that every controller answers itself, active or not: configs in force, stored credentials, and
-//! the refusals of a Kafka node that has no authorizer, no SASL listener and no delegation tokens.
+//! Requests that any controller answers locally, whether it is active or not. They describe effective configs and
+//! stored credentials. Other security requests get the errors that Kafka returns when it has no authorizer, no SASL
+//! listener and no delegation tokens.
 
 use actor::dynamic_configs::DynamicConfigs;
 use actor::event::ActorId;
@@ -18,11 +19,12 @@ use super::reply::Caller;
 use super::{Quorum, Turn};
 
 const NO_AUTHORIZER: &str = "No Authorizer is configured.";
-/// The timestamps of an answer that has no delegation token.
+/// The value of the timestamp fields in a response that contains no delegation token.
 const NO_TIME: i64 = -1;
 
 impl Quorum {
-    /// Answers a request that every controller can answer. Returns `None` for all other requests.
+    /// Answers a request that any controller can serve, whether or not it is the active one. Returns `None` for all
+    /// other requests.
     pub(super) fn answer_locally(&self, request: &Request, caller: &Caller) -> Option<Response> {
         let image = self.loader.head();
         Some(match request {
@@ -58,9 +60,9 @@ impl Quorum {
         Some(alter_configs::add_local_answers(response, answered))
     }
 
-    /// Whether this node refuses to create and delete ACLs, because `authorizer.class.name` is not set. So far the
-    /// server refuses to start with this setting. If another node is the active controller, that node decides about the
-    /// requests of this node's clients, because it may have an authorizer.
+    /// Whether this node rejects CreateAcls and DeleteAcls because `authorizer.class.name` is not set. For now it is
+    /// never set, since the server refuses to start with it. If another node is the active controller, requests from
+    /// this node's clients are forwarded instead, because that node may have an authorizer.
     fn refuses_acl_changes(&self, caller: &Caller) -> bool {
         let is_decided_elsewhere = caller.is_own() && self.active.is_none();
         !is_decided_elsewhere && self.config.str("authorizer.class.name").unwrap_or_default().is_empty()
@@ -86,9 +88,9 @@ fn refused_deletions(request: &m::DeleteAclsRequest) -> Response {
     Response::DeleteAcls(m::DeleteAclsResponse { filter_results, ..Default::default() })
 }
 
-/// Refuses requests about SASL and delegation tokens. A direct caller may not ask for tokens, because it has
-/// connected in plain text. A forwarded caller may have authenticated at its broker, but this node has no
-/// secret key for tokens.
+/// Rejects SASL and delegation token requests. A directly connected client may not request tokens, because its
+/// connection is plaintext. A client whose request was forwarded may have authenticated with its broker, but is
+/// rejected too, because this node has no secret key for tokens.
 fn without_sasl(request: &Request, caller: &Caller) -> Option<Response> {
     let no_tokens = match caller {
         Caller::Enveloped(..) => ErrorCode::DelegationTokenAuthDisabled,
@@ -142,7 +144,7 @@ fn without_sasl(request: &Request, caller: &Caller) -> Option<Response> {
     })
 }
 
-/// The keys that are stored for a salted password (RFC 5802).
+/// Derives the SCRAM StoredKey and ServerKey from a salted password (RFC 5802).
 pub(super) fn scram_keys(mechanism: ScramMechanism, salted_password: &[u8]) -> ScramKeys {
     match mechanism {
         ScramMechanism::Sha256 => keys::<Hmac<Sha256>, Sha256>(salted_password),

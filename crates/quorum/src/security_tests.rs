@@ -1,5 +1,5 @@
-//! Tests of requests that a controller answers itself, and of the refusals by a node without an authorizer,
-//! SASL and delegation tokens.
+//! Tests the requests that any controller answers locally, and the errors that a node returns because it has no
+//! authorizer, SASL or delegation tokens.
 
 use std::sync::Arc;
 
@@ -105,7 +105,7 @@ fn forwarded_token_requests_are_refused_as_disabled() {
     assert_eq!(first_error(&answer), ErrorCode::DelegationTokenAuthDisabled);
 }
 
-/// A user, the error, and each mechanism with its iterations.
+/// One user's described SCRAM credentials: the user name, the error code, and each mechanism with its iteration count.
 type Described = (String, ErrorCode, Vec<(i8, i32)>);
 
 fn described(node: &mut Node, users: &[&str]) -> Vec<Described> {
@@ -156,7 +156,7 @@ fn scram_credentials_are_stored_described_and_deleted() {
     assert!(described(&mut node, &[]).is_empty());
 }
 
-/// The value and the source of one config.
+/// Looks up the value and source of one broker config through DescribeConfigs.
 fn config(node: &mut Node, broker: &str, name: &str) -> Result<(Option<String>, i8), ErrorCode> {
     let resource = m::describe_configs_request::DescribeConfigsResource {
         resource_type: BROKER,

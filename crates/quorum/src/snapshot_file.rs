@@ -1,6 +1,6 @@
-//! Reads and writes snapshot files: a header, records and a footer, with offsets from 0.
-//! `<end>-<epoch>.checkpoint` is in the directory of the metadata log, `bootstrap.checkpoint` in the log
-//! directory. A file is written under another name, synced, then renamed.
+//! Reads and writes snapshot files. A snapshot consists of a header, the records and a footer, with offsets starting at
+//! 0. `<end>-<epoch>.checkpoint` files are stored next to the metadata log, and `bootstrap.checkpoint` is stored in the
+//! log directory. Each file is written under a temporary name, synced, and then renamed.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -18,7 +18,7 @@ pub(crate) const BOOTSTRAP_FILE: &str = "bootstrap.checkpoint";
 const SUFFIX: &str = ".checkpoint";
 const PART: &str = ".part";
 const DELETED: &str = ".deleted";
-/// Records in one batch, as in Kafka's snapshots.
+/// The maximum number of records per snapshot batch, the same as in Kafka.
 const BATCH_RECORDS: usize = 1024;
 
 pub(crate) fn file_name(id: SnapshotId) -> String {
@@ -33,7 +33,8 @@ fn parse_file_name(name: &str) -> Option<SnapshotId> {
     Some(SnapshotId { end_offset: Offset(end.parse().ok()?), epoch: LeaderEpoch(epoch.parse().ok()?) })
 }
 
-/// Lists the finished snapshots, oldest first. Removes unfinished and deleted files that a crash left.
+/// Lists the complete snapshots, oldest first. Also cleans up after a crash by removing snapshot files that are
+/// partially written or marked as deleted.
 pub(crate) fn list(file_system: &dyn FileSystem, directory: &Path) -> io::Result<Vec<SnapshotId>> {
     let mut found = Vec::new();
     for entry in file_system.read_directory(directory)? {
@@ -50,7 +51,7 @@ pub(crate) fn list(file_system: &dyn FileSystem, directory: &Path) -> io::Result
     Ok(found)
 }
 
-/// The content of a snapshot: control records, without header and footer, and metadata records.
+/// The content of a snapshot: its metadata records, and its control records other than the header and footer.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Content {
     pub last_contained_log_timestamp: i64,

@@ -1,5 +1,5 @@
-//! Writes a snapshot of the committed state after a number of bytes or a time, and removes old snapshots.
-//! Whether a snapshot is due is checked only when records arrive, because an idle log needs no new one.
+//! Writes a snapshot of the committed state once enough bytes have been applied or enough time has passed, and removes
+//! old snapshots. The condition is only checked when records arrive, because an idle log does not need a new snapshot.
 
 use actor::event::{Effect, Level};
 use metadata::configs::StaticConfig;
@@ -16,7 +16,7 @@ pub(super) struct SnapshotSchedule {
     interval_ms: i64,
     retention_bytes: u64,
     retention_ms: i64,
-    /// Bytes applied since the last snapshot.
+    /// The number of metadata log bytes applied since the last snapshot.
     bytes: u64,
     /// Wall-clock time of the last snapshot.
     last_ms: i64,
@@ -60,7 +60,7 @@ impl Quorum {
         let done =
             self.take_snapshot(turn.now.wall_ms).and_then(|()| self.remove_old_snapshots(turn.now.wall_ms));
         if let Err(reason) = done {
-            // The log still has every record, and the next snapshot may succeed.
+            // A failed snapshot is not fatal, because the log still has all records and the next attempt may succeed.
             turn.effects.push(Effect::Log {
                 level: Level::Error,
                 text: format!("metadata snapshot failed, trying again later: {reason}"),

@@ -1,4 +1,4 @@
-//! A single node with its files in memory: formatted, started, stopped, crashed and restarted.
+//! Tests that format, start, stop, crash and restart a single node on an in-memory file system.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::{Path, PathBuf};
@@ -106,11 +106,11 @@ pub(super) struct Node {
     ready: bool,
     stopped: bool,
     wake_up_us: Option<u64>,
-    /// If true, the shards do not report what they have applied.
+    /// If true, the simulated shards do not report that they have applied a metadata image.
     slow_shards: bool,
-    /// If set, flushes wait here and are not carried out.
+    /// If `Some`, flush effects are queued here instead of being carried out.
     pub(super) held_flushes: Option<VecDeque<Effect>>,
-    /// How many effects are carried out before the process dies.
+    /// The number of effects still to be carried out before the simulated process dies.
     effects_left: usize,
 }
 
@@ -349,8 +349,8 @@ fn an_answer_waits_until_every_shard_has_applied_its_records() {
     assert_eq!(node.replies.len(), 1);
 }
 
-/// The new topic may belong to another shard than the deleted topic of the same name, whose directory must be
-/// removed first.
+/// The deletion must be published first. The new topic may be on a different shard than the deleted topic of the same
+/// name, and the old directory has to be removed before the new one is created.
 #[test]
 fn a_topic_is_deleted_and_created_again_in_different_images() {
     let file_system = Arc::new(MemoryFileSystem::new(1));
@@ -359,7 +359,8 @@ fn a_topic_is_deleted_and_created_again_in_different_images() {
     node.create_topic("one");
     node.slow_shards = true;
     node.held_flushes = Some(VecDeque::new());
-    // The first flush is running. The other records share the next flush, so they are committed together.
+    // Creating `two` starts a flush. Deleting and recreating `one` share the next flush, so they are committed
+    // together.
     node.create_topic("two");
     node.delete_topic("one");
     node.create_topic("one");
@@ -370,7 +371,8 @@ fn a_topic_is_deleted_and_created_again_in_different_images() {
         node.held_flushes = running;
     }
     for (turn, expected) in [&["two"][..], &["one", "two"]].into_iter().enumerate() {
-        // Every shard gets each image, and the first image has only the topic `two`.
+        // Each image is counted twice, once per shard. In the first iteration, the latest image has only the topic
+        // `two`.
         assert_eq!(node.images.len(), before + 2 * (turn + 2));
         assert_eq!(node.topics(), expected);
         let offset = node.images.last().unwrap().1;
@@ -472,7 +474,7 @@ fn a_controller_listener_answers_in_the_order_of_the_requests() {
     assert_eq!(node.errors, refused, "the metrics count the errors");
 }
 
-/// A node, and the vote request of a candidate in a new epoch.
+/// Returns a node and a Vote request from a candidate in a new epoch.
 fn node_and_vote_request(file_system: &Arc<MemoryFileSystem>) -> (Node, Event) {
     format_directory(&**file_system);
     let mut node = Node::start(file_system, 1, 1);
@@ -516,7 +518,7 @@ fn a_node_stops_if_it_does_not_support_the_clusters_metadata_version() {
     Node::start(&file_system, 1, 1000);
 }
 
-/// The new epoch and the vote in it are written together.
+/// A node that votes in a new epoch persists the epoch and the vote in a single write.
 #[test]
 fn a_vote_in_a_new_epoch_is_one_write() {
     let file_system = Arc::new(MemoryFileSystem::new(1));

@@ -9,7 +9,8 @@ use super::active::monotonic_ms;
 use super::{Quorum, Turn};
 
 impl Quorum {
-    /// Whether other nodes vote in the quorum or have a running broker.
+    /// Whether the cluster has another voter, or a running broker on another node. Always false unless this node is the
+    /// active controller.
     fn has_other_nodes(&self) -> bool {
         let own = self.node.node_id.0;
         let Some(active) = &self.active else { return false };
@@ -36,8 +37,8 @@ impl Quorum {
     }
 
     fn run_task(&mut self, task: Task, turn: &mut Turn<'_>) {
-        // This node's broker sends no heartbeats to its own controller. It lives as long as the process, so
-        // its session is renewed here.
+        // The broker on this node sends no heartbeats to its own controller. It is alive for as long as this process
+        // is, so renew its session here.
         let own = self.local_broker.epoch().filter(|_| task == Task::FenceStaleBroker);
         let own = own.map(|epoch| self.heartbeat_request(epoch));
         let blocked_ms = self.schedule.blocked_ms(task, monotonic_ms(turn.now));
@@ -99,8 +100,8 @@ fn log_fenced_brokers(records: &[MetadataRecord], turn: &mut Turn<'_>) {
 }
 
 impl Quorum {
-    /// Called when the shards have stopped. From now on no request is decided, and all earlier decisions are made
-    /// durable.
+    /// Called once the shards have stopped. The controller stops handling requests, and everything it has decided so
+    /// far is made durable.
     pub(super) fn begin_shutdown(&mut self, turn: &mut Turn<'_>) {
         self.stopping = true;
         self.raft_step(raft::Input::Shutdown, turn);

@@ -1,5 +1,5 @@
-//! Converts requests of the quorum's protocol from Kafka's messages to raft's values, and raft's answers
-//! back. Also checks the cluster id and the topic of each request.
+//! Converts incoming raft requests from Kafka protocol messages to the types of the `raft` crate, and converts the
+//! responses back. Also validates the cluster id and topic of each request.
 
 use protocol::messages as m;
 use protocol::{ApiKey, Records, Request, Response, Str};
@@ -12,8 +12,8 @@ use types::{LeaderEpoch, NodeId, Offset, Uuid};
 
 use super::log::TOPIC;
 
-/// Converts a request. Returns `None` if it does not belong to the quorum's protocol. `Err` is the answer to
-/// an invalid request.
+/// Converts a Kafka request to a raft request. Returns `None` if it is not a raft API. For an invalid request, `Err`
+/// holds the error response to send.
 pub(super) fn to_raft(
     request: &Request,
     version: i16,
@@ -46,7 +46,7 @@ pub(super) fn sender_in_other_cluster<'a>(
     Some((sender, cluster.filter(|cluster| *cluster != cluster_id)?))
 }
 
-/// The API of the request, its cluster id and its content. The content is `None` if it is invalid.
+/// A request's API key, its cluster id, and the equivalent raft request (`None` if the request is invalid).
 type Converted<'a> = (ApiKey, Option<&'a str>, Option<raft::Request>);
 
 fn convert(request: &Request, version: i16) -> Option<Converted<'_>> {
@@ -188,7 +188,7 @@ fn endpoint(listener: &str, host: &str, port: u16) -> Endpoint {
     Endpoint { listener: listener.to_owned(), host: host.to_owned(), port }
 }
 
-/// The API to which an answer belongs. Only requests that shards send for their clients are known here.
+/// Returns the API key for a raft response. It only covers the APIs that shards forward on behalf of their clients.
 pub(super) fn api_key(answer: &Answer) -> ApiKey {
     match answer.body {
         Body::AddVoter => ApiKey::AddRaftVoter,

@@ -1,5 +1,5 @@
-//! Converts the answers of peers from Kafka's messages to raft's values. A valid answer has an error for the
-//! whole request, or exactly one partition.
+//! Converts responses from peers from Kafka protocol messages to the types of the `raft` crate. A valid response
+//! contains either a top-level error or exactly one partition.
 
 use bytes::Bytes;
 use protocol::messages as m;
@@ -9,8 +9,8 @@ use raft::{
 };
 use types::{LeaderEpoch, NodeId, Offset};
 
-/// Converts an answer. Returns `None` if it is not valid. `listener` is the name of the listener to which the
-/// leader's endpoint belongs.
+/// Converts a Kafka response into raft's `Answer`, or returns `None` if it is invalid. `listener` names the listener
+/// that the leader's endpoint in the response belongs to.
 pub(super) fn from_wire(response: Response, listener: &str) -> Option<Answer> {
     let fields = match response {
         Response::Vote(response) => vote(response),
@@ -31,9 +31,9 @@ pub(super) fn from_wire(response: Response, listener: &str) -> Option<Answer> {
 
 /// The fields that all answers have in common.
 struct AnswerFields {
-    /// Error of the whole request.
+    /// The top-level error code.
     top: i16,
-    /// Error of the partition.
+    /// The partition-level error code.
     code: i16,
     leader: i32,
     epoch: i32,
@@ -71,8 +71,8 @@ fn single<T>(all: Vec<T>) -> Option<T> {
     all.next().is_none().then_some(one)
 }
 
-/// Defines a function that converts one kind of answer in an election. Kafka has a message for each kind, but
-/// their fields are the same.
+/// Defines the conversion function for one type of election response. A macro is used because Kafka has a separate
+/// message type for each, all with the same fields.
 macro_rules! election_answer {
     ($name:ident, $response:ty, |$partition:ident| $body:expr) => {
         fn $name(response: $response) -> Option<AnswerFields> {
@@ -97,7 +97,7 @@ election_answer!(vote, m::VoteResponse, |partition| Body::Vote { granted: partit
 election_answer!(begin, m::BeginQuorumEpochResponse, |partition| Body::BeginQuorumEpoch);
 election_answer!(end, m::EndQuorumEpochResponse, |partition| Body::EndQuorumEpoch);
 
-/// Records from a peer are always in memory, never in a file.
+/// Extracts the bytes of `records`. Records received from a peer are always in memory, never in a file.
 fn bytes(records: Records) -> Bytes {
     match records {
         Records::Bytes(bytes) => bytes,

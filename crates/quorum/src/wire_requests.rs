@@ -1,4 +1,4 @@
-//! Converts raft's requests to peers into Kafka's messages.
+//! Converts raft's outgoing requests into Kafka protocol messages.
 
 use protocol::Request;
 use protocol::Str;
@@ -8,7 +8,8 @@ use types::{NodeId, Uuid};
 
 use super::log::TOPIC;
 
-/// Converts a request. `timeout_ms` limits how long the peer may take, if the request has such a field.
+/// Converts a raft request into a Kafka request. `timeout_ms` goes into the request's timeout field, if it has one, and
+/// limits how long the peer may take.
 pub(super) fn to_wire(request: raft::Request, cluster_id: &str, timeout_ms: i32) -> Request {
     let cluster_id = Some(Str::from(cluster_id));
     match request {

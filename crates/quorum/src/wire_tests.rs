@@ -143,7 +143,7 @@ fn answers() -> Vec<(ApiKey, Body)> {
     ]
 }
 
-/// The answer as the receiver decodes it, with its records in memory.
+/// Encodes `answer` and decodes it as the receiver would. The records of the result are in memory.
 fn received(answer: &Answer, api_key: ApiKey) -> Option<Answer> {
     let version = api_key.previous_stable_versions().max;
     let mut writer = Writer::new();

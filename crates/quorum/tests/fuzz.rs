@@ -1,6 +1,6 @@
-//! Opens metadata directories with damaged files: log, snapshots, quorum-state, bootstrap. The quorum refuses
-//! to open, stops with a reason, or runs; it never panics and never takes much memory. The log is our own or
-//! Apache Kafka's.
+//! Fuzz test that opens metadata directories with a corrupted log, snapshot, quorum-state file or bootstrap file. The
+//! quorum may fail to open, stop with an error, or run normally, but it must never panic or use excessive memory. Logs
+//! written by both Barnabas and Apache Kafka are tested.
 
 #[path = "../../../fuzz/fuzzing.rs"]
 mod fuzzing;
@@ -28,7 +28,7 @@ const FIRST_SEGMENT: &str = "/data/__cluster_metadata-0/00000000000000000000.log
 const CLUSTER: &str = "AAAAAAAAAAAAAAAAAAAAAw";
 const KAFKAS: &[u8] = include_bytes!("../../metadata/testdata/kafka-metadata.log");
 
-/// Enough for the read buffers of the log (8 MiB) and their decoded content.
+/// The limit on peak memory usage: enough for the log's read buffers (8 MiB) and their decoded content.
 const MEMORY_MAX: usize = 64 << 20;
 
 fn directory_id() -> Uuid {
@@ -96,7 +96,7 @@ fn options(files: &MemoryFileSystem, seed: u64) -> QuorumOptions {
     }
 }
 
-/// Opens the quorum and runs it for some seconds. An error is the reason why it stopped.
+/// Opens the quorum and runs it for a few seconds. If it fails, returns the reason.
 fn run(files: &MemoryFileSystem, seed: u64) -> Result<(), String> {
     let mut now = Time { monotonic_us: 0, wall_ms: 1_700_000_000_000 };
     let mut effects = Vec::new();
@@ -143,7 +143,7 @@ fn files_in(system: &MemoryFileSystem, directory: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// Changes one of the batches and gives it a valid checksum.
+/// Mutates one random batch in `bytes` and recomputes its checksum.
 fn sealed(bytes: &[u8], random: &mut Random) -> Vec<u8> {
     let batches: Vec<Batch<'_>> = Batches::new(bytes).flatten().collect();
     let mut out = Vec::new();
@@ -184,7 +184,7 @@ fn damage(system: &MemoryFileSystem, random: &mut Random) {
             1 => bytes[..random.below(bytes.len() as u64 + 1) as usize].to_vec(),
             2 => [bytes, random_bytes(200, random)].concat(),
             3 => {
-                // A snapshot with the content of the log, or of another file.
+                // Create a snapshot file whose content is really that of the log or of another file.
                 let end = random.below(40);
                 let snapshot = format!("{LOG_DIRECTORY}/{end:020}-{:010}.checkpoint", random.below(3));
                 let other = system.read(pick::<PathBuf>(&files, random)).unwrap();
@@ -216,7 +216,7 @@ fn damaged_metadata_directories_never_cause_a_panic() {
         let (outcome, peak) = peak_of(|| run(&files, seed));
         assert!(peak <= MEMORY_MAX, "{peak} bytes");
         ran += u64::from(outcome.is_ok());
-        // The quorum must open again, or refuse with an error, without a panic.
+        // Reopening the quorum may succeed or return an error, but must not panic.
         let _ = run(&files, seed + 1);
     });
     assert!(ran > 0, "some damage is harmless");

@@ -1,7 +1,7 @@
 //! A token bucket. Its balance grows at the rate of the quota, and shrinks by what the client uses. A negative balance
 //! is a debt, and the client waits until the debt is paid.
 
-/// The values of `quota.window.num` and `quota.window.size.seconds`, or of the same settings of the controller.
+/// The values of `quota.window.num` and `quota.window.size.seconds`, or of the controller's equivalent settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Windows {
     pub count: i32,
@@ -15,12 +15,13 @@ impl Default for Windows {
 }
 
 impl Windows {
-    /// The seconds of one window.
+    /// The length of one quota window, in seconds.
     pub fn window_seconds(self) -> f64 {
         f64::from(self.size_seconds.max(1))
     }
 
-    /// The seconds of all windows together. A client can save the quota of this time.
+    /// The total length of all quota windows, in seconds. A client can accumulate at most this many seconds' worth of
+    /// unused quota.
     pub fn total_seconds(self) -> f64 {
         self.window_seconds() * f64::from(self.count.max(1))
     }
@@ -29,25 +30,25 @@ impl Windows {
 #[derive(Clone, Copy, Debug)]
 pub struct Bucket {
     pub balance: f64,
-    /// The growth of the balance in each second.
+    /// The refill rate, in tokens per second.
     pub rate: f64,
     refilled_us: u64,
 }
 
 impl Bucket {
-    /// A bucket that starts with the quota of `seconds`.
+    /// Creates a bucket that initially holds `seconds` seconds' worth of tokens.
     pub fn new(now_us: u64, rate: f64, seconds: f64) -> Bucket {
         Bucket { balance: rate * seconds, rate, refilled_us: now_us }
     }
 
-    /// Adds the quota of the time since the last refill.
+    /// Adds the tokens earned since the last refill, up to the bucket's capacity.
     pub fn refill(&mut self, now_us: u64, windows: Windows) {
         let seconds = now_us.saturating_sub(self.refilled_us) as f64 / 1e6;
         self.balance = (self.balance + seconds * self.rate).min(self.rate * windows.total_seconds());
         self.refilled_us = self.refilled_us.max(now_us);
     }
 
-    /// The time until the debt is paid, or 0 without a debt.
+    /// The seconds until a negative balance is back at zero, or 0 if the balance is not negative.
     pub fn debt_seconds(&self) -> f64 {
         (-self.balance / self.rate).max(0.0)
     }

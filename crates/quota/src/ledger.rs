@@ -1,16 +1,16 @@
-//! The buckets of all accounts that one actor knows. Its memory is bounded, because with a default quota every new
-//! client id opens an account.
+//! One actor's token buckets, one per account (the clients that share a quota). Memory use is capped, because under a
+//! default quota every new client id creates an account.
 
 use std::collections::BTreeMap;
 
 use crate::usage::History;
 use crate::{Account, Bucket, Kind, Limit, Table, Usage, Windows};
 
-/// The memory for accounts. It is enough for about 30,000 accounts with names of a usual length.
+/// The memory limit for all quota accounts together. It allows about 30,000 accounts with names of typical length.
 const BYTES_MAX: usize = 8 << 20;
-/// The memory of an account without its names.
+/// The memory used by one account, excluding its user name and client id.
 const ACCOUNT_BYTES: usize = 256;
-/// An account without a debt is dropped after it was not used for this long.
+/// An account that has been idle for this long is dropped, unless its balance is negative.
 const IDLE_US: u64 = 3_600_000_000;
 /// A producer waits at most this long for earlier requests of its account. The first request of a connection is never
 /// held back, so short-lived producers could otherwise leave a debt of hours to the others.
@@ -43,22 +43,25 @@ impl Ledger {
         self.entry(now_us, limit).bucket
     }
 
-    /// Charges an amount that a client of this actor has used. Returns the milliseconds that the client must wait.
+    /// Charges `amount` to the quota of one of this actor's clients. Returns the throttle time in milliseconds.
     pub fn charge(&mut self, now_us: u64, limit: &Limit, amount: f64) -> i32 {
         let windows = self.windows;
         let entry = self.withdraw(now_us, limit, amount);
         let seconds = match limit.account.kind {
-            // As in Kafka, one slow request must not keep a client from its heartbeats for long.
+            // Cap the throttle time at one window, as Kafka does, so that one slow request cannot block a client's
+            // heartbeats for long.
             Kind::Request => entry.bucket.debt_seconds().min(windows.window_seconds()),
             _ => entry.bucket.debt_seconds(),
         };
-        // A fraction of a millisecond stays in the bucket as a debt, so rounding does not change the rate.
+        // Round down to whole milliseconds. The remainder stays in the bucket as debt, so rounding does not change the
+        // client's rate.
         let throttle_ms = (seconds * 1000.0) as i32;
         entry.history.record(now_us, windows, amount, throttle_ms.unsigned_abs());
         throttle_ms
     }
 
-    /// Charges an amount that another shard has reported. The metrics of that shard count it.
+    /// Charges usage that another shard has reported. It is left out of this shard's metrics, because the reporting
+    /// shard already counts it.
     pub fn charge_reported(&mut self, now_us: u64, limit: &Limit, amount: f64) {
         self.withdraw(now_us, limit, amount);
     }
@@ -84,7 +87,8 @@ impl Ledger {
         let entry = self.entry(now_us, limit);
         let balance = entry.bucket.balance;
         entry.bucket.balance = match limit.account.kind {
-            // The waits for this quota are limited, so its debt could otherwise grow without end.
+            // Cap the debt of the request quota. Its throttle times are capped, so the debt could otherwise grow
+            // without bound.
             Kind::Request => (balance - amount).max(-limit.rate * total_seconds),
             Kind::Produce => balance.max(-limit.rate * OLD_DEBT_SECONDS_MAX) - amount,
             Kind::Fetch | Kind::Mutation => balance - amount,
@@ -96,8 +100,8 @@ impl Ledger {
         let account = self.account_with_room(now_us, limit);
         let entry = self.entries.entry(account).or_insert_with_key(|account| {
             self.bytes += bytes_of(account);
-            // Topics are often created in one burst, so that bucket starts full (KIP-599). The others start with one
-            // window, so that a new client has its rate from the start.
+            // A mutation bucket starts full, because topics are often created in a burst (KIP-599). Other buckets start
+            // with one window's worth of tokens, so that a new client runs at its quota rate from the start.
             let seconds = if account.kind == Kind::Mutation {
                 self.windows.total_seconds()
             } else {

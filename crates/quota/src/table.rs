@@ -9,11 +9,11 @@ pub const USER: &str = "user";
 pub const CLIENT_ID: &str = "client-id";
 pub const IP: &str = "ip";
 
-/// Higher rates are lowered to this one, so that no calculation meets infinity.
+/// Quota rates are capped at this value, so that no calculation overflows to infinity.
 const RATE_MAX: f64 = 1e18;
 
-/// The quotas as the metadata image stores them. An entity is a list of types and names, sorted by type. The name
-/// `None` stands for the default of the type.
+/// The quotas by entity, as the metadata image stores them. An entity is a list of (entity type, name) pairs, sorted by
+/// type. A name of `None` means the default for that type.
 pub type StoredQuotas = BTreeMap<Vec<(Str, Option<Str>)>, BTreeMap<Str, f64>>;
 
 /// The values of `connection_creation_rate` by host. The host `None` stands for the default.
@@ -45,7 +45,8 @@ impl Kind {
     }
 }
 
-/// The clients that share one quota. An empty name means that clients of any name share it.
+/// The clients that share one quota. An empty `user` or `client_id` means that the quota is shared across all users or
+/// all client ids, respectively.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Account {
     pub kind: Kind,
@@ -53,7 +54,7 @@ pub struct Account {
     pub client_id: Arc<str>,
 }
 
-/// An account, and the amount that its clients may use in each second.
+/// A quota account and its allowed usage per second.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Limit {
     pub account: Account,
@@ -62,7 +63,7 @@ pub struct Limit {
     pub is_default: bool,
 }
 
-/// How an entity refers to the user or to the client id.
+/// How a quota entity specifies the user or the client id: by name, as the default, or not at all.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Part {
     Named,
@@ -70,7 +71,8 @@ enum Part {
     Absent,
 }
 
-/// Pairs of the user and the client id. The first entity that has a quota of the wanted kind applies.
+/// The (user, client id) forms of quota entities, in order of precedence. The first entity that has a quota of the
+/// requested kind applies.
 const PRECEDENCE: [(Part, Part); 8] = [
     (Part::Named, Part::Named),
     (Part::Named, Part::Default),
@@ -92,7 +94,7 @@ impl Table<'_> {
         self.find(kind, user, client_id.unwrap_or_default())
     }
 
-    /// The current rate of an account. Returns `None` if its quota was removed.
+    /// The rate limit currently configured for an account, or `None` if its quota has been removed.
     pub(crate) fn rate(self, account: &Account) -> Option<f64> {
         let limit = self.find(account.kind, &account.user, &account.client_id)?;
         (limit.account == *account).then_some(limit.rate)
@@ -107,7 +109,7 @@ impl Table<'_> {
             for (entity_type, part, name) in [(CLIENT_ID, client_part, client_id), (USER, user_part, user)] {
                 match part {
                     Part::Absent => {}
-                    // As in Kafka, an empty name does not even match the default.
+                    // As in Kafka, an empty user name or client id matches neither a named entity nor the default one.
                     _ if name.is_empty() => return None,
                     Part::Default => entity.push((Str::from_static(entity_type), None)),
                     Part::Named => entity.push((Str::from_static(entity_type), Some(Str::from(name)))),

@@ -1,17 +1,17 @@
-//! The recent usage of an account, for metrics. No decision depends on it.
+//! Tracks the recent usage of a quota account for metrics. Throttling does not depend on it.
 
 use crate::Windows;
 
 /// The recent usage of an account in one actor, or the sum of several actors.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Usage {
-    /// The amount in each second.
+    /// The average usage per second.
     pub rate: f64,
-    /// How often a client had to wait.
+    /// The number of times that a client was throttled.
     pub throttles: u64,
-    /// The sum of those waits.
+    /// The total throttle time, in milliseconds.
     pub throttle_ms: u64,
-    /// The balance of the bucket. Each shard has a copy of the bucket, so balances are not added up.
+    /// The token bucket's balance. It is not summed across shards, because each shard has a copy of the same bucket.
     pub balance: f64,
 }
 
@@ -31,7 +31,7 @@ struct Sums {
     throttle_ms: u64,
 }
 
-/// The sums of the current period and of the one before it. A period is half as long as all windows together.
+/// Usage totals for the current period and the previous one. A period is half the total length of the quota windows.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct History {
     period: u64,
@@ -57,7 +57,8 @@ impl History {
         }
     }
 
-    /// Drops the sums of older periods. Returns the seconds that the remaining sums cover.
+    /// Advances to the period that contains `now_us`, dropping totals older than the previous period. Returns how many
+    /// seconds the remaining totals cover.
     fn advance(&mut self, now_us: u64, windows: Windows) -> f64 {
         let period_us = (windows.total_seconds() * 1e6) as u64 / 2;
         let period = now_us / period_us;

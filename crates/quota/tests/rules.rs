@@ -1,4 +1,4 @@
-//! The precedence of quotas, and the rate that clients get under random loads.
+//! Tests quota precedence, and the rate that clients achieve under random loads.
 
 #[path = "../../../fuzz/fuzzing.rs"]
 mod fuzzing;
@@ -9,7 +9,7 @@ use quota::{Account, CLIENT_ID, Kind, Ledger, Limit, StoredQuotas, Table, USER, 
 
 const SECOND: u64 = 1_000_000;
 
-/// Sets a quota. The name `*` stands for the default, and an empty name leaves the type out.
+/// Sets a quota. For `user` and `client_id`, `*` means the default entity, and an empty string omits that entity type.
 fn set(quotas: &mut StoredQuotas, (user, client_id): (&str, &str), kind: Kind, rate: f64) {
     let parts = [(CLIENT_ID, client_id), (USER, user)].into_iter().filter(|(_, name)| !name.is_empty());
     let entity = parts.map(|(part, name)| (Str::from(part), (name != "*").then(|| Str::from(name))));

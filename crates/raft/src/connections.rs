@@ -53,8 +53,8 @@ impl Connections {
         correlation
     }
 
-    /// The receiver and the kind of the request with this correlation id. None if the request has timed out, or if a
-    /// change of role has removed it.
+    /// The destination node and kind of the in-flight request with this correlation id. `None` if the request has timed
+    /// out or was discarded when this node changed its role.
     pub fn in_flight(&self, correlation: u64) -> Option<(NodeId, RequestKind)> {
         self.by_node.iter().find_map(|(id, connection)| match connection {
             ConnectionState::InFlight { correlation: c, kind, .. } if *c == correlation => Some((*id, *kind)),

@@ -1,5 +1,6 @@
-//! Elections: requests for votes and pre-votes (KIP-996), their answers, and the result. A node does not check whether
-//! its voter set contains the candidate before it grants a vote: the set may be old, and the candidate a new voter.
+//! Elections: sending and answering vote and pre-vote requests (KIP-996), and counting the results. A node grants its
+//! vote even if the candidate is not in its voter set, because that set may be out of date and the candidate may be a
+//! newly added voter.
 
 use platform::{Planted, is_planted};
 use types::{LeaderEpoch, NodeId};
@@ -18,8 +19,8 @@ impl Raft {
     }
 
     fn vote_refusal(&mut self, request: &VoteRequest, turn: &mut RaftTurn<'_>) -> RaftErrorCode {
-        // A candidate asks for votes in a new epoch, in which its log has no records yet. Pre-votes are for the current
-        // epoch, which the log may already have.
+        // For a real vote, the candidate has just started a new epoch, so its log must end in an earlier epoch. A
+        // pre-vote uses the current epoch, so the log may already contain records from that epoch.
         let last_epoch_max =
             if request.pre_vote { request.epoch.0 } else { request.epoch.0.saturating_sub(1) };
         if request.last_offset.0 < 0 || request.last_epoch.0 < 0 || request.last_epoch.0 > last_epoch_max {
@@ -181,7 +182,8 @@ impl Raft {
         )))
     }
 
-    /// Moves to the next epoch, because the epoch in which this node has resigned can have no other leader.
+    /// Advances to the next epoch after this node has resigned, because no other node can become the leader of the
+    /// epoch that it led.
     pub(crate) fn leave_resigned_epoch(&mut self, turn: &mut RaftTurn<'_>) {
         debug_assert_eq!(self.role.name(), RoleName::Resigned);
         let next = LeaderEpoch(self.epoch.0.saturating_add(1));

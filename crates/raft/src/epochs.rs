@@ -8,7 +8,7 @@ use crate::machine::{Fatal, Output, Raft, RaftTurn, Requester};
 use crate::message::{BeginQuorumEpochRequest, Body, Destination, EndQuorumEpochRequest, Request};
 use crate::role::{Role, RoleName};
 
-/// How long a node that shuts down waits until another node leads.
+/// During shutdown, the maximum time to wait for another node to become the leader.
 const SHUTDOWN_MS: u64 = 5000;
 
 impl Raft {
@@ -25,8 +25,8 @@ impl Raft {
             code = RaftErrorCode::INVALID_REQUEST;
         } else {
             self.update_leader_and_epoch(Some(request.leader), request.endpoints, request.epoch, turn)?;
-            // The request may be meant for another voter, but its leader and epoch are true, so they were taken over
-            // above.
+            // Reject a request that is addressed to a different voter. Its leader and epoch are still correct, which is
+            // why they were applied above.
             if request.voter.is_some_and(|voter| !voter.covers(self.settings.key)) {
                 code = RaftErrorCode::INVALID_VOTER_KEY;
             }
@@ -64,8 +64,8 @@ impl Raft {
         Ok(())
     }
 
-    /// How long this node waits before it starts an election, after the leader has resigned. The first successor in the
-    /// request starts at once and the others later, so that they do not split the vote.
+    /// How long this node waits before starting an election after the leader has resigned. The first preferred
+    /// successor listed in the request starts immediately and the others start later, to avoid a split vote.
     fn successor_back_off(&self, request: &EndQuorumEpochRequest) -> u64 {
         let max = self.settings.election_backoff_ms_max;
         let candidates = &request.candidates;
@@ -83,7 +83,7 @@ impl Raft {
         }
     }
 
-    /// Tells each voter that has not fetched lately that this node is the leader.
+    /// Sends BeginQuorumEpoch to each voter that has not fetched recently, to announce that this node is the leader.
     pub(crate) fn send_begin_quorum_epoch(&mut self, turn: &mut RaftTurn<'_>) {
         let period = self.settings.fetch_timeout_ms / 2;
         let Role::Leader(leader) = &mut self.role else { return };
@@ -151,8 +151,9 @@ impl Raft {
         }
     }
 
-    /// Completes a shutdown once another node leads, all other voters know that this leader has resigned, or
-    /// `shutdown_deadline` has passed. An observer or the only voter need not wait.
+    /// Completes a shutdown as soon as one of three things happens: another node becomes the leader, all other voters
+    /// know that this leader has resigned, or `shutdown_deadline` passes. An observer or a sole voter does not have to
+    /// wait.
     pub(crate) fn poll_shutdown(&mut self, turn: &mut RaftTurn<'_>) {
         let Some(deadline) = self.shutdown_deadline else { return };
         let need_not_wait = deadline <= turn.now

@@ -1,5 +1,5 @@
-//! The follower: fetches from the leader, or from a bootstrap server if the leader is not known or not reachable;
-//! appends and truncates; and downloads snapshots.
+//! The follower role. A follower fetches from the leader, appends to and truncates its log, and downloads snapshots. If
+//! the leader is unknown or unreachable, it fetches from a bootstrap server instead.
 
 use platform::{Planted, is_planted};
 use types::{LeaderEpoch, NodeId, Offset};
@@ -14,11 +14,11 @@ use crate::role::{Follower, Role};
 /// How long the leader may hold back its answer to a fetch if it has no new records. `fetch_wait_ms` shortens this time
 /// if the fetch timeout is short.
 const FETCH_WAIT_MS_MAX: u64 = 500;
-/// How long a voter that cannot reach the leader waits before it starts an election. The other voters need this time to
-/// notice that the leader is gone, and grant no pre-vote before.
+/// How long a voter waits before starting an election after it finds the leader unreachable. This gives the other
+/// voters time to notice the failure too, because they reject pre-votes until they have.
 const UNREACHABLE_GRACE_MS: u64 = 10;
-/// The delay between the elections of two voters that lose the leader at the same moment. It is longer than a round of
-/// votes.
+/// The amount by which voters stagger their elections when they all lose the leader at the same time. It is longer than
+/// one round of voting.
 const ELECTION_STAGGER_MS: u64 = 50;
 
 impl Raft {
@@ -46,15 +46,16 @@ impl Raft {
         Ok(())
     }
 
-    /// Whether this node may fetch. A controller must flush its records first, because the offset in its fetch tells
-    /// the leader that it has all earlier records on disk.
+    /// Whether this node may send a fetch. A controller must flush its log first, because the leader takes the fetch
+    /// offset as confirmation that all earlier records are on disk.
     fn may_fetch(&self, turn: &RaftTurn<'_>) -> bool {
         !self.settings.is_controller || self.flushed >= turn.log.end_offset()
     }
 
     pub(crate) fn follower_deadline(&self, role: &Follower) -> Option<u64> {
         let may_stand = self.is_voter() && self.shutdown_deadline.is_none();
-        // A request about the membership must wait while the connections are busy. Their deadlines apply then.
+        // A membership request cannot be sent while the connections are busy, so ignore its deadline until they are
+        // free. The connections' own deadlines wake the node in the meantime.
         let is_free = !self.connections.any_in_flight() && self.connections.is_ready(role.leader);
         let has_update = is_free && self.membership_is_due(role);
         [may_stand.then_some(role.fetch_deadline), has_update.then_some(role.update_deadline)]
@@ -137,8 +138,8 @@ impl Raft {
         Ok(true)
     }
 
-    /// Restarts the fetch timeout after an answer of the leader. The timeout differs between the voters, so that they
-    /// do not all start an election at the same moment if the leader hangs.
+    /// Restarts the fetch timeout after a response from the leader. Each voter uses a different timeout, so that they
+    /// do not all start an election at once if the leader hangs.
     pub(crate) fn restart_fetch_timeout(&mut self, turn: &RaftTurn<'_>) {
         let fetch_timeout = self.settings.fetch_timeout_ms;
         let Role::Follower(Follower { leader, .. }) = &self.role else { return };
@@ -149,8 +150,8 @@ impl Raft {
         }
     }
 
-    /// How much later than the first voter this one starts an election, if all voters lose the leader at the same
-    /// moment.
+    /// This voter's election delay relative to the first voter, for the case where all voters lose the leader at the
+    /// same time.
     fn election_stagger_ms(&self, leader: NodeId) -> u64 {
         let own = self.settings.key.id;
         ELECTION_STAGGER_MS * self.voters().ids().filter(|id| *id != leader && *id < own).count() as u64
@@ -182,9 +183,9 @@ impl Raft {
         self.update_follower_high_watermark(fetched.high_watermark, turn)
     }
 
-    /// Truncates the log, because it differs from the leader's. `leader_end` is the leader's last epoch that is not
-    /// higher than the last epoch of this log, and the end of that epoch. The next fetch shows whether the rest of the
-    /// log still differs.
+    /// Truncates a log that has diverged from the leader's log. `leader_end` holds the leader's highest epoch that does
+    /// not exceed this log's last epoch, and the end offset of that epoch. The next fetch reveals whether more needs to
+    /// be truncated.
     fn truncate_to_common(&mut self, leader_end: EpochEnd, turn: &mut RaftTurn<'_>) -> Result<(), Fatal> {
         let known = self.high_watermark.unwrap_or(Offset::ZERO);
         if leader_end.end_offset < known {

@@ -1,6 +1,6 @@
-//! The high watermark: the offset below which a majority of the voters has the records on disk. The leader counts its
-//! own records once they are flushed, and only while it is a voter. Another voter has all records below the offset of
-//! its last fetch, because it flushes them before it fetches.
+//! Computes the high watermark, which is the offset below which a majority of voters have the records on disk. The
+//! leader counts itself up to its flushed offset, and only if it is a voter. It counts every other voter up to that
+//! voter's last fetch offset, because voters flush before they fetch.
 
 use platform::{Planted, is_planted};
 use types::Offset;
@@ -36,8 +36,8 @@ impl Raft {
         }
     }
 
-    /// Advances the leader's high watermark. It never goes back. A new leader has none until a majority of the voters
-    /// has the first record of its epoch.
+    /// Advances the leader's high watermark, which never decreases. A new leader has no high watermark until a majority
+    /// of voters have replicated the first record of its epoch.
     pub(crate) fn update_leader_high_watermark(&mut self, turn: &mut RaftTurn<'_>) -> Result<(), Fatal> {
         let Role::Leader(leader) = &self.role else { return Ok(()) };
         let Some(end) = self.majority_end_offset() else { return Ok(()) };

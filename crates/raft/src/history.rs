@@ -1,6 +1,6 @@
-//! The voter set and kraft.version at each offset of the log. A record applies as soon as it is appended, even before
-//! it is committed, until a truncation removes it. The records of a snapshot apply from the offset before the
-//! snapshot's end, which is -1 for the checkpoint 0-0.
+//! Tracks the voter set and `kraft.version` at each log offset. A control record takes effect as soon as it is
+//! appended, even before it is committed, and is undone if it is truncated. Records from a snapshot take effect at the
+//! snapshot's end offset minus one, which is -1 for the initial snapshot (checkpoint 0-0).
 
 use types::Offset;
 
@@ -8,14 +8,15 @@ use crate::control::ControlRecord;
 use crate::log::SnapshotId;
 use crate::voters::VoterSet;
 
-/// The values of one setting, each with the offset of the record that set it, oldest first.
+/// The successive values of the voter set or of `kraft.version`, oldest first, each with the offset of the record that
+/// set it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct History<T>(Vec<(Offset, T)>);
 
 impl<T> History<T> {
     fn add(&mut self, offset: Offset, value: T) {
-        // After a snapshot was added, the log may still have older records. The snapshot already contains their effect,
-        // so they are ignored.
+        // Ignore records that are not newer than the last entry. The log may still contain records from before a
+        // snapshot, and the snapshot already reflects them.
         if self.0.last().is_none_or(|(last, _)| *last < offset) {
             self.0.push((offset, value));
         }
@@ -48,12 +49,13 @@ pub struct Quorum {
 }
 
 impl Quorum {
-    /// `configured` are the static voters; a dynamic quorum has none.
+    /// `configured` holds the static voters from `controller.quorum.voters`. It is empty for a dynamic quorum.
     pub fn new(configured: VoterSet) -> Quorum {
         Quorum { configured, voters: History(Vec::new()), kraft_version: History(Vec::new()) }
     }
 
-    /// Applies a control record that was read from the log or just appended. Records of other kinds change nothing.
+    /// Applies a control record that was read from the log or just appended. Only `Voters` and `KraftVersion` records
+    /// have an effect.
     pub fn add(&mut self, offset: Offset, record: &ControlRecord) {
         match record {
             ControlRecord::Voters(voters) => self.voters.add(offset, voters.clone()),
@@ -69,7 +71,8 @@ impl Quorum {
         }
     }
 
-    /// Forgets all earlier values and applies the records of a snapshot that has replaced the log.
+    /// Discards the history of voter sets and `kraft.version` levels, and applies the control records of a snapshot
+    /// that has replaced the log.
     pub fn reset_to_snapshot(&mut self, id: SnapshotId, records: &[ControlRecord]) {
         *self = Quorum::new(std::mem::take(&mut self.configured));
         self.add_snapshot(id, records);
@@ -83,7 +86,7 @@ impl Quorum {
         self.voters.at(offset).unwrap_or(&self.configured)
     }
 
-    /// The offset of the newest voters record. None if the voters are the configured ones.
+    /// The offset of the latest `Voters` record, or `None` if the voters come from the static configuration.
     pub fn voters_offset(&self) -> Option<Offset> {
         self.voters.last().map(|(offset, _)| *offset)
     }
@@ -101,7 +104,7 @@ impl Quorum {
         self.kraft_version.truncate_to(end);
     }
 
-    /// Drops the values that apply only to offsets below `start`.
+    /// Drops the voter sets and `kraft.version` levels that apply only to offsets below `start`.
     pub fn forget_before(&mut self, start: Offset) {
         self.voters.forget_before(start);
         self.kraft_version.forget_before(start);

@@ -17,7 +17,7 @@ const OBSERVER_SESSION_MS: u64 = 300_000;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Leader {
-    /// The log end offset at the election, which is the offset of the LeaderChange record.
+    /// The log end offset when this leader was elected, which is the offset of its LeaderChange record.
     pub epoch_start: Offset,
     /// The progress of the other voters in the newest voter set.
     pub voters: BTreeMap<ReplicaKey, ReplicaProgress>,
@@ -28,8 +28,8 @@ pub struct Leader {
     pub check_quorum_deadline: u64,
     pub begin_epoch_deadline: u64,
     pub(crate) voter_change: Option<VoterChange>,
-    /// Under kraft.version 0, the keys, endpoints and versions that voters sent in UpdateVoter requests. The upgrade to
-    /// version 1 writes them to the log.
+    /// The keys, endpoints and supported versions that voters have reported in UpdateVoter requests while
+    /// `kraft.version` is 0. They are written to the log during the upgrade to version 1.
     pub updated_voters: VoterSet,
 }
 
@@ -105,8 +105,9 @@ impl Raft {
         self.append_control(&records, turn)
     }
 
-    /// The first records of an epoch. The first leader of the cluster copies the voters of the checkpoint 0-0 into the
-    /// log. A leader whose endpoints or supported versions have changed writes a voter set with its new entry.
+    /// Returns the control records that begin a new epoch. The cluster's first leader also copies the voter set from
+    /// the initial snapshot (checkpoint 0-0) into the log. If a leader's own endpoints or supported versions have
+    /// changed, it also writes a voter set with its updated entry.
     fn epoch_records(&self, granting: Vec<NodeId>) -> Result<Vec<ControlRecord>, Fatal> {
         let leader = self.settings.key.id;
         let voters = self.quorum.voters();
@@ -136,7 +137,7 @@ impl Raft {
         }
     }
 
-    /// Appends control records as one batch. They apply at once, before they are committed.
+    /// Appends control records as one batch. They take effect immediately, before they are committed.
     pub(crate) fn append_control(
         &mut self,
         records: &[ControlRecord],
@@ -254,8 +255,8 @@ impl Raft {
         self.become_resigned(voters.into_iter().map(|(_, key)| key).collect(), turn);
     }
 
-    /// Moves the waiting requests to `abandoned_requests`. They are answered once the next role is known, so that
-    /// the answer can name the new leader.
+    /// Called when this node stops being the leader. Moves the waiting requests to `abandoned_requests`. They are
+    /// answered once the node's next role is known, so that the responses can name the new leader.
     pub(crate) fn leave_leadership(&mut self, turn: &mut RaftTurn<'_>) {
         let Role::Leader(leader) = &mut self.role else { return };
         let fetches = std::mem::take(&mut leader.waiting_fetches);

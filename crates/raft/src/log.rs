@@ -1,5 +1,6 @@
-//! The metadata log as the state machine uses it. The crate `quorum` implements it over `storage::Log` and snapshot
-//! files, and tests implement it in memory. Calls take effect in the page cache; `Output::Flush` asks for durability.
+//! The raft state machine's interface to the metadata log. The `quorum` crate implements it with `storage::Log` and
+//! snapshot files, and tests implement it in memory. Writes reach only the page cache; raft emits `Output::Flush` to
+//! make them durable.
 
 use std::io;
 
@@ -16,7 +17,8 @@ pub struct SnapshotId {
 }
 
 impl SnapshotId {
-    /// The checkpoint 0-0 that `format` writes, with the first voters. It is never sent to other nodes.
+    /// The id of "checkpoint 0-0", the initial snapshot with offset 0 and epoch 0. It is written by `format`, contains
+    /// the initial voters, and is never sent to other nodes.
     pub const BOOTSTRAP: SnapshotId = SnapshotId { end_offset: Offset(0), epoch: LeaderEpoch(0) };
 }
 
@@ -27,16 +29,17 @@ pub struct EpochEnd {
     pub end_offset: Offset,
 }
 
-/// The metadata log and its snapshots. They share one trait, because one step may use both. Every error ends the
-/// process.
+/// The metadata log and its snapshots. They share one trait, because a single `Raft::step` may use both. Every error is
+/// fatal to the process.
 pub trait RaftLog {
     fn start_offset(&self) -> Offset;
     fn end_offset(&self) -> Offset;
-    /// The epoch of the last batch, or the epoch that `assign_epoch_start` was given after that batch. For an empty
-    /// log, it is the epoch of the snapshot, or 0 without a snapshot.
+    /// The epoch of the last batch, unless `assign_epoch_start` has started a new epoch since. For an empty log,
+    /// returns the epoch of the snapshot, or 0 if there is no snapshot.
     fn last_epoch(&self) -> LeaderEpoch;
-    /// The end of an epoch. If the log does not have the epoch, the result is the next lower epoch and its end. If the
-    /// log has only higher epochs, the result is `epoch` and the start of the first of them.
+    /// Returns the end offset of `epoch`. If the log does not contain that epoch, returns the closest lower epoch and
+    /// its end offset. If the log only contains higher epochs, returns `epoch` with the start offset of the log's first
+    /// epoch.
     fn end_of_epoch(&self, epoch: LeaderEpoch) -> EpochEnd;
 
     /// Notes that `epoch` starts at the end of the log. Called before the first record of the epoch is appended.
@@ -48,10 +51,10 @@ pub trait RaftLog {
         wall_ms: i64,
         records: &[ControlRecord],
     ) -> io::Result<()>;
-    /// Appends a batch of the metadata state machine and returns the offset of its last record.
+    /// Appends a batch of metadata records and returns the offset of its last record.
     fn append_data(&mut self, epoch: LeaderEpoch, wall_ms: i64, batch: &Bytes) -> io::Result<Offset>;
-    /// Appends batches that the leader sent and returns their control records. At an incomplete or corrupt batch, or
-    /// one of an epoch above `epoch`, it stops and drops the rest.
+    /// Appends batches fetched from the leader and returns their control records. Stops at the first batch that is
+    /// incomplete, corrupt or from an epoch above `epoch`, and discards everything from that batch on.
     fn append_fetched(
         &mut self,
         epoch: LeaderEpoch,
@@ -63,7 +66,7 @@ pub trait RaftLog {
     /// larger. The last one may be cut off.
     fn read(&mut self, offset: Offset, bytes_max: usize) -> io::Result<Bytes>;
 
-    /// The oldest snapshot, which may be the checkpoint 0-0.
+    /// The oldest snapshot, which may be the initial one written by formatting (checkpoint 0-0).
     fn earliest_snapshot(&self) -> Option<SnapshotId>;
     fn latest_snapshot(&self) -> Option<SnapshotId>;
     fn snapshot_size(&self, id: SnapshotId) -> Option<u64>;
@@ -72,7 +75,7 @@ pub trait RaftLog {
     fn begin_download(&mut self, id: SnapshotId) -> io::Result<()>;
     fn write_download(&mut self, position: u64, bytes: &Bytes) -> io::Result<()>;
     fn drop_download(&mut self) -> io::Result<()>;
-    /// Makes the download a snapshot, empties the log so that it starts at the snapshot's end, and removes older
-    /// snapshots. All of it is durable on return. Returns the control records of the snapshot.
+    /// Installs the downloaded snapshot, resets the log to start at the snapshot's end offset, and removes older
+    /// snapshots. All of these changes are durable when the call returns. Returns the snapshot's control records.
     fn finish_download(&mut self) -> io::Result<Vec<ControlRecord>>;
 }

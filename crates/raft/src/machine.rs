@@ -1,5 +1,6 @@
-//! The state machine: its settings, inputs and outputs, and `step`. Each role has its own file. The caller must carry
-//! out the outputs in order: it must not send a message that follows a `Persist` before the state is on disk.
+//! The raft state machine: its settings, inputs and outputs, and `step`. Each role is implemented in its own file. The
+//! caller must carry out the outputs in order. In particular, a `Persist` must be on disk before any message that
+//! follows it is sent.
 
 use std::io;
 
@@ -23,11 +24,12 @@ pub struct Settings {
     /// Whether the node is a controller. A controller may vote and must flush its records before it fetches the
     /// next ones.
     pub is_controller: bool,
-    /// The node's own controller listeners, with the addresses for other nodes.
+    /// This node's controller listeners, with the addresses that are advertised to other nodes.
     pub endpoints: Vec<Endpoint>,
     /// The first of `controller.listener.names`, which nodes use to reach each other.
     pub listener: String,
-    /// `controller.quorum.bootstrap.servers`, with the ids -2, -3 and so on, or the static voters.
+    /// The nodes to contact in order to discover the leader. These are either `controller.quorum.bootstrap.servers`,
+    /// with the placeholder ids -2, -3 and so on, or the static voters.
     pub bootstrap_servers: Vec<Destination>,
     pub auto_join: bool,
     pub election_timeout_ms: u64,
@@ -40,7 +42,7 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Kafka's defaults, for a controller that knows no other node.
+    /// Creates settings with Kafka's defaults, for a controller without bootstrap servers.
     pub fn new(key: ReplicaKey, endpoints: Vec<Endpoint>) -> Settings {
         let listener = endpoints.first().map(|endpoint| endpoint.listener.clone()).unwrap_or_default();
         Settings {
@@ -61,13 +63,13 @@ impl Settings {
     }
 }
 
-/// Identifies a request of another node until it is answered. The caller of `step` chooses it.
+/// Identifies an incoming request until it is answered. The caller of `step` chooses the value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Token(pub u64);
 
 #[derive(Clone, Debug)]
 pub enum Input {
-    /// `listener` is the name of the listener that received the request.
+    /// An incoming request. `listener` is the name of the listener that received it.
     Request {
         token: Token,
         listener: String,
@@ -77,19 +79,20 @@ pub enum Input {
         correlation: u64,
         answer: Answer,
     },
-    /// A request of this node has failed without an answer. `code` says why, for example BROKER_NOT_AVAILABLE.
+    /// A request sent by this node has failed without a response. `code` says why, for example BROKER_NOT_AVAILABLE.
     Failed {
         correlation: u64,
         code: RaftErrorCode,
     },
-    /// A flush is complete: all records below `end` are durable. `generation` is that of its `Output::Flush`.
+    /// A flush has completed, and all records below `end` are durable. `generation` is copied from the `Output::Flush`
+    /// that requested it.
     Flushed {
         generation: u64,
         end: Offset,
     },
     /// This node cannot connect to another node. If that is the leader, this node soon starts an election.
     Gone(NodeId),
-    /// The time of `Raft::deadline` has come.
+    /// The time returned by `Raft::deadline` has been reached.
     Tick,
     /// The controller cannot continue in this epoch, so this node must give up its leadership.
     Resign(LeaderEpoch),
@@ -112,13 +115,13 @@ pub enum Output {
         token: Token,
         answer: Answer,
     },
-    /// The log has grown: make it durable up to its end, then pass `Input::Flushed`. A truncation starts a new
-    /// generation, and flushes of an earlier one are ignored.
+    /// Asks the caller to flush the log up to its current end, and then to report `Input::Flushed`. Every truncation
+    /// starts a new generation, so that flushes requested before the truncation can be recognized and ignored.
     Flush {
         generation: u64,
     },
-    /// All records below this offset are committed. The offset only grows. A new leader reports one only after a record
-    /// of its own epoch is committed.
+    /// The new high watermark; all records below it are committed. It never decreases. A new leader does not report a
+    /// high watermark until a record from its own epoch has been committed.
     HighWatermark(Offset),
     LeaderChanged {
         leader: Option<NodeId>,
@@ -153,7 +156,7 @@ impl<'a> RaftTurn<'a> {
     }
 }
 
-/// The token of a request, and the listener that received it. Its answer needs both.
+/// What is needed to answer an incoming request: its token, and the listener that received it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Requester {
     pub token: Token,
@@ -173,7 +176,7 @@ pub struct Raft {
     pub(crate) flushed: Offset,
     pub(crate) log_generation: u64,
     pub(crate) connections: Connections,
-    /// Requests that waited while this node led. They are answered once the next role is known.
+    /// Requests that were still pending when this node lost leadership. They are answered once its next role is known.
     pub(crate) abandoned_requests: Vec<(Requester, Body)>,
     pub(crate) announced_leader: Option<(Option<NodeId>, LeaderEpoch)>,
     pub(crate) shutdown_deadline: Option<u64>,
@@ -189,7 +192,7 @@ impl Raft {
         out: &mut Vec<Output>,
     ) -> Result<(), Fatal> {
         let turn = &mut RaftTurn::new(now, log, out);
-        // The timers run first, so that each timeout that is over takes effect before the input.
+        // Run the timers first, so that expired timeouts take effect before the input is handled.
         self.poll(turn)?;
         match input {
             Input::Request { token, listener, request } => {
@@ -211,8 +214,8 @@ impl Raft {
         self.poll(turn)
     }
 
-    /// Appends a batch of the metadata state machine and returns the offset of its last record. Returns None if this
-    /// node does not lead `epoch` or is shutting down.
+    /// Appends a batch of metadata records and returns the offset of its last record. Returns `None` if this node is
+    /// not the leader of `epoch` or is shutting down.
     pub fn append(
         &mut self,
         now: Time,
@@ -331,7 +334,7 @@ impl Raft {
         self.connections.expire(turn.now, turn.now + self.settings.retry_backoff_ms);
         self.answer_abandoned_requests(turn);
         self.poll_shutdown(turn);
-        // One change of role may lead to another at once, so the roles are polled until the role stays the same.
+        // One role change can immediately trigger another, so keep polling until the role stops changing.
         loop {
             if self.is_stopped {
                 return Ok(());
@@ -355,7 +358,7 @@ impl Raft {
     }
 
     pub(crate) fn announce_leader(&mut self, turn: &mut RaftTurn<'_>) {
-        // No leader is announced after this node has resigned, although `self.leader()` still returns this node.
+        // After resigning, announce that there is no leader, even though `self.leader()` still returns this node.
         let leader = match self.role {
             Role::Resigned(_) => None,
             _ => self.leader(),
@@ -403,8 +406,8 @@ impl Raft {
         Ok(())
     }
 
-    /// Handles an answer: first its error, leader and epoch, which all kinds of answers have, then its body. Returns
-    /// true if the next request may be sent at once, false if the connection has to back off.
+    /// Handles a response. The fields common to all responses (error, leader and epoch) are processed first, and then
+    /// the body. Returns true if the next request may be sent immediately, or false if the connection must back off.
     fn on_quorum_answer(
         &mut self,
         from: NodeId,
@@ -415,8 +418,8 @@ impl Raft {
         if answer.top.is_error() {
             return self.on_top_error(kind, answer.top, turn);
         }
-        // If a fetch fails because of its epoch or because the leader has changed, the next one waits for a back-off.
-        // Otherwise this node would send fetches without a pause.
+        // Back off when a fetch fails because of an epoch mismatch or a leader change. Otherwise this node would retry
+        // the fetch in a tight loop.
         let may_repeat = kind != RequestKind::Fetch;
         if answer.epoch < self.epoch || answer.code == RaftErrorCode::UNKNOWN_LEADER_EPOCH {
             return Ok(may_repeat);
@@ -484,7 +487,7 @@ impl Raft {
         }
     }
 
-    /// Sends a request. The connection to the destination must be ready.
+    /// Sends a request. The connection to `to` must be ready: no request in flight, and no back-off.
     pub(crate) fn send(
         &mut self,
         to: Destination,
@@ -503,7 +506,7 @@ impl Raft {
         Some(Destination { id, host: endpoint.host.clone(), port: endpoint.port })
     }
 
-    /// Makes an answer that also names the leader and epoch that this node knows.
+    /// Builds a response that includes this node's view of the current leader and epoch.
     pub(crate) fn answer(&self, requester: &Requester, code: RaftErrorCode, body: Body) -> Answer {
         let leader = self.leader();
         let endpoints = match self.role {
@@ -526,8 +529,8 @@ impl Raft {
         turn.out.push(Output::Answer { token: requester.token, answer });
     }
 
-    /// The error for a request that only the leader serves, or None if this node can serve it. `epoch` is None for
-    /// AddVoter and RemoveVoter, which carry no epoch.
+    /// Checks whether this node can serve a leader-only request, and returns the error if it cannot. `epoch` is `None`
+    /// for AddVoter and RemoveVoter, which carry no epoch.
     pub(crate) fn leadership_error(&self, epoch: Option<LeaderEpoch>) -> Option<RaftErrorCode> {
         match epoch {
             Some(epoch) if epoch < self.epoch => return Some(RaftErrorCode::FENCED_LEADER_EPOCH),

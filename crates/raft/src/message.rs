@@ -1,5 +1,5 @@
-//! The requests and answers of quorum nodes, without the parts that are the same in all of them: the partition, the
-//! cluster id and the version. `quorum` translates them to Kafka's messages and back.
+//! The requests and responses exchanged by quorum nodes. The fields that are the same in every message (partition,
+//! cluster id and version) are left out. The `quorum` crate converts these types to and from Kafka protocol messages.
 
 use bytes::Bytes;
 use types::{LeaderEpoch, NodeId, Offset, Uuid};
@@ -50,7 +50,7 @@ pub struct EndQuorumEpochRequest {
     pub leader: NodeId,
     pub epoch: LeaderEpoch,
     pub endpoints: Vec<Endpoint>,
-    /// The voters that may lead next, the one with the longest log first.
+    /// The preferred successors, ordered so that the voter with the longest log comes first.
     pub candidates: Vec<ReplicaKey>,
 }
 
@@ -62,8 +62,9 @@ pub struct FetchRequest {
     pub last_epoch: LeaderEpoch,
     pub max_wait_ms: i32,
     pub max_bytes: i32,
-    /// The high watermark that the sender knows, or -1. If the leader's is higher, it answers at once. Versions of the
-    /// request without this field have the largest offset here, so that the leader can let them wait.
+    /// The high watermark known to the sender, or -1. If the leader's high watermark is higher, the leader responds
+    /// immediately. For request versions without this field, it is set to the maximum offset, so that it never triggers
+    /// an immediate response.
     pub high_watermark: Offset,
 }
 
@@ -96,7 +97,7 @@ pub struct UpdateVoterRequest {
     pub supported: VersionRange,
 }
 
-/// The answer to any request. `top` is the error of the whole message and `code` that of the partition.
+/// A response to any kind of request. `top` is the top-level error code, and `code` is the partition's error code.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Answer {
     pub top: RaftErrorCode,
@@ -110,7 +111,7 @@ pub struct Answer {
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Body {
-    /// The answer has only an error for the whole message.
+    /// The response has no body, only a top-level error.
     Nothing,
     Vote {
         granted: bool,
@@ -130,7 +131,7 @@ pub enum Body {
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Fetched {
-    /// -1 if it is unknown.
+    /// The leader's high watermark, or -1 if it is unknown.
     pub high_watermark: Offset,
     pub log_start_offset: Offset,
     pub diverging: Option<EpochEnd>,
@@ -179,7 +180,7 @@ pub struct Destination {
 }
 
 impl ReplicaKey {
-    /// The key of a replica whose directory is not known.
+    /// The key of a replica whose directory id is unknown.
     pub fn without_directory(id: NodeId) -> ReplicaKey {
         ReplicaKey::new(id, Uuid::ZERO)
     }

@@ -1,5 +1,5 @@
-//! A follower's requests about its own place in the voter set: a voter updates its entry, and an observer
-//! controller asks to become a voter (`controller.quorum.auto.join.enable`).
+//! Requests that a follower sends about its own membership in the voter set. A voter updates its entry, and a
+//! controller that is still an observer asks to become a voter (`controller.quorum.auto.join.enable`).
 
 use crate::code::RaftErrorCode;
 use crate::connections::RequestKind;
@@ -28,8 +28,8 @@ impl Raft {
         self.settings.auto_join && self.quorum.kraft_version() > 0
     }
 
-    /// Sends a request about this node's place in the voter set, at most one in each fetch timeout. Returns true if it
-    /// sent one: the next fetch then waits for the answer.
+    /// Sends a request to update or add this node's entry in the voter set, at most once per fetch timeout period.
+    /// Returns true if a request was sent, in which case the next fetch has to wait for its response.
     pub(crate) fn poll_membership(&mut self, turn: &mut RaftTurn<'_>) -> bool {
         let Role::Follower(role) = &self.role else { return false };
         if role.update_deadline > turn.now || self.connections.any_in_flight() {
@@ -65,8 +65,8 @@ impl Raft {
         (RequestKind::UpdateVoter, Request::UpdateVoter(request))
     }
 
-    /// The request that makes this node a voter. If the voter set has this node with another directory, the result is a
-    /// request to remove that entry, because a node id has only one vote.
+    /// Returns the next request needed to make this node a voter. If the voter set already lists this node id with a
+    /// different directory id, that entry has to be removed first, because each node id has only one vote.
     fn join_request(&self) -> (RequestKind, Request) {
         let own = self.settings.key;
         match self.quorum.voters().get(own.id) {

@@ -1,12 +1,13 @@
-//! The `quorum-state` file: epoch, leader and vote in one line of JSON. Version 0 belongs to kraft.version 0: it
-//! has the voters' ids but no directory id for the vote. Version 1 belongs to kraft.version 1.
+//! The `quorum-state` file, which stores the epoch, leader and vote as one line of JSON. The file's format version
+//! matches `kraft.version`, which is 0 or 1. Version 0 lists the voters' ids, but does not store the directory id of
+//! the candidate that was voted for.
 
 use serde_json::{Value, json};
 use types::{LeaderEpoch, NodeId, Uuid};
 
 use crate::voters::ReplicaKey;
 
-/// The state that a voter must keep over a restart. An epoch may have both a leader and a vote.
+/// The state that a voter must persist across restarts. `leader` and `vote` may both be set in the same epoch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct QuorumState {
     pub epoch: LeaderEpoch,
@@ -23,7 +24,7 @@ impl QuorumState {
         QuorumState { epoch, leader: None, vote: None }
     }
 
-    /// The content of the file. Only version 0 has the `voters`.
+    /// Encodes the quorum-state file. `voters` is written only if `kraft_version` is 0.
     pub fn encode(&self, kraft_version: i16, voters: impl Iterator<Item = NodeId>) -> Vec<u8> {
         let leader = self.leader.unwrap_or(NodeId::NONE).0;
         let voted = self.vote.map_or(NodeId::NONE, |key| key.id).0;

@@ -1,4 +1,4 @@
-//! The roles and their state. Times are milliseconds of the monotonic clock.
+//! The raft roles and the state of each. Times are in milliseconds on the monotonic clock.
 //!
 //! Unattached or Follower -> Prospective (timeout) -> Candidate (a majority grants pre-votes) -> Leader (a majority
 //! grants votes) -> Resigned (no majority fetches, or shutdown) -> Unattached (timeout).
@@ -62,12 +62,13 @@ pub struct Follower {
     pub endpoints: Vec<Endpoint>,
     pub vote: Option<ReplicaKey>,
     pub fetch_deadline: u64,
-    /// Whether a fetch has succeeded since this node follows the leader, and the leader is still reachable. Such a
-    /// follower grants no pre-vote.
+    /// True if this node has fetched successfully from its current leader and the leader is still reachable. While it
+    /// is true, the follower rejects pre-votes.
     pub has_fetched: bool,
     pub update_deadline: u64,
-    /// Whether the leader has accepted this voter's UpdateVoter request, or does not support it. Used only under
-    /// kraft.version 0. Later versions compare the voter set with this node's own entry.
+    /// True once the leader has accepted this voter's UpdateVoter request or turned out not to support it. Only used
+    /// with `kraft.version` 0. With later versions, the node instead checks whether its entry in the voter set is up to
+    /// date.
     pub is_updated: bool,
     /// The snapshot that is being downloaded, and how many bytes of it have arrived.
     pub download: Option<(SnapshotId, u64)>,
@@ -81,7 +82,7 @@ pub struct Resigned {
     pub deadline: u64,
 }
 
-/// The votes of one election, with an entry for each node that was a voter at its start.
+/// The votes in one election, with an entry for each node that was a voter when the election began.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Tally {
     votes: BTreeMap<NodeId, Option<bool>>,
@@ -92,7 +93,7 @@ impl Tally {
         Tally { votes: voters.ids().map(|id| (id, (id == own).then_some(true))).collect() }
     }
 
-    /// Records an answer. False if the node is no voter in this election.
+    /// Records whether node `id` granted its vote. Returns false if that node is not a voter in this election.
     pub fn record(&mut self, id: NodeId, granted: bool) -> bool {
         match self.votes.get_mut(&id) {
             Some(vote) => {

@@ -28,7 +28,7 @@ pub(crate) fn position(log: &dyn RaftLog, offset: Offset, last_epoch: LeaderEpoc
         && offset == Offset::ZERO
         && id != SnapshotId::BOOTSTRAP
     {
-        // A follower without records loads the snapshot, even if the log still has all records.
+        // Send a follower with an empty log to the snapshot, even if the leader's log still has all records.
         return Position::Snapshot(id);
     }
     if offset == Offset::ZERO && log.start_offset() == Offset::ZERO {
@@ -93,7 +93,8 @@ impl Raft {
         self.reply(requester, code, Body::Fetch(fetched), turn);
     }
 
-    /// Returns the answer to a fetch, and false if the fetch should wait for new records instead.
+    /// Returns the response to a fetch, and a flag that is false if the fetch should wait for new records instead of
+    /// being answered now.
     fn serve_fetch(
         &mut self,
         requester: &Requester,
@@ -129,7 +130,7 @@ impl Raft {
         Ok((self.answer(requester, RaftErrorCode::NONE, Body::Fetch(fetched)), is_due))
     }
 
-    /// Answers the waiting fetches that have new records.
+    /// Answers the waiting fetches for which new records are available.
     pub(crate) fn answer_fetches_with_new_records(&mut self, turn: &mut RaftTurn<'_>) -> Result<(), Fatal> {
         let end = turn.log.end_offset();
         self.answer_waiting_fetches(|fetch| fetch.request.offset < end, turn)

@@ -1,5 +1,5 @@
-//! The start and every change of role. A new epoch, leader or vote is persisted before any message that depends on it.
-//! A change of role clears the connections, so answers to earlier requests are ignored.
+//! Startup and all role transitions. A new epoch, leader or vote is persisted before any message that depends on it is
+//! sent. Changing roles resets the connection state, so responses to earlier requests are ignored.
 
 use platform::{Random, Time};
 use types::{LeaderEpoch, NodeId};
@@ -21,9 +21,9 @@ pub struct StartOptions {
 }
 
 impl Raft {
-    /// Starts a node in the role that its files give. `durable` is the content of the quorum-state file, if there
-    /// is one. `quorum` comes from the newest snapshot and the log after it. All records in the log count as
-    /// flushed.
+    /// Starts a node in the role implied by its persisted state. `durable` is the content of the quorum-state file, if
+    /// it exists. `quorum` is built from the newest snapshot and the log after it. All records in the log are assumed
+    /// to be flushed.
     pub fn start(
         StartOptions { settings, random, quorum, durable }: StartOptions,
         now: Time,
@@ -59,26 +59,26 @@ impl Raft {
         let own = self.settings.key;
         let log_epoch = turn.log.last_epoch();
         if durable.epoch < log_epoch {
-            // The quorum-state file is older than the log, so it does not say for whom this node has voted in the log's
-            // epoch.
+            // The epoch in the quorum-state file is behind the log's last epoch, so the file does not say how this node
+            // voted in the latter. Start unattached in the log's epoch.
             self.become_unattached(log_epoch, None, None, turn);
             return Ok(());
         }
         self.epoch = durable.epoch;
         match (durable.leader, durable.vote) {
             (Some(leader), _) if leader == own.id => {
-                // A node does not lead the same epoch again after a restart: the end of its log may be lost, and it
-                // would write other records at the same offsets.
+                // A leader must not resume the same epoch after a restart. It may have lost the tail of its log, and
+                // would then write different records at the same offsets.
                 self.become_resigned(Vec::new(), turn);
                 self.persist(turn);
             }
-            // This node was a candidate when it stopped, so it starts its election again. If the log has records of
-            // that epoch, another node has won the election, and this node does not start it again. Kafka does, and
-            // sends vote requests that are invalid.
+            // This node was a candidate when it stopped, so restart its election. Do not do so if the log already has
+            // records from that epoch, because another node has then won. Kafka restarts the election even in that
+            // case, and sends invalid vote requests.
             (None, Some(vote)) if vote.covers(own) && log_epoch < durable.epoch => {
                 if !self.is_voter() {
-                    // The record that made this node a voter was lost in the crash. The node must still not vote for
-                    // another candidate in this epoch.
+                    // A crash lost the record that made this node a voter. Keep its vote anyway, because it must not
+                    // vote for another candidate in this epoch.
                     self.become_unattached(durable.epoch, None, Some(vote), turn);
                     return Ok(());
                 }
@@ -111,15 +111,15 @@ impl Raft {
         turn.out.push(Output::Persist { state, file });
     }
 
-    /// The end of an election timeout that starts now. Its length is random, so that nodes do not start elections
-    /// together.
+    /// Returns the deadline of an election timeout that starts now. The timeout is randomized, so that nodes do not
+    /// start elections simultaneously.
     pub(crate) fn election_deadline(&mut self, turn: &RaftTurn<'_>) -> u64 {
         let timeout = self.settings.election_timeout_ms;
         turn.now + timeout + self.random.below(timeout)
     }
 
-    /// The election deadline in a new epoch. A deadline that is already running stays: otherwise a node that keeps
-    /// increasing the epoch could keep all others from starting an election.
+    /// Returns the election deadline to use in a new epoch. A timer that is already running is not reset, because a
+    /// node that keeps bumping the epoch could otherwise prevent all other nodes from ever starting an election.
     fn carried_deadline(&mut self, turn: &RaftTurn<'_>) -> u64 {
         match &self.role {
             Role::Unattached(Unattached { deadline: Some(deadline), .. }) => *deadline,
@@ -167,7 +167,7 @@ impl Raft {
         self.persist(turn);
     }
 
-    /// Asks for pre-votes in the same epoch. Nothing is persisted.
+    /// Enters the Prospective role to request pre-votes. The epoch does not change, and nothing is persisted.
     pub(crate) fn become_prospective(&mut self, turn: &mut RaftTurn<'_>) {
         let leader = self.role.remote_leader().map(|id| (id, self.role.leader_endpoints().to_vec()));
         let vote = self.persisted().vote;
@@ -176,7 +176,7 @@ impl Raft {
         self.set_role(Role::Prospective(Prospective { leader, vote, tally, deadline }));
     }
 
-    /// Asks for votes in the next epoch.
+    /// Increments the epoch and enters the Candidate role to request votes.
     pub(crate) fn become_candidate(&mut self, turn: &mut RaftTurn<'_>) {
         self.epoch = LeaderEpoch(self.epoch.0.saturating_add(1));
         let tally = Tally::new(self.quorum.voters(), self.settings.key.id);
@@ -222,8 +222,7 @@ impl Raft {
                     );
                     return Err(Fatal::Protocol(text));
                 }
-                // The leader's address is not known. This node takes over the epoch and waits for the leader's
-                // BeginQuorumEpoch.
+                // The leader's address is unknown, so adopt its epoch and wait for its BeginQuorumEpoch request.
                 Some(_) if endpoints.is_empty() => self.become_unattached(epoch, None, None, turn),
                 Some(id) => self.become_follower(epoch, id, endpoints, None, turn),
                 None => self.become_unattached(epoch, None, None, turn),

@@ -1,5 +1,5 @@
-//! Changes of the voter set at the leader (KIP-853), one at a time. The leader appends a voters record, which applies
-//! before it is committed. Before it adds a voter, it asks the node which kraft.version levels it supports.
+//! How the leader changes the voter set (KIP-853), one change at a time. It appends a `Voters` record, which takes
+//! effect before it is committed. Before adding a voter, it asks that node which `kraft.version` levels it supports.
 
 use types::Offset;
 
@@ -15,13 +15,13 @@ use crate::voters::{ReplicaKey, VersionRange, Voter, VoterSet, endpoint_of};
 /// An observer that has not fetched for this long cannot become a voter.
 const CAUGHT_UP_SESSION_MS: u64 = 3_600_000;
 
-/// The running change of the voter set.
+/// A voter set change that is in progress.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum VoterChange {
-    /// The leader has asked the new voter for its supported levels.
+    /// The leader has asked the node to be added which `kraft.version` levels it supports.
     Probing { requester: Requester, request: AddVoterRequest, deadline: u64 },
-    /// The voters record is appended at `offset`. `waiting` is the request that is answered when the record is
-    /// committed, or None if it is answered already.
+    /// The voters record has been appended at `offset` and is waiting to be committed. `waiting` is the request to
+    /// answer at that point, or `None` if it has already been answered.
     Committing { waiting: Option<(Requester, Body)>, offset: Offset, deadline: u64 },
 }
 
@@ -54,7 +54,8 @@ impl Raft {
         }
     }
 
-    /// A change may start only if no other change is running and all voters records are committed.
+    /// Checks that a voter set change may start: no other change is in progress, and all `Voters` records are
+    /// committed.
     fn check_no_open_change(&self) -> Result<(), RaftErrorCode> {
         if self.voter_change().is_some() {
             return Err(RaftErrorCode::REQUEST_TIMED_OUT);
@@ -207,7 +208,7 @@ impl Raft {
         self.append_control(&[ControlRecord::Voters(voters)], turn)
     }
 
-    /// Answers the request for the change once its voters record is committed.
+    /// Answers the pending request to change the voter set, if its `Voters` record is now committed.
     pub(crate) fn complete_voter_change(&mut self, turn: &mut RaftTurn<'_>) {
         let committed = match (self.voter_change(), self.high_watermark) {
             (Some(VoterChange::Committing { offset, .. }), Some(known)) => *offset < known,
@@ -279,9 +280,9 @@ impl Raft {
         Ok(Voter { key: request.voter, endpoints: request.endpoints.clone(), supported: request.supported })
     }
 
-    /// Raises kraft.version at the leader. Returns Ok(true) if it appended records and Ok(false) if the quorum already
-    /// has this level. The error is INVALID_UPDATE_VERSION if the level is lower or unknown, or if a voter does not
-    /// support it.
+    /// Upgrades `kraft.version` on the leader. Returns `Ok(true)` if records were appended, and `Ok(false)` if the
+    /// quorum is already at `level`. Fails with INVALID_UPDATE_VERSION if `level` is a downgrade, is unknown, or is not
+    /// supported by every voter.
     pub fn upgrade_kraft_version(
         &mut self,
         now: platform::Time,
@@ -307,8 +308,8 @@ impl Raft {
         Ok(Ok(true))
     }
 
-    /// The configured voters with the directory ids and endpoints from their UpdateVoter requests. None if a voter has
-    /// sent no request or does not support the level.
+    /// The statically configured voters, with the directory ids and endpoints from their UpdateVoter requests. `None`
+    /// if any voter has not sent that request or does not support `level` of `kraft.version`.
     fn voters_with_directories(&self, level: i16) -> Option<VoterSet> {
         let Role::Leader(leader) = &self.role else { return None };
         let own = self.own_voter();

@@ -19,7 +19,7 @@ impl ReplicaKey {
         ReplicaKey { id, directory_id }
     }
 
-    /// Whether `other` is the same replica. The directory is compared only if this key has one.
+    /// Whether `other` is the same replica. Directory ids are compared only if `self` has one.
     pub fn covers(self, other: ReplicaKey) -> bool {
         self.id == other.id && (self.directory_id.is_zero() || self.directory_id == other.directory_id)
     }
@@ -39,7 +39,7 @@ pub struct Endpoint {
     pub port: u16,
 }
 
-/// The endpoint of the listener with this name, in upper or lower case.
+/// Finds the endpoint whose listener name matches `listener`, ignoring case.
 pub fn endpoint_of<'a>(endpoints: &'a [Endpoint], listener: &str) -> Option<&'a Endpoint> {
     endpoints.iter().find(|endpoint| endpoint.listener.eq_ignore_ascii_case(listener))
 }
@@ -52,7 +52,7 @@ pub struct VersionRange {
 }
 
 impl VersionRange {
-    /// The levels that this node supports.
+    /// The `kraft.version` levels that this node supports.
     pub const OURS: VersionRange = VersionRange { min: 0, max: 1 };
 
     pub fn contains(self, level: i16) -> bool {
@@ -105,7 +105,7 @@ impl VoterSet {
         self.len() == 1 && self.contains(key)
     }
 
-    /// The number of votes that win an election.
+    /// The number of votes needed to win an election.
     pub fn majority(&self) -> usize {
         self.len() / 2 + 1
     }

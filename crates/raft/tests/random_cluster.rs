@@ -39,7 +39,7 @@ fn isolate(cluster: &mut Cluster, node: usize) {
     }
 }
 
-/// Without faults there must soon be a leader, and its records must be committed on all nodes.
+/// Removes all faults, then checks that the cluster soon has a leader and that its records are committed on all nodes.
 fn heal(cluster: &mut Cluster) {
     cluster.blocked.clear();
     cluster.faults = Faults::default();

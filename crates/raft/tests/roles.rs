@@ -1,5 +1,5 @@
-//! Runs the table of roles in `testdata/roles.txt`. Each row starts a node, brings it into a role and gives it one
-//! message. The test compares the new role, the persisted state and the answer.
+//! Runs the role transition cases in `testdata/roles.txt`. Each row starts a node, puts it in a role and delivers one
+//! message. The test then checks the new role, the persisted state and the response.
 
 mod support;
 
@@ -268,7 +268,8 @@ fn follower_of(leader: i32) -> QuorumState {
     QuorumState { leader: Some(NodeId(leader)), ..QuorumState::new(LeaderEpoch(3)) }
 }
 
-/// A broker without a controller shows its shards the metadata on its own disk, so what it fetches must be durable.
+/// A broker-only node publishes metadata to its shards only once it is on the node's own disk, so even an observer has
+/// to flush what it fetches.
 #[test]
 fn an_observer_flushes_the_records_that_it_fetches() {
     let settings = Settings { is_controller: false, ..Settings::new(key(8), endpoints(8)) };
@@ -283,8 +284,8 @@ fn an_observer_flushes_the_records_that_it_fetches() {
     assert!(node.out.iter().any(|output| matches!(output, Output::Flush { .. })), "{:?}", node.out);
 }
 
-/// If a leader hangs, all voters lose it at the same moment. If they all started elections then, they would split the
-/// vote.
+/// If a leader hangs, all voters stop hearing from it at the same moment. Their fetch timeouts must differ, or they
+/// would start elections together and split the vote.
 #[test]
 fn fetch_timeouts_of_voters_expire_one_after_the_other() {
     for (own, leader, ms) in

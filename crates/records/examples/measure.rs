@@ -1,9 +1,9 @@
-//! Measures validation in GB/s of batch bytes: `cargo run --release -p records --example measure`. The best of
-//! several rounds counts, so that other load on the machine has little effect.
+//! Measures batch validation throughput in GB/s of batch bytes: `cargo run --release -p records --example measure`. It
+//! reports the best of several rounds, so that other load on the machine has little effect.
 //!
-//! Results of November 2026, on one of two shared virtual cores with AVX-512 and with batches in the cache:
-//! uncompressed 1 KiB records 45 to 50 GB/s, 100 B records 14 GB/s (8 ns a record), the checksum alone 105 to 115 GB/s.
-//! LogAppendTime adds 0.3 us a batch.
+//! Results from November 2026, measured on one of two shared virtual cores with AVX-512, with the batches in cache.
+//! Uncompressed 1 KiB records validate at 45 to 50 GB/s, and 100 B records at 14 GB/s (8 ns per record). The checksum
+//! alone runs at 105 to 115 GB/s. LogAppendTime adds 0.3 us per batch.
 #![allow(clippy::disallowed_methods)] // a development tool that reads the clock
 
 use std::hint::black_box;
@@ -24,7 +24,7 @@ fn main() {
     }
 }
 
-/// Text-like content: words of a small set, so that codecs can compress it.
+/// Generates compressible, text-like data from a small vocabulary.
 fn value(size: usize, state: &mut u64) -> Vec<u8> {
     let mut out = Vec::with_capacity(size + 8);
     while out.len() < size {

@@ -1,5 +1,5 @@
-//! Writes batches for Apache Kafka's classes to read: `rust.bin`, and its content as text in `rust.txt`. The argument
-//! is the directory for both (`golden/README.md`).
+//! Writes batches to `rust.bin` for Apache Kafka's Java classes to read, and a text description of them to `rust.txt`.
+//! The command-line argument is the output directory (see `golden/README.md`).
 #![allow(clippy::disallowed_methods)] // a development tool that writes files
 
 #[path = "../tests/common/mod.rs"]
@@ -96,7 +96,7 @@ fn large(compression: Compression, size: usize) -> Result<Vec<u8>, Failure> {
     Ok(builder.build_vec()?)
 }
 
-/// A batch with CreateTime that a leader has changed to LogAppendTime.
+/// Builds a CreateTime batch and patches it to LogAppendTime, as a leader would.
 fn stamped(compression: Compression) -> Result<Vec<u8>, Failure> {
     let bytes = mixed(BatchOptions { compression, ..BatchOptions::default() })?;
     let batch = Batch::exact(&bytes)?;

@@ -21,7 +21,7 @@ impl<'a> Batch<'a> {
         Ok(buffer.get(..header.size()).map(|bytes| Batch { header, bytes }))
     }
 
-    /// The only batch of `buffer`. Fails if the buffer has fewer or more bytes than the batch.
+    /// Parses `buffer` as exactly one batch. Fails if the batch is incomplete or is followed by more bytes.
     pub fn exact(buffer: &'a [u8]) -> Result<Batch<'a>, BatchError> {
         match Batch::first(buffer)? {
             Some(batch) if batch.bytes.len() == buffer.len() => Ok(batch),
@@ -53,8 +53,8 @@ impl<'a> Batch<'a> {
         if stored == computed { Ok(()) } else { Err(BatchError::Crc { stored, computed }) }
     }
 
-    /// The uncompressed records. They are borrowed if the batch is not compressed, and otherwise have at most
-    /// `bytes_max` bytes.
+    /// Returns the uncompressed record bytes. They are borrowed if the batch is not compressed. Otherwise they are
+    /// decompressed, with `bytes_max` as the size limit.
     pub fn data(&self, bytes_max: usize) -> Result<Cow<'a, [u8]>, RecordError> {
         match self.is_compressed() {
             false => Ok(Cow::Borrowed(self.payload())),
@@ -62,7 +62,7 @@ impl<'a> Batch<'a> {
         }
     }
 
-    /// Iterates over the records. The argument must be the result of the method `data` for this batch.
+    /// Iterates over the records. `data` must be what `Batch::data` returned for this batch.
     pub fn records<'d>(&self, data: &'d [u8]) -> Records<'d> {
         Records::new(self.header, data)
     }
@@ -84,8 +84,8 @@ impl<'a> Deref for Batch<'a> {
     }
 }
 
-/// Iterates over the batches of a buffer. A fetch response may end with an incomplete batch: the iteration ends before
-/// it, and `consumed` is its position. The iteration also ends after an error.
+/// Iterates over the batches in a buffer. A fetch response may end with a partial batch. Iteration then stops before
+/// that batch, and `consumed` returns its position. Iteration also stops after an error.
 #[derive(Clone, Debug)]
 pub struct Batches<'a> {
     buffer: &'a [u8],

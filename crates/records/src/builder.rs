@@ -26,7 +26,7 @@ pub struct BatchOptions {
 }
 
 impl Default for BatchOptions {
-    /// The options of a producer without idempotence and compression.
+    /// The options for an uncompressed batch from a non-idempotent producer.
     fn default() -> Self {
         BatchOptions {
             compression: Compression::NONE,
@@ -55,7 +55,7 @@ pub struct BatchBuilder {
     last_offset_delta: i32,
 }
 
-/// The fields of a record before its headers.
+/// The fields that precede the headers in an encoded record.
 struct RecordFields<'a> {
     offset_delta: i32,
     timestamp: i64,
@@ -98,7 +98,8 @@ impl BatchBuilder {
         })
     }
 
-    /// Adds a record of another batch and keeps its offset, which must be above that of the last record in this batch.
+    /// Copies a record from another batch, preserving its offset. The offset must be higher than the last offset in
+    /// this batch.
     pub fn append_record(&mut self, record: &Record<'_>) -> Result<(), BuildError> {
         let (offset, base) = (record.offset.0, self.options.base_offset.0);
         let last = base.wrapping_add(self.last_offset_delta.into());
@@ -108,7 +109,7 @@ impl BatchBuilder {
         self.push_record(delta, record)
     }
 
-    /// Adds a record of another batch at the next offset.
+    /// Copies a record from another batch, giving it the next offset in this batch.
     pub fn append_renumbered(&mut self, record: &Record<'_>) -> Result<(), BuildError> {
         let delta = self.next_delta()?;
         self.push_record(delta, record)
@@ -140,7 +141,7 @@ impl BatchBuilder {
         }
         let timestamp_delta = timestamp.wrapping_sub(self.base_timestamp);
         let length = |bytes: Option<&[u8]>| bytes.map_or(0, <[u8]>::len);
-        // The size is checked before the lengths are written, because they have only 32 bits.
+        // Check the total size first, because the length fields written below are only 32 bits wide.
         if self.bytes.len() + length(key) + length(value) + headers_size + 64 > i32::MAX as usize {
             return Err(BuildError::TooLarge);
         }
@@ -164,8 +165,8 @@ impl BatchBuilder {
         Ok(())
     }
 
-    /// Extends the batch to an offset after its last record. Needed for a batch whose last records were removed by
-    /// compaction.
+    /// Sets the batch's last offset to a value beyond its last record. This is needed when compaction has removed
+    /// records from the end of a batch.
     pub fn set_last_offset(&mut self, offset: Offset) -> Result<(), BuildError> {
         let (offset, base) = (offset.0, self.options.base_offset.0);
         let last = base.wrapping_add(self.last_offset_delta.into());
@@ -175,7 +176,7 @@ impl BatchBuilder {
         Ok(())
     }
 
-    /// Sets the producer, which may be known only when the batch is sent.
+    /// Sets the producer id, epoch and base sequence, which may not be known until the batch is sent.
     pub fn set_producer(&mut self, id: ProducerId, epoch: ProducerEpoch, base_sequence: i32) {
         self.options.producer_id = id;
         self.options.producer_epoch = epoch;
@@ -199,7 +200,7 @@ impl BatchBuilder {
         self.bytes.len()
     }
 
-    /// The uncompressed size that the batch would have with this record, or a few bytes more.
+    /// An upper bound on the uncompressed size of the batch after adding this record. It may be a few bytes too high.
     pub fn size_with(&self, key: Option<&[u8]>, value: Option<&[u8]>, headers: &[RecordHeader<'_>]) -> usize {
         self.size() + record_size(key, value, headers)
     }
@@ -230,7 +231,7 @@ impl BatchBuilder {
         Ok(out)
     }
 
-    /// The header without the length and the checksum.
+    /// Encodes the batch header, leaving the length and checksum fields unset.
     fn encode_header(&self) -> [u8; HEADER_SIZE] {
         let options = &self.options;
         let mut out = [0; HEADER_SIZE];
@@ -260,9 +261,9 @@ impl BatchBuilder {
     }
 }
 
-/// The size of an encoded record, or a few bytes more.
+/// An upper bound on the size of an encoded record. It may be a few bytes too high.
 pub fn record_size(key: Option<&[u8]>, value: Option<&[u8]>, headers: &[RecordHeader<'_>]) -> usize {
-    // The length, the attributes, the timestamp and the offset are counted with the largest size that they can have.
+    // Assume the maximum encoded sizes of the length (5), attributes (1), timestamp delta (10) and offset delta (5).
     5 + 1 + 10 + 5 + nullable_size(key) + nullable_size(value) + headers_size(headers)
 }
 

@@ -1,6 +1,6 @@
-//! Control records, which brokers and the quorum write between data. The key contains the type. The value is a message
-//! of the fixed version 0. The messages are encoded here and not in `protocol`, because this crate is in a layer below
-//! `protocol`.
+//! Control records, which brokers and the quorum write between data records. The key holds the record's type, and the
+//! value is a message that always has version 0. These messages are encoded here rather than in `protocol`, because
+//! this crate is in a lower layer than `protocol`.
 
 use types::{NodeId, Uuid};
 
@@ -8,7 +8,7 @@ use crate::varint::{ByteSource, put_unsigned};
 use crate::walk::SliceSource;
 use crate::{BatchBuilder, BatchOptions, BuildError, RecordError};
 
-/// The type of a control record. The key of the record has two int16 fields: the version 0 and this number.
+/// The type of a control record. The record's key consists of two int16 fields: a version (0) and the id of this type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ControlType {
     Abort,
@@ -18,7 +18,7 @@ pub enum ControlType {
     SnapshotFooter,
     KRaftVersion,
     KRaftVoters,
-    /// A type of a later Kafka version. Readers skip the record.
+    /// A type introduced by a later Kafka version. Readers skip such records.
     Unknown(i16),
 }
 
@@ -54,7 +54,8 @@ impl ControlType {
         [0, 0, high, low]
     }
 
-    /// The type in the key of a control record. Keys of later versions begin with the same two fields.
+    /// Reads the type from a control record's key. Later key versions are accepted, because they also begin with the
+    /// version and the type.
     pub fn from_key(key: &[u8]) -> Result<ControlType, RecordError> {
         let mut source = SliceSource::new(key);
         if int16(&mut source)? < 0 {
@@ -197,7 +198,8 @@ impl ControlRecord {
     }
 }
 
-/// Builds a control batch. `options` has the offset, the leader epoch and, for markers, the producer.
+/// Builds a control batch. `options` supplies the base offset, the leader epoch and, for transaction markers, the
+/// producer id and epoch.
 pub fn control_batch(
     options: BatchOptions,
     timestamp: i64,
@@ -262,7 +264,7 @@ fn int32(source: &mut SliceSource<'_>) -> Result<i32, RecordError> {
 }
 
 fn length(source: &mut SliceSource<'_>) -> Result<usize, RecordError> {
-    // Neither null nor a length beyond the remaining bytes is valid.
+    // Reject null, and any length that exceeds the remaining bytes.
     let length = source.unsigned(5)?.checked_sub(1).ok_or(RecordError::Structure)?;
     usize::try_from(length).ok().filter(|length| *length <= source.rest().len()).ok_or(RecordError::Structure)
 }

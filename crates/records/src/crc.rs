@@ -1,8 +1,10 @@
-//! CRC-32C with the processor's instructions, and a fast update when a few bytes near the start have changed.
+//! Hardware-accelerated CRC-32C, and a fast way to update a checksum when only a few bytes near the start of the data
+//! have changed.
 
 use crc_fast::CrcAlgorithm::Crc32Iscsi;
 
-/// The polynomial. As in all numbers of this file, the lowest coefficient is in the highest bit.
+/// The CRC-32C polynomial. Like all polynomials in this file, it is bit-reversed: the lowest coefficient is in the
+/// highest bit.
 const POLYNOMIAL: u32 = 0x82f6_3b78;
 /// The factors by which a checksum is multiplied if one, two, four, ... more bytes follow: x^8, x^16, x^32, ...
 const SHIFTS: [u32; 40] = shifts();
@@ -12,16 +14,18 @@ pub fn crc32c(bytes: &[u8]) -> u32 {
     crc_fast::checksum(Crc32Iscsi, bytes) as u32
 }
 
-/// The checksum of bytes that began with `old` and now begin with `new`. `bytes_after` unchanged bytes follow.
+/// Updates `checksum` after the first bytes of the data have changed from `old` to `new`. `bytes_after` is the number
+/// of unchanged bytes that follow them.
 ///
-/// A CRC is linear, so the unchanged bytes need not be read: LogAppendTime costs no second pass over the payload.
-/// (`checksum_combine` of the crate `crc_fast` took 53 microseconds, longer than reading a megabyte again.)
+/// Because a CRC is linear, the unchanged bytes do not have to be read, so setting LogAppendTime needs no second pass
+/// over the payload. `checksum_combine` from the `crc_fast` crate is not used because it took 53 microseconds, which is
+/// longer than reading a megabyte again.
 pub fn update_crc32c(checksum: u32, old: &[u8], new: &[u8], bytes_after: u64) -> u32 {
     let factors = SHIFTS.iter().enumerate().filter(|(bit, _)| bytes_after >> bit & 1 == 1);
     checksum ^ factors.fold(crc32c(old) ^ crc32c(new), |product, (_, shift)| multiply(product, *shift))
 }
 
-/// Product of two polynomials modulo the polynomial.
+/// Multiplies two polynomials modulo `POLYNOMIAL`.
 const fn multiply(left: u32, right: u32) -> u32 {
     let (mut left, mut right, mut product) = (left, right, 0);
     while left != 0 {

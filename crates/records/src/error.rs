@@ -3,14 +3,14 @@
 
 use crate::compression::CompressionError;
 
-/// A batch with a wrong length, magic or checksum.
+/// The error for a batch with an invalid length, magic byte or checksum.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BatchError {
     #[error("Record size {0} is less than the minimum record overhead (14)")]
     Length(i32),
     #[error("Record batch is corrupt (the size {0} is smaller than the minimum allowed overhead 61)")]
     TooSmall(usize),
-    /// Message formats 0 and 1 are neither read nor written.
+    /// The batch uses message format v0 or v1, which this crate neither reads nor writes.
     #[error("Record batch has the old magic {0}")]
     OldMagic(i8),
     #[error("Invalid magic found in record: {0}")]
@@ -21,7 +21,7 @@ pub enum BatchError {
     Trailing { declared: usize, given: usize },
 }
 
-/// Records that cannot be read. The messages that clients see are Kafka's.
+/// The reason why records cannot be decoded. The error messages that reach clients match Kafka's.
 #[derive(Debug, thiserror::Error)]
 pub enum RecordError {
     #[error("Found invalid record structure")]
@@ -50,7 +50,7 @@ pub enum RecordError {
     Compression(#[from] CompressionError),
 }
 
-/// A batch that cannot be written.
+/// The reason why a batch cannot be built.
 #[derive(Debug, thiserror::Error)]
 pub enum BuildError {
     #[error("a batch can have at most {} bytes", i32::MAX)]

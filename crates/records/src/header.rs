@@ -1,5 +1,5 @@
-//! The 61-byte header of a batch in format v2, read in place. A `Header` exists only over bytes with a valid length
-//! and magic. The rest of the batch may be missing.
+//! The 61-byte header of a v2 batch, read in place. A `Header` can only be created from bytes with a valid length and
+//! magic, but the buffer does not have to contain the rest of the batch.
 
 use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 
@@ -8,7 +8,7 @@ use crate::compression::Codec;
 
 /// Size of the header: the records begin after it.
 pub const HEADER_SIZE: usize = 61;
-/// Size of the base offset and the length field, which `batch_length` does not count.
+/// The combined size of the base offset and length fields. `batch_length` includes neither.
 pub const LOG_OVERHEAD: usize = 12;
 pub const MAGIC: i8 = 2;
 /// An unknown timestamp.
@@ -16,7 +16,7 @@ pub const NO_TIMESTAMP: i64 = -1;
 /// The sequence number of a batch without a producer id, and of control batches.
 pub const NO_SEQUENCE: i32 = -1;
 
-/// In old formats, at least this many bytes follow the length field.
+/// The minimum number of bytes after the length field in the legacy message formats (v0 and v1).
 const OLD_RECORD_OVERHEAD: i32 = 14;
 
 pub(crate) mod at {
@@ -43,7 +43,7 @@ pub(crate) mod bit {
     pub const DELETE_HORIZON: i16 = 0x40;
 }
 
-/// Whether the producer or the broker has set the timestamps of a batch.
+/// Who set a batch's timestamps: the producer or the broker.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum TimestampType {
     #[default]
@@ -80,7 +80,8 @@ impl<'a> Header<'a> {
     }
 
     fn array<const N: usize>(&self, at: usize) -> [u8; N] {
-        // `at` is a constant of this module, so the field always exists. The default only avoids code that can panic.
+        // `at` is always one of this module's constants, so the field is always within the header. The fallback to a
+        // default value is only there to avoid a panic path.
         self.bytes.get(at..).and_then(|rest| rest.first_chunk()).copied().unwrap_or([0; N])
     }
 
@@ -109,7 +110,7 @@ impl<'a> Header<'a> {
         self.i32(at::LENGTH)
     }
 
-    /// The size of the whole batch, at least that of the header.
+    /// The size of the whole batch in bytes. It is never less than `HEADER_SIZE`.
     pub fn size(&self) -> usize {
         self.batch_length() as usize + LOG_OVERHEAD
     }
@@ -131,7 +132,7 @@ impl<'a> Header<'a> {
         self.i16(at::ATTRIBUTES)
     }
 
-    /// `None` if the id is not one of Kafka's codecs.
+    /// The batch's compression codec, or `None` if its attributes hold an unknown codec id.
     pub fn codec(&self) -> Option<Codec> {
         Codec::from_id((self.attributes() & bit::CODEC) as u8)
     }
@@ -171,8 +172,8 @@ impl<'a> Header<'a> {
         Offset(self.last_offset().0.wrapping_add(1))
     }
 
-    /// The base of the records' timestamps. If the batch has a delete horizon, the delete horizon is stored here
-    /// instead.
+    /// The timestamp that the records' timestamp deltas are relative to. If the batch has a delete horizon, this field
+    /// holds the delete horizon.
     pub fn base_timestamp(&self) -> i64 {
         self.i64(at::BASE_TIMESTAMP)
     }
@@ -210,7 +211,7 @@ impl<'a> Header<'a> {
         }
     }
 
-    /// Number of records. After compaction it is smaller than the number of offsets.
+    /// The number of records. After compaction, it can be smaller than the number of offsets that the batch spans.
     pub fn record_count(&self) -> i32 {
         self.i32(at::COUNT)
     }

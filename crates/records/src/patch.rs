@@ -4,7 +4,7 @@ use types::{LeaderEpoch, Offset};
 
 use crate::header::{HEADER_SIZE, Header, TimestampType, at, bit};
 
-/// The header to write before the original payload.
+/// A modified copy of a batch header, to be written in front of the batch's unchanged payload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PatchedHeader {
     bytes: [u8; HEADER_SIZE],
@@ -33,8 +33,8 @@ impl PatchedHeader {
         self.put(at::LEADER_EPOCH, epoch.0.to_be_bytes());
     }
 
-    /// Sets the timestamp type and the largest timestamp, and updates the checksum. The stored checksum must be
-    /// right, because the new one is derived from it without reading the payload.
+    /// Sets the timestamp type and the max timestamp, and updates the checksum. The existing checksum must be valid,
+    /// because the new one is derived from it without reading the payload.
     pub fn set_timestamps(&mut self, kind: TimestampType, max_timestamp: i64) {
         let old = *self;
         let attributes = match kind {
@@ -52,7 +52,7 @@ impl PatchedHeader {
         self.put(at::CRC, crc.to_be_bytes());
     }
 
-    /// The bytes from the attributes to the largest timestamp.
+    /// The header bytes from the attributes field through the max timestamp field.
     fn timestamp_fields(&self) -> &[u8] {
         self.bytes.get(at::ATTRIBUTES..at::PRODUCER_ID).unwrap_or_default()
     }

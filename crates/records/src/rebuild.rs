@@ -1,4 +1,4 @@
-//! Encodes a batch again: with another codec, or with consecutive offsets.
+//! Re-encodes a batch to change its compression codec or to make its offsets consecutive.
 
 use bytes::Bytes;
 use types::{LeaderEpoch, Offset};
@@ -15,13 +15,13 @@ pub struct RebuildOptions {
     /// The offset of the first record. The others follow without gaps.
     pub base_offset: Offset,
     pub leader_epoch: LeaderEpoch,
-    /// The append time. `None` if the topic has CreateTime.
+    /// The LogAppendTime timestamp to set, or `None` if the topic uses CreateTime.
     pub log_append_time: Option<i64>,
-    /// Largest size that the old batch may reach when it is decompressed.
+    /// The maximum allowed decompressed size of the original batch.
     pub decompressed_bytes_max: usize,
 }
 
-/// A batch that cannot be rebuilt.
+/// The reason why a batch cannot be rebuilt.
 #[derive(Debug, thiserror::Error)]
 pub enum RebuildError {
     #[error(transparent)]

@@ -1,6 +1,7 @@
 //! The records of a batch, borrowed from its uncompressed bytes.
 //!
-//! To keep keys and values, a consumer copies the uncompressed data into a `Bytes` once and calls `Bytes::slice_ref`.
+//! A consumer that needs owned keys and values can copy the uncompressed data into a `Bytes` once, and then call
+//! `Bytes::slice_ref` for each of them.
 
 use types::Offset;
 
@@ -13,14 +14,14 @@ use crate::walk::{SliceSource, as_premature_end};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Record<'a> {
     pub offset: Offset,
-    /// The append time if the batch has one, or else the record's own timestamp.
+    /// The batch's timestamp if the batch uses LogAppendTime, otherwise the record's own timestamp.
     pub timestamp: i64,
     pub key: Option<&'a [u8]>,
     pub value: Option<&'a [u8]>,
     pub headers: RecordHeaders<'a>,
 }
 
-/// A key and a value. Keys may repeat. Kafka reads them as UTF-8.
+/// One header of a record. Several headers may have the same key. Kafka decodes header keys as UTF-8.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecordHeader<'a> {
     pub key: &'a [u8],
@@ -48,7 +49,7 @@ impl<'a> RecordHeaders<'a> {
         (0..self.count).map_while(move |_| read_header(&mut source).ok())
     }
 
-    /// The number of headers, and the encoded headers that follow this number.
+    /// Returns the header count, and the encoded headers without the count prefix.
     pub(crate) fn encoded(&self) -> (i32, &'a [u8]) {
         (self.count as i32, self.encoded)
     }
@@ -56,7 +57,8 @@ impl<'a> RecordHeaders<'a> {
     fn read(source: &mut SliceSource<'a>) -> Result<RecordHeaders<'a>, RecordError> {
         let count = source.varint()?;
         let encoded = source.rest();
-        // Each header has at least two bytes: the lengths of its key and of its value.
+        // Reject a count that cannot fit in the remaining bytes. Each header takes at least two bytes, for its key
+        // length and value length.
         let fits = usize::try_from(count).ok().filter(|count| *count <= encoded.len() / 2);
         let count = fits.ok_or(RecordError::HeaderCount(count.into()))?;
         for _ in 0..count {

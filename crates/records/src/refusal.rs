@@ -65,7 +65,7 @@ pub enum RecordFault {
         earliest: i64,
         latest: i64,
     },
-    /// Only the broker may set the timestamp type LogAppendTime.
+    /// The producer used the timestamp type LogAppendTime, which only the broker may set.
     LogAppendTime {
         class: RecordClass,
         timestamp: i64,
@@ -75,8 +75,8 @@ pub enum RecordFault {
     },
 }
 
-/// The Java class by which Kafka names a record in its message. `Partial` is for records whose keys and values were
-/// skipped.
+/// The Java class name that Kafka prints for a record in its error message. `Partial` is used for records that were
+/// read without their keys and values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RecordClass {
     Default,
@@ -84,7 +84,7 @@ pub enum RecordClass {
 }
 
 impl RecordRefusal {
-    /// Kafka's message, for `record_errors` in the response.
+    /// The error text for `record_errors` in the Produce response, worded as in Kafka.
     pub fn message(&self, partition: &dyn Display) -> String {
         match self.fault {
             RecordFault::NoKey => {
@@ -116,8 +116,9 @@ impl RecordRefusal {
 impl Refusal {
     /// Kafka's error code.
     ///
-    /// Kafka answers a decompression error or an unknown codec with UNKNOWN_SERVER_ERROR. INVALID_RECORD and
-    /// UNSUPPORTED_COMPRESSION_TYPE say more, and clients do not retry after any of the three.
+    /// Kafka reports a decompression error or an unknown codec as UNKNOWN_SERVER_ERROR. Barnabas returns the more
+    /// informative INVALID_RECORD and UNSUPPORTED_COMPRESSION_TYPE instead. Clients do not retry after any of these
+    /// three errors.
     pub fn error_code(&self) -> i16 {
         match self {
             Refusal::Corrupt(_) => CORRUPT_MESSAGE,
@@ -136,7 +137,7 @@ impl Refusal {
         }
     }
 
-    /// Kafka's message, for `error_message` in the response.
+    /// The text for `error_message` in the Produce response, worded as in Kafka.
     pub fn message(&self, partition: &dyn Display, api_version: i16) -> String {
         let request = |rest: &str| format!("Produce requests with version {api_version} {rest}");
         let located = |text: String| format!("{text} in topic partition {partition}");

@@ -5,8 +5,9 @@ use crate::{
     Batch, BatchBuilder, BatchOptions, BuildError, Compression, PatchedHeader, Record, TimestampType,
 };
 
-/// Builds `batch` with only `records`, which must be some of its own, in order. Without records, the result is a header
-/// that has the largest timestamp of `batch`, because a producer expires by that timestamp.
+/// Rebuilds `batch` with only `records`, which must be a subset of its records in their original order. If `records` is
+/// empty, the result is just a header. That header keeps the largest timestamp of `batch`, because the expiry of the
+/// producer's state is based on it.
 pub fn retain(
     batch: &Batch<'_>,
     records: &[Record<'_>],

@@ -1,20 +1,21 @@
 //! Validates the records that a client has produced to one partition. Kafka 4 spreads the same checks over its request
 //! validation, its log and LogValidator.
 //!
-//! What is read, and why:
-//! - The checksum is always verified: one pass with the processor's instructions.
-//! - Uncompressed records: one pass over their lengths, never over keys and values. It finds malformed records, which
-//!   would stop every consumer of the partition, and missing keys. It also finds the largest timestamp, because Kafka
-//!   corrects a wrong one in the header.
-//! - Compressed records are decompressed piece by piece, never held in memory, and checked in the same way, as in
-//!   Kafka. The header is not enough: a client's checksum only protects the transport. A stream that cannot be
-//!   decompressed, or that has malformed records, would be acknowledged and then block its partition for everyone.
-//!   With `Rules::trust_compressed`, the header is trusted if no rule needs the records: there is no compaction
-//!   (keys), no conversion, and no limit for the oldest timestamp (the newest is in the header).
+//! Validation reads the following parts of a batch:
+//! - The checksum is always verified, in a single hardware-accelerated pass.
+//! - Uncompressed records are scanned once, reading their lengths and skipping their keys and values. The scan detects
+//!   missing keys, and malformed records, which would stop every consumer of the partition. It also finds the largest
+//!   timestamp, because Kafka corrects that field of the header if it is wrong.
+//! - Compressed records get the same checks, as in Kafka. They are decompressed piece by piece and never held in memory
+//!   as a whole. Checking only the header is not enough, because the client's checksum only detects damage in transit.
+//!   A batch that cannot be decompressed, or that contains malformed records, would be acknowledged and then block all
+//!   consumers of its partition. `Rules::trust_compressed` skips decompression when no rule depends on the records.
+//!   That is the case if the topic is not compacted (which requires keys), the batch needs no conversion, and there is
+//!   no limit on the oldest timestamp (the newest timestamp is in the header).
 //!
-//! Records with other offsets than 0, 1, 2... are renumbered, see `Validated::rebuild`. Kafka 4.3 tries the same and
-//! fails: it stores an uncompressed batch with offsets that its index contradicts, and answers a compressed one with
-//! UNKNOWN_SERVER_ERROR.
+//! If the records' offsets are not 0, 1, 2..., they are renumbered (see `Validated::rebuild`). Kafka 4.3 also tries to
+//! renumber them, but gets it wrong: it stores an uncompressed batch with offsets that do not match its index, and
+//! rejects a compressed batch with UNKNOWN_SERVER_ERROR.
 
 use types::{LeaderEpoch, Offset};
 
@@ -44,16 +45,16 @@ pub struct Rules {
     pub compacted: bool,
     /// `max.message.bytes`
     pub batch_bytes_max: usize,
-    /// The codec of `compression.type`; `None` for `producer`.
+    /// The codec that `compression.type` names, or `None` if that config is set to `producer`.
     pub codec: Option<Codec>,
-    /// Largest size that a batch may reach when it is decompressed.
+    /// The maximum allowed decompressed size of a batch.
     pub decompressed_bytes_max: usize,
-    /// Trusts the header of a compressed batch if no rule needs its records.
+    /// Whether to trust a compressed batch's header and skip decompression when no rule needs to inspect the records.
     pub trust_compressed: bool,
 }
 
 impl Default for Rules {
-    /// Kafka's defaults, for a clock at 0.
+    /// Kafka's default settings, with the current time set to 0.
     fn default() -> Self {
         Rules {
             api_version: 13,
@@ -77,12 +78,12 @@ pub struct Validated<'a> {
     pub timestamp_type: TimestampType,
     /// The largest timestamp that the stored batch will have.
     pub max_timestamp: i64,
-    /// The batch must be encoded again (`rebuild`), with another codec or other offsets.
+    /// Whether the batch must be re-encoded with the `rebuild` function, to change its codec or renumber its offsets.
     pub rebuild: bool,
 }
 
 impl Validated<'_> {
-    /// The header to write before the original payload. Not for batches that need `rebuild`.
+    /// Returns the patched header to write in front of the unchanged payload. Do not use it if `rebuild` is set.
     pub fn header(&self, base_offset: Offset, leader_epoch: LeaderEpoch) -> PatchedHeader {
         let mut header = PatchedHeader::new(self.batch.header());
         header.set_base_offset(base_offset);
@@ -92,7 +93,8 @@ impl Validated<'_> {
     }
 }
 
-/// Validates `bytes`. As in Kafka, an incomplete batch after the first one is ignored.
+/// Validates the batch that a client has produced to one partition. As in Kafka, a trailing incomplete batch is
+/// ignored.
 pub fn validate<'a>(bytes: &'a [u8], rules: &Rules) -> Result<Validated<'a>, Refusal> {
     let batch = single_batch(bytes, rules)?;
     check_header(&batch, rules)?;
@@ -230,7 +232,7 @@ impl<'a> RecordChecker<'a> {
         Ok(CheckedRecords { max_timestamp, renumber, refused })
     }
 
-    /// True if `find_fault` has to check the record. That is rare, so most records cost no more than this quick check.
+    /// A cheap pre-check that returns true if the record needs the full check in `find_fault`. Few records do.
     #[inline]
     fn is_suspicious(&self, record: &RecordSummary, timestamp: i64) -> bool {
         record.key_length < 0 && self.rules.compacted
@@ -245,8 +247,9 @@ impl<'a> RecordChecker<'a> {
         if rules.compacted && record.key_length < 0 {
             return Some(RecordFault::NoKey);
         }
-        // As in Kafka, a record with a timestamp is checked only for the allowed range if the topic uses CreateTime.
-        // All other records are refused if their batch has the timestamp type LogAppendTime.
+        // As in Kafka, if the topic uses CreateTime and the record has a timestamp, the only check is that the
+        // timestamp is in the allowed range. In all other cases, the record is refused if its batch has the timestamp
+        // type LogAppendTime.
         if rules.timestamp_type == TimestampType::CreateTime && timestamp != NO_TIMESTAMP {
             let earliest = rules.now_ms.wrapping_sub(rules.timestamp_before_max_ms);
             let latest = rules.now_ms.wrapping_add(rules.timestamp_after_max_ms);

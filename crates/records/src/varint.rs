@@ -1,14 +1,15 @@
-//! Integers of variable length in zigzag encoding: at most 5 bytes for 32 bits and 10 for 64. As in Kafka,
-//! overflowing bits of the last byte are dropped, and a longer encoding than necessary is accepted.
+//! Zigzag-encoded variable-length integers: at most 5 bytes for 32 bits and 10 bytes for 64 bits. As in Kafka,
+//! overflowing bits in the last byte are dropped, and overlong encodings are accepted.
 
 /// The bytes to decode: a slice, or a stream that is being decompressed.
 pub trait ByteSource {
     type Error;
     fn byte(&mut self) -> Result<u8, Self::Error>;
-    /// The error for a number without an end.
+    /// The error to return for an unterminated varint.
     fn malformed(&self) -> Self::Error;
 
-    // Always inlined: a call of `varint` took a third of the time for validating small records.
+    // Always inlined, because calling `varint` as a function accounted for a third of the time spent validating small
+    // records.
     #[inline(always)]
     fn varint(&mut self) -> Result<i32, Self::Error> {
         let raw = self.unsigned(5)? as u32;

@@ -1,13 +1,13 @@
-//! Reads the structure of encoded records in one pass, without their keys and values. Compressed records are read while
-//! they are decompressed, so that a batch is never held in memory uncompressed.
+//! Parses the structure of encoded records in one pass, skipping their keys and values. Compressed records are parsed
+//! as they are decompressed, so that a whole batch is never held in memory uncompressed.
 
 use crate::RecordError;
 use crate::compression::Decompressor;
 use crate::varint::ByteSource;
 
-/// The bytes of encoded records.
+/// A source of encoded records: either a slice or a stream that is being decompressed.
 pub trait RecordSource: ByteSource<Error = RecordError> {
-    /// Reads one record and checks that all lengths in it add up.
+    /// Reads one record and checks that its field lengths add up to its declared size.
     fn walk_record(&mut self) -> Result<RecordSummary, RecordError>;
     fn skip(&mut self, count: u64) -> Result<(), RecordError>;
     /// Fails if there are unread bytes.
@@ -38,7 +38,8 @@ impl<'a> SliceSource<'a> {
     }
 }
 
-/// Reads a record of any kind. Returns it and the bytes after it.
+/// The general parser, used for records that `read_plain_record` cannot handle. Returns the record's summary and the
+/// bytes after the record.
 #[cold]
 #[inline(never)]
 fn read_any_record(bytes: &[u8]) -> Result<(RecordSummary, &[u8]), RecordError> {
@@ -50,16 +51,16 @@ fn read_any_record(bytes: &[u8]) -> Result<(RecordSummary, &[u8]), RecordError> 
     Ok((summary, source.rest))
 }
 
-/// Reads a record of the usual kind: valid, without headers, and with numbers of at most three bytes. Returns it and
-/// the bytes after it. `None` for any other record. Numbers are taken from words of eight bytes, so that bounds are
-/// checked only three times for a record. Tiny records at the end of a batch also give `None`, because no whole word is
-/// left.
+/// The fast path for a typical record: one that is valid, has no headers, and has no varint longer than three bytes.
+/// Returns the record and the bytes after it, or `None` for any other record. The varints are decoded from eight-byte
+/// words, so a record needs only three bounds checks. For the same reason, a tiny record at the end of a batch also
+/// gives `None`: there is no whole word left to read.
 #[inline(always)]
 fn read_plain_record(bytes: &[u8]) -> Option<(RecordSummary, &[u8])> {
     let head = read_word(bytes)?;
     let (size, used) = decode_short(head)?;
     let (record, rest) = bytes.split_at_checked(used + decode_length(size)?)?;
-    // There is one byte of attributes, which is not used.
+    // Skip the record's attributes byte, which is unused.
     let mut at = used + 1;
     let (timestamp_delta, used) = decode_short(head >> (8 * at))?;
     at += used;
@@ -68,7 +69,8 @@ fn read_plain_record(bytes: &[u8]) -> Option<(RecordSummary, &[u8])> {
     let (key, key_used) = decode_short(middle >> (8 * used))?;
     at += used + key_used;
     let (key_length, (value, used)) = match (key, key_used) {
-        // A null key must have its shortest encoding, or the word could end before the next number.
+        // A null key is accepted here only in its one-byte encoding. With a longer encoding, the value length that
+        // follows might not fit into the same word.
         (NULL, 1) => (-1, decode_short(middle >> (8 * (used + key_used)))?),
         (key, _) => {
             let key = decode_length(key)?;
@@ -85,7 +87,7 @@ fn read_plain_record(bytes: &[u8]) -> Option<(RecordSummary, &[u8])> {
             value as i32
         }
     };
-    // The last byte is the number of headers, which must be 0.
+    // This fast path handles only records without headers: exactly one byte must remain, holding a header count of 0.
     if at + 1 != record.len() || record.last() != Some(&0) {
         return None;
     }
@@ -101,7 +103,7 @@ fn read_plain_record(bytes: &[u8]) -> Option<(RecordSummary, &[u8])> {
     ))
 }
 
-/// The encoding of -1, which means null.
+/// The zigzag encoding of the length -1, which means null.
 const NULL: u32 = 1;
 
 #[inline(always)]
@@ -109,7 +111,8 @@ fn read_word(bytes: &[u8]) -> Option<u64> {
     bytes.first_chunk().map(|word| u64::from_le_bytes(*word))
 }
 
-/// The number at the start of a word, still in zigzag encoding, and its size. `None` if it has more than three bytes.
+/// Decodes the varint at the start of `word`. Returns its value, still zigzag-encoded, and its size in bytes. `None` if
+/// it is longer than three bytes.
 #[inline(always)]
 fn decode_short(word: u64) -> Option<(u32, usize)> {
     let word = word as u32;
@@ -124,7 +127,7 @@ fn decode_short(word: u64) -> Option<(u32, usize)> {
     }
 }
 
-/// Decodes a number that must not be negative.
+/// Decodes a zigzag-encoded length. Returns `None` if it is negative.
 #[inline(always)]
 fn decode_length(zigzag: u32) -> Option<usize> {
     (zigzag & 1 == 0).then_some((zigzag >> 1) as usize)
@@ -149,7 +152,7 @@ impl ByteSource for SliceSource<'_> {
         RecordError::Structure
     }
 
-    /// A fast path for numbers of up to three bytes, which nearly all are. It avoids a bounds check for each byte.
+    /// Nearly all varints have at most three bytes, so they get a fast path that avoids a bounds check for each byte.
     #[inline(always)]
     fn unsigned(&mut self, bytes_max: u32) -> Result<u64, RecordError> {
         match self.rest {
@@ -171,11 +174,11 @@ impl ByteSource for SliceSource<'_> {
 }
 
 impl RecordSource for SliceSource<'_> {
-    /// The next record is found through the stored size of this one, not through its fields. The processor can
-    /// therefore begin with the next record before this one is finished.
+    /// Locates the next record from this record's size prefix rather than from its parsed fields. This lets the CPU
+    /// start on the next record before it has finished this one.
     #[inline]
     fn walk_record(&mut self) -> Result<RecordSummary, RecordError> {
-        // The remaining bytes are passed by value, so that they stay in registers.
+        // Pass the `rest` slice by value, so that its pointer and length stay in registers.
         let (summary, rest) = match read_plain_record(self.rest) {
             Some(plain) => plain,
             None => read_any_record(self.rest)?,
@@ -207,7 +210,8 @@ impl<'a> StreamSource<'a> {
         StreamSource { decompressor, used: 0, position: 0 }
     }
 
-    /// Number of unread bytes in the current piece, or in the next one if there are none; 0 at the end.
+    /// Returns the number of unread decompressed bytes, first decompressing another piece if there are none. Returns 0
+    /// at the end of the stream.
     fn available(&mut self) -> Result<usize, RecordError> {
         if self.used == self.decompressor.piece().len() {
             self.decompressor.advance()?;
@@ -265,7 +269,7 @@ impl RecordSource for StreamSource<'_> {
     }
 }
 
-/// The fields of a record without its content. A length of -1 means null.
+/// A record's deltas and lengths, without the key and value bytes. A length of -1 means null.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecordSummary {
     pub timestamp_delta: i64,
@@ -280,7 +284,7 @@ fn record_size<S: RecordSource>(source: &mut S) -> Result<u64, RecordError> {
     u64::try_from(size).map_err(|_| RecordError::Truncated { expected: size.into() })
 }
 
-/// Reads the fields of a record after its size.
+/// Reads the fields that follow a record's size prefix.
 #[inline]
 fn walk_body<S: RecordSource>(source: &mut S) -> Result<RecordSummary, RecordError> {
     source.byte()?; // attributes, unused
@@ -305,7 +309,7 @@ fn check_size(size: u64, read: u64) -> Result<(), RecordError> {
     if size == read { Ok(()) } else { Err(RecordError::Size { expected: size as i64, read: read as i64 }) }
 }
 
-/// Converts an error that occurs where a record should begin. If the bytes have ended there, the batch has fewer
+/// Maps `Truncated` to `Premature` for an error at the start of a record. If the input ends there, the batch has fewer
 /// records than its header says.
 pub fn as_premature_end(error: RecordError) -> RecordError {
     match error {
@@ -330,7 +334,8 @@ mod tests {
 
     const NUMBERS: [i32; 13] = [0, 1, -1, 63, 64, -64, -65, 8191, 8192, -8193, 1 << 19, 1 << 20, i32::MAX];
 
-    /// Encodes one record. A length of `None` means null. `size` is added to the record's stored size.
+    /// Encodes one record. `lengths` gives the key and value lengths, with `None` for null. `size` is added to the size
+    /// prefix, so any value but 0 corrupts the record.
     fn record(
         timestamp: i64,
         offset: i32,
@@ -352,7 +357,8 @@ mod tests {
         out
     }
 
-    /// `read_plain_record` must give the same result as `read_any_record`, or none. Returns true if it gave one.
+    /// Checks that `read_plain_record` either returns `None` or agrees with `read_any_record`. Returns true if
+    /// `read_plain_record` returned a record.
     fn check(bytes: &[u8]) -> bool {
         match read_plain_record(bytes) {
             None => false,
@@ -400,7 +406,8 @@ mod tests {
 
     #[test]
     fn numbers_longer_than_necessary() {
-        // The offset, the null key and the value length have three bytes each, which is more than a word holds.
+        // The offset, the length of the null key and the value length take three bytes each, so together they do not
+        // fit into an eight-byte word.
         for (value_length, is_good) in [(1 << 13 | 2, true), (2, false)] {
             let mut body = vec![0, 0, 0x80, 0x80, 0x01, 0x81, 0x80, 0x00, 0x84, 0x80, 0x01];
             body.resize(body.len() + value_length, 0xaa);

@@ -1,4 +1,4 @@
-//! Small inputs that expand to large outputs. Every codec ends in an error at the caller's limit.
+//! Tests small inputs that expand to large outputs. Every codec must fail once the output exceeds the caller's limit.
 
 use records::compression::{CompressionError, compress, decompress};
 use records::{BatchBuilder, BatchOptions, Codec, Compression, RecordError, Refusal, Rules, validate};

@@ -1,4 +1,4 @@
-//! The output of other clients' compressors is accepted if Java accepts it, and refused if Java refuses it.
+//! Tests that data compressed by other clients is accepted exactly when Kafka's Java code accepts it.
 
 use std::io::Write;
 
@@ -69,7 +69,7 @@ fn lz4_frames_that_java_refuses() {
 fn lz4_frames_are_written_as_java_writes_them() {
     let mut out = Vec::new();
     compress(records::Compression::new(Codec::Lz4), &input(), &mut out).unwrap();
-    // Version 1, independent blocks of 64 KiB, no checksums.
+    // The LZ4 frame header must declare version 1, independent 64 KiB blocks and no checksums.
     assert_eq!(out[..7], [0x04, 0x22, 0x4d, 0x18, 0x60, 0x40, 0x82]);
     assert_eq!(out[out.len() - 4..], [0; 4]);
 }
@@ -83,7 +83,7 @@ fn snappy_raw_framed_and_joined() {
     assert_eq!(framed[..16], *b"\x82SNAPPY\0\0\0\0\x01\0\0\0\x01");
     let joined = [&framed[..], &framed[..]].concat();
     assert_eq!(read(Codec::Snappy, &joined).unwrap(), [input(), input()].concat());
-    // The first block claims to expand to four billion bytes. The other inputs are cut off.
+    // The first input claims to decompress to four billion bytes. The other two are truncated.
     for bytes in
         [&b"\xff\xff\xff\xff\x0f\x00"[..], b"\x82SNAPPY\0\0\0\0\x01\0\0\0\x01\0\0\0\x09", &framed[..30]]
     {

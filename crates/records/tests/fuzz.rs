@@ -1,5 +1,6 @@
-//! Random bytes, damaged batches with a corrected checksum, and damaged records that are compressed correctly. No
-//! reader panics or takes more memory than its caller allows, and accepted batches can be read.
+//! Fuzz tests with random bytes, with damaged batches whose checksum was fixed up, and with damaged records inside a
+//! valid compressed stream. No reader may panic or use more memory than its caller allows, and every accepted batch
+//! must be readable.
 
 #[path = "../../../fuzz/fuzzing.rs"]
 mod fuzzing;
@@ -13,10 +14,11 @@ use records::{
 };
 use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 
-/// Largest size that a batch may reach when it is decompressed.
+/// The maximum allowed decompressed size of a batch.
 const MAX: usize = 64 << 10;
 
-/// Memory for the decompressed data, the refused records, a rebuilt batch and the codec's own buffers.
+/// The memory limit for an input of `size` bytes. It allows for the decompressed data, the list of rejected records, a
+/// rebuilt batch and the codec's own buffers.
 fn memory_max(size: usize) -> usize {
     8 * MAX + 8 * size + (2 << 20)
 }
@@ -44,7 +46,8 @@ fn good(codec: Codec, random: &mut Random) -> Vec<u8> {
     builder.build_vec().unwrap()
 }
 
-/// Corrects length and checksum, so that readers do not refuse the batch before they reach the other damage.
+/// Fixes the length and checksum of a mutated batch, so that readers get past those checks and reach the mutated
+/// content.
 fn seal(bytes: &mut [u8]) {
     if bytes.len() < HEADER_SIZE {
         return;
@@ -118,7 +121,7 @@ fn read(bytes: &[u8]) {
     assert!(batches.consumed() <= bytes.len());
 }
 
-/// Does with the bytes what a broker does with produced ones.
+/// Processes the bytes in the same way as a broker processes the records of a Produce request.
 fn produce(bytes: &[u8], random: &mut Random) {
     let rules = rules(random);
     let validated = match validate(bytes, &rules) {

@@ -1,5 +1,6 @@
-//! Batches made by Apache Kafka's own classes are read with the same result. Produced batches get the same verdict as
-//! from its LogValidator, word for word (`golden/README.md`).
+//! Compares this crate with Apache Kafka. Batches built by Kafka's own classes must decode to the same contents, and
+//! validating a produced batch must give the same result as Kafka's LogValidator, word for word (see
+//! `golden/README.md`).
 
 mod common;
 
@@ -90,7 +91,8 @@ fn refused(refusal: &Refusal) -> String {
     out
 }
 
-/// The batch as stored at offset 100 in leader epoch 5, or the refusal, in the format of `Golden.java`.
+/// Validates the batch and describes the result in the format of `Golden.java`. The result is either the refusal, or
+/// the batch as it would be stored at offset 100 in leader epoch 5.
 fn verdict(bytes: &[u8], rules: &Rules) -> String {
     let validated = match validate(bytes, rules) {
         Ok(validated) => validated,
@@ -113,7 +115,8 @@ fn verdict(bytes: &[u8], rules: &Rules) -> String {
     format!("accepted rebuilt={}\n{}", validated.rebuild, dump(&stored))
 }
 
-/// Compressors differ in their output, so the sizes and checksums of rebuilt batches are not compared.
+/// Strips the size and checksum from the validation result of a rebuilt batch. They cannot be compared, because
+/// compressors differ in their output.
 fn comparable(verdict: &str) -> String {
     let rebuilt = verdict.starts_with("accepted rebuilt=true");
     let keep = |word: &&str| !(rebuilt && (word.starts_with("size=") || word.starts_with("crc=")));
@@ -131,7 +134,8 @@ fn produced_batches_get_the_same_verdict_as_from_kafka() {
         let (bytes, behind) = rest.split_at(size);
         rest = behind;
         if line.contains("-renumbered ") {
-            // For these batches, Kafka stores wrong offsets or fails (see `validate`), so its verdict is not compared.
+            // Kafka stores wrong offsets for these batches or fails on them (see `validate`). Check the offsets
+            // directly instead of comparing with Kafka's result.
             let verdict = verdict(bytes, &rules);
             assert!(verdict.starts_with("accepted rebuilt=true\nbatch base=100 last=101 "), "{verdict}");
             assert!(verdict.contains("record offset=100 ") && verdict.contains("record offset=101 "));

@@ -1,4 +1,5 @@
-//! Random batches are read back as they were built. Random damage never panics and never reads out of bounds.
+//! Property tests: random batches must read back as they were built, and reading randomly damaged batches must never
+//! panic or go out of bounds.
 
 use proptest::collection::vec;
 use proptest::option;
@@ -65,7 +66,7 @@ fn read(batch: &Batch<'_>) -> Vec<Owned> {
     batch.records(&data).map(|record| own(record.unwrap())).collect()
 }
 
-/// Calls every reader.
+/// Runs each of the crate's parsers on `bytes`.
 fn read_all(bytes: &[u8]) {
     const MAX: usize = 1 << 20;
     let _ = Header::parse(bytes);
@@ -86,7 +87,7 @@ fn read_all(bytes: &[u8]) {
     let _ = validate(bytes, &rules);
 }
 
-/// Corrects the checksum, so that readers do not refuse the batch before they reach other damage.
+/// Fixes the checksum of a mutated batch, so that readers get past that check and reach the mutated content.
 fn seal(bytes: &mut [u8]) {
     if let Some(rest) = bytes.get(21..) {
         let crc = records::crc32c(rest);

@@ -1,5 +1,5 @@
-//! Refusals that the golden verdicts do not cover: what Kafka refuses before it calls its LogValidator, and malformed
-//! records.
+//! Tests the refusals that the golden tests do not cover: malformed records, and batches that Kafka refuses before it
+//! calls its LogValidator.
 
 use records::{BatchBuilder, BatchOptions, Codec, Compression, Rules, crc32c, validate};
 use types::Offset;

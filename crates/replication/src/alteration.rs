@@ -6,18 +6,18 @@
 //!                         +----------------+ ineligible replica: settled, with the old set
 //!                                          + other error: awaiting an image, which shows the result
 //! ```
-//! A metadata image with a newer partition epoch ends any change.
+//! A change stops being pending as soon as a metadata image with a newer partition epoch arrives.
 
 use platform::{Planted, is_planted};
 use protocol::ErrorCode;
 use types::{LeaderEpoch, NodeId};
 
-/// A change of the in-sync set that is not settled yet.
+/// A proposed ISR change that is still pending.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Alteration {
     /// Identifies the change among all that this leader has proposed for the partition.
     pub number: u64,
-    /// All members of the new set, not only the added ones.
+    /// The complete proposed ISR, not only the added replicas.
     pub in_sync_replicas: Vec<NodeId>,
     pub(crate) stage: Stage,
 }
@@ -35,7 +35,7 @@ pub struct Proposal {
     pub number: u64,
     pub leader_epoch: LeaderEpoch,
     pub partition_epoch: i32,
-    /// Each replica with the epoch of its broker's registration; -1 if that is unknown.
+    /// Each replica in the proposed ISR with its broker epoch, which is -1 if unknown.
     pub in_sync_replicas: Vec<(NodeId, i64)>,
 }
 
@@ -47,19 +47,20 @@ pub struct Altered {
     pub in_sync_replicas: Vec<NodeId>,
 }
 
-/// The state of a proposed change after the controller's answer.
+/// The state of a proposed ISR change after the controller has responded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AlterationOutcome {
-    /// The change has ended, with the new set or with the old one. The high watermark may be able to advance now.
+    /// The change is no longer pending, whether or not the new in-sync set was accepted. The high watermark may be able
+    /// to advance now.
     Settled,
-    /// The controller's error is temporary. The leader sends the change again after a pause.
+    /// The controller returned a temporary error. The leader resends the ISR change after a back-off.
     Again,
-    /// Nothing to do: the next metadata image shows the result, or the answer belongs to a change that has already
-    /// ended.
+    /// Nothing to do: either the next metadata image will show the result, or the response is for an ISR change that is
+    /// no longer pending.
     Nothing,
 }
 
-/// The leader's reaction when the controller answers a change with an error.
+/// What the leader does when the controller answers a proposed ISR change with an error.
 pub(crate) enum Verdict {
     Withdraw,
     AwaitImage,

@@ -9,7 +9,7 @@ use types::NodeId;
 pub struct ActiveBrokers(BTreeMap<NodeId, i64>);
 
 impl ActiveBrokers {
-    /// `None` if the broker is unknown, fenced or shutting down.
+    /// The broker epoch of `node`, or `None` if the broker is unknown, fenced or shutting down.
     pub fn epoch_of(&self, node: NodeId) -> Option<i64> {
         self.0.get(&node).copied()
     }

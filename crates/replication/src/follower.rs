@@ -1,8 +1,8 @@
-//! The progress of one follower, as its fetches show it.
+//! Tracks the progress of one follower, based on its fetch requests.
 //!
-//! A fetch that starts at the leader's log end offset proves that the follower has all records now. A fetch that starts
-//! where the leader's log ended at the previous fetch proves that the follower had all records at that time. So a
-//! follower can be in sync even if the leader appends records all the time.
+//! A fetch that starts at the leader's log end offset proves that the follower is caught up now. A fetch that starts at
+//! the log end offset that the leader had during the previous fetch proves that the follower was caught up as of that
+//! previous fetch. The second rule lets a follower stay in sync even if the leader appends records continuously.
 
 use types::{NodeId, Offset};
 
@@ -12,22 +12,22 @@ pub struct FollowerFetch {
     pub node: NodeId,
     /// The follower's log has everything below this offset.
     pub fetch_offset: Offset,
-    /// -1 if the request does not contain it.
+    /// The follower's log start offset, or -1 if the request does not include it.
     pub log_start_offset: Offset,
-    /// The epoch of the follower's registration; -1 if the request does not contain it.
+    /// The follower's broker epoch, or -1 if the request does not include it.
     pub broker_epoch: i64,
 }
 
-/// Why a fetch is ignored.
+/// Why the leader ignores a follower's fetch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FollowerRefused {
     /// The follower is not assigned to the partition, as far as this leader knows.
     NotAReplica,
-    /// The fetch is from before the broker's latest registration.
+    /// The fetch carries a broker epoch from before the follower's latest registration.
     StaleBrokerEpoch,
 }
 
-/// A replica other than the leader. Times are monotonic microseconds.
+/// The leader's view of one follower. Times are in monotonic microseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Follower {
     pub node: NodeId,
@@ -36,8 +36,7 @@ pub struct Follower {
     /// -1 until the first fetch.
     pub log_end_offset: Offset,
     pub(crate) broker_epoch: Option<i64>,
-    /// The last time at which the follower is known to have had all records of the leader; `None` if there is no such
-    /// time.
+    /// When the follower was last known to have all of the leader's records, or `None` if it never was.
     pub(crate) caught_up_us: Option<u64>,
     /// The time of the last fetch.
     fetched_us: Option<u64>,
@@ -45,8 +44,8 @@ pub struct Follower {
 }
 
 impl Follower {
-    /// A follower at the beginning of a leader epoch. For a member of the in-sync set, `caught_up_us` is the current
-    /// time, which gives the follower time for its first fetch.
+    /// Creates the state of a follower at the start of a leader epoch. For a member of the in-sync set, the caller
+    /// passes the current time as `caught_up_us`, so that the follower has time to send its first fetch.
     pub(crate) fn new(node: NodeId, caught_up_us: Option<u64>) -> Follower {
         Follower {
             node,
@@ -88,7 +87,7 @@ impl Follower {
         Ok(())
     }
 
-    /// The time since `caught_up_us`; `u64::MAX` if the follower was never caught up.
+    /// Microseconds since the follower was last caught up with the leader, or `u64::MAX` if it never was.
     pub fn behind_us(&self, now_us: u64) -> u64 {
         self.caught_up_us.map_or(u64::MAX, |at| now_us.saturating_sub(at))
     }
@@ -103,8 +102,8 @@ impl Follower {
 mod tests {
     use super::*;
 
-    /// Each fetch has a time, a fetch offset and the leader's log end offset. The result is the last time at which
-    /// the follower was caught up.
+    /// Each fetch in the table consists of its time, its fetch offset and the leader's log end offset. The expected
+    /// result is the last time at which the follower was caught up.
     #[test]
     fn a_follower_that_reaches_the_previous_log_end_was_caught_up() {
         for (fetches, expected) in [

@@ -1,6 +1,6 @@
-//! Kafka's rules for the replicas of one partition. For a leader: the progress of its followers, the in-sync set and
-//! the high watermark. For a follower: its requests to the leader, and where it truncates its log. Pure: no log, no
-//! clock, no connection.
+//! Kafka's replication rules for one partition. On a leader, this crate tracks the followers' progress, the in-sync set
+//! and the high watermark. On a follower, it builds the requests to the leader and decides where to truncate the log.
+//! It is pure logic and does not access any log, clock or connection.
 
 mod alteration;
 mod brokers;

@@ -1,8 +1,9 @@
-//! The state of one partition on a node that leads or follows it: which replicas are in sync, where the log of each
-//! ends, and so which records are committed (KIP-101, KIP-497, KIP-966).
+//! The replication state of one partition on a leader or follower: the ISR, each replica's log end offset, and from
+//! these, which records are committed (KIP-101, KIP-497, KIP-966).
 //!
-//! Invariants: within one leader epoch, the high watermark never goes back. It waits for every member of the maximal
-//! in-sync set. These are the members of the committed set, and those that a pending change would add.
+//! Invariants: within one leader epoch, the high watermark never decreases. It advances only as far as every member of
+//! the maximal in-sync set has replicated. The maximal set consists of the committed in-sync set plus any replicas that
+//! a pending change would add.
 
 use std::sync::Arc;
 
@@ -14,7 +15,7 @@ use crate::alteration::{Alteration, AlterationOutcome, Altered, Proposal, Stage,
 use crate::brokers::ActiveBrokers;
 use crate::follower::{Follower, FollowerFetch, FollowerRefused};
 
-/// The leader and the replicas of a partition, as the cluster's metadata has them.
+/// A partition's leader and replicas according to the cluster metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Assignment {
     /// `NodeId::NONE` if there is no leader.
@@ -28,7 +29,7 @@ pub struct Assignment {
 /// The effect of a new assignment on this node's role in the partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LeadershipChange {
-    /// The assignment is older than the known one and is ignored.
+    /// The assignment is older than the one already applied, and is ignored.
     Stale,
     /// This node becomes the leader, or begins a new leader epoch.
     BeginsToLead,
@@ -40,12 +41,12 @@ pub enum LeadershipChange {
     Follows,
 }
 
-/// The leader's own log.
+/// The offsets of the leader's local log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OwnLog {
     pub end: Offset,
-    /// The end of the records that count for the high watermark. It is below `end` if the last records must be flushed
-    /// first.
+    /// The offset up to which the leader's own log lets the high watermark advance. It is below `end` if the latest
+    /// records have to be flushed first.
     pub counted_end: Offset,
 }
 
@@ -61,7 +62,7 @@ pub struct ReplicaState {
     /// The committed in-sync set, as the controller has it.
     pub in_sync_replicas: Vec<NodeId>,
     pub min_in_sync_replicas: usize,
-    /// `replica.lag.time.max.ms`.
+    /// The value of `replica.lag.time.max.ms`, in microseconds.
     pub lag_max_us: u64,
     pub brokers: Arc<ActiveBrokers>,
     followers: Vec<Follower>,
@@ -73,7 +74,8 @@ pub struct ReplicaState {
 }
 
 impl ReplicaState {
-    /// A replica of which only the high watermark is known, from its checkpoint.
+    /// Creates the initial state of a replica. At this point only its high watermark is known, from the checkpoint
+    /// file.
     pub fn new(node: NodeId, high_watermark: Offset, lag_max_us: u64) -> ReplicaState {
         ReplicaState {
             node,
@@ -168,21 +170,21 @@ impl ReplicaState {
                     known.begin_epoch(caught_up, log_end_offset);
                     known
                 }
-                // A follower outside the in-sync set may have been removed from the replicas and added again, and may
-                // now have an empty log. So the leader forgets how far it was.
+                // The leader forgets the progress of a follower that is outside the in-sync set. Such a follower may
+                // have been removed from the partition and added again, in which case its log may now be empty.
                 _ => Follower::new(node, caught_up),
             };
             self.followers.push(follower);
         }
     }
 
-    /// `min.insync.replicas`, but at most the number of replicas.
+    /// `min.insync.replicas`, capped at the number of replicas.
     fn effective_min(&self) -> usize {
         self.min_in_sync_replicas.min(self.replicas.len().max(1))
     }
 
-    /// True if the committed in-sync set has at least `min.insync.replicas` members. Replicas that are about to join do
-    /// not count. Only then can writes with acks=all be accepted and the high watermark advance.
+    /// True if the committed in-sync set has at least `min.insync.replicas` members, not counting replicas that are
+    /// about to join. While this is false, writes with acks=all are refused and the high watermark does not advance.
     pub fn has_enough_in_sync(&self) -> bool {
         self.in_sync_replicas.len() >= self.effective_min()
     }
@@ -195,7 +197,8 @@ impl ReplicaState {
         self.in_sync_replicas.len() + joining >= self.effective_min()
     }
 
-    /// True if the high watermark waits for this replica.
+    /// Whether `node` is in the maximal ISR, which is the committed ISR plus any proposed additions. The high watermark
+    /// waits for all of these replicas.
     fn is_in_maximal_set(&self, node: NodeId) -> bool {
         let joins = |change: &Alteration| change.in_sync_replicas.contains(&node);
         if is_planted(Planted::RemovedBeforeDecided)
@@ -207,8 +210,8 @@ impl ReplicaState {
             || self.alteration.as_ref().is_some_and(joins) && !is_planted(Planted::JoiningNotAwaited)
     }
 
-    /// True if the follower may join the in-sync set: its broker is active, and its fetches have the epoch of its
-    /// current registration or no epoch.
+    /// True if the follower may join the in-sync set. Its broker must be active, and if its fetches carry a broker
+    /// epoch, that epoch must match the broker's current registration.
     fn is_eligible(&self, follower: &Follower) -> bool {
         let (Some(seen), Some(registered)) = (follower.broker_epoch, self.brokers.epoch_of(follower.node))
         else {
@@ -231,9 +234,9 @@ impl ReplicaState {
         Ok(before != follower.log_end_offset)
     }
 
-    /// Called after the leader has appended records at `end_before`. An in-sync follower whose log ends there had all
-    /// records until now, so it counts as caught up at `now_us`. Its last fetch may be long ago, because fetches leave
-    /// out partitions without new records.
+    /// Called after the leader has appended records at `end_before`. An in-sync follower whose log ends at that offset
+    /// had all records until this moment, so it counts as caught up at `now_us`. The time of its last fetch cannot be
+    /// used for this: fetches omit partitions without new records, so that fetch may have been long ago.
     pub fn on_append(&mut self, end_before: Offset, now_us: u64) {
         for follower in &mut self.followers {
             if follower.log_end_offset == end_before && self.in_sync_replicas.contains(&follower.node) {
@@ -242,9 +245,9 @@ impl ReplicaState {
         }
     }
 
-    /// Advances the high watermark to the lowest log end offset of the leader, the in-sync replicas and the replicas
-    /// that are about to join them. Returns true if it moved. If the high watermark did not wait for the joining
-    /// replicas, it would run ahead of them again and again, and they could not join.
+    /// Advances the high watermark to the lowest log end offset among the leader, the in-sync replicas and the replicas
+    /// that are about to join the in-sync set. Returns true if it moved. The joining replicas are included because the
+    /// high watermark would otherwise keep running ahead of them, and they could never join.
     pub fn advance(&mut self, own: OwnLog, now_us: u64) -> bool {
         if !self.is_leader() || !self.has_enough_in_sync() {
             return false;
@@ -268,8 +271,8 @@ impl ReplicaState {
         true
     }
 
-    /// Takes over the leader's high watermark, but no offset beyond the end of this replica's log. Returns true if the
-    /// high watermark moved.
+    /// Adopts the leader's high watermark, capped at this replica's log end offset. Returns true if the high watermark
+    /// moved.
     pub fn follow(&mut self, high_watermark: Offset, log_end_offset: Offset) -> bool {
         let told = high_watermark.min(log_end_offset);
         let moved = told > self.high_watermark;
@@ -279,9 +282,10 @@ impl ReplicaState {
         moved
     }
 
-    /// Called after the log was truncated, reset, or replaced by a copy. Moves the high watermark into the range of the
-    /// log: everything before the log start offset is committed, and this replica has nothing after the log end offset.
-    /// A copy may start later than the replaced log, because a crash can undo a deletion that the copy has followed.
+    /// Called after the log was truncated, reset, or replaced by a copy. Clamps the high watermark to the range of the
+    /// log, since everything before the log start offset is committed and this replica has nothing after the log end
+    /// offset. A copy can have a higher start offset than the log that it replaces: a crash may undo a deletion of
+    /// records in the original after the copy has already applied it.
     pub fn on_log_replaced(&mut self, log_start_offset: Offset, log_end_offset: Offset) {
         self.high_watermark = self.high_watermark.max(log_start_offset).min(log_end_offset);
     }
@@ -292,8 +296,8 @@ impl ReplicaState {
         self.high_watermark >= self.epoch_start || is_planted(Planted::LogEndGuessed)
     }
 
-    /// Proposes to add a follower to the in-sync set, if its log reaches far enough and its broker is eligible. Returns
-    /// true if there is a new proposal.
+    /// Proposes adding a follower to the ISR if it has caught up and its broker is eligible. Returns true if a new
+    /// proposal was made.
     pub fn propose_expansion(&mut self, node: NodeId) -> bool {
         if !self.is_leader() || self.alteration.is_some() || self.in_sync_replicas.contains(&node) {
             return false;
@@ -315,7 +319,7 @@ impl ReplicaState {
         true
     }
 
-    /// Proposes to remove from the in-sync set the followers that have fallen behind. Returns true if there are any.
+    /// Proposes removing lagging followers from the ISR. Returns true if there are any to remove.
     pub fn propose_shrink(&mut self, log_end_offset: Offset, now_us: u64) -> bool {
         if !self.is_leader() || self.alteration.is_some() {
             return false;
@@ -339,8 +343,8 @@ impl ReplicaState {
         self.alteration = Some(Alteration { number, in_sync_replicas, stage: Stage::Proposed });
     }
 
-    /// Returns the proposed change, which the caller sends to the controller, and marks it as sent. `None` if no change
-    /// is proposed. `own_epoch` is the epoch of this broker's registration.
+    /// Returns the proposed ISR change for the caller to send to the controller, and marks it as sent. Returns `None`
+    /// if there is no unsent proposal. `own_epoch` is this node's broker epoch.
     pub fn take_proposal(&mut self, own_epoch: i64) -> Option<Proposal> {
         let change = self.alteration.as_mut().filter(|change| change.stage == Stage::Proposed)?;
         change.stage = Stage::Sent;
@@ -356,7 +360,7 @@ impl ReplicaState {
         })
     }
 
-    /// Handles the controller's answer to the change with this number.
+    /// Handles the controller's response to the ISR change identified by `number`.
     pub fn on_altered(&mut self, number: u64, answer: Result<Altered, ErrorCode>) -> AlterationOutcome {
         let Some(change) = self.alteration.as_mut().filter(|change| change.number == number) else {
             return AlterationOutcome::Nothing;

@@ -1,10 +1,10 @@
-//! Limits the rate of replication (KIP-73). The rate is the number of bytes in the last windows, divided by their
-//! duration. An excess is only noticed afterwards: one response can exceed the limit, and then nothing is sent until
-//! the rate is below it again.
+//! Limits the rate of replication (KIP-73). The rate is the number of bytes transferred in the most recent time
+//! windows, divided by their duration. The limit is enforced after the fact: a single response can exceed it, and then
+//! nothing is sent until the rate has dropped below the limit again.
 
 use std::collections::VecDeque;
 
-/// No limit.
+/// The throttle rate that means "no limit".
 pub const UNLIMITED: u64 = i64::MAX as u64;
 
 /// A rate limit. `record` counts the transferred bytes; `exceeded_until` says whether to wait before the next transfer.
@@ -14,7 +14,7 @@ pub struct Throttle {
     bytes_per_s: u64,
     window_us: u64,
     windows_max: u64,
-    /// The start and the bytes of each window.
+    /// The start time of each window, and the number of bytes transferred in it.
     windows: VecDeque<(u64, u64)>,
 }
 
@@ -37,8 +37,8 @@ impl Throttle {
         self.bytes_per_s < UNLIMITED
     }
 
-    /// Removes the windows that are too old to count. While the limit is exceeded, none is removed, because the whole
-    /// excess has to be waited out.
+    /// Removes the windows that are too old to count. No window is removed while the limit is exceeded, because the
+    /// pause must be long enough to make up for all excess bytes.
     fn drop_old(&mut self, now_us: u64) {
         let age_max = self.window_us.saturating_mul(self.windows_max);
         while self.over_until(now_us).is_none()
@@ -73,8 +73,8 @@ impl Throttle {
         }
     }
 
-    /// `None` if the rate is within the limit. Otherwise the time at which it is within the limit again, if nothing
-    /// more is transferred.
+    /// If the rate exceeds the limit, returns the time at which it will be back within the limit, assuming no further
+    /// transfers. Otherwise returns `None`.
     pub fn exceeded_until(&mut self, now_us: u64) -> Option<u64> {
         if !self.is_limited() {
             return None;

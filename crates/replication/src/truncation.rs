@@ -1,21 +1,21 @@
-//! Where a follower truncates its log when the leader's log has diverged (KIP-101, KIP-279, KIP-595). The leader epochs
-//! decide this, never the follower's high watermark: an earlier leader may have acknowledged records above it, which
-//! must not be removed.
+//! Decides where a follower truncates its log after it has diverged from the leader's log (KIP-101, KIP-279, KIP-595).
+//! The decision is based on leader epochs. The follower's high watermark is never used, because an earlier leader may
+//! have acknowledged records above it, and those records must not be removed.
 
 use types::{LeaderEpoch, Offset};
 
-/// The end of an epoch in the follower's own log, or of the largest epoch below it if the log does not have that epoch.
-/// Both fields are -1 if the log has neither.
+/// The end offset of a leader epoch in the follower's own log. If the log does not contain the requested epoch, this
+/// describes the closest earlier epoch. Both fields are -1 if there is no earlier epoch either.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LocalEpochEnd {
     pub epoch: LeaderEpoch,
     pub end_offset: Offset,
 }
 
-/// The offset to truncate the follower's log to. According to the leader, `leader_epoch` is the last epoch that both
-/// logs can have in common, and ends at `leader_end` in the leader's log. `local` is what the follower's log has for
-/// that epoch. If `local` is an older epoch, the log is truncated at the end of that epoch, and the next fetch shows
-/// whether more records must be removed.
+/// Returns the offset to which the follower must truncate its log. The leader has reported that `leader_epoch` is the
+/// last epoch that both logs can have in common, and that this epoch ends at `leader_end` in the leader's log. `local`
+/// is the result of looking up the same epoch in the follower's log. If that lookup found only an older epoch, the log
+/// is truncated to the end of the older epoch, and the next fetch shows whether more records must be removed.
 pub fn truncation_offset(
     leader_epoch: LeaderEpoch,
     leader_end: Offset,
@@ -37,8 +37,8 @@ mod tests {
 
     #[test]
     fn truncation_offsets() {
-        // Each row has the leader's epoch and its end, the follower's own epoch and its end, the end of the follower's
-        // log, and the result.
+        // Each row has the leader's (epoch, end offset), the follower's (epoch, end offset), the follower's log end
+        // offset, and the expected truncation offset.
         for (leader, local, end, cut) in [
             ((3, 10), (3, 20), 20, 10),
             ((3, 30), (3, 20), 25, 20),

@@ -1,5 +1,5 @@
-//! Listening sockets. `localhost` is bound on 127.0.0.1 and ::1. An empty host is bound on all addresses, of IPv4
-//! and IPv6 if the machine supports both.
+//! Listening sockets. `localhost` binds both 127.0.0.1 and ::1. An empty host binds all addresses, for both IPv4 and
+//! IPv6 if the machine supports them.
 
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream, ToSocketAddrs};
@@ -11,10 +11,10 @@ use rustix::net::{AddressFamily, SocketFlags, SocketType, sockopt};
 
 use crate::limits::{ConnectionLimits, LimitReached, Slot};
 
-/// The threads that get the accepted connections.
+/// Which threads serve the connections that a listener accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConnectionOwner {
-    /// The shards take turns.
+    /// Connections are distributed over the shards round-robin.
     Shards,
     Quorum,
 }
@@ -48,7 +48,7 @@ pub struct Acceptor {
 pub enum Accepted {
     Connection(TcpStream, SocketAddr, Slot),
     NonePending,
-    /// A limit is reached. The connection is closed immediately, as in Kafka.
+    /// A connection limit has been reached, so the new connection is closed immediately, as in Kafka.
     Refused(SocketAddr, LimitReached),
     /// The process or the system has no resources for another connection.
     Failed(io::Error),
@@ -78,7 +78,7 @@ impl Acceptor {
                         is_paused: false,
                     });
                 }
-                // A machine without IPv6 still serves IPv4.
+                // Skip an address family that the machine lacks, so that a machine without IPv6 still serves IPv4.
                 Err(error) if !needs_all && is_family_missing(&error) => last_error = Some(error),
                 Err(error) => return Err(io::Error::new(error.kind(), format!("{address}: {error}"))),
             }
@@ -228,7 +228,7 @@ mod tests {
         acceptor.listen().unwrap();
         let _client = std::net::TcpStream::connect(acceptor.address().unwrap()).unwrap();
         let Accepted::Connection(socket, ..) = acceptor.accept() else { panic!("no connection") };
-        // Linux doubles the size for its own bookkeeping.
+        // Linux doubles the requested buffer sizes to leave room for its own bookkeeping.
         assert_eq!(sockopt::socket_send_buffer_size(&socket).unwrap(), 100_000);
         assert_eq!(sockopt::socket_recv_buffer_size(&socket).unwrap(), 120_000);
     }

@@ -1,4 +1,4 @@
-//! The quota `connection_creation_rate`: how many connections an address may open in a second (KIP-612).
+//! Enforces the `connection_creation_rate` quota: how many connections an IP address may open per second (KIP-612).
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, ToSocketAddrs};
@@ -9,14 +9,15 @@ use quota::{AddressRates, Bucket, Windows};
 use crate::mailbox::Sender;
 use crate::reactor::Mail;
 
-/// The largest number of addresses with a bucket. Further addresses are not limited until the next sweep.
+/// The maximum number of IP addresses that have a token bucket. Additional addresses are not rate-limited until the
+/// next sweep removes unneeded buckets.
 const ADDRESSES_MAX: usize = 100_000;
-/// The time between two searches for full buckets, which need not be kept.
+/// The interval between sweeps that discard full token buckets, which need not be kept.
 const SWEEP_US: u64 = 1_000_000;
 
 #[derive(Debug, Default)]
 pub struct AddressQuotas {
-    /// The address `None` stands for the default.
+    /// The allowed connections per second, by IP address. The key `None` holds the default.
     rates: BTreeMap<Option<IpAddr>, f64>,
     windows: Windows,
     buckets: BTreeMap<IpAddr, Bucket>,
@@ -39,8 +40,8 @@ impl AddressQuotas {
         AddressQuotas { rates, windows, ..AddressQuotas::default() }
     }
 
-    /// Counts a new connection. If the address is over its quota, the connection does not count, and the result is the
-    /// time until the address may connect again.
+    /// Charges a new connection to the quota of `ip`. If `ip` is over its quota, charges nothing and returns the time
+    /// until it may connect again.
     pub fn throttle_us(&mut self, now_us: u64, ip: IpAddr) -> Option<u64> {
         let (ip, windows) = (ip.to_canonical(), self.windows);
         let rate = *self.rates.get(&Some(ip)).or_else(|| self.rates.get(&None))?;

@@ -25,13 +25,13 @@ impl Clock {
     }
 }
 
-/// The processor time that the calling thread has used. Unlike the clock, it stands still while other threads run.
+/// The CPU time that the calling thread has used. It does not advance while the thread is not running.
 pub fn thread_time_ns() -> u64 {
     let time = rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime);
     time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64
 }
 
-/// Shifts the wall clock by the milliseconds in the file that `BARNABAS_TEST_CLOCK` names.
+/// Shifts the wall clock in tests. `BARNABAS_TEST_CLOCK` names a file that holds the shift in milliseconds.
 #[cfg(feature = "test-clock")]
 mod jumps {
     use std::sync::Once;

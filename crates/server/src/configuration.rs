@@ -28,8 +28,7 @@ const PROTOCOL_KEYS: [&str; 5] = [
     "security.inter.broker.protocol",
     "controller.listener.names",
 ];
-/// The prefix of the settings of config providers. After it comes the name of the provider, which the operator
-/// chooses.
+/// The key prefix of config provider settings. It is followed by a provider name that the operator chooses.
 const PROVIDER: &str = "config.providers.";
 const HEARTBEAT_INTERVAL: &str = "broker.heartbeat.interval.ms";
 
@@ -46,7 +45,8 @@ pub enum ValueSource {
 }
 
 impl ValueSource {
-    /// A place with a higher rank overrides one with a lower rank.
+    /// The precedence of this source. A value from a source with a higher rank overrides a value from a source with a
+    /// lower rank.
     fn rank(&self) -> u8 {
         match self {
             ValueSource::Default => 0,
@@ -70,11 +70,11 @@ impl fmt::Display for ValueSource {
     }
 }
 
-/// An error in a configuration. A node does not start with it.
+/// A configuration error that prevents the node from starting.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{place}: {message}")]
 pub struct Invalid {
-    /// The source of the value, or the whole file if no single line is to blame.
+    /// Where the invalid value was set. Names the whole file if no single line is at fault.
     pub place: String,
     pub message: String,
 }
@@ -84,14 +84,14 @@ pub struct Invalid {
 pub struct ConfigurationValues {
     source: String,
     values: BTreeMap<String, (String, ValueSource)>,
-    /// The values of the file that Java reads differently, as Java reads them.
+    /// For each value in the file that Java would decode differently than Barnabas does, the value that Java would get.
     java_values: BTreeMap<String, String>,
     /// Warnings about lines of the file that are not valid UTF-8, variables without a value, and environment variables
     /// that look like a misspelled setting.
     read_warnings: Vec<String>,
-    /// Why the variable in a value has no value, by setting.
+    /// For each setting whose value contains a variable that could not be resolved, the reason why.
     unresolved: BTreeMap<String, String>,
-    /// Whether these are the built-in values of a node without a file.
+    /// Whether this is the built-in configuration, used when the node starts without a configuration file.
     is_built_in: bool,
 }
 
@@ -116,7 +116,7 @@ impl ConfigurationValues {
         Ok(given)
     }
 
-    /// Adds a value in the form `key=value`.
+    /// Adds an `--override` argument of the form `key=value`.
     pub fn add_override(&mut self, text: &str) -> Result<(), Invalid> {
         let Some((key, value)) = text.split_once('=') else {
             let message = format!("'{text}' is not in the form key=value");
@@ -130,7 +130,8 @@ impl ConfigurationValues {
         Invalid { place: self.place_text(Some(key)), message }
     }
 
-    /// The name of the file for commands in messages. A node without a file needs one before it can be formatted.
+    /// The name of the configuration file, for use in commands that messages suggest. A node that was started without a
+    /// file gets the placeholder `FILE`, because it needs a file before it can be formatted.
     pub fn file_name(&self) -> &str {
         if self.is_built_in { "FILE" } else { &self.source }
     }
@@ -153,8 +154,8 @@ impl ConfigurationValues {
     pub fn check(&self) -> Result<StaticConfig, Invalid> {
         self.refuse_zookeeper()?;
         let mut config = StaticConfig::parse(&self.values()).map_err(|error| self.explain(&error))?;
-        // Log directories get absolute paths, as in Kafka. The directory above a log directory is synced too, and a
-        // relative path such as `data` does not contain its name.
+        // Make the paths of log directories absolute, as Kafka does. The parent of a log directory has to be synced
+        // too, and it cannot be derived from a relative path such as `data`.
         for folder in &mut config.log_dirs {
             *folder = absolute(folder).display().to_string();
         }
@@ -176,7 +177,8 @@ impl ConfigurationValues {
         Ok(config)
     }
 
-    /// Refuses a configuration for a Kafka that needs ZooKeeper (before version 4), and one of ZooKeeper itself.
+    /// Refuses a configuration that was written for a ZooKeeper-based Kafka (before version 4), or for ZooKeeper
+    /// itself.
     fn refuse_zookeeper(&self) -> Result<(), Invalid> {
         let is_given = |key: &str| self.values.contains_key(key);
         if is_given("process.roles") {
@@ -199,9 +201,10 @@ impl ConfigurationValues {
         Ok(())
     }
 
-    /// The source that the error names if the values with these names contradict each other. The source with the
-    /// highest rank is chosen, because the environment may override a value of a valid file. Among sources of equal
-    /// rank, the first is chosen. If none of the values was set, the error names the whole file.
+    /// Chooses which source to blame in the error message when the settings in `names` contradict each other. The
+    /// source with the highest rank is blamed, because the file may have been valid until the environment overrode one
+    /// of its values. If several sources have that rank, the first is blamed. If none of the settings was given, the
+    /// error names the file as a whole.
     fn place_set_last<'a>(&self, names: impl IntoIterator<Item = &'a str>) -> String {
         let places = names.into_iter().filter_map(|name| self.place(name));
         let last = places.reduce(|last, place| if place.rank() > last.rank() { place } else { last });
@@ -215,7 +218,8 @@ impl ConfigurationValues {
     /// Returns warnings of one line each, about unknown names, settings that have no effect, and valid values that are
     /// probably a mistake.
     pub fn warnings(&self) -> Vec<String> {
-        // The error about ZooKeeper says it all. Its settings would only be listed as unknown.
+        // A ZooKeeper configuration gets its own error. Skip the warnings, which would only list the ZooKeeper settings
+        // as unknown.
         if self.refuse_zookeeper().is_err() {
             return Vec::new();
         }
@@ -239,8 +243,8 @@ impl ConfigurationValues {
             .collect()
     }
 
-    /// Warnings about settings without effect, one line for each reason. Values of the built-in configuration are
-    /// left out.
+    /// Returns warnings about settings that have no effect, grouped into one line per reason. Built-in values are
+    /// skipped.
     fn without_effect(&self) -> Vec<String> {
         let chosen = self.values.iter().filter(|(_, (_, place))| *place != ValueSource::Default);
         let chosen: BTreeMap<String, String> =
@@ -449,7 +453,7 @@ mod tests {
             .collect();
         for (variable, value, text) in [
             ("KAFKA_NUM_PARTITIONS", "abc", "num.partitions"),
-            // Each of these values is valid by itself.
+            // Each of the following values is valid in isolation, but conflicts with another setting.
             ("KAFKA_BROKER_ID", "7", "same value as `broker.id`"),
             ("KAFKA_LISTENERS", "SSL://:9092,CONTROLLER://:9093", "SSL"),
             ("KAFKA_REPLICA_FETCH_WAIT_MAX_MS", "60000", "replica.socket.timeout.ms"),
@@ -517,7 +521,8 @@ mod tests {
                 "SSL",
                 "environment variable KAFKA_SECURITY_INTER_BROKER_PROTOCOL",
             ),
-            // The value in the file is wrong by itself, so the variable is not to blame.
+            // The file's value is invalid on its own, so the error must point to the file rather than the environment
+            // variable.
             ("PLAINTEXT:9092", "CONTROLLER_LISTENER_NAMES", "CONTROLLER", "server.properties:4"),
         ] {
             let mut given = file(&text(listeners));

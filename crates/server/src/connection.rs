@@ -1,4 +1,4 @@
-//! One socket with its incoming frames and its output. It decides whether more may be read now.
+//! A TCP connection with its incoming frames and its output queue. It also decides when reading must pause.
 
 use std::collections::VecDeque;
 use std::io;
@@ -20,15 +20,17 @@ use crate::request_memory::{HeldBytes, Permit, RequestKind, Room};
 
 /// No further request is read while this many bytes of responses wait to be sent.
 const OUTPUT_MAX: usize = 4 << 20;
-/// A frame is read directly into its own buffer if at least this many bytes are missing.
+/// If at least this many bytes of a frame have yet to arrive, they are read straight into the frame's own buffer.
 const DIRECT_MIN: usize = 32 << 10;
 const PRODUCE: i16 = protocol::ApiKey::Produce as i16;
-/// The largest number of reads of one connection in a turn, so that the other connections are read too.
+/// The maximum number of reads from one connection in a turn, so that a busy connection does not starve the others.
 const READS_PER_TURN: usize = 16;
-/// Requests other than Produce up to this size are read even if their memory is full, as long as the connection has
-/// no other such request without an answer. A follower's fetch of tens of thousands of partitions is that large.
+/// A non-Produce request up to this size is read even if the memory for such requests is exhausted, provided that the
+/// connection has no other unanswered non-Produce request. The size allows for a follower's fetch of tens of thousands
+/// of partitions.
 const ALWAYS_READ_MAX: usize = 1 << 20;
-/// A request is stalled if fewer bytes than this arrive within `Settings::stalled_after_us`.
+/// A partially received request counts as stalled if fewer than this many bytes arrive within
+/// `Settings::stalled_after_us`.
 const PROGRESS_MIN: usize = 16 << 10;
 
 pub struct TcpConnection {
@@ -41,34 +43,37 @@ pub struct TcpConnection {
     undelivered: VecDeque<Frame>,
     /// Frames that the actor has received but not answered.
     pub unanswered: VecDeque<Unanswered>,
-    /// Responses to the first parts of a request, until its last part is answered.
+    /// Collects the responses to the parts of a split request until the last part has been answered.
     response_joiner: ResponseJoiner,
     /// The size of all frames in `undelivered` and `unanswered`.
     frame_bytes: usize,
     /// The size of those frames in `undelivered` and `unanswered` that are not Produce requests.
     other_bytes: usize,
-    /// The bytes of this connection that are included in the total of its thread. Complete Produce requests are
-    /// counted separately.
+    /// How many bytes this connection currently contributes to its thread's total of request memory. Complete Produce
+    /// requests are counted separately.
     pub counted_bytes: HeldBytes,
-    /// Allows the connection to read one more request although the memory is full.
+    /// Allows this connection to read one more request even though the node's request memory limit has been reached.
     pub permit: Option<Permit>,
-    /// The last time when the current frame had grown by `PROGRESS_MIN`, and the bytes that have arrived since.
+    /// When the current frame last made progress, which means that it grew by `PROGRESS_MIN` bytes. The next field
+    /// counts the bytes that have arrived since then.
     progress_us: u64,
     bytes_since_progress: usize,
-    /// True while the connection is not read because the memory for requests like its current one is full.
+    /// True while reading is suspended because there is no memory left for the kind of request that is arriving.
     pub starved: bool,
     pub side: Side,
     pub muted_until_us: u64,
-    /// True if the actor has received some parts of a request, but not the last one.
+    /// True while a large Produce request is being delivered in parts and the actor has received some of them, but not
+    /// the last.
     is_between_parts: bool,
     pub last_active_us: u64,
-    /// True if the actor gets no more frames. The socket is closed once the output is sent.
+    /// True once the connection is closing. No more frames are delivered to the actor, and the socket is closed when
+    /// the queued output has been sent.
     pub closing: bool,
     peer_state: PeerState,
-    /// The address of the peer. It is stored because the system forgets it when the connection is reset. `None` if a
-    /// dialed connection was reset before the address could be stored.
+    /// The peer's address. It is cached because the kernel no longer reports it after a connection reset. `None` if an
+    /// outgoing connection was reset before the address was read.
     address: Option<std::net::SocketAddr>,
-    /// True while a disk thread reads the next piece of the output into the page cache.
+    /// True while a disk thread is loading the next file range to be sent into the page cache.
     pub warming: bool,
     pub socket_full: bool,
     /// The events that are registered with epoll.
@@ -77,8 +82,8 @@ pub struct TcpConnection {
     pub dirty: bool,
 }
 
-/// The side that opened a connection. Frames of an accepted connection are requests, those of a dialed one are
-/// responses.
+/// Which side opened a connection. An accepted (incoming) connection receives requests, and a dialed (outgoing) one
+/// receives responses.
 #[derive(Debug)]
 pub enum Side {
     Accepted { listener: ListenerId, address: std::net::SocketAddr, _slot: Slot },
@@ -94,8 +99,8 @@ pub struct Unanswered {
     pub part: Option<Part>,
 }
 
-/// The state of the peer's side. Complete requests are processed in all states, because a producer with acks=0 may
-/// close its connection right after sending.
+/// The state of the peer's end of the connection. Fully received requests are processed in every state, because a
+/// producer with acks=0 may disconnect right after sending.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum PeerState {
     Open,
@@ -166,7 +171,7 @@ impl TcpConnection {
         matches!(self.side, Side::Dialed)
     }
 
-    /// The address of the peer, for the log.
+    /// The peer's address, formatted for log messages.
     pub fn peer_name(&self) -> String {
         self.address.map_or_else(|| "unknown address".to_owned(), |address| address.to_string())
     }
@@ -179,8 +184,9 @@ impl TcpConnection {
         }
     }
 
-    /// Reads from the socket into `undelivered`, up to a limit for each turn. If memory is scarce or the connection has
-    /// reached `held_max`, reading stops at the end of the current frame, which can then be processed.
+    /// Reads frames from the socket into `undelivered`, with a limited number of reads per turn. If request memory is
+    /// scarce or the connection has reached `held_max`, it reads only to the end of the current frame, so that this
+    /// frame can be processed.
     pub fn read(&mut self, scratch: &mut [u8], limits: ReadLimits) -> Result<(), ReadEnd> {
         let mut frames = Vec::new();
         let mut result = Ok(());
@@ -209,7 +215,8 @@ impl TcpConnection {
         result
     }
 
-    /// Records whether the current frame has made progress. Without a current frame nothing can stall.
+    /// Restarts the stall timer if at least `PROGRESS_MIN` more bytes have arrived, or if there is no partially
+    /// received frame that could stall.
     pub fn update_progress(&mut self, now_us: u64) {
         if self.bytes_since_progress >= PROGRESS_MIN || self.is_between_frames() {
             self.progress_us = now_us;
@@ -217,8 +224,8 @@ impl TcpConnection {
         }
     }
 
-    /// The kind of the current request if it must not be read further. `None` if the next bytes may be read. The
-    /// first bytes of a frame may always be read, because they determine its kind.
+    /// Returns the kind of the arriving request if reading it has to pause for lack of memory, or `None` if reading may
+    /// continue. The first bytes of a frame may always be read, because they are needed to determine its kind.
     pub fn blocked_kind(&self, room: Room) -> Option<RequestKind> {
         let (kind, length) = self.reader.arriving().filter(|_| !self.is_dialed())?;
         let has_permit = self.permit.as_ref().is_some_and(|permit| permit.kind == kind);
@@ -227,13 +234,13 @@ impl TcpConnection {
         (!may).then_some(kind)
     }
 
-    /// Whether the next request would be processed without waiting for any request other than Produce. It then does
-    /// not stay in memory for long.
+    /// Whether all pending requests of this connection are Produce requests. In that case the next request does not
+    /// have to wait behind any other kind of request, so it will not stay in memory for long.
     fn is_next_unblocked(&self) -> bool {
         self.other_bytes == 0
     }
 
-    /// Whether no frame is arriving and only Produce requests are unanswered.
+    /// Whether no frame is partially received and any unanswered requests are Produce requests.
     pub fn is_idle(&self) -> bool {
         self.is_between_frames() && self.is_next_unblocked()
     }
@@ -242,7 +249,7 @@ impl TcpConnection {
         self.is_next_unblocked() && self.has_unread()
     }
 
-    /// Ends the wait for memory. The connection may then be read again.
+    /// Allows reading again on a connection that was paused for lack of request memory.
     pub fn resume(&mut self, now_us: u64, permit: Option<Permit>) {
         self.starved = false;
         self.permit = permit;
@@ -253,12 +260,13 @@ impl TcpConnection {
         }
     }
 
-    /// Whether the connection holds a part of a request although the memory for this kind of requests is full.
+    /// Whether the connection holds a partly received request while the memory for that kind of request is exhausted.
     pub fn holds_scarce_memory(&self, room: Room) -> bool {
         !self.is_dialed() && self.reader.arriving().is_some_and(|(kind, _)| !room.is_for(kind))
     }
 
-    /// Whether the current request makes no progress although the server has read all bytes that have arrived.
+    /// Whether the peer has stalled in the middle of a request: there has been no progress for `stalled_after_us`, and
+    /// the socket has no unread bytes.
     pub fn is_stalled(&self, stalled_after_us: u64, now_us: u64) -> bool {
         let is_slow = !self.is_between_frames() && now_us.saturating_sub(self.progress_us) > stalled_after_us;
         is_slow && !self.has_unread()
@@ -270,12 +278,13 @@ impl TcpConnection {
         !matches!(rustix::net::recv(self.socket.as_fd(), &mut [0u8; 1], flags), Err(Errno::AGAIN))
     }
 
-    /// Whether the socket may have received bytes without waking the thread.
+    /// Whether the socket's `SO_RCVLOWAT` is raised, so that bytes may have arrived without waking this thread.
     pub fn delays_wakeups(&self) -> bool {
         self.receive_threshold.is_raised()
     }
 
-    /// Makes the socket wake the thread for any bytes, including those that have already arrived.
+    /// Resets the receive threshold, so that any amount of data wakes the thread, including data that has already
+    /// arrived.
     pub fn stop_delaying_wakeups(&mut self) {
         self.receive_threshold.reset(self.socket.as_fd());
     }
@@ -304,8 +313,8 @@ impl TcpConnection {
                 self.bytes_since_progress += count;
                 // SAFETY: the read has filled `count` bytes.
                 unsafe { direct.filled(count, frame_max, frames) }.map_err(ReadEnd::Invalid)?;
-                // Reading stops after a complete large frame, so that the frame is processed while it is in the
-                // processor's caches.
+                // Stop reading once a large frame is complete, so that it is processed while it is still in the CPU
+                // caches.
                 return Ok(count == room && frames.len() == whole);
             }
         }
@@ -323,8 +332,8 @@ impl TcpConnection {
         }
     }
 
-    /// Whether more bytes may be read. A frame that has started is always read to its end, so the limit for one
-    /// connection may be smaller than a frame.
+    /// Whether more bytes may be read from the socket. `held_max` is not enforced in the middle of a frame, so it may
+    /// safely be smaller than a frame.
     pub fn wants_read(&self, unanswered_max: usize, held_max: usize, now_us: u64) -> bool {
         !self.closing
             && self.peer_state == PeerState::Open
@@ -335,12 +344,13 @@ impl TcpConnection {
             && !self.is_muted(now_us)
     }
 
-    /// Whether the actor may get the next frame.
+    /// Whether the next frame may be delivered to the actor now.
     pub fn may_deliver(&self, unanswered_max: usize, now_us: u64) -> bool {
         !self.closing && self.unanswered.len() < unanswered_max && !self.is_muted(now_us)
     }
 
-    /// A mute does not interrupt a request in parts, because that would delay its response.
+    /// Whether a quota currently mutes this connection. Muting does not apply between the parts of a split Produce
+    /// request, because that would delay its response.
     fn is_muted(&self, now_us: u64) -> bool {
         self.muted_until_us > now_us && !self.is_between_parts
     }
@@ -369,8 +379,8 @@ impl TcpConnection {
         self.peer_state == PeerState::Gone
     }
 
-    /// Whether the connection can be removed: all requests are answered, or all are started if the peer no longer
-    /// reads responses.
+    /// Whether the connection can be removed after the peer has closed it. All its requests must have been answered. If
+    /// the peer no longer reads responses, it is enough that they have all been started.
     pub fn is_done(&self) -> bool {
         match self.peer_state {
             PeerState::Open => false,
@@ -382,13 +392,14 @@ impl TcpConnection {
         }
     }
 
-    /// Whether the broker has started all requests. It starts a request only after all earlier ones are answered,
-    /// except that a Produce request may follow another one without an answer.
+    /// Whether the broker has started processing all requests. The broker starts a request only after all earlier ones
+    /// have been answered, except that a Produce request may start while earlier Produce requests are still unanswered.
     fn are_all_started(&self) -> bool {
         self.unanswered.len() <= 1 || self.unanswered.iter().all(|one| is_pipelined(one.api_key))
     }
 
-    /// Returns the bytes to send for a response. The response to a request in parts is sent after its last part.
+    /// Returns the bytes to send for a response. If the request was split into parts, nothing is sent until the last
+    /// part has been answered.
     pub fn join(&mut self, part: Option<Part>, answer: Vec<Chunk>) -> Result<Vec<Chunk>, JoinError> {
         match part {
             None => Ok(answer),
@@ -396,7 +407,7 @@ impl TcpConnection {
         }
     }
 
-    /// Queues bytes for sending. They are dropped if the peer no longer reads.
+    /// Queues `chunks` for sending, or drops them if the connection is broken.
     pub fn push(&mut self, chunks: Vec<Chunk>) {
         if self.peer_state != PeerState::Gone {
             chunks.into_iter().for_each(|chunk| self.output.push(chunk));
@@ -445,7 +456,7 @@ impl TcpConnection {
         }
     }
 
-    /// The bytes of requests in this connection. Complete Produce requests are not included, because they are
+    /// The request memory that this connection holds. Fully received Produce requests are excluded, because they are
     /// counted separately.
     pub fn held(&self) -> HeldBytes {
         if self.is_dialed() {
@@ -458,7 +469,7 @@ impl TcpConnection {
         }
     }
 
-    /// Whether no frame has started to arrive.
+    /// Whether the stream is at a frame boundary, with no partially received frame.
     pub fn is_between_frames(&self) -> bool {
         self.reader.is_empty()
     }

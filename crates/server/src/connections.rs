@@ -1,5 +1,5 @@
-//! The connections of a thread. The ids of accepted connections are assigned here, those of dialed ones by the
-//! actor.
+//! One thread's connections. This module assigns the ids of incoming connections, and the actor assigns those of
+//! outgoing ones.
 
 use std::collections::BTreeMap;
 

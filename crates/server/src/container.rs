@@ -19,10 +19,11 @@ use crate::mounts::MountFiles;
 use crate::process::ProcessEnd;
 use crate::start_check::check_writable;
 
-/// The default of Kafka's image. Nodes without `CLUSTER_ID` form a cluster because they all have this id.
+/// The cluster id that Kafka's container image uses if `CLUSTER_ID` is unset. Nodes started without that variable share
+/// this id, so they can form a cluster.
 const DEFAULT_CLUSTER_ID: &str = "5L6g3nShT-eMCtK--X86sw";
 
-/// Testcontainers and many scripts take these words in the output as the sign that Kafka is ready.
+/// Testcontainers and many scripts wait for these lines in the container's output to detect that Kafka is ready.
 const READY_LINES: &str = "Transitioning from RECOVERY to RUNNING.\nKafka Server started\n";
 
 /// Runs the node until a signal stops it.
@@ -38,12 +39,13 @@ pub fn run() -> Result<ProcessEnd> {
         _ => format_directories(&config, cluster_id.unwrap_or(DEFAULT_CLUSTER_ID))?,
     }
     crate::node::run_and_report(&given, || {
-        // The node serves even if stdout is closed.
+        // Ignore write errors, so that the node keeps running if stdout is closed.
         let _ = std::io::stdout().write_all(READY_LINES.as_bytes());
     })
 }
 
-/// Refuses the volume of another cluster. The node itself reports directories that cannot be read.
+/// Fails if a log directory belongs to a cluster other than `id`. Unreadable directories are skipped here, because node
+/// startup reports them.
 fn require_cluster_id(config: &StaticConfig, id: &str) -> Result<()> {
     for path in paths(config) {
         if let Ok(Some(meta)) = MetaProperties::read(&OsFileSystem, &path) {
@@ -89,7 +91,8 @@ fn first_voters(config: &StaticConfig) -> Result<FirstVoters> {
     if !config.roles.controller || !config.voters.is_empty() {
         return Ok(FirstVoters::NotGiven);
     }
-    // A name that does not resolve may belong to a container that starts later. Only a local address can be bound.
+    // Test whether a host is local by binding to it. A name that does not resolve counts as remote, because it may
+    // belong to a container that starts later.
     let is_local = |host: &str| UdpSocket::bind((host, 0)).is_ok();
     if is_only_controller(config) && config.bootstrap_servers.iter().all(|(host, _)| is_local(host)) {
         return Ok(FirstVoters::Standalone);

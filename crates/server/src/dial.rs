@@ -22,12 +22,12 @@ pub struct Dials {
 
 #[derive(Debug)]
 struct Attempt {
-    /// The socket that is connecting. `None` while the host name is resolved.
+    /// The socket that is connecting, or `None` while the host name is still being resolved.
     socket: Option<TcpStream>,
     left: VecDeque<SocketAddr>,
 }
 
-/// The state of an attempt.
+/// The state of an outgoing connection attempt.
 #[derive(Debug)]
 pub enum DialStatus {
     Waiting,
@@ -36,7 +36,8 @@ pub enum DialStatus {
 }
 
 impl Dials {
-    /// Starts to open a connection. If the host name must be resolved, `Mail::Resolved` follows.
+    /// Starts opening a connection. If the host name needs resolving, its addresses arrive later in a `Mail::Resolved`
+    /// message.
     pub fn begin(
         &mut self,
         id: ConnectionId,
@@ -74,7 +75,7 @@ impl Dials {
         self.try_next(id, "the host has no address".to_owned(), epoll)
     }
 
-    /// Handles an event of the socket.
+    /// Handles an epoll event for a socket that is still connecting.
     pub fn on_socket(&mut self, id: ConnectionId, epoll: &impl std::os::fd::AsFd) -> DialStatus {
         let Some(attempt) = self.attempts.get_mut(&id) else { return DialStatus::Waiting };
         let Some(socket) = attempt.socket.take() else { return DialStatus::Waiting };
@@ -146,7 +147,7 @@ mod tests {
     use super::*;
     use crate::mailbox::mailbox;
 
-    /// Waits until the connection is open or has failed.
+    /// Connects to `host:port` and blocks until the attempt succeeds or fails.
     fn dial(host: &str, port: u16) -> Result<SocketAddr, String> {
         let epoll = epoll::create(CreateFlags::CLOEXEC).unwrap();
         let (own, mail) = mailbox().unwrap();

@@ -17,14 +17,14 @@ use types::{NodeId, Uuid};
 
 use crate::node_config::{Identity, metadata_log_directory};
 
-/// The usable log directories, locked, and the identity that they hold.
+/// The usable log directories, now locked, and the node identity read from them.
 pub struct Opened {
-    /// The directories of `log.dirs`, in their order.
+    /// The opened `log.dirs` directories, in configuration order.
     pub starts: Vec<Start>,
     /// The directory of `metadata.log.dir`, if it is not in `log.dirs`.
     pub metadata_only: Option<LogDirectory>,
     pub identity: Identity,
-    /// Whether this start has formatted the directories.
+    /// Whether the directories were formatted during this startup.
     pub formatted: bool,
 }
 
@@ -38,7 +38,7 @@ pub fn paths(config: &StaticConfig) -> Vec<PathBuf> {
     paths
 }
 
-/// Opens the directories. `first_start::require_formatting` must have allowed it.
+/// Opens the log directories. Call this only after `first_start::require_formatting` has succeeded.
 pub fn open(
     config: &StaticConfig,
     file_system: &Arc<dyn FileSystem>,
@@ -51,7 +51,7 @@ pub fn open(
     let formatted = known.is_none();
     if formatted {
         format_single_node(config, file_system, &paths, random, now)?;
-        // The directories are opened again, to read the new files.
+        // Reopen the directories to read the files that formatting has just written.
         drop(directories);
         (directories, lost) = open_all(config, file_system, &paths)?;
         known = cluster_id_of(config, &directories, &lost)?;
@@ -70,8 +70,8 @@ pub fn open(
     Ok(Opened { starts, metadata_only, identity, formatted })
 }
 
-/// Whether the directory has a `meta.properties`. An unreadable file counts too: opening the directory reports the
-/// error.
+/// Whether the directory has a `meta.properties` file. An unreadable file counts as present, and the error is reported
+/// later, when the directory is opened.
 pub fn is_formatted(file_system: &dyn FileSystem, path: &Path) -> bool {
     let meta = file_system.read(&path.join("meta.properties"));
     !matches!(meta, Err(error) if error.kind() == std::io::ErrorKind::NotFound)
@@ -89,7 +89,7 @@ fn identity(cluster_id: String, starts: &[Start], lost: Vec<LostDirectory>) -> I
     }
 }
 
-/// Refuses to run a broker without a log directory.
+/// Fails if this node is a broker and none of its log directories is usable.
 pub fn require_one_directory(config: &StaticConfig, usable: usize) -> Result<()> {
     if usable == 0 && config.roles.broker {
         bail!("none of the log directories can be used: {}", config.log_dirs.join(", "));
@@ -111,14 +111,14 @@ fn open_all(
     Ok((directories, lost))
 }
 
-/// Logs the log directories that cannot be used.
+/// Writes error messages about the log directories that cannot be used.
 fn report_lost(config: &StaticConfig, lost: &[LostDirectory]) -> Result<()> {
     lost_replicas(config, lost)?.iter().for_each(|text| tracing::error!("{text}"));
     Ok(())
 }
 
-/// Describes the log directories that cannot be used. Without the directory of the metadata log the node does not start;
-/// that message is Kafka's.
+/// Returns a warning for each log directory that cannot be used. If one of them holds the metadata log, the node cannot
+/// start, and this fails with Kafka's error message.
 pub fn lost_replicas(config: &StaticConfig, lost: &[LostDirectory]) -> Result<Vec<String>> {
     let describe = |LostDirectory { path, error }: &LostDirectory| {
         let is_metadata_log = *path == metadata_log_directory(config);
@@ -160,7 +160,7 @@ fn format_single_node(
     format::format(&**file_system, &options).context("the log directories cannot be formatted")
 }
 
-/// This node as the only voter of a new dynamic quorum.
+/// Builds this node's voter entry for a new dynamic quorum in which it is the only voter.
 pub fn own_voter(config: &StaticConfig, directory_id: Uuid) -> Result<Voter> {
     let listener =
         config.advertised_controller_listeners.first().context("no controller listener is configured")?;
@@ -176,9 +176,10 @@ pub fn own_voter(config: &StaticConfig, directory_id: Uuid) -> Result<Voter> {
     })
 }
 
-/// Returns the cluster id, which all directories must share. `None` if no directory is formatted. If only some are, it
-/// is an error: either a directory is new and the operator must format it, or its disk is not mounted and the node would
-/// start without its replicas and votes. The error messages are Kafka's.
+/// Returns the cluster id, which must be the same in all directories, or `None` if no directory is formatted. It is an
+/// error if only some directories are formatted. An unformatted directory is then either new, and the operator must
+/// format it, or its disk is not mounted, and the node would start without the replicas and votes stored there. The
+/// error messages are the same as Kafka's.
 pub fn cluster_id(
     config: &StaticConfig,
     directories: &[(&Path, Option<&MetaProperties>)],
@@ -227,7 +228,7 @@ fn cluster_id_of(
     cluster_id(config, &found, lost)
 }
 
-/// Adds a directory id to a directory that an older Kafka has formatted.
+/// Adds a directory id to `meta.properties` if it has none, as when an older Kafka version formatted the directory.
 fn ensure_directory_id(directory: &mut LogDirectory, random: &mut Random) -> Result<()> {
     match directory.meta().cloned() {
         Some(known) if known.directory_id.is_none() => {
@@ -276,7 +277,7 @@ mod tests {
         opened.identity.log_directories.iter().map(|directory| directory.id).collect()
     }
 
-    /// After a clean shutdown, `/b` is damaged in different ways.
+    /// Each row damages the log directory `/b` in a different way after a clean shutdown.
     #[test]
     fn a_node_starts_without_a_directory_that_cannot_be_used() {
         type Damage = fn(&MemoryFileSystem);
@@ -354,7 +355,7 @@ mod tests {
         );
         assert!(error.contains("Mount it: mount /b."), "{error}");
         assert!(!files.exists(Path::new("/b")), "nothing is made where the disk belongs");
-        // The same happens if `/a` is formatted already.
+        // The missing mount for `/b` must also prevent startup when `/a` is already formatted.
         assert!(start(&no_mounts()).expect("the disk came").formatted);
         files.remove_directory_all(Path::new("/b")).expect("it was there");
         assert!(start(&mounts).is_err_and(|error| error.to_string().contains("Mount it: mount /b.")));
@@ -378,8 +379,8 @@ mod tests {
         }
     }
 
-    /// The disk of the unformatted directory may not be mounted, so the node neither formats the directory nor starts
-    /// without it.
+    /// A directory may look unformatted only because its disk is not mounted, so the node must neither format it nor
+    /// start without it.
     #[test]
     fn a_node_does_not_start_with_a_directory_that_is_not_formatted() {
         for lost in ["/a", "/b"] {

@@ -18,12 +18,13 @@ use crate::reactor::Mail;
 
 /// Stack size of a thread that only makes system calls.
 const STACK: usize = 192 << 10;
-/// Stack size of the cleaner's thread, which also runs the codecs.
+/// Stack size of the log cleaner's thread. It is larger because the thread also runs the compression codecs.
 const CLEANER_STACK: usize = 2 << 20;
-/// The cleaner's thread is this much nicer than the others, so that requests get a busy processor first.
+/// How much higher the nice value of the cleaner's thread is than that of the other threads, so that requests take
+/// priority when the processor is busy.
 const CLEANER_NICENESS: i32 = 10;
 
-/// The context of a job. The result goes to `to`.
+/// Identifies a disk job and its log directory. The job's result is sent to the mailbox `to`.
 pub struct JobContext {
     pub token: DiskToken,
     pub directory: DirectoryIndex,
@@ -57,7 +58,7 @@ enum Job {
 pub struct Disk {
     writes: mpsc::Sender<Job>,
     reads: mpsc::Sender<Job>,
-    /// Started with its first job.
+    /// The job queue of the cleaner's thread. The thread is started when its first job is submitted.
     cleaner: Option<mpsc::Sender<Job>>,
     name: String,
 }
@@ -95,7 +96,7 @@ impl Disk {
     }
 }
 
-/// The job is dropped if the thread has ended, because the process is shutting down then.
+/// Queues a job on a disk thread. If that thread has exited, the process is shutting down and the job is dropped.
 fn submit(to: &mpsc::Sender<Job>, job: Job) {
     let _ = to.send(job);
 }
@@ -103,7 +104,7 @@ fn submit(to: &mpsc::Sender<Job>, job: Job) {
 fn start_thread(name: String, stack: usize, niceness: i32) -> io::Result<mpsc::Sender<Job>> {
     let (jobs, queue) = mpsc::channel::<Job>();
     thread::Builder::new().name(name).stack_size(stack).spawn(move || {
-        // On Linux this concerns only the calling thread. If it fails, the thread keeps its priority.
+        // On Linux, `nice` affects only the calling thread. Errors are ignored: the thread then keeps its priority.
         let _ = rustix::process::nice(niceness);
         queue.into_iter().for_each(run_job);
     })?;

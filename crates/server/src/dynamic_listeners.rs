@@ -13,7 +13,7 @@ use crate::limits::ConnectionLimits;
 use crate::node::{bind_listener, connection_bounds};
 use crate::node_config::{binds, listener};
 
-/// All listeners that the node has had, by `ListenerId`, and the connection limits that they share.
+/// Every listener that the node has had since it started, indexed by `ListenerId`, and their shared connection limits.
 #[derive(Debug)]
 pub struct DynamicListeners {
     /// Each listener, and whether it is open.
@@ -21,7 +21,7 @@ pub struct DynamicListeners {
     limits: Arc<ConnectionLimits>,
 }
 
-/// A new listener that is bound. `DynamicListeners::listen` opens it.
+/// A new listener whose sockets are bound but not yet listening. `DynamicListeners::listen` starts them listening.
 #[derive(Debug)]
 pub struct BoundListener {
     pub id: ListenerId,
@@ -37,7 +37,7 @@ pub struct Changes {
 }
 
 impl DynamicListeners {
-    /// Starts with `listeners`, which are open.
+    /// Creates the initial state, with all of `listeners` marked as open.
     pub fn new(listeners: &[Address], limits: Arc<ConnectionLimits>) -> DynamicListeners {
         DynamicListeners { listeners: listeners.iter().map(|one| (one.clone(), true)).collect(), limits }
     }
@@ -47,8 +47,8 @@ impl DynamicListeners {
         self.listeners.iter().map(|(listener, _)| listener.name.clone()).collect()
     }
 
-    /// Applies `properties`, which are all effective configs of the broker. A change that fails is logged, and the
-    /// others are applied.
+    /// Updates the listeners and connection limits from `properties`, the broker's complete effective configuration. If
+    /// one change fails, it is logged and the rest are still applied.
     pub fn apply(&mut self, properties: &Properties) -> Changes {
         let config = match StaticConfig::parse(properties) {
             Ok(config) => config,
@@ -107,12 +107,14 @@ impl DynamicListeners {
         changes
     }
 
-    /// Opens a listener for clients. A listener that fails here stays closed, and the next change binds it again.
+    /// Starts listening on a bound client listener. On failure the listener stays closed, and the next config change
+    /// binds it again.
     pub fn listen(&mut self, bound: &BoundListener) -> io::Result<()> {
         bound.acceptors.iter().try_for_each(Acceptor::listen)?;
         if let Some((address, is_open)) = self.listeners.get_mut(usize::from(bound.id.0)) {
             *is_open = true;
-            // The same holds in Kafka: a broker registers its addresses only when it starts.
+            // Clients cannot discover the new listener yet because, as in Kafka, a broker registers its addresses only
+            // at startup.
             tracing::warn!(
                 "listener {} is open on port {}, but clients do not find this broker through it yet: add it to the \
                  configuration file and restart the node",

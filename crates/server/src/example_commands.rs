@@ -1,8 +1,10 @@
-//! The commands that messages suggest. A user can paste them into a shell, wherever the binary is installed.
+//! Builds the example commands shown in messages to the user. They can be pasted into a shell, wherever the binary is
+//! installed.
 
 use std::path::Path;
 
-/// The word that starts this program: `barnabas` if the shell finds this binary under that name, or else its path.
+/// The command that runs this program: `barnabas` if `PATH` resolves that name to this binary, otherwise the binary's
+/// path.
 pub fn program() -> String {
     const NAME: &str = "barnabas";
     let Ok(own) = std::env::current_exe() else { return NAME.to_owned() };
@@ -12,7 +14,7 @@ pub fn program() -> String {
     if is_own { NAME.to_owned() } else { quoted(&own) }
 }
 
-/// A path as one word of a shell's command line.
+/// Quotes a path if necessary, so that a shell treats it as a single argument.
 pub fn quoted(path: &Path) -> String {
     let text = path.display().to_string();
     let is_plain = text.chars().all(|c| c.is_ascii_alphanumeric() || "/._-+".contains(c));
@@ -22,7 +24,7 @@ pub fn quoted(path: &Path) -> String {
 /// Three lines that create a topic, write a record and read it. `server` is the `host:port` of a broker.
 pub fn first_steps(server: &str) -> String {
     let program = program();
-    // A shell would take the brackets of an IPv6 address for a pattern.
+    // Quote an IPv6 address, or the shell would treat its brackets as a glob pattern.
     let quote = if server.contains('[') { "'" } else { "" };
     let server = format!("--bootstrap-server {quote}{server}{quote}");
     format!(

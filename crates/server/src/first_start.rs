@@ -1,5 +1,5 @@
-//! Decides before a node's first start whether the node or the operator formats the log directories. Changes nothing on
-//! the disk.
+//! Decides whether a new node formats its log directories itself or the operator must format them. This module changes
+//! nothing on disk.
 
 use std::io::ErrorKind;
 use std::net::UdpSocket;
@@ -21,7 +21,7 @@ pub enum Formatting {
     Done,
     /// The node formats its directories.
     ByNode,
-    /// The node does not start before the operator has run the command.
+    /// The operator must format the directories with `command` before the node can start.
     ByOperator { reason: String, command: String },
 }
 
@@ -42,7 +42,8 @@ pub fn require_formatting(
     }
 }
 
-/// Warnings about log directories whose disk is not mounted, but which are formatted, so the node uses them.
+/// Returns a warning for each log directory that is formatted although its disk is not mounted. The node uses such a
+/// directory anyway.
 pub fn unmounted_but_formatted(
     config: &StaticConfig,
     file_system: &dyn FileSystem,
@@ -56,8 +57,8 @@ pub fn unmounted_but_formatted(
     missing.map(text).collect()
 }
 
-/// Returns whether the node or the operator has to format the log directories. Fails if the disk of an unformatted
-/// directory is not mounted, because the data is on that disk. Also fails if a new directory is not empty.
+/// Determines whether the node or the operator must format the log directories. Fails if a directory is unformatted and
+/// its disk is not mounted, because the data is on that disk. Also fails if a new directory is not empty.
 pub fn formatting(
     config: &StaticConfig,
     file: &str,
@@ -85,7 +86,7 @@ pub fn formatting(
         );
         return Ok(Formatting::ByOperator { reason, command });
     }
-    // Both messages begin with Kafka's.
+    // Both error messages start with the text that Kafka uses.
     if let Some(full) = paths.iter().find(|path| !is_empty(file_system, path)) {
         bail!(
             "No readable meta.properties files found. {} is not empty, so it is not formatted automatically: is it the \
@@ -107,7 +108,7 @@ pub fn formatting(
 
 /// Returns the command that formats the log directories of a new node. All nodes of a cluster need the same cluster id.
 fn format_command(config: &StaticConfig, file: &str) -> String {
-    // `kafka-storage format` refuses `--standalone` if `controller.quorum.voters` is set, and on a node that is no
+    // `kafka-storage format` rejects `--standalone` if `controller.quorum.voters` is set or the node is not a
     // controller.
     let has_dynamic_quorum = config.roles.controller && config.voters.is_empty();
     let option = if has_dynamic_quorum { " --standalone" } else { "" };
@@ -127,8 +128,9 @@ fn format_command(config: &StaticConfig, file: &str) -> String {
     )
 }
 
-/// Whether this node is the only controller of its cluster. Any other node must be formatted by the operator: a voter
-/// that has lost its vote must not vote again in the same epoch.
+/// Whether this node is the only controller of its cluster. Only such a node may format its own directories. Any other
+/// node must be formatted by the operator, because a voter that has lost the record of its vote must not vote again in
+/// the same epoch.
 pub fn is_only_controller(config: &StaticConfig) -> bool {
     if !config.roles.controller {
         return false;
@@ -142,13 +144,14 @@ pub fn is_only_controller(config: &StaticConfig) -> bool {
         && config.bootstrap_servers.iter().all(|(host, port)| own(*port) && !is_other_machine(config, host))
 }
 
-/// Whether the host is certainly not this node: no listener has its name, and no address of it is on this machine.
+/// Whether `host` definitely refers to another machine. That is the case if no listener of this node uses that host
+/// name, and none of its addresses is local.
 fn is_other_machine(config: &StaticConfig, host: &str) -> bool {
     let all = [&config.listeners, &config.advertised_listeners, &config.advertised_controller_listeners];
     if all.into_iter().flatten().any(|listener| listener.host.eq_ignore_ascii_case(host)) {
         return false;
     }
-    // Only an address of this machine can be bound. Nothing is sent.
+    // Binding succeeds only for a local address, so it serves as the test. No packet is sent.
     UdpSocket::bind((host, 0)).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
 }
 

@@ -1,4 +1,5 @@
-//! The commands of `kafka-storage`: formats a node's log directories, or describes them. The texts are Kafka's.
+//! Implements the `kafka-storage` commands that format and describe a node's log directories. The messages are the same
+//! as Kafka's.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -16,12 +17,12 @@ use crate::directories::{is_formatted, own_voter, paths};
 use crate::mounts::MountFiles;
 use crate::node_config::metadata_log_directory;
 
-/// The first voters of the quorum.
+/// How the quorum's initial voters were specified on the command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FirstVoters {
-    /// No option was given.
+    /// None of `--standalone`, `--initial-controllers` and `--no-initial-controllers` was given.
     NotGiven,
-    /// `--standalone`: this node.
+    /// `--standalone`: this node is the only initial voter.
     Standalone,
     /// `--initial-controllers`, in the form `id@host:port:directory-id,…`.
     Controllers(String),
@@ -35,7 +36,7 @@ pub struct Wanted {
     pub cluster_id: String,
     pub ignore_formatted: bool,
     pub release: Option<String>,
-    /// Entries in the form `feature=level`.
+    /// The `--feature` arguments, each of the form `feature=level`.
     pub features: Vec<String>,
     pub first: FirstVoters,
 }
@@ -102,7 +103,8 @@ pub fn format(config: &StaticConfig, wanted: &Wanted, wall_ms: i64) -> Result<Ve
         let version = version.name().unwrap_or_default();
         lines.push(format!("Formatting {kind} {} with metadata.version {version}.", path.display()));
     }
-    // A metadata directory that was formatted before keeps its voters.
+    // Write initial voters only if the metadata directory is being formatted now. One that is already formatted keeps
+    // its voters.
     let voters = if directories.contains_key(&metadata_directory) { voters } else { InitialVoters::None };
     let options = FormatOptions {
         node_id: NodeId(config.node_id),
@@ -251,7 +253,7 @@ fn parse_voter(text: &str, listener: &str) -> Result<Voter, String> {
     })
 }
 
-/// Formats the records as Kafka prints them.
+/// Renders metadata records as text, the way Kafka prints them.
 fn format_records(records: &[MetadataRecord], version: MetadataVersion) -> String {
     let features = records.iter().filter_map(|record| match record {
         MetadataRecord::FeatureLevel(one) => Some(format!(
@@ -268,7 +270,7 @@ fn format_records(records: &[MetadataRecord], version: MetadataVersion) -> Strin
     )
 }
 
-/// Describes each disk that is not mounted although a log directory on it is to be formatted.
+/// Returns a message for each log directory that is about to be formatted while its disk is not mounted.
 pub fn unmounted_disks(config: &StaticConfig) -> Vec<String> {
     let mounts = MountFiles::of_system();
     let unformatted = paths(config).into_iter().filter(|path| !is_formatted(&OsFileSystem, path));
@@ -276,7 +278,7 @@ pub fn unmounted_disks(config: &StaticConfig) -> Vec<String> {
     missing.map(|(missing, path)| format!("{}: {missing}", path.display())).collect()
 }
 
-/// Returns the lines of `kafka-storage info`, and whether no problem was found.
+/// Returns the output lines of `kafka-storage info`, and a flag that is true if no problem was found.
 pub fn info(config: &StaticConfig) -> (Vec<String>, bool) {
     let file_system = OsFileSystem;
     let (mut directories, mut problems, mut found) = (Vec::new(), Vec::new(), None);
@@ -304,8 +306,8 @@ pub fn info(config: &StaticConfig) -> (Vec<String>, bool) {
     (lines, problems.is_empty())
 }
 
-/// Formats a section: its title in the singular or plural, its rows and an empty line. A section without rows is
-/// left out.
+/// Renders one section of output: a title (`one` or `several`, depending on the row count), the rows and a blank line.
+/// Returns nothing if there are no rows.
 fn section(rows: &[String], one: &str, several: &str) -> Vec<String> {
     if rows.is_empty() {
         return Vec::new();

@@ -1,8 +1,8 @@
-//! Splits the byte stream of a socket into frames. Small frames of one read share one copy. The rest of a large
-//! frame is read directly into its own buffer, and a large Produce request into one part after the other (see
-//! `parts`). A frame's length is checked before memory is allocated for it, and a buffer never grows far beyond the
-//! bytes that have arrived. Produce requests count against the node's request memory until they are dropped, so they
-//! only share a copy with each other.
+//! Splits the byte stream of a socket into frames. Small frames that arrive in the same read are copied into one shared
+//! buffer. The remainder of a large frame is read directly into a buffer of its own, and a large Produce request is
+//! read as a series of parts (see `parts`). A frame's length is checked before memory is allocated for it, and a buffer
+//! never grows far beyond the bytes that have arrived. Produce requests never share a buffer with other kinds of
+//! request, because they count against the node's request memory until their buffer is dropped.
 
 use bytes::{Buf, Bytes, BytesMut};
 use protocol::ApiKey;
@@ -10,7 +10,7 @@ use protocol::ApiKey;
 use crate::parts::{Frame, Malformed, Sizes, SplitDecision, Splitter};
 use crate::request_memory::{RequestKind, count_until_dropped};
 
-/// A frame that cannot be accepted. The connection must be closed.
+/// The reason why an incoming frame is rejected. The connection must be closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
     #[error("a frame of {size} bytes exceeds the limit of {max} bytes")]
@@ -24,20 +24,22 @@ pub enum FrameError {
 const LENGTH: usize = 4;
 const API_KEY: usize = 2;
 const PRODUCE: [u8; API_KEY] = (ApiKey::Produce as i16).to_be_bytes();
-/// The largest buffer that is allocated for a frame before more of it has arrived. It is as large as the requests of
-/// a busy producer, so they are never copied to a larger buffer. Memory that is not touched costs nothing but
-/// addresses. Once a peer has sent this much, the buffer for the rest of the frame is allocated at once, so even the
-/// largest frame is copied only once.
+/// The maximum size of the buffer that is allocated up front for a frame. It is large enough for the requests of a busy
+/// producer, so these never have to be copied to a larger buffer. Preallocating is cheap, because untouched memory only
+/// uses address space. Once a peer has actually sent this many bytes, the buffer grows to the full size of the frame in
+/// one step, so even the largest frame is copied only once.
 const PREALLOCATED_MAX: usize = 7 << 20;
 
 #[derive(Debug, Default)]
 pub struct FrameReader {
-    /// The bytes of the frame that is arriving. They include its length only until the length is complete.
+    /// The bytes received so far of the current frame. The length prefix is kept here only until it has arrived
+    /// completely.
     partial: BytesMut,
-    /// The length of the frame in `partial`, if it is known. If the request is being split, it is the length that
-    /// the current part would have without further splits.
+    /// The length of the frame in `partial`, once it is known. If the request is being split, this is the length that
+    /// the current part will have if it turns out to be the last part.
     expected: Option<usize>,
-    /// The sizes for splitting large requests. `None` for responses, which are never split.
+    /// The size thresholds for splitting large requests into parts. `None` when reading responses, which are never
+    /// split.
     sizes: Option<Sizes>,
     splitting: Splitting,
 }
@@ -47,7 +49,7 @@ pub struct FrameReader {
 enum Splitting {
     #[default]
     Never,
-    /// The frame is large, but not enough of it has arrived to decide.
+    /// The frame is large, but too little of it has arrived to decide whether to split it.
     Undecided(Sizes),
     Active(Box<Splitter>),
 }
@@ -58,7 +60,7 @@ impl FrameReader {
         FrameReader { sizes: Some(sizes), ..FrameReader::default() }
     }
 
-    /// Adds bytes that were read. Appends the complete frames to `frames`, without their lengths.
+    /// Consumes bytes read from the socket. Appends each completed frame to `frames`, without its length prefix.
     pub fn push(&mut self, mut data: &[u8], limit: usize, frames: &mut Vec<Frame>) -> Result<(), FrameError> {
         while !self.is_empty() {
             if data.is_empty() {
@@ -110,7 +112,8 @@ impl FrameReader {
         self.partial = BytesMut::with_capacity(length.min(preallocated));
     }
 
-    /// Continues after bytes were added to `partial`. They may complete the length, the frame or parts of the frame.
+    /// Processes the bytes that were just added to `partial`. They may complete the length prefix, the whole frame, or
+    /// parts of a split frame.
     fn advance(&mut self, limit: usize, frames: &mut Vec<Frame>) -> Result<(), FrameError> {
         let Some(length) = self.expected else {
             if let Some(length) = self.partial.first_chunk::<LENGTH>() {
@@ -144,7 +147,7 @@ impl FrameReader {
         Ok(())
     }
 
-    /// Delivers the parts that are full.
+    /// Splits off each completed part of the Produce request being received, and appends it to `frames`.
     fn take_parts(&mut self, mut length: usize, frames: &mut Vec<Frame>) -> Result<(), FrameError> {
         let Splitting::Active(splitter) = &mut self.splitting else {
             unreachable!("only a request that is being split has parts")
@@ -155,8 +158,8 @@ impl FrameReader {
             length = self.partial.len() + missing;
         }
         self.expected = Some(length);
-        // Reserves memory for the value that is arriving. The part is copied to a larger buffer only if this value does
-        // not fit into the current one.
+        // Reserve room for the rest of the field being received. The buffered part is copied to a larger buffer only if
+        // that field does not fit.
         let arrived = self.partial.len();
         let wanted = splitter.wanted(arrived).min(length.saturating_sub(arrived));
         if self.partial.capacity() - arrived < wanted {
@@ -169,8 +172,8 @@ impl FrameReader {
         Ok(())
     }
 
-    /// Returns the free part of a large frame's buffer, for reading into it directly. It is never larger than the
-    /// rest of the frame. `None` if no frame has started.
+    /// Returns the unfilled space in a large frame's buffer, so that the socket can be read directly into it. The space
+    /// never extends past the end of the frame. Returns `None` between frames.
     pub fn direct_read(&mut self) -> Option<DirectRead<'_>> {
         let missing = self.expected?.checked_sub(self.partial.len())?;
         if missing == 0 {
@@ -184,7 +187,7 @@ impl FrameReader {
         Some(DirectRead { reader: self, missing })
     }
 
-    /// The kind of a request. Responses count as `RequestKind::Other`.
+    /// The kind of request in `frame`. Always `Other` if this reader reads responses (`sizes` is `None`).
     fn kind_of(&self, frame: &[u8]) -> RequestKind {
         if self.sizes.is_some() { kind_of_request(frame) } else { RequestKind::Other }
     }
@@ -199,8 +202,8 @@ impl FrameReader {
         self.expected.unwrap_or(LENGTH) - self.partial.len()
     }
 
-    /// The number of bytes that can be read without starting another frame, and without reading the body of a
-    /// request whose kind is still unknown.
+    /// How many bytes can be read without running into the next frame. While the kind of the request is still unknown,
+    /// only the bytes up to the end of its API key are counted.
     pub fn missing_of_piece(&self) -> usize {
         match self.expected {
             Some(length) if self.partial.len() < API_KEY => length.min(API_KEY) - self.partial.len(),
@@ -208,7 +211,7 @@ impl FrameReader {
         }
     }
 
-    /// The number of bytes that are missing from the current frame, if its length is known.
+    /// How many bytes of the current frame have yet to arrive, if its length is known.
     pub fn missing_of_frame(&self) -> Option<usize> {
         self.expected?.checked_sub(self.partial.len())
     }
@@ -217,7 +220,7 @@ impl FrameReader {
         self.partial.is_empty() && self.expected.is_none()
     }
 
-    /// The number of bytes that have arrived of the current frame.
+    /// How many bytes of the current frame have arrived.
     pub fn arrived(&self) -> usize {
         self.partial.len()
     }
@@ -229,7 +232,7 @@ impl FrameReader {
     }
 }
 
-/// The free part of a frame's own buffer.
+/// The unfilled space in a frame's buffer, for reading into directly from the socket.
 pub struct DirectRead<'a> {
     reader: &'a mut FrameReader,
     missing: usize,
@@ -257,7 +260,8 @@ impl DirectRead<'_> {
     }
 }
 
-/// Appends the frames in `data`. They share one copy and one allocation.
+/// Appends the frames in `data` to `frames`. The data is copied once, into a single allocation that all these frames
+/// share.
 fn push_shared(data: &[u8], kind: RequestKind, frames: &mut Vec<Frame>) {
     if data.is_empty() {
         return;
@@ -325,7 +329,7 @@ mod tests {
                 to.write(*from);
             }
             at += count;
-            // SAFETY: written just above
+            // SAFETY: `count` bytes of the buffer were written just above.
             unsafe { direct_read.filled(count, usize::MAX, &mut found).unwrap() };
         }
         reader.push(&bytes[at..], usize::MAX, &mut found).unwrap();

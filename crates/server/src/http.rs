@@ -1,6 +1,6 @@
-//! Serves `/metrics` for Prometheus, `/healthz` (the process runs) and `/ready` (clients are served). Each
-//! connection has one request and one response, and its own thread. An HTTP library would bring more threads than
-//! this server has requests.
+//! Serves `/metrics` for Prometheus, `/healthz` (the process is running) and `/ready` (the node is serving clients).
+//! Each connection gets its own thread and carries a single request and response. No HTTP library is used, because it
+//! would start more threads than this server has requests to handle.
 
 use std::io::{self, BufWriter, Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -13,10 +13,10 @@ use crate::metrics::Scrape;
 use crate::reactor::Notice;
 
 const STACK: usize = 192 << 10;
-/// The number of connections that are served at the same time on threads of their own. The next one is served on the
-/// accepting thread, so later ones wait for it.
+/// The maximum number of connections that are served concurrently, each on its own thread. Beyond this limit, the
+/// accepting thread serves the connection itself, so further connections have to wait.
 const READERS_MAX: usize = 16;
-/// The size limit for the head of a request.
+/// The maximum size of an HTTP request line and headers.
 const HEAD_MAX: usize = 8 << 10;
 const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -25,7 +25,8 @@ pub fn start(listener: TcpListener, notices: mpsc::Sender<Notice>, ready: Arc<At
         let readers = Arc::new(());
         for socket in listener.incoming().flatten() {
             let reader = Reader { socket, notices: notices.clone(), ready: Arc::clone(&ready) };
-            // Each reader thread holds one reference, so the number of references shows how many threads there are.
+            // Each reader thread holds a clone of `readers`, so its reference count tracks the number of threads. At
+            // the limit, serve the request on this thread instead of spawning another.
             if Arc::strong_count(&readers) > READERS_MAX {
                 reader.serve();
                 continue;
@@ -118,7 +119,7 @@ fn collect_metrics(notices: &mpsc::Sender<Notice>) -> Option<Arc<Scrape>> {
     answer.recv_timeout(TIMEOUT).ok()
 }
 
-/// Sends the metrics while they are formatted. The end of the connection marks the end of the response.
+/// Streams the metrics to the socket as they are formatted. Closing the connection marks the end of the response.
 fn send_metrics(socket: &TcpStream, line: &str, scrape: &Scrape) -> io::Result<()> {
     let mut out = BufWriter::with_capacity(64 << 10, socket);
     write!(out, "HTTP/1.1 200 OK\r\nContent-Type: {PROMETHEUS}\r\nConnection: close\r\n\r\n")?;

@@ -1,4 +1,5 @@
-//! Limits the connections of the node: in total, for each client address, and in each second.
+//! Limits the node's connections: their total number, the number per client address, and the rate at which they are
+//! created.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,16 +11,16 @@ use std::sync::{Arc, Mutex, PoisonError};
 pub struct ConnectionBounds {
     /// `max.connections`.
     pub total_max: usize,
-    /// How many connections the limit of open files allows; `None` means no limit.
+    /// The maximum number of connections that the process's open-file limit allows. `None` means no limit.
     pub open_files_max: Option<usize>,
-    /// `max.connections.per.ip`, and its exceptions in `overrides`.
+    /// `max.connections.per.ip`. `overrides` holds the exceptions for individual addresses.
     pub per_ip_max: usize,
     pub overrides: BTreeMap<IpAddr, usize>,
     /// `max.connection.creation.rate`; `None` means no limit.
     pub per_second_max: Option<u32>,
 }
 
-/// The limit that refuses a connection.
+/// The limit that caused a connection to be rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LimitReached {
     Total(usize),
@@ -56,11 +57,11 @@ struct Counts {
     bounds: ConnectionBounds,
     total: usize,
     per_ip: BTreeMap<IpAddr, usize>,
-    /// Earlier connections have used up the allowed rate until this time.
+    /// The state of the rate limit: the connections accepted so far have used up the quota until this time.
     taken_until_us: u64,
 }
 
-/// Counts one connection until it is dropped.
+/// A guard that counts one connection against the limits until the guard is dropped.
 #[derive(Debug)]
 pub struct Slot {
     limits: Arc<ConnectionLimits>,
@@ -70,7 +71,7 @@ pub struct Slot {
 const SECOND_US: u64 = 1_000_000;
 
 impl ConnectionBounds {
-    /// The limit that refuses one more connection from this address.
+    /// Returns the limit, if any, that one more connection from this address would exceed.
     fn reached(&self, ip: IpAddr, total: usize, of_ip: usize) -> Option<LimitReached> {
         let per_ip = match self.overrides.get(&ip) {
             Some(max) => LimitReached::Override(*max),
@@ -98,7 +99,7 @@ impl ConnectionLimits {
         limits
     }
 
-    /// Changes the limits. Open connections stay open, even if there are too many.
+    /// Changes the limits. Existing connections stay open, even if they exceed the new limits.
     pub fn set(&self, bounds: ConnectionBounds) {
         if let Ok(mut counts) = self.0.lock() {
             counts.bounds = bounds;
@@ -117,8 +118,8 @@ impl ConnectionLimits {
         Ok(Slot { limits: Arc::clone(self), ip })
     }
 
-    /// Counts a connection for the rate limit. Returns how long to wait before the next one, if connections arrive too
-    /// fast. All connections that are allowed in one second may arrive at once.
+    /// Counts a connection against the rate limit. If connections are arriving too fast, returns how long to wait
+    /// before accepting the next one. A burst of up to one second's quota is allowed.
     pub fn pause_us(&self, now_us: u64) -> Option<u64> {
         let mut counts = self.0.lock().ok()?;
         let each_us = SECOND_US / u64::from(counts.bounds.per_second_max?.max(1));

@@ -1,6 +1,7 @@
-//! Finds the directories that the names in `log.dirs` stand for. Kafka reads its file as Latin-1, so it stores the data
-//! of `/data/é` from a UTF-8 file in `/data/Ã©`, while Barnabas reads the name as it is written. A node that takes over
-//! Kafka's data must find that directory, and a name that cannot be meant as a path must not create a directory.
+//! Maps the names in `log.dirs` to directories on disk. Kafka reads its configuration file as Latin-1, so if a UTF-8
+//! file says `/data/é`, Kafka stores its data in `/data/Ã©`. Barnabas reads the name as it was written, but must still
+//! find Kafka's directory when it takes over the data. This module also refuses names that are clearly not meant as
+//! paths, so that no directory is created for them.
 
 use std::path::Path;
 
@@ -10,7 +11,7 @@ use text::variables::HOW_TO_USE_THE_ENVIRONMENT;
 /// The settings that contain names of log directories.
 pub const SETTINGS: [&str; 4] = ["log.dirs", "log.dir", "metadata.log.dir", "cordoned.log.dirs"];
 
-/// How much a directory looks like a log directory.
+/// How strongly a directory's contents suggest that it is a log directory, from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum DirectoryState {
     Empty,
@@ -18,7 +19,8 @@ enum DirectoryState {
     Formatted,
 }
 
-/// Resolves all names of a setting. `java_value` is the value as Java reads it, if that is different.
+/// Resolves each directory name in a setting's comma-separated `value`. `java_value` is the same value as Java would
+/// read it, if that differs.
 pub fn resolve(
     value: &str,
     java_value: Option<&str>,
@@ -56,7 +58,8 @@ fn resolve_one<'a>(
     }
 }
 
-/// Refuses a name that would silently create a wrong directory below the current one.
+/// Refuses a name that contains an unresolved variable, or starts or ends with a quote. Such a name would silently
+/// create an unintended directory under the working directory.
 fn refuse_strange_name(name: &str) -> Result<(), String> {
     if name.contains("${") {
         return Err(format!("{name} has a variable without a value. {HOW_TO_USE_THE_ENVIRONMENT}"));
@@ -122,7 +125,7 @@ mod tests {
         ] {
             let refused = resolve(name, None, &files(&[], &[])).unwrap_err();
             assert!(refused.starts_with(words), "{refused}");
-            // A node that already uses such a directory still starts.
+            // The name is accepted if the directory is already in use, so that an existing node still starts.
             assert_eq!(resolve(name, None, &files(&[name], &[])), Ok(name.to_owned()));
         }
     }

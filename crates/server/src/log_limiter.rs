@@ -1,20 +1,22 @@
-//! Limits repeated log lines, because clients could cause thousands of them. Two lines are similar if they only
-//! differ in words with digits (offsets, ports, partitions). Within ten seconds each line is written once, and only
-//! a few similar lines are written. Then one line says how many were left out.
+//! Rate-limits repeated log lines, because clients could trigger thousands of them. Two lines count as similar if they
+//! differ only in words that contain digits (offsets, ports, partitions). In each period of ten seconds, an identical
+//! line is written only once, and only a few similar lines are written. At the end of the period, a summary line
+//! reports how many were suppressed.
 
 use std::collections::BTreeMap;
 
 use actor::event::Level;
 
 const PERIOD_US: u64 = 10_000_000;
-/// The limit for similar lines about this node. Each of them may report a different problem to the operator.
+/// The maximum number of similar log lines about this node per period. Several are allowed, because each may report a
+/// different problem.
 pub const SIMILAR_MAX: usize = 10;
-/// The limit for similar lines about clients. One example is enough.
+/// The maximum number of similar log lines about clients per period. One example is enough.
 pub const SIMILAR_OF_CLIENTS_MAX: usize = 1;
-/// The number of groups of similar lines that are tracked. All further lines share one group.
+/// The maximum number of groups of similar log lines to track. Beyond that, new kinds of line share one overflow group.
 const GROUPS_MAX: usize = 200;
 
-/// The lines of one group since its period began.
+/// A group of similar log lines: those written in the current rate-limiting period, and a count of those suppressed.
 #[derive(Debug)]
 struct Group {
     level: Level,
@@ -45,13 +47,13 @@ impl LogLimiter {
         true
     }
 
-    /// The earliest time when `due` may return lines.
+    /// The earliest time at which a rate-limiting period ends, after which `due` may have suppressed lines to report.
     pub fn next_due_us(&self) -> Option<u64> {
         self.groups.values().map(|group| group.ends_us).min()
     }
 
-    /// Ends the periods that are over. Returns one line for each of them in which lines were left out: their number and
-    /// the last line that was written.
+    /// Closes the periods that have expired. For each period in which lines were suppressed, returns a summary with the
+    /// number of suppressed lines and the text of the last line that was written.
     pub fn due(&mut self, now_us: u64) -> Vec<(Level, String)> {
         let mut lines = Vec::new();
         self.groups.retain(|_, group| {
@@ -68,7 +70,7 @@ impl LogLimiter {
     }
 }
 
-/// The group of a line: its text without the words that contain digits.
+/// The key by which similar log lines are grouped: the line's text without any word that contains a digit.
 fn group_of(text: &str) -> String {
     let words = text.split(' ').filter(|word| !word.bytes().any(|byte| byte.is_ascii_digit()));
     words.collect::<Vec<_>>().join(" ")
@@ -78,7 +80,8 @@ fn group_of(text: &str) -> String {
 mod tests {
     use super::*;
 
-    /// Passes lines within one period. Returns how many were written, and the lines at the end of the period.
+    /// Feeds the lines to a limiter within a single period. Returns how many of them were written, and the summary
+    /// lines that follow at the end of the period.
     fn lines(lines: impl IntoIterator<Item = String>) -> (usize, Vec<String>) {
         let mut limiter = LogLimiter::default();
         let written =

@@ -1,4 +1,4 @@
-//! The log, on standard error. By default it contains warnings and errors only.
+//! Diagnostic logging to standard error. By default, only warnings and errors are written.
 
 use std::collections::BTreeMap;
 use std::io::IsTerminal;
@@ -8,10 +8,10 @@ use actor::event::{ActorId, Level};
 use actor::loggers::{Levels, ROOT};
 use tracing_subscriber::EnvFilter;
 
-/// The filter if `BARNABAS_LOG` is not set.
+/// The log filter to use if `BARNABAS_LOG` is not set.
 const DEFAULT: &str = "warn";
 
-/// Kafka's logger names, and the tracing targets of the same parts of Barnabas.
+/// Maps Kafka's logger names to the tracing targets of the corresponding parts of Barnabas.
 const TARGETS: &[(&str, &str)] = &[
     ("kafka", "server"),
     ("kafka.network", "server::reactor"),
@@ -30,7 +30,7 @@ static RELOAD: OnceLock<Box<dyn Fn(EnvFilter) + Send + Sync>> = OnceLock::new();
 /// writes one JSON object a line.
 pub fn start() {
     let filter = EnvFilter::try_from_env("BARNABAS_LOG").unwrap_or_else(|_| EnvFilter::new(DEFAULT));
-    // A line that cannot be written must not cause a panic.
+    // Turn off `log_internal_errors`, so that a failure to write a log line cannot cause a panic.
     let lines = tracing_subscriber::fmt()
         .with_writer(std::io::stderr)
         .with_target(false)
@@ -45,14 +45,14 @@ pub fn start() {
             }
         }};
     }
-    // If logging was started before, by a test or by the program that contains this one, it stays as it is.
+    // If a test or an embedding program has already initialized logging, its setup is left unchanged.
     match std::env::var("BARNABAS_LOG_FORMAT").as_deref() {
         Ok("json") => start!(lines.json()),
         _ => start!(lines.with_ansi(std::io::stderr().is_terminal())),
     }
 }
 
-/// Sets new levels. A level applies to its logger and the loggers below it.
+/// Changes the log levels at runtime. Each level applies to the named logger and its descendants.
 pub fn set_levels(levels: &Levels) {
     if let Some(reload) = RELOAD.get() {
         reload(EnvFilter::new(filter_of(levels)));
@@ -73,7 +73,8 @@ pub fn filter_of(levels: &Levels) -> String {
     directives.collect::<Vec<_>>().join(",")
 }
 
-/// Ends the process when a thread panics, also in builds that unwind: a shard without its thread serves no requests.
+/// Makes a panic in any thread abort the process, even in builds that unwind. Otherwise the node would keep running
+/// with a shard that no longer serves requests.
 pub fn abort_on_panic() {
     let print_panic = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
@@ -85,7 +86,7 @@ pub fn abort_on_panic() {
     }));
 }
 
-/// The levels that `start` has set: that of `root`, and those of loggers with their own level.
+/// The log levels that `start` has set: the level of `root`, and the level of each logger that overrides it.
 pub fn initial_levels() -> Levels {
     let chosen = std::env::var("BARNABAS_LOG").ok().filter(|text| EnvFilter::try_new(text).is_ok());
     levels(chosen.as_deref().unwrap_or(DEFAULT))
@@ -107,7 +108,7 @@ fn levels(filter: &str) -> Levels {
     levels.into_iter().collect()
 }
 
-/// Kafka's name of a level.
+/// Maps a `tracing` level name to Kafka's name for that log level.
 fn level_name(text: &str) -> Option<&'static str> {
     let names = [
         ("error", "ERROR"),

@@ -1,5 +1,5 @@
-//! Sends messages to a thread that sleeps in `epoll_wait`. A mailbox is a channel with an eventfd, which wakes the
-//! thread once for several messages.
+//! Sends messages to a thread that sleeps in `epoll_wait`. A mailbox is a channel plus an eventfd that wakes the
+//! thread. A burst of messages causes only one wake-up.
 
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::sync::Arc;
@@ -28,7 +28,7 @@ impl<T> Clone for Sender<T> {
 }
 
 impl<T> Sender<T> {
-    /// Sends a message. It is dropped if the receiver has ended, because the process is shutting down then.
+    /// Sends a message. If the receiver is gone, the process is shutting down and the message is dropped.
     pub fn send(&self, message: T) {
         if self.channel.send(message).is_ok() && !self.wakeup.is_pending.swap(true, Ordering::SeqCst) {
             let _ = rustix::io::write(&self.wakeup.fd, &1u64.to_ne_bytes());
@@ -43,7 +43,7 @@ pub struct Receiver<T> {
 }
 
 impl<T> Receiver<T> {
-    /// This descriptor is readable while messages may be waiting.
+    /// The eventfd to register with epoll. It is readable while messages may be waiting.
     pub fn fd(&self) -> BorrowedFd<'_> {
         self.wakeup.fd.as_fd()
     }
@@ -52,12 +52,13 @@ impl<T> Receiver<T> {
     pub fn reset(&self) {
         let mut count = [0u8; 8];
         let _ = rustix::io::read(&self.wakeup.fd, &mut count);
-        // This must be a swap. A store may take effect only after `take` has looked for messages, and a sender in
-        // between would rely on a wake-up that is already over.
+        // This must be a swap rather than a store. A store could become visible only after `take` has checked for
+        // messages. A sender in between would then still see a pending wake-up and would not wake the thread for its
+        // message.
         self.wakeup.is_pending.swap(false, Ordering::SeqCst);
     }
 
-    /// Makes the next wait return immediately, because messages are left.
+    /// Makes the thread's next `epoll_wait` return immediately. Used when messages remain in the mailbox.
     pub fn wake(&self) {
         if !self.wakeup.is_pending.swap(true, Ordering::SeqCst) {
             let _ = rustix::io::write(&self.wakeup.fd, &1u64.to_ne_bytes());

@@ -1,6 +1,6 @@
-//! Finds disks that should be mounted but are not. It compares `/etc/fstab` and systemd's mount units with the
-//! kernel's mount table. An empty log directory below such a mount point does not belong to a new node: its data is
-//! on the disk.
+//! Finds disks that should be mounted but are not, by comparing `/etc/fstab` and systemd's mount units with the
+//! kernel's mount table. An empty log directory under such a mount point must not be mistaken for that of a new node,
+//! because the node's data is on the unmounted disk.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ffi::OsString;
@@ -8,17 +8,18 @@ use std::fmt;
 use std::os::unix::ffi::OsStringExt;
 use std::path::{Component, Path, PathBuf};
 
-/// File systems in memory. Nothing is lost if one of them is not mounted.
+/// In-memory file system types. No data is missing if one of these is not mounted.
 const MEMORY_FILE_SYSTEMS: [&str; 2] = ["tmpfs", "ramfs"];
 
-/// The largest number of symbolic links that are followed in a path. It is the same as in the kernel.
+/// The maximum number of symbolic links to follow when resolving a path, the same as the kernel's limit.
 const LINKS_MAX: usize = 40;
 
-/// The files that describe mounts.
+/// The paths of the system files that list configured and active mounts.
 #[derive(Clone, Debug)]
 pub struct MountFiles {
     pub fstab: PathBuf,
-    /// Directories with `*.mount` units. A unit hides the units of the same name in later directories.
+    /// The directories that hold systemd `*.mount` units. A unit overrides any unit of the same name in a later
+    /// directory.
     pub units: Vec<PathBuf>,
     pub mounted: PathBuf,
 }
@@ -33,14 +34,15 @@ impl MountFiles {
         }
     }
 
-    /// Returns the topmost disk on the path to this directory that is configured but not mounted.
+    /// Returns the disk that should be mounted somewhere along the path to `directory` but is not. If there are
+    /// several, returns the one closest to the root.
     pub fn missing(&self, directory: &Path) -> Option<MissingDisk> {
         let mounted = mounted(&std::fs::read(&self.mounted).ok()?);
         let directory = real_path(directory);
         let missing = self.configured_disks().into_iter().filter_map(|mut one| {
             one.point = real_path(&one.point);
             let is_missing = directory.starts_with(&one.point) && !mounted.contains(&one.point);
-            // The root file system is always mounted.
+            // Never report `/` as missing, because the root file system is always mounted.
             (is_missing && one.point != Path::new("/")).then_some(one)
         });
         missing.min_by_key(|one| one.point.components().count())
@@ -68,7 +70,7 @@ impl MountFiles {
 pub struct MissingDisk {
     pub disk: String,
     pub point: PathBuf,
-    /// The file that configures the disk.
+    /// The fstab file or systemd mount unit that configures the disk.
     pub file: PathBuf,
     /// The command that mounts the disk.
     pub command: String,
@@ -89,7 +91,7 @@ pub fn fstab(bytes: &[u8], file: &Path) -> Vec<MissingDisk> {
         let (disk, point, kind) = (fields.next()?, unescaped(fields.next()?), fields.next()?);
         let is_disk =
             !disk.starts_with(b"#") && !MEMORY_FILE_SYSTEMS.iter().any(|one| one.as_bytes() == kind);
-        // A line without a mount point has `none` or `swap` in its place.
+        // Require an absolute path, because fstab entries without a mount point have `none` or `swap` in that field.
         (is_disk && point.is_absolute()).then(|| MissingDisk {
             disk: unescaped(disk).display().to_string(),
             command: format!("mount {}", quoted(&point.display().to_string())),
@@ -111,7 +113,8 @@ pub fn mounted(bytes: &[u8]) -> BTreeSet<PathBuf> {
     bytes.split(|byte| *byte == b'\n').filter_map(line).collect()
 }
 
-/// Replaces octal escapes. fstab and the mount table write blanks and backslashes as three octal digits.
+/// Decodes octal escapes. fstab and the mount table write whitespace and backslashes as a backslash followed by three
+/// octal digits.
 fn unescaped(field: &[u8]) -> PathBuf {
     let mut bytes = Vec::with_capacity(field.len());
     let mut rest = field;
@@ -132,7 +135,7 @@ fn unescaped(field: &[u8]) -> PathBuf {
     PathBuf::from(OsString::from_vec(bytes))
 }
 
-/// Reads a systemd mount unit. Returns `None` for an empty unit, which only hides another one.
+/// Parses a systemd mount unit. Returns `None` for an empty unit, which only serves to mask another unit.
 pub fn unit(bytes: &[u8], file: &Path) -> Option<MissingDisk> {
     let text = String::from_utf8_lossy(bytes);
     let value = |name: &str| {
@@ -144,8 +147,8 @@ pub fn unit(bytes: &[u8], file: &Path) -> Option<MissingDisk> {
         return None;
     }
     let name = file.file_name()?.to_string_lossy();
-    // The path may contain specifiers, but the name of the unit does not. systemd only accepts a unit whose name
-    // matches its path.
+    // If the path contains specifiers or escapes, derive the mount point from the unit's name, which has no specifiers.
+    // This is reliable because systemd only accepts a unit whose name matches its path.
     let point = match place.contains(['%', '\\']) {
         true => mount_point_of_unit(name.strip_suffix(".mount")?),
         false => PathBuf::from(place),
@@ -154,7 +157,7 @@ pub fn unit(bytes: &[u8], file: &Path) -> Option<MissingDisk> {
     point.is_absolute().then(|| MissingDisk { disk, point, file: file.to_owned(), command })
 }
 
-/// The mount point that a unit name stands for: `mnt-my\x2ddisk` means `/mnt/my-disk`.
+/// Converts a systemd mount unit's name to its mount point: `mnt-my\x2ddisk` becomes `/mnt/my-disk`.
 fn mount_point_of_unit(name: &str) -> PathBuf {
     let mut bytes = vec![b'/'];
     let mut rest = name.as_bytes();
@@ -173,8 +176,8 @@ fn quoted(word: &str) -> String {
     if word.chars().all(is_plain) { word.to_owned() } else { format!("'{}'", word.replace('\'', "'\\''")) }
 }
 
-/// Resolves the symbolic links of a path, also if the path does not exist: a link to an unmounted disk has no target
-/// yet.
+/// Resolves the symbolic links in a path, even if the path does not exist. This is needed because a link to an
+/// unmounted disk is dangling.
 pub fn real_path(path: &Path) -> PathBuf {
     let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     let components =
@@ -206,8 +209,8 @@ mod tests {
 
     use super::*;
 
-    /// Creates a directory with an fstab, mount units and a mount table. `NAME` in the texts stands for this
-    /// directory.
+    /// Creates a temporary directory with an fstab, mount units and a mount table. `NAME` in the arguments is replaced
+    /// with the directory's path.
     fn system(fstab: &str, units: &[(&str, &str)], mounted: &[&str]) -> (tempfile::TempDir, MountFiles) {
         let folder = tempfile::tempdir().expect("a folder");
         let root = folder.path().canonicalize().expect("it is there");

@@ -41,17 +41,17 @@ impl Actor for Quorum {
         Quorum::step(self, now, event, effects);
     }
 
-    /// The quorum finishes its work in each step, because commits arrive one at a time.
+    /// Does nothing. Commits arrive one at a time, so the quorum completes all its work in `step`.
     fn end_of_turn(&mut self, _: Time, _: &mut Vec<Effect>) {}
 }
 
-/// Runs the node in this process until a signal stops it. An error before the start names the wrong value and where it
-/// was set.
+/// Runs the node in this process until a signal stops it. If the configuration is invalid, the error names the
+/// offending value and where it was set.
 pub fn run(given: &ConfigurationValues) -> Result<ProcessEnd> {
     run_and_report(given, || {})
 }
 
-/// Runs the node like [`run`], and calls `on_ready` when it serves requests.
+/// Runs the node like [`run`], and calls `on_ready` once the node is ready to serve requests.
 pub fn run_and_report(given: &ConfigurationValues, on_ready: impl FnOnce()) -> Result<ProcessEnd> {
     crate::logging::start();
     crate::logging::abort_on_panic();
@@ -103,7 +103,8 @@ pub fn run_and_report(given: &ConfigurationValues, on_ready: impl FnOnce()) -> R
     Ok(end)
 }
 
-/// Adds the flags for a second node to an error about a port or a directory that is in use.
+/// If `error` says that a port or log directory is already in use, appends advice on running a second node with
+/// `--port` and `--data`.
 fn advise_second_node(error: anyhow::Error) -> anyhow::Error {
     if error.downcast_ref::<std::io::Error>().is_some_and(|error| error.kind() == ErrorKind::AddrInUse) {
         return anyhow::anyhow!(
@@ -136,8 +137,8 @@ fn settings(config: &StaticConfig) -> Settings {
     }
 }
 
-/// The limit of `barnabas.request.memory.max.bytes`. If only Kafka's `queued.max.request.bytes` is set, that value
-/// is used.
+/// The request memory limit: `barnabas.request.memory.max.bytes`, or Kafka's `queued.max.request.bytes` if only that is
+/// set.
 fn request_memory_max(config: &StaticConfig) -> usize {
     const SETTING: &str = "barnabas.request.memory.max.bytes";
     match config.i64("queued.max.request.bytes") {
@@ -178,9 +179,10 @@ pub fn bind_listener(
     limits: &Arc<ConnectionLimits>,
 ) -> Result<(Vec<Acceptor>, u16)> {
     let backlog = config.i32("socket.listen.backlog.size");
-    // A negative size leaves the choice to the system. A small send buffer halves the cost of a fetch, because the
-    // reader's own processor then handles its acknowledgements. A small receive buffer makes a produce request ten
-    // percent more expensive, so it is only set if the file asks for it.
+    // A negative size lets the system choose. A small send buffer halves the cost of a fetch, because the TCP
+    // acknowledgements are then handled on the reading client's own processor. A small receive buffer, however, makes a
+    // produce request ten percent more expensive, so the receive buffer size is only set if it was configured
+    // explicitly.
     let size = |name: &str| usize::try_from(config.i32(name)).ok();
     let send = size("socket.send.buffer.bytes");
     let receive =
@@ -196,7 +198,7 @@ pub fn bind_listener(
 struct Listeners {
     clients: Vec<Acceptor>,
     controllers: Vec<Acceptor>,
-    /// One port for each entry of `listeners`.
+    /// The bound port for each entry of the `listeners` config.
     ports: Vec<u16>,
 }
 
@@ -215,7 +217,7 @@ impl Listeners {
     }
 }
 
-/// The parts from which the actors of a node are created.
+/// The inputs needed to create a node's actors.
 struct ActorOptions<'a> {
     config: &'a Arc<StaticConfig>,
     opened: Opened,
@@ -230,7 +232,8 @@ struct Actors {
     shards: Vec<Shard>,
     quorum: Quorum,
     quorum_effects: Vec<Effect>,
-    /// A metadata log directory without other partitions. It stays locked while the node runs.
+    /// The metadata log directory, if it is not one of `log.dirs`. It is kept here so that it stays locked while the
+    /// node runs.
     _metadata_only: Option<LogDirectory>,
 }
 
@@ -275,8 +278,8 @@ pub fn warn(text: &str) {
     let _ = writeln!(std::io::stderr(), "barnabas: warning: {text}");
 }
 
-/// Binds the listener for metrics. If the port of the default configuration is in use, as for a second node, the
-/// system chooses a port. The start prints it.
+/// Binds the metrics listener. If the built-in default port is taken, for example by another node, the OS picks a free
+/// port, which is printed at startup.
 fn bind_metrics_listener(config: &StaticConfig, given: &ConfigurationValues) -> Result<Option<TcpListener>> {
     let address = config.str("barnabas.metrics.listener").unwrap_or_default();
     if address.is_empty() {
@@ -331,6 +334,6 @@ fn announce(config: &StaticConfig, announcement: &Announcement<'_>) {
     if std::io::stdout().is_terminal() {
         text += "  stop      Ctrl-C\n";
     }
-    // The node serves even if stdout is closed.
+    // Ignore write errors, so that the node keeps running if stdout is closed.
     let _ = std::io::stdout().write_all(text.as_bytes());
 }

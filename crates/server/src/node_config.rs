@@ -57,7 +57,8 @@ pub fn node_config(config: &StaticConfig, identity: &Identity, ports: &[u16]) ->
     }
 }
 
-/// On a kernel whose `syncfs` does not report write errors, each log is synced separately at shutdown.
+/// Returns the default limits, adjusted for the kernel: if its `syncfs` does not report write errors, each log is
+/// synced separately at shutdown.
 fn limits(kernel: KernelVersion) -> Limits {
     let default = Limits::default();
     let logs_synced_alone =
@@ -71,7 +72,7 @@ pub fn metadata_log_directory(config: &StaticConfig) -> PathBuf {
     absolute(config.str("metadata.log.dir").unwrap_or(first))
 }
 
-/// The value of `barnabas.shards`. 0 means one shard for each core that this process may use.
+/// The number of shards, from `barnabas.shards`. If that is 0, there is one shard per core available to this process.
 fn shards(config: &StaticConfig) -> u16 {
     match u16::try_from(config.i64("barnabas.shards")) {
         Ok(shards) if shards > 0 => shards,
@@ -97,7 +98,7 @@ pub fn listener(config: &StaticConfig, bound: &Address, port: u16) -> Listener {
     }
 }
 
-/// The host name of this machine, for other machines.
+/// The host name of this machine, under which other machines can reach it.
 fn host_name() -> String {
     let name = rustix::system::uname().nodename().to_string_lossy().into_owned();
     if name.is_empty() || name == "(none)" { "localhost".to_owned() } else { name }

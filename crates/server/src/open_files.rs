@@ -1,12 +1,12 @@
-//! The limit of open files, and how it is divided. A part is reserved for the metadata log, checkpoints, connections
-//! to other nodes and files that are being sent. The shards share the rest for their connections and logs.
+//! Divides up the process's open-file limit. Part of it is reserved for the metadata log, checkpoints, connections to
+//! other nodes and files that are being sent. The shards share the rest for their connections and logs.
 
 use rustix::process::{Resource, getrlimit, setrlimit};
 
-/// The newest segment of a log and its two indexes.
+/// The number of files that a replica keeps open: the newest segment of its log, and that segment's two indexes.
 const FILES_PER_REPLICA: usize = 3;
 
-/// Raises the limit to the maximum that the system allows for this process.
+/// Raises this process's soft limit on open files to its hard limit.
 pub fn raise() {
     let mut limit = getrlimit(Resource::Nofile);
     limit.current = limit.maximum;
@@ -33,7 +33,7 @@ pub fn warning(limit: usize, shards: u16, replicas: usize) -> Option<String> {
     if needed <= files {
         return None;
     }
-    // The reserve comes on top of the files of the replicas.
+    // The suggested limit must cover the reserved file descriptors in addition to the replicas' files.
     let enough = needed.saturating_add(needed / 8).next_power_of_two().max(1 << 16);
     Some(format!(
         "this node has {replicas} replicas with {needed} files in use, but only {files} can be open at the same time, \

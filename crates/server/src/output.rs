@@ -12,16 +12,16 @@ use rustix::io::Errno;
 
 /// The largest number of buffers for one `writev`.
 const BUFFERS_MAX: usize = 64;
-/// The largest size of one `sendfile`, so that a single reader does not block the thread.
+/// The maximum number of bytes per `sendfile` call, so that one client cannot monopolize the thread.
 const SENDFILE_MAX: u64 = 1 << 20;
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum FlushStatus {
-    /// Everything was passed to the kernel.
+    /// All queued output has been handed to the kernel.
     Done,
     /// The socket's send buffer is full.
     Full,
-    /// The next piece is not in the page cache. A disk thread must read it first.
+    /// The next file range to send is not in the page cache. A disk thread must load it first.
     Cold,
 }
 
@@ -30,7 +30,8 @@ pub struct Output {
     chunks: VecDeque<Chunk>,
     /// Size of the queued bytes in memory. File ranges do not count.
     queued_bytes: usize,
-    /// True after a disk thread has read the first file range. The page cache is then not checked again.
+    /// True once a disk thread has loaded the file range at the front of the queue, so that it is sent without another
+    /// page cache check.
     is_warmed: bool,
 }
 
@@ -53,7 +54,7 @@ impl Output {
         self.queued_bytes
     }
 
-    /// The piece that must be read into the page cache after `FlushStatus::Cold`.
+    /// The file range to load into the page cache after a flush has returned `FlushStatus::Cold`.
     pub fn cold_piece(&self) -> Option<FileSlice> {
         match self.chunks.front() {
             Some(Chunk::File(slice)) => {
@@ -67,8 +68,8 @@ impl Output {
         self.is_warmed = true;
     }
 
-    /// Sends as much as the socket accepts. The connection must be closed after an error, also if a file is shorter
-    /// than its range.
+    /// Sends as much as the socket accepts. After any error the connection must be closed. A file that turns out to be
+    /// shorter than its queued range is such an error too.
     pub fn flush(&mut self, socket: BorrowedFd<'_>) -> io::Result<FlushStatus> {
         loop {
             let sent = match self.chunks.front() {
@@ -96,7 +97,7 @@ impl Output {
         }
     }
 
-    /// Returns false if the socket's send buffer is full.
+    /// Sends the in-memory chunks at the front of the queue. Returns false if the socket's send buffer is full.
     fn send_bytes(&mut self, socket: BorrowedFd<'_>) -> io::Result<bool> {
         let empty: &[u8] = &[];
         let mut pieces = [IoSlice::new(empty); BUFFERS_MAX];
@@ -163,7 +164,8 @@ impl Output {
         }
     }
 
-    /// Replaces the next piece of the first file range by its bytes. The rest of the range follows as a file range.
+    /// Reads the next piece of the first queued file range into memory, and queues these bytes in its place. The
+    /// remainder stays queued as a file range.
     fn read_into_memory(&mut self, slice: &FileSlice) -> io::Result<()> {
         let piece = FileSlice { size: slice.size.min(SENDFILE_MAX), ..slice.clone() };
         let bytes = Bytes::from(piece.read()?);
@@ -178,7 +180,7 @@ impl Output {
     }
 }
 
-/// The system call. Tests can make it fail.
+/// Wraps the `sendfile` system call so that tests can inject failures.
 fn sendfile(
     socket: BorrowedFd<'_>,
     file: BorrowedFd<'_>,
@@ -190,8 +192,8 @@ fn sendfile(
     rustix::fs::sendfile(socket, file, Some(position), count)
 }
 
-/// Whether the next piece is missing from the page cache. To find out, its last byte is read without waiting for the
-/// disk (`preadv2` with `RWF_NOWAIT`).
+/// Whether the part of `slice` that the next `sendfile` would send is missing from the page cache. Tests this with a
+/// non-blocking read of that part's last byte (`preadv2` with `RWF_NOWAIT`).
 fn is_cold(file: RawFd, slice: &FileSlice) -> bool {
     // SAFETY: the slice keeps its file open
     let file = unsafe { BorrowedFd::borrow_raw(file) };
@@ -214,7 +216,7 @@ mod tests {
     use super::*;
 
     thread_local! {
-        /// The number of `sendfile` calls that succeed, and the error of all later ones.
+        /// An injected failure: how many `sendfile` calls succeed, and the error that all later calls return.
         static FAILURE: Cell<Option<(u32, Errno)>> = const { Cell::new(None) };
     }
 
@@ -229,7 +231,7 @@ mod tests {
         }
     }
 
-    /// Sends bytes, a range of a file and bytes again. Returns what the reader receives.
+    /// Sends a file range between two in-memory chunks. Returns the bytes that the peer receives.
     fn sent(content: &[u8], range: (usize, usize)) -> io::Result<Vec<u8>> {
         let directory = tempfile::tempdir().unwrap();
         let file = OsFileSystem.open(&directory.path().join("a"), OpenMode::CreateNew).unwrap();
@@ -266,7 +268,8 @@ mod tests {
         let content: Vec<u8> = (0..3_500_000u32).map(|at| (at * 7 / 3) as u8).collect();
         let range = (1_234, 3_300_000);
         let expected = [b"before", &content[range.0..range.0 + range.1], b"after"].concat();
-        // `sendfile` fails at the start of the range, or inside it.
+        // Make `sendfile` fail as unsupported, on the first call or partway through the range. The peer must still
+        // receive all the data.
         for errno in [Errno::INVAL, Errno::NOSYS, Errno::OPNOTSUPP] {
             for calls in [0, 1, 2] {
                 FAILURE.set(Some((calls, errno)));

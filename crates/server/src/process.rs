@@ -1,8 +1,8 @@
 //! Runs a node's process: starts its threads, opens the listeners when the node is ready, and shuts it down on a
 //! signal.
 //!
-//! start → quorum and shards run → `Ready` → client listeners open → SIGTERM, SIGINT or SIGHUP → other brokers take over
-//! leadership → shards stop → quorum stops.
+//! The lifecycle is: start → quorum and shards run → `Ready` → client listeners open → SIGTERM, SIGINT or SIGHUP →
+//! other brokers take over leadership → shards stop → quorum stops.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -30,12 +30,14 @@ use crate::reactor::{Actor, Mail, Notice, Reactor, ReactorOptions, Settings};
 pub struct Node<S, Q> {
     pub shards: Vec<S>,
     pub quorum: Q,
-    /// Effects of opening the quorum. They are carried out before its first event.
+    /// The effects that were returned when the quorum was opened. They are carried out before the quorum gets its first
+    /// event.
     pub quorum_effects: Vec<Effect>,
     pub file_system: Arc<dyn FileSystem>,
     pub clock: Clock,
     pub settings: Settings,
-    /// All listeners are bound. Controller listeners accept from the start, client listeners once the node is ready.
+    /// The listeners in both lists are already bound. Controller listeners accept connections immediately, and client
+    /// listeners once the node is ready.
     pub controller_listeners: Vec<Acceptor>,
     pub client_listeners: Vec<Acceptor>,
     pub node_id: i32,
@@ -53,9 +55,9 @@ pub enum ProcessEnd {
     Failed(String),
 }
 
-/// A start that takes longer than this is logged.
+/// If startup takes longer than this, a message is logged.
 const SLOW_START: Duration = Duration::from_secs(10);
-/// A shutdown that takes longer than this is given up, and the process exits.
+/// If shutdown takes longer than this, the process exits without completing it.
 const SHUTDOWN_MAX: Duration = Duration::from_secs(300);
 /// The interval between log lines about a shutdown that is in progress.
 const SHUTDOWN_LOG_INTERVAL: Duration = Duration::from_secs(3);
@@ -165,7 +167,8 @@ impl Spawner {
 fn watch_signals(notices: mpsc::Sender<Notice>) -> io::Result<()> {
     use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
     let mut signals = signal_hook::iterator::Signals::new([SIGINT, SIGTERM])?;
-    // SIGHUP means that the terminal was closed. A node that was started with `nohup` keeps running.
+    // Also stop on SIGHUP, which means that the terminal was closed. Leave the signal alone if it is ignored, so that a
+    // node started with `nohup` keeps running.
     if !is_ignored(SIGHUP) {
         signals.add_signal(SIGHUP)?;
     }
@@ -180,8 +183,8 @@ fn watch_signals(notices: mpsc::Sender<Notice>) -> io::Result<()> {
 /// Whether the parent process has set this signal to be ignored.
 fn is_ignored(signal: libc::c_int) -> bool {
     let mut action = std::mem::MaybeUninit::<libc::sigaction>::zeroed();
-    // SAFETY: without a new action the call only writes the current one to `action`, which has room for it. A zeroed
-    // `sigaction` is a valid value.
+    // SAFETY: no new action is passed, so the call only writes the current action to `action`, which is large enough
+    // for it. A zeroed `sigaction` is a valid value.
     unsafe {
         libc::sigaction(signal, std::ptr::null(), action.as_mut_ptr()) == 0
             && action.assume_init().sa_sigaction == libc::SIG_IGN
@@ -191,7 +194,7 @@ fn is_ignored(signal: libc::c_int) -> bool {
 /// The step of the shutdown that the process waits for.
 #[derive(Debug)]
 enum Awaited {
-    /// Other brokers take over the partitions that this node leads.
+    /// Waiting for other brokers to take over the partitions that this node leads.
     LeadershipTransfer,
     Stopped(BTreeSet<ActorId>),
 }
@@ -223,7 +226,7 @@ impl Awaited {
     }
 }
 
-/// The main thread: reacts to the notices of the other threads.
+/// The state of the main thread, which handles `Notice` messages from the other threads.
 struct Supervisor {
     mailboxes: Mailboxes,
     inbox: mpsc::Receiver<Notice>,
@@ -272,7 +275,7 @@ impl Supervisor {
                 }
                 Notice::Reconfigured(properties) => self.reconfigure(&properties),
                 Notice::ConnectionQuotas(rates, windows) => {
-                    // The first shard accepts the connections of all clients.
+                    // Send the quotas to shard 0 only, because its thread accepts all client connections.
                     if let Some(first) = self.mailboxes.shards.first() {
                         quota_resolver.resolve(rates, windows, first.clone());
                     }
@@ -298,8 +301,8 @@ impl Supervisor {
         }
     }
 
-    /// Returns the next notice, or `Timeout` if none arrives before `at`. Notices that arrive earlier do not extend the
-    /// wait.
+    /// Returns the next notice, or `Timeout` if none arrives before `at`. The deadline is absolute, so repeated calls
+    /// do not extend it.
     fn next_before(&self, at: Instant) -> Result<Notice, mpsc::RecvTimeoutError> {
         self.inbox.recv_timeout(at.saturating_duration_since(Instant::now()))
     }
@@ -317,8 +320,8 @@ impl Supervisor {
         Ok(())
     }
 
-    /// Applies changes of listeners and of the limits on connections. The first shard accepts connections for all
-    /// shards, so every shard is told of a new listener before its first connection arrives.
+    /// Applies changes to the listeners and the connection limits. The first shard accepts the connections for all
+    /// shards. Every shard is told about a new listener before it gets a connection from that listener.
     fn reconfigure(&mut self, properties: &Properties) {
         let changes = self.dynamic_listeners.apply(properties);
         if let Some(first) = self.mailboxes.shards.first() {
@@ -341,8 +344,8 @@ impl Supervisor {
         }
     }
 
-    /// Shuts the node down. First other brokers take over leadership. Then the shards stop, and last the quorum,
-    /// which still receives the last messages of the shards.
+    /// Shuts the node down. First, other brokers take over the leadership of its partitions. Then the shards stop. The
+    /// quorum stops last, so that it still receives the shards' final messages.
     fn stop(self, threads: Vec<JoinHandle<()>>) -> io::Result<ProcessEnd> {
         self.ready.store(false, std::sync::atomic::Ordering::Release);
         let shards: BTreeSet<ActorId> = self.mailboxes.actors().filter(|id| *id != ActorId::Quorum).collect();
@@ -434,7 +437,7 @@ mod tests {
     /// How long `Echo` blocks its thread when it receives the frame `busy`.
     const BUSY: Duration = Duration::from_millis(600);
 
-    /// Sends every frame back. As a quorum it is ready immediately.
+    /// An actor that echoes every frame. When it stands in for the quorum, it reports at once that it is ready.
     struct Echo {
         quorum: bool,
     }
@@ -493,7 +496,7 @@ mod tests {
         }
     }
 
-    /// A signal reaches every node of the test process, so these tests run one at a time.
+    /// Makes these tests run one at a time, because a signal reaches every node in the test process.
     static SIGNAL_LOCK: std::sync::Mutex<()> = std::sync::Mutex::new(());
 
     /// Sends one frame and reads it back.
@@ -504,7 +507,7 @@ mod tests {
         assert_eq!(&got[4..], frame);
     }
 
-    /// Repeats the check until it succeeds.
+    /// Polls `holds` until it returns true. Panics after about ten seconds.
     fn wait_until(mut holds: impl FnMut() -> bool) {
         for _ in 0..1000 {
             if holds() {
@@ -523,7 +526,7 @@ mod tests {
         let mut first = TcpStream::connect(address.recv().unwrap()).unwrap();
         let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         echo(&mut first, format!("listeners={OLD},NEW://127.0.0.1:{port}").as_bytes());
-        // One connection for each thread.
+        // Open one connection for each shard's thread.
         let mut others = Vec::new();
         wait_until(|| {
             others.extend(TcpStream::connect(("127.0.0.1", port)).ok());
@@ -538,7 +541,7 @@ mod tests {
         echo(&mut first, b"still here");
     }
 
-    /// The first thread accepts the connections of all threads. While it is busy, two clients connect, and then the
+    /// Shard 0's thread accepts connections for all shards. While it is blocked, two clients connect, and then their
     /// listener is removed from the configs.
     #[test]
     fn no_connection_outlives_its_listener() {
@@ -555,7 +558,7 @@ mod tests {
             early = TcpStream::connect(("127.0.0.1", port)).ok();
             early.is_some()
         });
-        // The first thread now accepts connections for the new listener.
+        // A successful echo shows that shard 0's thread now accepts connections on the new listener.
         echo(&mut early.unwrap(), b"hello");
         first_shard.write_all(b"\0\0\0\x04busy").unwrap();
         thread::sleep(BUSY / 4);

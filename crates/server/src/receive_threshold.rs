@@ -1,27 +1,30 @@
-//! Sets how many bytes a socket collects before it wakes its thread (`SO_RCVLOWAT`). For a large frame this is the
-//! missing part of it, up to a limit. It is never more than is missing, so no complete frame has to wait. The system
-//! also wakes the thread when the receive buffer is full, when the peer closes the connection, or when memory is
-//! scarce. Older kernels do not wake it when the buffer is full, so the threshold is not used there.
+//! Sets how many bytes a socket buffers before it wakes its thread (`SO_RCVLOWAT`). While a large frame is arriving,
+//! the threshold is the number of bytes still missing, up to a limit. It never exceeds the missing bytes, so a complete
+//! frame is never delayed. The kernel also wakes the thread when the receive buffer is full, when the peer closes the
+//! connection, or when memory is scarce. Older kernels do not wake the thread on a full buffer, so no threshold is used
+//! on them.
 
 use std::os::fd::{AsRawFd, BorrowedFd};
 
 use platform::KernelVersion;
 
-/// The largest threshold. Without one, each TCP segment of a large frame would wake the thread.
+/// The upper limit for the threshold. Without any threshold, each TCP segment of a large frame would wake the thread.
 const THRESHOLD_MAX: usize = 1 << 20;
-/// The smallest threshold for a new frame. If fewer bytes are missing, a threshold is not worth a system call.
+/// `SO_RCVLOWAT` is raised for a frame only if at least this many of its bytes have yet to arrive. For fewer, it is not
+/// worth a system call.
 const THRESHOLD_MIN: usize = 64 << 10;
 
-/// The threshold of one socket. `on_read` must run after each read.
+/// Manages one socket's `SO_RCVLOWAT`, the number of bytes that must arrive before the reader is woken. `on_read` must
+/// be called after each read.
 #[derive(Debug)]
 pub struct ReceiveThreshold {
-    /// The current setting of the socket.
+    /// The socket's current `SO_RCVLOWAT` value.
     bytes: usize,
     max: usize,
 }
 
 impl Default for ReceiveThreshold {
-    /// The threshold of a new socket.
+    /// The initial `SO_RCVLOWAT` state of a new socket.
     fn default() -> ReceiveThreshold {
         ReceiveThreshold::for_kernel(KernelVersion::running())
     }
@@ -36,8 +39,8 @@ impl ReceiveThreshold {
         self.bytes > 1
     }
 
-    /// Updates the threshold. `missing` is the number of bytes that are missing from the current frame, if it is
-    /// known.
+    /// Updates the socket's `SO_RCVLOWAT` after a read. `missing` is how many bytes of the current frame have yet to
+    /// arrive, if known.
     pub fn on_read(&mut self, socket: BorrowedFd<'_>, missing: Option<usize>) {
         self.set(socket, wanted(self.bytes, missing).min(self.max));
     }
@@ -63,7 +66,8 @@ impl ReceiveThreshold {
     }
 }
 
-/// Returns the threshold to set. Once it was raised for a frame, it stays in use until the frame is complete.
+/// Returns the `SO_RCVLOWAT` value to set. Once raised for a frame, it keeps tracking the missing bytes until that
+/// frame is complete.
 fn wanted(current: usize, missing: Option<usize>) -> usize {
     match missing {
         Some(missing) if missing >= THRESHOLD_MIN || current > 1 => missing.clamp(1, THRESHOLD_MAX),

@@ -3,9 +3,9 @@
 //! All other requests share a separate reserve, so the requests that free memory (fetches of followers, heartbeats)
 //! are read even when the memory for Produce requests is full.
 //!
-//! If the memory for a kind of requests is full, no connection reads further requests of this kind, except one
-//! connection at a time that holds a `Permit`. So a frame of any allowed size gets through, no matter how small the
-//! limit is, and it is processed before the next one is read.
+//! When the memory for one kind of request is exhausted, connections stop reading requests of that kind. The exception
+//! is the connection that holds the `Permit`, of which there is only one at a time. This way a frame of any allowed
+//! size gets through, however small the limit is, and it is processed before the next frame is read.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -13,10 +13,10 @@ use std::sync::atomic::{AtomicBool, AtomicIsize, Ordering};
 
 use bytes::{Bytes, BytesMut};
 
-/// The reserve for all requests other than Produce.
+/// The separate memory budget shared by all requests other than Produce.
 const RESERVE: usize = 32 << 20;
 
-/// The kinds of requests that are counted separately.
+/// The kinds of request that have separate memory budgets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequestKind {
     Produce,
@@ -28,14 +28,14 @@ pub enum RequestKind {
 pub struct HeldBytes {
     /// Bytes of Produce requests that are still arriving.
     pub arriving: isize,
-    /// Bytes of complete Produce requests that are not written to the log yet. Negative if this thread writes requests
-    /// that other threads have read.
+    /// Bytes of complete Produce requests that have not been written to the log yet. This can be negative, because a
+    /// thread subtracts the requests that it writes even if another thread has read and counted them.
     pub unwritten: isize,
-    /// Bytes of all other requests, until they are answered.
+    /// Bytes of non-Produce requests that have not been answered yet.
     pub others: isize,
 }
 
-/// Whether more requests may be read, for each kind.
+/// Whether there is enough request memory to read more Produce requests, and to read more requests of other kinds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Room {
     pub produce: bool,
@@ -44,21 +44,21 @@ pub struct Room {
     pub is_ample: bool,
 }
 
-/// The request memory of a node. Each thread reports its changes with `change` once a turn, and asks with `room`
-/// whether it may read more.
+/// A node's memory budget for requests. Each thread reports its usage with `change` once per turn, and calls `room` to
+/// find out whether it may read more.
 #[derive(Debug)]
 pub struct RequestMemory {
     produce_max: usize,
     arriving: AtomicIsize,
     unwritten: AtomicIsize,
     others: AtomicIsize,
-    /// Whether a connection holds the permit for this kind.
+    /// For each request kind, whether some connection holds the single `Permit` to read beyond the memory limit.
     produce_permit_taken: AtomicBool,
     other_permit_taken: AtomicBool,
 }
 
-/// Allows one connection of the node to read one more request although the memory is full. When the permit is
-/// dropped, another connection can get it.
+/// Allows one connection on the node to read one more request even though the request memory limit has been reached.
+/// Dropping the permit makes it available to another connection.
 #[derive(Debug)]
 pub struct Permit {
     memory: Arc<RequestMemory>,
@@ -66,23 +66,23 @@ pub struct Permit {
 }
 
 thread_local! {
-    /// The bytes of complete Produce requests that this thread has read, minus those that it has dropped, since the
-    /// last `take_produce_bytes_change`.
+    /// The net change in the bytes of complete Produce requests on this thread since the last
+    /// `take_produce_bytes_change`: bytes read minus bytes dropped.
     static PRODUCE_BYTES_CHANGE: Cell<isize> = const { Cell::new(0) };
 }
 
-/// The complete Produce requests of one read. The thread that reads them adds their size to its count. The thread that
-/// drops the last slice subtracts it from its own.
+/// A buffer with the complete Produce requests from one read. The reading thread adds the buffer's size to its counter.
+/// Whichever thread drops the last slice of the buffer subtracts the size from its own counter.
 struct CountedBytes(BytesMut);
 
-/// Counts the bytes until the last slice of them is dropped. This costs one allocation, the same as `freeze` and a
-/// first slice.
+/// Counts the buffer as request memory until its last slice is dropped. This costs one allocation, no more than calling
+/// `freeze` and taking a first slice.
 pub fn count_until_dropped(bytes: BytesMut) -> Bytes {
     PRODUCE_BYTES_CHANGE.set(PRODUCE_BYTES_CHANGE.get() + bytes.len() as isize);
     Bytes::from_owner(CountedBytes(bytes))
 }
 
-/// Returns how much the bytes of complete Produce requests have changed on this thread since the last call.
+/// Returns this thread's net change, since the last call, in the bytes held by fully received Produce requests.
 pub fn take_produce_bytes_change() -> isize {
     PRODUCE_BYTES_CHANGE.replace(0)
 }
@@ -104,7 +104,7 @@ impl HeldBytes {
         self.arriving + self.unwritten + self.others
     }
 
-    /// Updates this total after a part of it has changed from `before` to `now`.
+    /// Adjusts this total after one contributor's usage has changed from `before` to `now`.
     pub fn change(&mut self, before: HeldBytes, now: HeldBytes) {
         self.arriving += now.arriving - before.arriving;
         self.unwritten += now.unwritten - before.unwritten;
@@ -124,7 +124,7 @@ impl Room {
 }
 
 impl RequestMemory {
-    /// `produce_max` is the limit for Produce requests.
+    /// `produce_max` is the memory limit for all Produce requests together, in bytes.
     pub fn new(produce_max: usize) -> Arc<RequestMemory> {
         Arc::new(RequestMemory {
             produce_max,
@@ -136,7 +136,7 @@ impl RequestMemory {
         })
     }
 
-    /// Reports that a thread holds `now`, after it had reported `before`.
+    /// Records that a thread's memory usage has changed from `before`, which it last reported, to `now`.
     pub fn change(&self, before: HeldBytes, now: HeldBytes) {
         for (total, change) in [
             (&self.arriving, now.arriving - before.arriving),
@@ -149,7 +149,8 @@ impl RequestMemory {
         }
     }
 
-    /// The free memory from the view of a thread that holds `now` and has last reported `before`.
+    /// The free memory as one thread sees it. `now` is the thread's current usage, and `before` is the usage that it
+    /// last reported.
     pub fn room(&self, before: HeldBytes, now: HeldBytes) -> Room {
         let arriving = self.arriving.load(Ordering::Relaxed) + now.arriving - before.arriving;
         let unwritten = self.unwritten.load(Ordering::Relaxed) + now.unwritten - before.unwritten;
@@ -162,9 +163,9 @@ impl RequestMemory {
         }
     }
 
-    /// Returns the permit for this kind. `None` if another connection holds it. Also `None` for Produce requests while
-    /// `frame_max` or more bytes of them wait to be written: the disk is slow then, and once it has written them there
-    /// is room again.
+    /// Takes the permit for this kind of request. Returns `None` if another connection holds it. For Produce requests,
+    /// also returns `None` while at least `frame_max` bytes are waiting to be written to the log. In that case the disk
+    /// is slow, and memory will be freed as soon as it catches up.
     pub fn permit(self: &Arc<Self>, kind: RequestKind, frame_max: usize) -> Option<Permit> {
         let is_allowed =
             kind == RequestKind::Other || is_below(self.unwritten.load(Ordering::Relaxed), frame_max);
@@ -207,7 +208,8 @@ mod tests {
         assert_eq!(memory.room(NONE, HeldBytes { unwritten: 1, ..NONE }), full);
         memory.change(NONE, HeldBytes { arriving: 1, others: RESERVE as isize, ..NONE });
         assert_eq!(memory.room(NONE, NONE), Room { produce: false, others: false, is_ample: false });
-        // One thread may write what another has read, and may report it first, so a total may be negative.
+        // A total can be negative: one thread may write a request that another thread has read, and report the decrease
+        // before the other thread reports the increase.
         memory.change(NONE, HeldBytes { unwritten: -200, others: -(RESERVE as isize), ..NONE });
         assert_eq!(memory.room(NONE, NONE), Room::ALL);
     }

@@ -1,7 +1,7 @@
 //! A collection with ids that are never reused. The low bits of an id are the index of the value, so a lookup needs
 //! no search.
 
-/// The number of index bits: at most 2^24 values at the same time.
+/// How many low bits of an id hold the slot index. This allows up to 2^24 values at a time.
 const INDEX_BITS: u32 = 24;
 
 #[derive(Debug)]

@@ -1,5 +1,5 @@
-//! Checks for `barnabas check-config` whether a node can start with its log directories. It asks the functions that the
-//! start uses, but changes nothing on the disk and takes no locks, because the node may be running.
+//! Checks whether a node could start with its log directories, for `barnabas check-config`. It calls the same functions
+//! as a real startup, but changes nothing on disk and takes no locks, because the node may be running.
 
 use std::io;
 use std::path::Path;
@@ -15,16 +15,18 @@ use crate::directories::{cluster_id, is_log_dir, lost_replicas, paths, require_o
 use crate::first_start::{Formatting, formatting, unmounted_but_formatted};
 use crate::mounts::MountFiles;
 
-/// A node that can start, perhaps only after a command.
+/// The result of a successful check: the node can start, although the operator may have to format its directories
+/// first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Startable {
-    /// Log directories without which the node would start, or which are not as they should be.
+    /// Warnings about log directories that the node would skip at startup, or that have some other problem.
     pub warnings: Vec<String>,
     /// The command that formats the log directories, if the operator must run it before the first start.
     pub command: Option<String>,
 }
 
-/// Returns the error with which a node would refuse to start. `file` is the name of its configuration file.
+/// Checks whether a node could start with `config`, and fails with the error that startup would report. `file` is the
+/// name of the configuration file.
 pub fn check(config: &StaticConfig, file: &str) -> Result<Startable> {
     check_with(config, file, &MountFiles::of_system())
 }
@@ -65,14 +67,15 @@ fn check_with(config: &StaticConfig, file: &str, mounts: &MountFiles) -> Result<
     Ok(Startable { warnings, command })
 }
 
-/// Whether this user may not see if the directory is formatted. A node may still be able to start: usually another user
-/// starts it.
+/// Whether the current user lacks the permission to check if the directory is formatted. The node may still be able to
+/// start, because it usually runs as a different user.
 fn is_unreadable(path: &Path) -> bool {
     let opened = std::fs::File::open(path.join("meta.properties"));
     opened.is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied)
 }
 
-/// Whether files can be created in the directory, or the directory itself if it does not exist.
+/// Checks that files can be created in the directory or, if it does not exist, that the directory itself can be
+/// created.
 pub(crate) fn check_writable(path: &Path) -> io::Result<()> {
     let exists = |path: &&Path| path.symlink_metadata().is_ok();
     let existing = path.ancestors().find(exists).unwrap_or(path);
@@ -109,7 +112,7 @@ mod tests {
         all
     }
 
-    /// `check` and a start give the same verdict, and `check` changes nothing.
+    /// `check` must give the same result as actually starting the node, and must not change any files.
     #[test]
     fn the_check_refuses_what_the_start_refuses() {
         const OTHERS: &str = "controller.quorum.voters=1@localhost:9093,2@localhost:9095";

@@ -1,5 +1,5 @@
-//! Fuzz tests for configuration files and mount tables. Parsing a damaged file ends with entries or with an error
-//! that names a line, and it needs no more memory than a few times the size of the file.
+//! Fuzz tests for configuration files and mount tables. Parsing a damaged file must either succeed or fail with an
+//! error that names a line, and must use no more memory than a few times the size of the file.
 
 #[path = "../../../fuzz/fuzzing.rs"]
 mod fuzzing;
@@ -59,7 +59,7 @@ Where=/my%%disk
 Type=ext4
 ";
 
-/// A damaged table yields only absolute paths.
+/// Parsing a corrupted fstab, mount unit or mount table must yield only absolute paths.
 #[test]
 fn damaged_tables_of_mounts() {
     each_seed(30, |random| {

@@ -8,7 +8,7 @@ pub struct Voter {
     pub port: u16,
 }
 
-/// Parses `host:port`. An IPv6 address is in brackets.
+/// Parses `host:port`. An IPv6 host must be enclosed in brackets.
 pub fn parse_host_port(text: &str) -> Option<(String, u16)> {
     let (host, port) = text.rsplit_once(':')?;
     let port = port.parse().ok()?;

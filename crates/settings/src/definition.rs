@@ -43,11 +43,11 @@ pub enum Importance {
 /// How a broker config can change while the node runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UpdateMode {
-    /// Not at all: the node must restart.
+    /// The config cannot be changed without restarting the node.
     ReadOnly,
-    /// For one broker, but not as the cluster default.
+    /// The config can be changed for an individual broker, but not as a cluster-wide default.
     PerBroker,
-    /// For one broker or as the cluster default.
+    /// The config can be changed for an individual broker or as a cluster-wide default.
     ClusterWide,
 }
 
@@ -64,11 +64,11 @@ pub enum Check {
     Any,
     AtLeast(i64),
     Between(i64, i64),
-    /// The lowest and the highest value, as Kafka's error message prints them.
+    /// A floating-point range. The bounds are strings, written as Kafka's error message prints them.
     BetweenDoubles(&'static str, &'static str),
     OneOf(&'static [&'static str]),
     OneOfIgnoringCase(&'static [&'static str]),
-    /// The allowed items of a list (all if the slice is empty), and whether the list may be empty.
+    /// The items that a list may contain, and whether the list may be empty. An empty slice allows any item.
     Items(&'static [&'static str], bool),
     NonEmpty,
     GzipLevel,
@@ -78,7 +78,7 @@ pub enum Check {
     AutoOffsetReset,
     /// The same as `AutoOffsetReset`, but `none` is allowed too. Consumers may use `none`, share groups may not.
     AutoOffsetResetOrNone,
-    /// One of two words, in upper or lower case.
+    /// The value must be one of these two words, ignoring case.
     Either(&'static str, &'static str),
 }
 
@@ -90,7 +90,7 @@ pub struct Definition {
     pub check: Check,
     pub importance: Importance,
     pub update: UpdateMode,
-    /// DescribeConfigs leaves the config out unless a value was set for it.
+    /// If true, DescribeConfigs omits the config unless it has been set explicitly.
     pub internal: bool,
     pub doc: &'static str,
 }
@@ -101,8 +101,8 @@ pub const NULL: DefaultValue = DefaultValue::Null;
 pub const EMPTY_ALLOWED: bool = true;
 pub const NOT_EMPTY: bool = false;
 
-/// Defines a function for each type, such as `int(name, default)`. Each definition of a config begins with a call of
-/// one of them.
+/// Generates a constructor for each config type, such as `int(name, default)`. Every config definition starts by
+/// calling one of them.
 macro_rules! constructors {
     ($($word:ident $kind:ident)*) => {
         $(pub const fn $word(name: &'static str, default: DefaultValue) -> Definition {

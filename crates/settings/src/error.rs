@@ -13,7 +13,7 @@ impl ConfigError {
         ConfigError { name: None, message: message.into() }
     }
 
-    /// Kafka's common message: `Invalid value V for configuration N: WHY`.
+    /// Creates an error in Kafka's standard form: `Invalid value V for configuration N: WHY`.
     pub fn invalid(name: &str, value: impl std::fmt::Display, why: impl std::fmt::Display) -> ConfigError {
         let message = format!("Invalid value {value} for configuration {name}: {why}");
         ConfigError { name: Some(name.to_owned()), message }

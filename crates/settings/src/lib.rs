@@ -1,5 +1,6 @@
-//! The definition of one Kafka config: its type, default and allowed values, and Kafka's messages for invalid ones.
-//! Other crates list the configs: `metadata` those of nodes, topics and groups, and `client` those of clients.
+//! Types for defining a Kafka config: its type, default and allowed values, and Kafka's error messages for invalid
+//! values. The configs themselves are listed elsewhere: node, topic and group configs in `metadata`, and client configs
+//! in `client`.
 
 pub mod address;
 mod allowed;

@@ -1,4 +1,4 @@
-//! Checks the allowed values of a config, with Kafka's error messages.
+//! Checks a config's value against its allowed values, using Kafka's error messages.
 
 use super::address::{parse_host_port, parse_voter};
 use super::definition::{Check, Definition};

@@ -1,4 +1,4 @@
-//! Parses the text of a config into a typed value, and prints it as the text that is stored and shown.
+//! Parses a config's text into a typed value, and formats a value back into the text that is stored and displayed.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,8 @@ pub enum Value {
     Long(i64),
     Double(f64),
     List(Vec<String>),
-    /// The name of a Java class. It stays text; the code that uses the config knows the supported names.
+    /// The name of a Java class, kept as plain text. The code that uses the config knows which class names are
+    /// supported.
     Class(String),
     Password(String),
 }

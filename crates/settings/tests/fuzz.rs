@@ -1,5 +1,5 @@
-//! Parses damaged values. A value is either refused with a message that names the config, or accepted. The text of an
-//! accepted value parses to the same value.
+//! Fuzzes the parsing of config values. A mutated value must be either accepted, or rejected with a message that names
+//! the config. Formatting an accepted value and parsing it again must give the same value.
 
 #[path = "../../../fuzz/fuzzing.rs"]
 mod fuzzing;

@@ -15,15 +15,15 @@ use crate::invariants::durability::Death;
 use crate::replicas::PartitionState;
 use crate::world::{MachineIndex, SECOND, World, WorldEvent};
 
-/// How often it is checked whether the broker has stopped.
+/// How often the simulator checks whether the added broker has stopped.
 const CHECK_INTERVAL: u64 = 100_000;
 
-/// Longest time after `Model::settled_at` until the broker must be completely added or removed.
+/// The time limit, counted from `Model::settled_at`, within which the broker must be completely added or removed.
 const REST_MAX: u64 = 9 * SECOND;
 
 impl World {
-    /// Draws when the added broker, which runs on the last machine, is started and drained, and which faults hit it
-    /// alone.
+    /// Randomly chooses when the added broker is started and drained, and plans faults that affect only this broker.
+    /// The added broker runs on the last machine.
     pub fn plan_added_broker(&mut self, random: &mut Random, is_lossless: bool, faults_end: u64) {
         let machine = self.machines.len() - 1;
         let starts_again = random.one_in(2);
@@ -40,18 +40,18 @@ impl World {
         }
     }
 
-    /// Whether the machine belongs to the added broker and must not start now.
+    /// Whether `machine` hosts the broker that is added during the run, and that broker must stay switched off for now.
     pub fn is_off(&self, machine: MachineIndex) -> bool {
         self.model.added_broker.as_ref().is_some_and(|broker| broker.machine == machine && broker.is_off())
     }
 
-    /// All machines, except that of the added broker while it must not start.
+    /// Returns all machines. The added broker's machine is left out while it is supposed to stay switched off.
     pub fn active_machines(&self) -> Vec<MachineIndex> {
         (0..self.machines.len()).filter(|machine| !self.is_off(*machine)).collect()
     }
 
-    /// Compares the newest image with the one before. Counts the partitions in which the added broker has become the
-    /// leader, or has joined the in-sync set.
+    /// Updates coverage by comparing the latest metadata image with the previous one. Counts the partitions in which
+    /// the added broker has become the leader or joined the ISR.
     pub fn count_added_broker(&mut self, partitions: &BTreeMap<TopicIdPartition, PartitionState>) {
         let Some(added_broker) = &mut self.model.added_broker else { return };
         let machine = added_broker.machine;
@@ -70,7 +70,7 @@ impl World {
         }
     }
 
-    /// Changes the stage of the added broker. Returns its machine.
+    /// Moves the added broker to lifecycle stage `stage`. Returns the machine that it runs on.
     fn enter(&mut self, stage: Stage) -> Option<MachineIndex> {
         let added_broker = self.model.added_broker.as_mut()?;
         added_broker.stage = stage;
@@ -90,7 +90,7 @@ impl World {
         }
     }
 
-    /// Switches the broker on for the first time, or again after it was unregistered. Its disk is empty both times.
+    /// Starts the added broker with an empty disk, either for the first time or after it was unregistered.
     pub fn start_added_broker(&mut self) {
         let is_back =
             self.model.added_broker.as_ref().is_some_and(|broker| broker.stage == Stage::Unregistered);
@@ -112,7 +112,7 @@ impl World {
         self.start(machine);
     }
 
-    /// Begins to drain the broker as soon as it is registered.
+    /// Starts moving replicas off the added broker, as soon as that broker is registered.
     pub fn drain_added_broker(&mut self) {
         if self.model.faults_ended {
             return;
@@ -126,8 +126,8 @@ impl World {
         }
     }
 
-    /// Takes the broker back to an earlier stage, and starts it if it has stopped. Either the broker is no longer to be
-    /// drained, or a partition cannot do without its replica, which must be moved first.
+    /// Moves the broker back to an earlier stage, and starts it if it has stopped. This happens when draining is
+    /// cancelled, or when a partition still needs the broker's replica, which then has to be moved first.
     fn restart_added_broker(&mut self, stage: Stage) {
         let why = if stage == Stage::Running { "no longer drained" } else { "started again to be drained" };
         self.coverage.count("node added", why);
@@ -136,8 +136,8 @@ impl World {
         }
     }
 
-    /// Restarts the broker after it was unregistered by mistake. If the broker is not ready yet, it is killed, because
-    /// an unregistered broker never gets ready.
+    /// Restarts the added broker after it was unregistered by mistake. If it is not ready yet, it is killed, because an
+    /// unregistered broker never becomes ready.
     fn reregister_added_broker(&mut self) {
         let Some(added_broker) = &mut self.model.added_broker else { return };
         added_broker.must_reregister = false;
@@ -154,8 +154,8 @@ impl World {
         }
     }
 
-    /// Stops the broker for good. Asks it again and again until it is down, because a broker that is just starting does
-    /// not stop.
+    /// Stops the broker permanently. The request is repeated until the broker is down, because a broker that is still
+    /// starting up ignores it.
     pub fn stop_added_broker(&mut self) {
         let Some(AddedBroker { stage, machine, .. }) = self.model.added_broker else { return };
         match stage {
@@ -175,8 +175,8 @@ impl World {
         self.schedule(CHECK_INTERVAL, WorldEvent::AddedBroker(BrokerAction::Stop));
     }
 
-    /// Whether the broker was completely added or removed. Reports a violation if this takes too long after the last
-    /// fault.
+    /// Whether the added broker has finished joining or leaving the cluster. Reports a violation if it has not done so
+    /// in time after the last fault.
     pub fn is_added_broker_at_rest(&mut self) -> bool {
         let Some(added_broker) = &self.model.added_broker else { return true };
         let is_late = self.now > self.model.settled_at + REST_MAX;

@@ -1,5 +1,5 @@
-//! Reads logs from the files, without the node. In a run with a single node its logs are checked against the model
-//! after each start, before any client can change them, and at the end.
+//! Reads logs directly from their files, bypassing the node. In a single-node run, the logs are checked against the
+//! model at the end of the run, and also after each start, before any client can change them.
 
 use std::path::PathBuf;
 
@@ -54,7 +54,7 @@ impl World {
         segments(self.files(machine), &self.machines[machine].directories[place].join(name))
     }
 
-    /// The log directories, by index, that have a log of this partition.
+    /// The indexes of the machine's log directories that contain this partition's log.
     pub fn directories_with(&self, machine: MachineIndex, id: &TopicIdPartition, name: &str) -> Vec<usize> {
         let has_it = |path: &PathBuf| {
             let text =
@@ -65,14 +65,15 @@ impl World {
         all.filter(|(_, path)| has_it(path)).map(|(place, _)| place).collect()
     }
 
-    /// Whether the log's `partition.metadata`, which says to which topic the log belongs, is on the disk. Without this
-    /// file the log is not found after a crash, so none of its records are durable.
+    /// Whether the log's `partition.metadata` file, which identifies the log's topic, is durable. Without this file the
+    /// log is not found after a crash, so none of its records are durable either.
     fn has_durable_topic_id(&self, machine: MachineIndex, name: &str) -> bool {
         let mut paths = self.machines[machine].directories.iter().map(|path| path.join(name));
         paths.any(|path| self.files(machine).durable_size(&path.join("partition.metadata")) > Some(0))
     }
 
-    /// Notes up to which offset each log is on the disk. No later power loss takes the records below that offset.
+    /// Records the offset up to which each log is durable. A later power loss cannot remove the records below that
+    /// offset.
     pub fn update_durable_ends(&mut self, machine: MachineIndex) {
         for (id, name) in self.live_partitions() {
             let mut end = None;
@@ -95,7 +96,8 @@ impl World {
         }
     }
 
-    /// Checks the machine's logs of all live topics against what was promised before its node went down.
+    /// Checks the machine's logs of all live topics against the durability guarantees that its node gave before it went
+    /// down.
     pub fn audit(&mut self, machine: MachineIndex, death: Death) {
         self.files(machine).heal();
         for (id, name) in self.live_partitions() {
@@ -122,7 +124,7 @@ impl World {
                 self.model
                     .violation(format!("{name} has {left} bytes that are no batch after its last batch"));
             }
-            // the name of an empty last segment says where the log ends
+            // If the last segment is empty, the base offset in its file name is the end of the log.
             let last = segments.last().map_or(0, |segment| segment.base);
             seen.next = seen.next.max(last);
             let synced_end = self.machines[machine].durable.get(&id).copied().unwrap_or(0);

@@ -1,4 +1,4 @@
-//! The workers of the log cleaner, and the check of the compacted topic's files on each replica.
+//! Simulates the log cleaner's workers. Also checks each replica's files of the simulation's compacted topic.
 
 use actor::event::Event;
 use platform::{FileSystem, Random};
@@ -10,7 +10,7 @@ use crate::faults::Fault;
 use crate::invariants::compaction::{Scan, TOPIC};
 use crate::world::{MachineIndex, NodeEvent, World};
 
-/// The clients of the compacted topic. Half of the runs have them.
+/// Creates a producer and a consumer for the simulation's compacted topic, in half of the runs.
 pub fn clients(random: &Random) -> Vec<Box<dyn Program>> {
     match random.clone().one_in(2) {
         true => vec![Box::<KeyedProducer>::default(), Box::<KeyedConsumer>::default()],
@@ -26,7 +26,7 @@ impl World {
         cleaning: Box<Cleaning>,
         bytes: u64,
     ) {
-        // some steps are slow, so that logs are truncated, moved and deleted during a pass
+        // Make some cleaner steps slow, so that logs get truncated, moved and deleted in the middle of a cleaning pass.
         let is_slow = self.machines[machine].slow_flush || self.draws.disk.one_in(30);
         let takes = 30 + self.draws.disk.below(if is_slow { 200_000 } else { 2000 });
         self.schedule_in_node(takes, machine, actor, NodeEvent::Clean(cleaning, bytes));
@@ -48,7 +48,8 @@ impl World {
         if self.files(machine).is_halted() {
             return self.on_halt(machine);
         }
-        // A swap follows the step that finishes a segment. A crash at a random time would seldom hit it.
+        // After the step that finishes a cleaned segment, the segment is swapped into the log. Sometimes inject a crash
+        // here, because a crash at a random time would rarely hit the swap.
         if cleaning.statistics().bytes_after > before.bytes_after && self.draws.disk.one_in(60) {
             let loses_power = !self.model.is_lossless && self.draws.disk.one_in(2);
             self.begin_fault(machine, if loses_power { Fault::PowerLossInCall } else { Fault::KillInCall });
@@ -62,7 +63,8 @@ impl World {
         let Some(node) = self.machines[machine].node.as_ref().filter(|node| !node.disk_failed) else {
             return;
         };
-        // a log that is not open may be half swapped, and one with an uncertain offset has still to fetch what it lost
+        // Skip a log that is not open, because it may be in the middle of a segment swap. Also skip a log with an
+        // uncertain offset, because it still has to fetch the records that it lost.
         let mut statuses = node.shards.iter().flat_map(|shard| shard.replica_statuses());
         if !statuses.any(|status| status.id == id && !status.has_uncertain_offset) {
             return;

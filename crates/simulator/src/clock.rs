@@ -1,11 +1,12 @@
-//! The clocks of a machine. Its monotonic and its wall clock run at a pace of their own, and the wall clock also
-//! jumps. A timer of an actor fires when the machine's own clock reaches the time that the actor asked for.
+//! The clocks of a machine. Each machine's monotonic clock and wall clock run at that machine's own speed (its pace),
+//! and the wall clock can also jump. An actor's timer fires when its machine's clock reaches the requested time.
 
 use platform::Time;
 
 use crate::world::{MachineIndex, NodeEvent, World};
 
-/// Pace of the clients' clocks: millionths of a microsecond for each microsecond of the simulation.
+/// The pace of a clock that keeps exact simulated time, as the clients' clocks do. A pace is a clock's speed in
+/// millionths of the simulation's speed.
 pub const NORMAL_PACE: u64 = 1_000_000;
 
 /// Wall clock time at the start of a run, in milliseconds.
@@ -15,13 +16,13 @@ pub const EPOCH_MS: i64 = 1_790_000_000_000;
 /// the name says otherwise.
 #[derive(Clone, Copy, Debug)]
 pub struct Clock {
-    /// Millionths of a microsecond that the clock advances for each microsecond of the simulation.
+    /// The speed of the clock, in millionths of the simulation's speed.
     pace: u64,
-    /// When the pace last changed.
+    /// The simulated time at which the clock's speed (`pace`) last changed.
     since: u64,
-    /// What the monotonic clock showed when the pace last changed.
+    /// The monotonic clock's reading when its speed last changed.
     shown_us: u64,
-    /// How far the wall clock has jumped away from the time that the pace alone gives.
+    /// The total of the wall clock's jumps. It is added to the time that results from the clock's pace.
     pub offset_ms: i64,
 }
 
@@ -39,12 +40,12 @@ impl Clock {
         Time { monotonic_us, wall_ms: EPOCH_MS + (monotonic_us / 1000) as i64 + self.offset_ms }
     }
 
-    /// Changes the pace from now on; the monotonic clock does not jump.
+    /// Changes the clock's speed from `now` on, without making the monotonic clock jump.
     pub fn set_pace(&mut self, now: u64, pace: u64) {
         (self.shown_us, self.since, self.pace) = (self.monotonic_us(now), now, pace);
     }
 
-    /// Sets the wall clock to the time of the clients' clocks.
+    /// Corrects the wall clock so that it agrees with the simulated clients' clocks.
     pub fn set_right(&mut self, now: u64) {
         self.offset_ms = (now / 1000) as i64 - (self.monotonic_us(now) / 1000) as i64;
     }
@@ -52,19 +53,19 @@ impl Clock {
     /// Simulated time until the monotonic clock shows `monotonic_us`.
     pub fn until(&self, now: u64, monotonic_us: u64) -> u64 {
         let left = monotonic_us.saturating_sub(self.monotonic_us(now));
-        // `u64::MAX` means "never", and so does the result
+        // A deadline of `u64::MAX` means "never". The multiplication then overflows, and the result is `u64::MAX` too.
         left.checked_mul(NORMAL_PACE).map_or(u64::MAX, |left| left.div_ceil(self.pace))
     }
 }
 
 impl World {
-    /// Sets the pace that a machine's clocks have while no `ClockPace` fault changes it.
+    /// Sets the normal speed of a machine's clocks, which applies whenever no `ClockPace` fault is active.
     pub fn set_own_pace(&mut self, machine: MachineIndex, pace: u64) {
         self.machines[machine].own_pace = pace;
         self.set_pace(machine, pace);
     }
 
-    /// Changes the pace of a machine's clocks, and schedules all timers of its actors again.
+    /// Changes the speed of a machine's clocks, and reschedules its actors' timers accordingly.
     pub fn set_pace(&mut self, machine: MachineIndex, pace: u64) {
         let now = self.now;
         self.machines[machine].clock.set_pace(now, pace);
@@ -72,7 +73,7 @@ impl World {
         (0..actors).for_each(|actor| self.schedule_timer(machine, actor));
     }
 
-    /// Schedules the wake-up of an actor for the moment when its machine's clock shows the time that it asked for.
+    /// Schedules an actor's wake-up, converting the time that it requested from its machine's clock to simulated time.
     pub fn schedule_timer(&mut self, machine: MachineIndex, actor: usize) {
         let Some(node) = &self.machines[machine].node else { return };
         let at = node.wake_at[actor];

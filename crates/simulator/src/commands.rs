@@ -1,5 +1,5 @@
-//! What a client program can do: connect, send requests, sleep, request faults. `ClientContext` collects the
-//! commands while the program runs; the world carries them out afterwards.
+//! The commands available to a simulated client: connect, send requests, sleep and inject faults. `ClientContext`
+//! collects them while the client runs, and `World` executes them afterwards.
 
 use bytes::Bytes;
 use platform::Random;
@@ -12,7 +12,7 @@ use crate::invariants::compaction;
 use crate::model::Model;
 
 pub enum Command {
-    /// Connects to this machine. `None`: to a random one.
+    /// Connects to the given machine, or to a random one if `None`.
     Connect(Option<usize>),
     Close,
     /// Closes the sending side; the client still reads answers.
@@ -25,20 +25,20 @@ pub enum Command {
         has_no_response: bool,
     },
     WakeAt(u64),
-    /// Begins a fault on this machine, after so many microseconds. `None`: on a random machine.
+    /// Injects a fault after the given number of microseconds, on the given machine or on a random one if `None`.
     FaultIn(u64, Fault, Option<usize>),
     /// An action on the broker that is added during the run.
     AddedBroker(BrokerAction),
 }
 
-/// What the operator of the added broker does with this broker.
+/// An action that the simulated operator takes on the broker that is added during the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BrokerAction {
     /// Switches the broker on, with an empty disk.
     Start,
-    /// Stops draining the broker.
+    /// Stops moving replicas off the broker.
     CancelDrain,
-    /// Starts the broker again with its disk, because it still has replicas to drain.
+    /// Restarts the broker with its existing data, because it still has replicas that must be moved away.
     RestartToDrain,
     /// Restarts the broker, because it was unregistered by mistake.
     Reregister,
@@ -54,14 +54,14 @@ pub struct Reply {
     pub response: Response,
 }
 
-/// What a client program sees and can do in one call.
+/// The state and commands available to a simulated client during one `Program` callback.
 pub struct ClientContext<'a> {
     /// Simulated time, in microseconds.
     pub now: u64,
     /// The client's own clock; the nodes' clocks may differ.
     pub wall_ms: i64,
     pub client: usize,
-    /// The connection is open at both ends, so a request that is sent now leaves the client.
+    /// Whether the connection is open at both ends, so that a request sent now is actually transmitted.
     pub is_connected: bool,
     /// The machine that the client is connected to.
     pub machine: Option<usize>,
@@ -74,7 +74,7 @@ pub struct ClientContext<'a> {
 }
 
 impl ClientContext<'_> {
-    /// Adds a line to the log of the run, if the run keeps one.
+    /// Adds a line to the simulation's debug log, if logging is enabled for this run.
     pub fn log_line(&mut self, text: impl FnOnce() -> String) {
         let (now, client) = (self.now, self.client);
         if let Some(log) = &mut self.log {
@@ -106,7 +106,7 @@ impl ClientContext<'_> {
         self.commands.push(Command::CloseSending);
     }
 
-    /// Wakes the program after this time. This replaces a wake-up that was requested before.
+    /// Wakes this client after `us` microseconds, replacing any wake-up requested earlier.
     pub fn wake_in(&mut self, us: u64) {
         self.commands.push(Command::WakeAt(self.now + us.max(1)));
     }
@@ -131,8 +131,8 @@ impl ClientContext<'_> {
         self.commands.push(Command::AddedBroker(what));
     }
 
-    /// Draws a partition and its topic's name, sometimes one of `__consumer_offsets`. Topics whose name is reused are
-    /// left out: a request by name might reach another topic.
+    /// Picks a random partition, sometimes from `__consumer_offsets`, and returns it with its topic name. Topics with a
+    /// reused name are left out, because a request by name might apply to a different topic.
     pub fn choose_partition(&mut self) -> Option<(Str, TopicIdPartition)> {
         if let Some((topic_id, partitions)) = self.model.offsets_topic.filter(|_| self.random.one_in(5)) {
             let partition = self.random.below(partitions.max(1) as u64) as i32;
@@ -155,7 +155,7 @@ impl ClientContext<'_> {
         self.wake_in(us);
     }
 
-    /// Draws a replication factor of 1 to 3; 1 with a single node.
+    /// Picks a random replication factor from 1 to 3. Always 1 in a single-node run.
     pub fn replication_factor(&mut self) -> i16 {
         match self.model.images.is_single_node {
             true => 1,
@@ -163,7 +163,7 @@ impl ClientContext<'_> {
         }
     }
 
-    /// Draws a version from `min` to `max` that the nodes serve.
+    /// Picks a random version between `min` and `max` that the nodes support.
     pub fn version(&mut self, api_key: ApiKey, min: i16, max: i16) -> i16 {
         let served = api_key.previous_stable_versions();
         let (min, max) = (served.min.max(min), served.max.min(max));
@@ -198,7 +198,7 @@ impl ClientContext<'_> {
         correlation
     }
 
-    /// Counts an error code that a node answered with.
+    /// Records a response's error code in the coverage counters, unless it is 0.
     pub fn count_error(&mut self, api_key: ApiKey, code: i16) {
         if code != 0 {
             self.coverage.count("error", format!("{api_key:?}:{}", protocol::ErrorCode::from(code)));

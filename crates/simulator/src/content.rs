@@ -1,5 +1,5 @@
-//! The records that producers send. The value of each record begins with its number, and the rest follows from that
-//! number. So any record that is read can be identified and compared with what was sent.
+//! The records that producers send. Each record's value starts with the record's number, and the rest is derived from
+//! that number. Any record that is read back can therefore be identified and compared with what was sent.
 
 use bytes::Bytes;
 use platform::Random;
@@ -22,11 +22,11 @@ pub struct ProducerSequence {
 }
 
 impl ProducerSequence {
-    /// The values in batches of producers that are not idempotent.
+    /// The placeholder producer id, epoch and sequence that non-idempotent producers use.
     pub const NOT_IDEMPOTENT: ProducerSequence = ProducerSequence { id: -1, epoch: -1, base_sequence: -1 };
 }
 
-/// Builds batch `number`. Its records have the numbers `number << 16 | index`.
+/// Builds a batch of `count` records. Each value starts with the record's id, `number << 16 | index`.
 pub fn batch(
     number: u32,
     count: u32,
@@ -64,7 +64,7 @@ pub fn batch(
     builder.build().expect("a batch with records")
 }
 
-/// The number of a batch, from its first record.
+/// Recovers the number that identifies a simulated batch from its first record's value.
 pub fn number_of(batch: &Batch<'_>) -> Option<u32> {
     let data = batch.data(BYTES_MAX).ok()?;
     let first = batch.records(&data).next()?.ok()?;
@@ -78,7 +78,7 @@ pub fn timestamps(sent: &Sent) -> impl Iterator<Item = i64> + use<> {
     (0..sent.count).map(move |index| timestamp(first, index))
 }
 
-/// The timestamp of a record. Within a batch the timestamps go up and down.
+/// The timestamp of the record at `index` in its batch. Timestamps within a batch are not monotonic.
 fn timestamp(first: i64, index: u32) -> i64 {
     first + i64::from(index % 7)
 }
@@ -88,19 +88,20 @@ pub fn base_sequence(bytes: &Bytes) -> i32 {
     Batch::exact(bytes).map_or(-1, |batch| batch.base_sequence())
 }
 
-/// The batch with another producer epoch and other sequence numbers.
+/// Returns a copy of the batch with the given producer epoch and base sequence.
 pub fn renumbered(bytes: &Bytes, epoch: i16, base_sequence: i32) -> Bytes {
     let mut bytes = bytes.to_vec();
     bytes[51..53].copy_from_slice(&epoch.to_be_bytes());
     bytes[53..57].copy_from_slice(&base_sequence.to_be_bytes());
-    // the checksum covers everything after it
+    // Recompute the CRC, which covers all bytes after the CRC field.
     let crc = records::crc32c(&bytes[21..]);
     bytes[17..21].copy_from_slice(&crc.to_be_bytes());
     bytes.into()
 }
 
-/// The first difference between a batch as it was sent and as it was read; `None` if there is none. `recompressed`:
-/// the broker may have compressed the batch again. `append_time`: the broker set the timestamps.
+/// Describes the first difference between the batch that was sent and the batch that was read, or returns `None` if
+/// they match. `recompressed` means that the broker may have recompressed the batch, and `append_time` means that the
+/// broker has set its timestamps.
 pub fn difference(sent: &Bytes, read: &Batch<'_>, recompressed: bool, append_time: bool) -> Option<String> {
     let Ok(sent) = Batch::exact(sent) else { return Some("the sent bytes are no batch".into()) };
     let header = |batch: &Batch<'_>| {

@@ -1,17 +1,17 @@
-//! Counts what a run covered: faults, requests, errors, transitions. The program fails if fewer than half of its seeds
-//! cover enough.
+//! Counts what a run has exercised: faults, requests, errors and state transitions. The simulator fails if fewer than
+//! half of its seeds achieve enough coverage.
 
 use std::collections::BTreeMap;
 
 #[derive(Clone, Debug, Default)]
 pub struct Coverage {
-    /// How often something happened, by group and name: a killed node counts in group `fault` under `Kill`.
+    /// Event counts, keyed by category and name. For example, killing a node is counted under (`fault`, `Kill`).
     counts: BTreeMap<(&'static str, String), u64>,
     pub acknowledged_records: u64,
     pub crashes: u64,
-    /// Leader changes of partitions.
+    /// The number of partition leader changes.
     pub leader_changes: u64,
-    /// The run has several nodes, so it must cover more.
+    /// Whether the run has several nodes, in which case more coverage is required.
     pub is_cluster: bool,
 }
 
@@ -29,13 +29,13 @@ impl Coverage {
         self.leader_changes += other.leader_changes;
     }
 
-    /// How many different names were counted in a group.
+    /// The number of distinct events counted in the category `group`.
     pub fn kinds(&self, group: &str) -> usize {
         self.counts.keys().filter(|(of, _)| *of == group).count()
     }
 
-    /// Whether the run covered enough. One node: acknowledged records, a crash and two kinds of fault. Several nodes:
-    /// 1,000 acknowledged records, a leader change and three kinds of fault.
+    /// Whether the run had enough coverage. A single-node run needs some acknowledged records, a crash and two kinds of
+    /// fault. A multi-node run needs 1,000 acknowledged records, a leader change and three kinds of fault.
     pub fn is_enough(&self) -> bool {
         if self.is_cluster {
             return self.acknowledged_records >= 1000 && self.leader_changes > 0 && self.kinds("fault") >= 3;
@@ -43,7 +43,7 @@ impl Coverage {
         self.acknowledged_records > 0 && self.crashes > 0 && self.kinds("fault") >= 2
     }
 
-    /// One line for each group, with its names and their counts.
+    /// Formats the counters as one line per category, listing each event's name and count.
     pub fn lines(&self) -> Vec<String> {
         let mut groups: BTreeMap<&str, Vec<String>> = BTreeMap::new();
         for ((group, name), count) in &self.counts {

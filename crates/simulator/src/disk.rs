@@ -1,5 +1,5 @@
-//! Disk workers. Each actor has one, which does its jobs in order. The seed decides how long a job takes and whether
-//! it fails.
+//! Simulated disk workers. Each actor has one, which runs the actor's jobs in order. The run's seed determines how long
+//! a job takes and whether it fails.
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Compares the checkpoint files of log directories with what a power loss leaves of the logs.
+//! Checks the checkpoint files of log directories against the log data that survives a power loss.
 
 use std::path::Path;
 
@@ -14,7 +14,7 @@ use crate::world::{MachineIndex, World};
 
 const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
 
-/// The first record of a log that a power loss may take. `None` if the whole log is on the disk.
+/// The offset of the first record that a power loss could remove from a log. `None` if the whole log is synced.
 fn first_unsynced_offset(files: &MemoryFileSystem, log: &Path) -> Option<i64> {
     let mut names: Vec<String> = files.names(log);
     names.retain(|name| name.ends_with(".log"));
@@ -24,7 +24,8 @@ fn first_unsynced_offset(files: &MemoryFileSystem, log: &Path) -> Option<i64> {
         for batch in Batches::new(&content).flatten() {
             end += batch.bytes().len() as u64;
             if end > from {
-                // a misdirected write may have put a batch here that has an earlier offset
+                // Never return less than `synced_offset`: a misdirected write may have put a batch with an earlier
+                // offset here.
                 return Some(batch.base_offset().0.max(synced_offset));
             }
             synced_offset = synced_offset.max(batch.next_offset().0);
@@ -34,7 +35,8 @@ fn first_unsynced_offset(files: &MemoryFileSystem, log: &Path) -> Option<i64> {
 }
 
 impl World {
-    /// The parts of the logs that a power loss may remove now, for each log directory.
+    /// For each of the machine's log directories, the offset from which each log could lose records in a power failure
+    /// now.
     pub fn unsynced_logs(&self, machine: MachineIndex) -> Vec<Unsynced> {
         let files = self.files(machine);
         let of_directory = |directory: &std::path::PathBuf| {
@@ -75,7 +77,7 @@ impl World {
         }
     }
 
-    /// Reads the log start offsets that the checkpoint files have before a start.
+    /// Reads the log start offsets from a machine's checkpoint files before its node starts.
     pub fn read_log_starts(&mut self, machine: MachineIndex) {
         let mut found = Vec::new();
         for (place, directory) in self.machines[machine].directories.iter().enumerate() {
@@ -89,7 +91,8 @@ impl World {
                     format!("{}-{}", entry.partition.topic, entry.partition.partition) == name
                 };
                 let start = entries.iter().find(is_its).map(|entry| entry.offset.0);
-                // A replica that was reassigned away begins with a new log when it comes back.
+                // Ignore partitions that were reassigned away from this machine, because the replica starts with a new
+                // log if it is assigned back.
                 let is_replica =
                     || self.model.partitions.get(&id).is_none_or(|one| one.replicas.contains(&machine));
                 let is_here = || is_replica() && self.directories_with(machine, &id, &name) == [place];
@@ -102,7 +105,8 @@ impl World {
         self.model.log_starts.restart(machine, found);
     }
 
-    /// Checks that everything is on the disk that `flush.ms` has promised. `unsynced` is what a power loss takes now.
+    /// Checks that all records that `flush.ms` requires to be synced by now really are. `unsynced` describes the data
+    /// that a power loss would remove at this moment.
     pub fn check_flush_times(&mut self, machine: MachineIndex, unsynced: &[Unsynced]) {
         if self.machines[machine].disk_failed() {
             return;
@@ -117,7 +121,7 @@ impl World {
         }
     }
 
-    /// Checks that no log begins with committed records that are too old.
+    /// Checks that no log still begins with committed records that time-based retention should have deleted.
     pub fn check_retention(&mut self, machine: MachineIndex) {
         let (wall_ms, checked_ms) = (self.time(machine).wall_ms, self.machines[machine].retention_check_ms());
         let since = self.now.saturating_sub(checked_ms as u64 * 1000);
@@ -147,7 +151,8 @@ impl World {
         }
     }
 
-    /// Whether the node runs and has removed its clean-shutdown files. It may append now, so the removal must be durable.
+    /// Whether the node was started after a clean shutdown and has already removed its clean-shutdown files. From then
+    /// on it may append records, so the removal must be durable.
     pub fn is_marked_as_running(&self, machine: MachineIndex) -> bool {
         let one = &self.machines[machine];
         one.node.is_some() && one.started_after_stop && !self.has_clean_shutdown_file(machine)
@@ -160,7 +165,8 @@ impl World {
             .any(|name| name == CLEAN_SHUTDOWN)
     }
 
-    /// Checks the checkpoint files that a power loss has left. `unsynced` is from the moment before it.
+    /// Checks the checkpoint files after a power loss. `unsynced` describes the data that was not yet synced just
+    /// before the power loss.
     pub fn check_disk_promises(&mut self, machine: MachineIndex, unsynced: &[Unsynced]) {
         for (directory, unsynced) in self.machines[machine].directories.clone().iter().zip(unsynced) {
             let files = self.files(machine);

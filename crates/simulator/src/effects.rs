@@ -94,7 +94,7 @@ impl World {
             return;
         }
         let found = replies::check(link, connection, &chunks);
-        // a write to a closed connection tells the node that the client is gone
+        // If the client has closed the connection, this write is how the node finds out.
         if !link.is_open_at_client {
             link.peer = PeerState::Closed;
         }
@@ -119,8 +119,8 @@ impl World {
         self.end_if_done(connection);
     }
 
-    /// Joins the chunks of an answer to one frame. `None`: a slice of a file cannot be read, and the connection must
-    /// end, as it does in the server.
+    /// Joins the chunks of a response into one frame. Returns `None` if a file slice cannot be read. The connection
+    /// must then be closed, as it is in the real server.
     pub fn read_chunks(&mut self, machine: MachineIndex, chunks: Vec<Chunk>) -> Option<Bytes> {
         let mut frame = Vec::new();
         for chunk in chunks {
@@ -129,8 +129,8 @@ impl World {
                 Chunk::File(slice) => match slice.read() {
                     Ok(bytes) => frame.extend(bytes),
                     Err(error) => {
-                        // the node may have become a follower, and may have truncated records that it sent while it was
-                        // the leader
+                        // In a cluster, an unexpected EOF is not a violation: the node may have become a follower and
+                        // truncated records that it was still sending as the leader.
                         let is_cut = self.is_cluster() && error.kind() == std::io::ErrorKind::UnexpectedEof;
                         let failed = self.machines[machine].disk_failed() || is_cut;
                         if !failed && !self.files(machine).is_halted() {
@@ -154,7 +154,7 @@ impl World {
         self.coverage.count("transition", "connection closed by the node");
     }
 
-    /// The network breaks a connection. Both sides learn of it later.
+    /// Simulates a network failure that breaks a connection. Both ends notice it after a delay.
     pub fn cut(&mut self, connection: u64) {
         let delay = self.network_delay();
         let Some(link) = self.network.get(connection) else { return };
@@ -196,7 +196,8 @@ impl World {
         let bytes = Bytes::copy_from_slice(&bytes);
         let kept = bytes.clone();
         self.step(machine, actor, Event::Frame { connection: ConnectionId(connection), bytes });
-        // with several shards, another shard may write the records later, so only nodes with one shard are checked
+        // Check that the request's memory was released, but only on single-shard nodes. With several shards, another
+        // shard may write the records later.
         let node = self.machines[machine].node.as_ref();
         let is_done = node.is_some_and(|node| node.shards.len() == 1 && !node.is_held_up(actor));
         if let Some(link) = self.network.get(connection).filter(|_| is_done) {
@@ -205,7 +206,7 @@ impl World {
         }
     }
 
-    /// The client has closed its sending side, or the connection broke.
+    /// Called when the client has closed its sending side or the connection has broken.
     pub fn on_hangup(&mut self, connection: u64, peer: PeerState) {
         if let Some(link) = self.network.get(connection)
             && link.peer != PeerState::Closed
@@ -220,7 +221,7 @@ impl World {
         self.network.sweep(connection);
     }
 
-    /// Ends a connection on which the node has nothing left to do.
+    /// Schedules the node to close this connection if it has nothing left to do on it.
     fn end_if_done(&mut self, connection: u64) {
         if self.network.get(connection).is_some_and(|link| link.is_open_at_node && link.is_done()) {
             self.schedule(1, WorldEvent::Over(connection));
@@ -330,7 +331,7 @@ impl World {
                         link.is_open_at_client = false;
                         link.awaited.clear();
                         let at = link.arrival_at_server(self.now + delay);
-                        // only when the node writes an answer does it learn that the client no longer reads
+                        // The node learns that the client has stopped reading only when it tries to write a response.
                         self.scheduler.at(at, WorldEvent::Hangup(connection, PeerState::HalfClosed));
                     }
                 }

@@ -1,11 +1,11 @@
-//! Remembers until when faults affect each machine. What is promised of a healthy machine must hold even while other
-//! machines have faults.
+//! Tracks until when each machine is affected by faults. This is needed because the guarantees for a healthy machine
+//! must hold even while other machines have faults.
 
 use std::collections::BTreeMap;
 
 use crate::world::{MachineIndex, SECOND};
 
-/// Time after a fault until the machine has caught up.
+/// How long a machine is given to catch up after a fault ends, before it counts as healthy again.
 const AFTERWARDS: u64 = SECOND;
 
 #[derive(Default)]
@@ -16,23 +16,23 @@ pub struct FaultPeriods {
 }
 
 impl FaultPeriods {
-    /// A fault affects this machine until `until`.
+    /// Records that a fault affects `machine` until the given time.
     pub fn add(&mut self, machine: MachineIndex, until: u64) {
         let known = self.until.entry(machine).or_insert(0);
         *known = (until + AFTERWARDS).max(*known);
     }
 
-    /// A fault affects all machines until `until`, for example one of the network.
+    /// Records that a fault, such as a network fault, affects all machines until the given time.
     pub fn add_for_all(&mut self, until: u64) {
         self.all_until = (until + AFTERWARDS).max(self.all_until);
     }
 
-    /// The clocks of a machine run much faster or slower until `until`.
+    /// Records that some machine's clocks run much too fast or too slow until the given time.
     pub fn add_for_clocks(&mut self, until: u64) {
         self.clocks_until = until.max(self.clocks_until);
     }
 
-    /// When the last fault that changed the pace of a clock had passed.
+    /// The end time of the last fault that changed the speed of a clock.
     pub fn clocks_until(&self) -> u64 {
         self.clocks_until
     }

@@ -1,5 +1,5 @@
-//! The faults of a run. Most are drawn before the run and spread over its first part. Some clients request others, for
-//! example while a topic is created.
+//! The faults of a run. Most of them are chosen randomly in advance and spread over the first part of the run. Clients
+//! can request additional faults, for example while a topic is being created.
 
 use platform::Random;
 use platform::memory::Fault as DiskFault;
@@ -13,7 +13,7 @@ use crate::world::{MachineIndex, NodeEvent, SECOND, World, WorldEvent};
 pub enum Fault {
     Kill,
     PowerLoss,
-    /// Kills the process in one of the next file system calls that change something.
+    /// Kills the process during one of its next mutating file system calls.
     KillInCall,
     PowerLossInCall,
     /// The machine loses power, even if its node is not ready yet.
@@ -28,25 +28,26 @@ pub enum Fault {
     ClockJump,
     Stall,
     Disconnect,
-    /// Changes one bit of a log.
+    /// Flips one bit in a log file.
     BitRot,
-    /// A write lands at another place of its log, or in another log.
+    /// A write lands at the wrong position in its log, or in the wrong log.
     MisdirectedWrite,
     /// Cuts the network between a node and some others, in both directions.
     Partition,
     /// Cuts the network between a node and some others, in one direction.
     OneWay,
-    /// The whole node stands still for a while.
+    /// The whole node freezes for a while.
     Pause,
     /// All nodes are asked to stop at the same time.
     StopTogether,
-    /// All calls on one log directory fail until the next start. This never hits the directory with the metadata log.
+    /// All file system calls on one log directory fail until the node restarts. The directory with the metadata log is
+    /// never chosen.
     DirectoryFails,
-    /// Each write call may take long.
+    /// Any file write may be slow.
     SlowWrite,
     /// The clocks run much faster or slower for a while.
     ClockPace,
-    /// Messages between nodes are lost, together with their connections.
+    /// Messages between nodes are lost, and the connections that carried them break.
     LostMessages,
     /// The leader of a busy partition crashes or pauses.
     HitLeader,
@@ -54,9 +55,9 @@ pub enum Fault {
     HitController,
     /// The coordinator of a group crashes or pauses.
     HitCoordinator,
-    /// The leader of a busy partition hangs, and the active controller changes before it has fenced that broker.
+    /// The leader of a busy partition hangs, and a controller failover happens before that broker has been fenced.
     HangOverElection,
-    /// All nodes are stopped in order and started again, one after another.
+    /// All nodes are shut down cleanly and restarted, one after another.
     RollingRestart,
 }
 
@@ -83,7 +84,7 @@ const ALL: [Fault; 17] = [
     Fault::DirectoryFails,
 ];
 
-/// Faults that lose nothing that was written. The first two are crashes.
+/// The faults that never lose written data. The first two are crashes.
 const LOSSLESS: [Fault; 7] = [
     Fault::Kill,
     Fault::KillInCall,
@@ -94,8 +95,8 @@ const LOSSLESS: [Fault; 7] = [
     Fault::Disconnect,
 ];
 
-/// The faults of `plan_extra`. The first two can also happen to a single node. Only the `Hit` faults can
-/// lose anything that was written: they may cut the power, but not in runs whose disks lose nothing.
+/// The faults that `plan_extra` chooses from. The first two also apply to single-node runs. Only the `Hit` faults can
+/// lose written data, by cutting the power, and they do not do so in runs where disks must lose no data.
 const EXTRA: [Fault; 8] = [
     Fault::SlowWrite,
     Fault::ClockPace,
@@ -107,7 +108,7 @@ const EXTRA: [Fault; 8] = [
     Fault::RollingRestart,
 ];
 
-/// Draws more faults, with their times, in half of the runs.
+/// In half of the runs, picks additional random faults from `EXTRA`, with their start times.
 pub fn plan_extra(random: &mut Random, nodes: usize, until: u64) -> Vec<(Fault, u64)> {
     if random.one_in(2) {
         return Vec::new();
@@ -123,7 +124,7 @@ pub fn plan_extra(random: &mut Random, nodes: usize, until: u64) -> Vec<(Fault, 
         .collect()
 }
 
-/// Draws faults that hit the added broker alone, after it was added.
+/// Picks random faults that affect only the broker that is added during the run, timed after its start.
 pub fn plan_for_added_broker(
     random: &mut Random,
     is_lossless: bool,
@@ -140,10 +141,10 @@ pub fn plan_for_added_broker(
         .collect()
 }
 
-/// Draws the faults of a run and when each begins.
+/// Randomly picks a run's faults and their start times.
 pub fn plan(random: &mut Random, nodes: usize, is_lossless: bool, until: u64) -> Vec<(Fault, u64)> {
     let (all, crashes) = if is_lossless { (&LOSSLESS[..], &LOSSLESS[..2]) } else { (&ALL[..], &ALL[..4]) };
-    // a run has only a few kinds of fault, so that each kind is also tested without the others
+    // Use only a few kinds of fault per run, so that each kind is also tested without the others.
     let mut kinds: Vec<Fault> =
         (0..2 + random.below(5)).map(|_| all[random.below(all.len() as u64) as usize]).collect();
     if nodes > 1 {
@@ -162,12 +163,13 @@ pub fn plan(random: &mut Random, nodes: usize, is_lossless: bool, until: u64) ->
 /// lasts 2.5 s.
 const UNHEARD: u64 = 7 * SECOND;
 
-/// Time from the last fault until response times are normal: logs have caught up, and no node waits to retry.
+/// How long after the last fault response times must be back to normal. By then, replicas have caught up and no node is
+/// waiting to retry.
 const SETTLING: u64 = 5 * SECOND;
 
 impl World {
-    /// Lets a fault of several steps take its course. Another crash or election would nearly always end it early. Faults
-    /// that are due in the next microsecond still begin.
+    /// Postpones other faults, so that a fault with several steps can run to completion. Otherwise another crash or
+    /// election would nearly always cut it short. Faults that are due within the next microsecond are not postponed.
     pub fn postpone_other_faults(&mut self, lasts: u64) {
         self.undisturbed = self.now + 2..self.undisturbed.end.max(self.now + lasts);
     }
@@ -234,7 +236,7 @@ impl World {
         self.end_fault_in(lasts, machine, fault);
     }
 
-    /// Sets how often calls of one kind fail on a disk. The other kinds keep their rates.
+    /// Sets how often the disk error `fault` is injected on a machine. The rates of other disk errors are unchanged.
     fn set_fault_rate(&mut self, machine: MachineIndex, fault: Fault, rate: u64) {
         let mut rates = self.files(machine).fault_rates();
         match fault {
@@ -247,7 +249,8 @@ impl World {
         self.files(machine).set_fault_rates(rates);
     }
 
-    /// Ends a fault after this time, unless the same fault begins again on this machine and lasts longer.
+    /// Schedules `fault` to end after `lasts` microseconds. If the same fault is injected on this machine more than
+    /// once, the latest end time applies.
     fn end_fault_in(&mut self, lasts: u64, machine: MachineIndex, fault: Fault) {
         let ends_at = self.machines[machine].faults.entry(fault).or_default();
         *ends_at = (self.now + lasts).max(*ends_at);
@@ -314,7 +317,8 @@ impl World {
         }
     }
 
-    /// The wall clock jumps to a time up to two hours before or after the right one, or is corrected.
+    /// Makes a machine's wall clock jump by setting it up to two hours ahead of or behind the true time, or by
+    /// correcting it.
     fn jump(&mut self, machine: MachineIndex) {
         let hours = 2 * 3_600_000;
         let to = self.draws.faults.below(2 * hours) as i64 - hours as i64;
@@ -326,7 +330,7 @@ impl World {
         self.model.skip_response_times_until(self.now);
     }
 
-    /// One actor stands still for a while.
+    /// Freezes one actor for a while.
     fn stall(&mut self, machine: MachineIndex, lasts: u64) {
         let shards = u64::from(self.machines[machine].shards);
         let actor = self.draws.faults.below(shards + 1) as usize;
@@ -334,7 +338,7 @@ impl World {
         self.model.skip_response_times_until(self.now + lasts);
     }
 
-    /// One actor stands still. If it does so already, it continues when the longer stall ends.
+    /// Freezes one actor. If it is already frozen, it resumes when the longer of the two stalls ends.
     pub fn stall_actor(&mut self, machine: MachineIndex, actor: usize, lasts: u64) {
         let Some(node) = &mut self.machines[machine].node else { return };
         let until = node.stalled_until[actor].get_or_insert(0);
@@ -364,24 +368,25 @@ impl World {
         self.schedule(lasts, WorldEvent::FaultEnds(machine, fault));
     }
 
-    /// Ends the cuts that last until `now` or less.
+    /// Repairs the network cuts that are due to end at or before `now`.
     fn heal_network(&mut self, now: u64) {
         let over = self.network.cuts.iter().filter(|(_, until)| **until <= now);
         let over: Vec<_> = over.map(|(between, _)| *between).collect();
         over.into_iter().for_each(|(from, to)| self.end_cut(from, to));
     }
 
-    /// All actors of a node stand still for a while.
+    /// Freezes all actors of a node for a while.
     pub fn pause(&mut self, machine: MachineIndex) {
         let lasts = SECOND / 2 + self.draws.faults.below(6 * SECOND);
         self.pause_for(machine, lasts);
     }
 
-    /// All actors of a node stand still for this long.
+    /// Freezes all actors of a node for the given time.
     pub fn pause_for(&mut self, machine: MachineIndex, lasts: u64) {
         self.model.fault_periods.add(machine, self.now + lasts);
-        // A broker without a controller asks the controllers in random order where the leader is. It may ask the paused one
-        // again and again, and waits 2 s for each answer. That is most of a broker's session.
+        // The pause also counts as a fault for broker-only nodes. Such a node finds the quorum's leader by asking the
+        // controllers in random order. It may pick the paused controller repeatedly and wait 2 s each time, which is
+        // most of a broker's session.
         for other in self.model.nodes..self.machines.len() {
             self.model.fault_periods.add(other, self.now + lasts);
         }
@@ -391,7 +396,7 @@ impl World {
         self.model.skip_response_times_until(self.now + lasts);
     }
 
-    /// Breaks half of the connections of a node.
+    /// Breaks each of a node's connections with a probability of one half.
     fn disconnect(&mut self, machine: MachineIndex) {
         let dialed = self.network.dialed_by(machine);
         for connection in self.network.of(machine).into_iter().chain(dialed) {
@@ -401,7 +406,7 @@ impl World {
         }
     }
 
-    /// Ends all faults. From now on everything has to recover.
+    /// Ends fault injection. From now on, the cluster and its clients are expected to recover.
     pub fn end_all_faults(&mut self) {
         self.log_line(|| "the faults end".into());
         self.model.faults_ended = true;
@@ -417,7 +422,7 @@ impl World {
             self.machines[machine].loses_messages = false;
             self.set_pace(machine, self.machines[machine].own_pace);
             self.machines[machine].clock.set_right(self.now);
-            // a failed directory stays lost until the next start, so the node is restarted
+            // Restart a node that has a failed log directory, because the directory stays offline until a restart.
             if self.machines[machine].disk_failed() {
                 self.take_down(machine, Death::PowerLoss);
             } else if self.machines[machine].node.is_some() && self.machines[machine].lost_directory.is_some()

@@ -1,4 +1,5 @@
-//! Hanging transactions as older releases left them in logs: a transactional batch without an open transaction.
+//! Simulates the hanging transactions that older releases left in logs: a transactional batch that belongs to no open
+//! transaction.
 
 use std::io::IoSlice;
 
@@ -11,11 +12,12 @@ use crate::clients::stray_batches;
 use crate::world::{MachineIndex, World};
 
 impl World {
-    /// Appends a transactional batch without an open transaction to the log of the topic `strays`, in half of the
-    /// starts.
+    /// In half of the node starts, creates a hanging transaction: appends a transactional batch to the log of the
+    /// `strays` topic, although no transaction is open for it.
     pub fn leave_hanging_transaction(&mut self, machine: MachineIndex) {
         let mut random = Random::new(self.now ^ 0x57a7_5eed_0000_0000);
-        // A leader ends such a transaction only in a cluster without coordinators.
+        // Skip runs that have transactional clients, because a leader ends a hanging transaction only if the cluster
+        // has no transaction coordinators.
         if !random.one_in(2) || self.model.exactly_once.is_used {
             return;
         }
@@ -26,7 +28,7 @@ impl World {
         let Ok(content) = files.read(&segment.path) else { return };
         let batches: Vec<_> = Batches::new(&content).map_while(Result::ok).collect();
         let whole: usize = batches.iter().map(|batch| batch.bytes().len()).sum();
-        // if the log ends with a torn batch, nothing is appended, and recovery truncates that batch
+        // Append nothing if the log ends with a torn batch, which recovery is going to truncate.
         let Some(last) = batches.last().filter(|_| whole == content.len()) else { return };
         let bytes = stray_batches::batch(BatchOptions {
             base_offset: last.next_offset(),

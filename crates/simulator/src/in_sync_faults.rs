@@ -1,5 +1,5 @@
-//! Faults at the moments that are dangerous for in-sync sets. In a third of the runs with several nodes, requests to
-//! change a set are lost or late, and nodes crash right after a replica has joined.
+//! Injects faults at the moments when in-sync sets are most vulnerable. In a third of the multi-node runs,
+//! AlterPartition requests are lost or delayed, and nodes crash right after a replica has joined an in-sync set.
 
 use std::collections::BTreeMap;
 
@@ -14,27 +14,32 @@ use crate::network::{PeerState, PendingRequest};
 use crate::replicas::PartitionState;
 use crate::world::{MachineIndex, SECOND, World, WorldEvent};
 
-/// Time from the start of the nodes until the first of these faults.
+/// How long after the nodes start the first ISR fault may be injected.
 const STARTS_AT: u64 = 3 * SECOND;
-/// Producers count as writing to a partition if one of their last so many batches was for it.
+/// A partition counts as being written to if it received any of this many most recent batches.
 const RECENT_BATCHES: usize = 50;
 
-/// What happens to a request that adds a member to an in-sync set. In each case the member falls behind meanwhile.
+/// A fault injected while an AlterPartition request adds a replica to the ISR. In every case, that replica falls behind
+/// in the meantime.
 #[derive(Clone, Copy, Debug)]
 enum Mishap {
-    /// The request is held back, and the leader sends it again on another connection. The first copy may arrive when
-    /// the member has joined the set and left it again.
+    /// The request is delayed, and the leader resends it on another connection. The original may arrive only after the
+    /// member has joined the in-sync set and left it again.
     Overtaken,
-    /// The answer is lost, and the leader's metadata is late. So the leader does not learn that the member has joined.
+    /// The controller's response is lost and the leader's metadata is delayed, so the leader does not learn that the
+    /// replica has joined the ISR.
     AnswerLost,
-    /// The request is held back while the member restarts (KIP-903). The member loses records with its power. Or it is
-    /// killed, the controller refuses a second copy of the request, and the leader commits records without the member.
+    /// The request is delayed while the member restarts (KIP-903). In one variant, the member loses power and with it
+    /// some records. In the other, the member is killed, the controller refuses a retry of the request, and the leader
+    /// commits records without the member.
     MemberRestarts,
-    /// The controller crashes before or after it has committed the change, and the member's shards stand still.
+    /// The controller crashes before or after committing the ISR change, and the shards on the joining replica's broker
+    /// stall.
     ControllerCrashes,
 }
 
-/// Only the first two can happen if the member is the controller's own node, or does not serve clients.
+/// The mishaps to choose from. Only the first two are used if the member is on the same node as the controller, or is
+/// not serving clients.
 const MISHAPS: [Mishap; 5] = [
     Mishap::Overtaken,
     Mishap::AnswerLost,
@@ -43,10 +48,10 @@ const MISHAPS: [Mishap; 5] = [
     Mishap::ControllerCrashes,
 ];
 
-/// The faults of this file in one run.
+/// One run's state for injecting faults that target ISR changes.
 #[derive(Default)]
 pub struct InSyncFaults {
-    /// `None`: the run has none of them.
+    /// `None` if these faults are disabled in this run.
     random: Option<Random>,
     /// Earliest time of the next fault.
     next_at: u64,
@@ -63,7 +68,7 @@ impl InSyncFaults {
 }
 
 impl World {
-    /// The random generator for the next of these faults, if it is time for one.
+    /// Returns the random generator for these faults if another fault should be injected now, and `None` otherwise.
     fn in_sync_fault(&mut self, one_in: u64) -> Option<&mut Random> {
         let is_time = !self.model.faults_ended && self.now >= self.in_sync_faults.next_at;
         let now = self.now;
@@ -75,7 +80,7 @@ impl World {
         Some(random)
     }
 
-    /// Sends a leader's AlterPartition request. If the request adds a replica to an in-sync set, a `Mishap` may follow.
+    /// Sends a leader's AlterPartition request. If it adds a replica to the ISR, a fault (`Mishap`) may be injected.
     pub fn send_alteration(
         &mut self,
         connection: u64,
@@ -90,8 +95,8 @@ impl World {
         }
     }
 
-    /// Draws a mishap and begins it. If the connection has to break after the request, returns the longest
-    /// time until the leader notices that.
+    /// May inject a random `Mishap` for the AlterPartition request in `frame`. If the connection must break after the
+    /// request, returns the maximum delay until the leader notices the break.
     fn disturb_alteration(&mut self, connection: u64, leader: MachineIndex, frame: &Bytes) -> Option<u64> {
         let controller = self.network.get(connection)?.machine;
         let member = self.joining(frame).filter(|member| *member != leader)?;
@@ -104,7 +109,8 @@ impl World {
         let lasts = match mishap {
             Mishap::ControllerCrashes => SECOND + random.below(4 * SECOND),
             Mishap::MemberRestarts if !loses_power => SECOND + random.below(SECOND),
-            // a leader waits up to 3 s for a member that falls behind, and the controller as long for a silent one
+            // This outlasts two timeouts of up to 3 s each: the leader's for a lagging member, and the controller's for
+            // a silent broker.
             _ => 7 * SECOND / 2 + random.below(SECOND),
         };
         if !matches!(mishap, Mishap::ControllerCrashes) && !random.one_in(5) {
@@ -137,8 +143,9 @@ impl World {
         }
     }
 
-    /// The first replica that would join an in-sync set if the controller accepted this AlterPartition request.
-    /// Only partitions to which producers write count, because a replica of another one cannot fall behind.
+    /// The first replica that would join an in-sync set if the controller accepted this AlterPartition request. Only
+    /// partitions that producers are writing to are considered, because a replica of an idle partition cannot fall
+    /// behind.
     fn joining(&self, frame: &Bytes) -> Option<MachineIndex> {
         let (header, mut reader) = RequestHeader::from_frame(frame.clone()).ok()?;
         let request = Request::decode(ApiKey::AlterPartition, header.api_version, &mut reader).ok()?;
@@ -158,7 +165,7 @@ impl World {
         members.find(joins).map(|(_, machine)| machine)
     }
 
-    /// Breaks a connection after the last request that was sent. The request arrives, and its answer does not.
+    /// Breaks a connection so that the most recently sent request still arrives, but its response is lost.
     fn break_after_request(&mut self, connection: u64, noticed_within: u64) {
         let Some(random) = &mut self.in_sync_faults.random else { return };
         let noticed = self.now + 500 + random.below(noticed_within);
@@ -169,16 +176,17 @@ impl World {
         self.scheduler.at(noticed, WorldEvent::Closed(connection));
     }
 
-    /// The shards of a node stand still for a while. Its broker continues to send heartbeats.
+    /// Stalls all of a node's shards for `lasts` microseconds. The broker keeps sending heartbeats.
     fn stall_shards(&mut self, machine: MachineIndex, lasts: u64) {
         for actor in 1..=usize::from(self.machines[machine].shards) {
             self.stall_actor(machine, actor, lasts);
         }
     }
 
-    /// Takes the newest image. If a replica has joined an in-sync set, the leader may crash at once. Or one of two
-    /// in-sync replicas loses power, and the other one is stopped in order as soon as it is the last one in sync.
-    /// `before`: the partitions in the previous image.
+    /// Called with each new metadata image, and may inject one of two faults. If a replica has just joined an in-sync
+    /// set, the leader may crash immediately. Alternatively, one of two in-sync replicas loses power, and the other is
+    /// shut down cleanly as soon as it is the only one left in sync. `before` holds the partitions of the previous
+    /// image.
     pub fn disturb_in_sync_sets(&mut self, before: &BTreeMap<TopicIdPartition, PartitionState>) {
         self.stop_last_in_sync();
         let has_grown = |(id, partition): &(&TopicIdPartition, &PartitionState)| {
@@ -207,7 +215,7 @@ impl World {
         }
     }
 
-    /// Stops the last in-sync replica of the partition whose other one has lost power.
+    /// Stops a partition's last in-sync replica, after its other in-sync replica has lost power.
     fn stop_last_in_sync(&mut self) {
         let Some(id) = self.in_sync_faults.stops_last_of else { return };
         let Some(partition) = self.model.partitions.get(&id) else { return };

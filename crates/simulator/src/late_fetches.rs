@@ -1,13 +1,13 @@
-//! The fetches of one node arrive late, while its other connections work. So its replicas or its metadata fall behind,
-//! and its broker still sends heartbeats.
+//! Delays the fetches of one node while its other connections keep working. As a result, its replicas or its metadata
+//! fall behind although its broker still sends heartbeats.
 
 use protocol::ApiKey;
 
 use crate::world::{MachineIndex, SECOND, World};
 
 impl World {
-    /// Holds back for a while all fetches that a machine sends to this listener of other nodes, and the answers to
-    /// those that it has sent.
+    /// For a while, delays all fetches that a machine sends to the given listener on other nodes, as well as the
+    /// responses to fetches that are already in flight.
     pub fn delay_fetches(&mut self, machine: MachineIndex, listener: u16, lasts: u64) {
         self.log_line(|| format!("fetches of node {machine} to listener {listener} are held for {lasts} us"));
         let until = self.network.late_fetches.entry((machine, listener)).or_default();
@@ -23,7 +23,7 @@ impl World {
         self.model.skip_response_times_until(self.now + lasts + SECOND);
     }
 
-    /// Called before a node sends a fetch on this connection.
+    /// Delays a fetch that a node is about to send on this connection, if a fault is currently making its fetches late.
     pub fn maybe_delay_fetch(&mut self, connection: u64, machine: MachineIndex) {
         let Some(link) = self.network.links.get_mut(&connection) else { return };
         if let Some(until) = self.network.late_fetches.get(&(machine, link.listener)) {

@@ -1,8 +1,10 @@
-//! Runs whole nodes in one thread, with their clients, network, clocks and disks. One seed decides everything that
-//! happens. The nodes are the production code; everything around them is simulated and fails as the seed says.
+//! Runs whole nodes in a single thread, together with their clients, network, clocks and disks. A seed determines
+//! everything that happens. The nodes run the production code. Everything around them is simulated, and the seed
+//! decides when and how it fails.
 //!
-//! `world` is the event loop, `node` holds the actors of a node, `clients` the programs that talk to the nodes, and
-//! `invariants` what must hold, one file each. Nothing in this crate is part of a node in production.
+//! `world` is the event loop, `node` holds the actors of a node, and `clients` contains the programs that talk to the
+//! nodes. `invariants` contains the properties that must hold, one per file. Nothing in this crate is part of a
+//! production node.
 
 pub mod coverage;
 pub mod run;

@@ -11,11 +11,11 @@ use crate::faults::Fault;
 use crate::model::Stage;
 use crate::world::{MachineIndex, World};
 
-/// Where the length field of a batch is.
+/// The byte range of the length field within a batch.
 const LENGTH: std::ops::Range<u64> = 8..12;
 
-/// Where the part of a batch begins that its checksum covers. Of the fields before it only the length is damaged,
-/// because nothing detects a change of the others: offset, epoch and magic.
+/// The position in a batch where the checksummed part begins. Of the fields before it, the simulator damages only the
+/// length, because damage to the others (offset, epoch and magic) cannot be detected.
 const CHECKED: u64 = 17;
 
 impl World {
@@ -32,8 +32,8 @@ impl World {
         }
     }
 
-    /// Simulates a write that lands in the wrong log. The write overwrites the middle of a batch there, and the place
-    /// where it belongs is filled with zeros.
+    /// Simulates a write that lands in the wrong log. It overwrites the middle of a batch in that log, and its intended
+    /// destination is filled with zeros.
     fn misdirect_between(&mut self, machine: MachineIndex, hit: (usize, PathBuf)) {
         let Some(meant) = self.log_to_damage(machine).filter(|meant| meant.1 != hit.1) else { return };
         let of = |path: &PathBuf| self.files(machine).read(path).map(Bytes::from).unwrap_or_default();
@@ -42,7 +42,8 @@ impl World {
         else {
             return;
         };
-        // the write ends within that batch, because the next one begins with fields that its checksum does not cover
+        // Keep the write within this batch. The next batch starts with fields that are not covered by its checksum, so
+        // damage there could not be detected.
         let size = batch.len() as u64;
         let within = CHECKED + self.draws.extra.below(size - CHECKED);
         let misplaced = written.slice(..written.len().min((size - within) as usize));
@@ -70,7 +71,7 @@ impl World {
         is_done
     }
 
-    /// Draws a batch of a log. Returns the position of its first byte, and its bytes.
+    /// Picks a random batch of a log. Returns the position of its first byte, and its bytes.
     fn draw_batch(&mut self, content: &Bytes) -> Option<(u64, Bytes)> {
         let batches: Vec<Batch<'_>> = Batches::new(content).flatten().collect();
         let at = self.draws.extra.below(batches.len() as u64) as usize;
@@ -79,8 +80,8 @@ impl World {
         Some((start as u64, content.slice(start..start + size)))
     }
 
-    /// Draws a segment of a live topic on which no client relies. Returns the topic's index in the model, and the path
-    /// of the segment.
+    /// Picks a random segment of a live topic on which no client relies. Returns the topic's index in the model, and
+    /// the path of the segment.
     fn log_to_damage(&mut self, machine: MachineIndex) -> Option<(usize, PathBuf)> {
         let live = self.model.live_topics().into_iter();
         let live: Vec<usize> = live.filter(|number| !self.model.topics[*number].lasts).collect();
@@ -99,7 +100,7 @@ impl World {
         Some((number, path.clone()))
     }
 
-    /// Draws a position in a log and the bytes to write there.
+    /// Picks a random position in a log, and the damaged bytes to write there.
     fn draw_damage(&mut self, content: &Bytes, fault: Fault) -> Option<(u64, Vec<u8>)> {
         let batches: Vec<Batch<'_>> = Batches::new(content).flatten().collect();
         let random = &mut self.draws.faults;

@@ -1,6 +1,6 @@
-//! A power loss that leaves a gap in a log: a new segment has reached the disk, and the end of the segment before it
-//! has not. The recovery points are lost too, so the node keeps the gap (decision 0011). Its fetches are late after the
-//! restart, which gives the log directory mover time to move the replica with its gap.
+//! Simulates a power loss that leaves a gap in a log: a new segment has reached the disk, but the end of the previous
+//! segment has not. The recovery points are lost too, so the node keeps the gap (decision 0011). After the restart, the
+//! node's fetches are delayed, which gives the log directory mover time to move the replica while it still has the gap.
 
 use std::path::PathBuf;
 
@@ -11,12 +11,13 @@ use crate::clients::CLIENTS;
 use crate::invariants::durability::Death;
 use crate::world::{MachineIndex, SECOND, World};
 
-/// Time for the session of the broker to end, for its next registration, and for a move.
+/// How long fetches are delayed: long enough for the broker's session to expire, for the broker to register again, and
+/// for the replica to be moved.
 const WITHOUT_FETCHES: u64 = 4 * SECOND;
 
 impl World {
-    /// Cuts the power of a machine whose log has just begun a segment. Returns false, and leaves the node running, if
-    /// that cannot leave a gap, or if the partition has only one replica in sync.
+    /// Cuts the power of a machine whose log has just rolled a new segment. Returns false and leaves the node running
+    /// if a power loss now could not leave a gap, or if the partition has only one in-sync replica.
     pub fn cut_power_leaving_gap(&mut self, machine: MachineIndex, id: TopicIdPartition) -> bool {
         let is_replicated =
             self.model.partitions.get(&id).is_some_and(|partition| partition.in_sync.len() > 1);
@@ -25,14 +26,15 @@ impl World {
         }
         let Some((closed, durable_size)) = self.unsynced_closed_segment(machine, id) else { return false };
         let files = self.files(machine).clone();
-        // the operating system may write the name of the new segment at any time
+        // Make the new segment's directory entry durable. A real operating system may do this at any time.
         if closed.parent().is_none_or(|log| files.sync_directory(log).is_err()) {
             return false;
         }
         self.coverage.count("fault", "power loss that leaves a gap");
         self.log_line(|| format!("{} of node {machine} keeps {durable_size} bytes", closed.display()));
         self.take_down(machine, Death::PowerLoss);
-        // the power loss may have undone a rename of the log's directory
+        // The file may no longer exist at this path, because the power loss may have undone a rename of the log's
+        // directory.
         if let Ok(file) = files.open(&closed, OpenMode::ReadWrite) {
             file.set_size(durable_size)
                 .and_then(|()| file.sync())

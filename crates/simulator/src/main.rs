@@ -102,7 +102,7 @@ fn replay_command(seed: u64, nodes: Option<usize>, shards: Option<u16>) -> Strin
     format!("cargo xtask sim --first {seed} --seeds 1 --log{nodes}{shards}")
 }
 
-/// A panic ends the process, so the seed and the command that repeats it are printed first.
+/// Installs a panic hook that prints the seed and the command to reproduce it, and then exits the process.
 fn print_seed_on_panic(nodes: Option<usize>, shards: Option<u16>) {
     std::panic::set_hook(Box::new(move |panic| {
         let seed = parallel::seed();

@@ -1,5 +1,5 @@
-//! What all clients together know: topics, sent batches, and what the nodes acknowledged or showed. The invariants
-//! check the nodes' answers against it.
+//! The combined knowledge of all clients: the topics, the batches that were sent, and everything that the nodes have
+//! acknowledged or served. The invariants check the nodes' responses against this model.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,7 +39,7 @@ use crate::invariants::votes::Votes;
 use crate::replicas::PartitionState;
 use crate::world::MachineIndex;
 
-/// Settings of a topic on which the promises about its records depend.
+/// The settings of a topic that determine which guarantees apply to its records.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct TopicSettings {
     /// `flush.messages=1`: a record is on the disk before it is acknowledged.
@@ -60,8 +60,8 @@ pub struct TopicSettings {
 pub enum Stage {
     Creating,
     Live,
-    /// Bytes of the topic's logs were changed on the disk. Only one promise is left: readers never get a wrong record
-    /// as a valid one.
+    /// The topic's logs were corrupted on disk. The only remaining guarantee is that readers never receive a corrupt
+    /// record as if it were valid.
     Damaged,
     /// The deletion of the topic was requested, and is not confirmed yet.
     Deleting,
@@ -73,7 +73,7 @@ pub struct Topic {
     pub name: Str,
     /// The topic is never deleted, so groups and readers can rely on it.
     pub lasts: bool,
-    /// Other topics had this name or will have it: a request by name may reach any of them.
+    /// True if earlier or later topics have the same name, so a request by name may apply to any of them.
     pub is_reused: bool,
     pub id: Uuid,
     pub settings: TopicSettings,
@@ -91,7 +91,8 @@ pub struct Sent {
     pub settings: TopicSettings,
     pub bytes: Bytes,
     pub count: u32,
-    /// The id of an idempotent producer, and the batch's position among its batches for this partition.
+    /// For a batch of an idempotent producer: the producer's id, and the batch's index among that producer's batches
+    /// for this partition.
     pub producer: Option<(usize, u64)>,
     /// The offset at which the batch was acknowledged or read.
     pub offset: Option<i64>,
@@ -103,19 +104,20 @@ pub struct Sent {
 /// What is known of a partition's log.
 #[derive(Clone, Debug, Default)]
 pub struct Log {
-    /// Number of each batch, by base offset.
+    /// The batches in the log, as indexes into `Model::sent`, by base offset.
     pub batches: BTreeMap<i64, u32>,
     /// Batches that the node answered as duplicates: they are in the log at an unknown offset.
     pub duplicates: BTreeSet<u32>,
-    /// Records below this offset were acknowledged or shown. A killed process does not lose them.
+    /// Records below this offset were acknowledged or served to a consumer. They must survive a kill of the process.
     pub shown_end: i64,
-    /// Records below this offset were promised to be on the disk. A power loss does not lose them.
+    /// Records below this offset are guaranteed to be on disk. They must survive a power loss.
     pub synced_end: i64,
-    /// Consumers can read at least up to here: the high watermark has reached it since the last start.
+    /// Consumers can read at least up to this offset, because the high watermark has reached it since the node last
+    /// started.
     pub visible_end: i64,
     /// The highest log start offset that the node has reported.
     pub start: i64,
-    /// The highest offset at which the log can end: its end at the last audit, plus all records sent since.
+    /// An upper bound for the log end offset: the end offset at the last audit, plus the number of records sent since.
     pub end_bound: i64,
 }
 
@@ -153,10 +155,10 @@ pub struct Model {
     pub placement: Placement,
     /// The newest epoch that has had an active controller.
     pub controller_epoch: i32,
-    /// When the controller of that epoch became active.
+    /// When the controller of `controller_epoch` became active.
     pub controller_since: u64,
     pub fencing: Fencing,
-    /// One for each controller.
+    /// The state of the failover check for each controller.
     pub failover: BTreeMap<MachineIndex, Failover>,
     pub fault_periods: FaultPeriods,
     /// `offsets.commit.timeout.ms`, in microseconds.
@@ -166,46 +168,48 @@ pub struct Model {
     pub violations: Vec<String>,
     /// Response times are not checked before this time, because a fault has slowed the nodes down.
     pub disturbed_at: u64,
-    /// From this time on response times are normal again after the last fault.
+    /// The time after the last fault from which response times must be normal again.
     pub settled_at: u64,
     /// Number of power losses. After one, records that were not synced may be lost.
     pub power_losses: u64,
     /// For a single node: the offset of each log's first segment after the last power loss. The node may have forgotten
     /// the producers of the records below it.
     pub starts_after_power_loss: BTreeMap<TopicIdPartition, i64>,
-    /// The run has several nodes. What one node reports may be older than what another one has reported.
+    /// True if the run has several nodes. One node may then report older state than another has already reported.
     pub is_cluster: bool,
     /// Number of nodes at the beginning.
     pub nodes: usize,
     /// Number of log directories of each node.
     pub directories: usize,
-    /// The metadata records the log directory of each replica.
+    /// True if the cluster metadata stores which log directory holds each replica.
     pub records_directories: bool,
-    /// No disk loses anything in this run of several nodes, so every acks=all record has to survive. False with a
-    /// single node, for which `durability` says what a crash may lose.
+    /// True in a multi-node run where disks lose no data, so every acks=all record must survive. Always false in a
+    /// single-node run, where `durability` defines what a crash may lose.
     pub is_lossless: bool,
     /// The state of each partition in the newest image.
     pub partitions: BTreeMap<TopicIdPartition, PartitionState>,
     /// When the state of each partition last changed.
     pub partitions_changed_at: BTreeMap<TopicIdPartition, u64>,
-    /// Partitions whose log may have a gap, because their only in-sync replica lost power and its recovery points at
-    /// the same time (decision 0011).
+    /// Partitions whose log may have a gap, because their only in-sync replica lost its recovery point checkpoint in a
+    /// power loss (decision 0011).
     pub may_have_gap: BTreeSet<TopicIdPartition>,
-    /// Replicas that lost power and their recovery points at the same time, and have not caught up with a leader since.
-    /// If such a replica leads as the only one in sync, its partition may have a gap.
+    /// Replicas that lost their recovery points in a power loss and have not caught up with a leader since. If such a
+    /// replica becomes leader while it is the only in-sync replica, its partition may have a gap.
     pub uncertain_replicas: BTreeSet<(TopicIdPartition, MachineIndex)>,
-    /// A replica whose log was seen with a gap. The log directory mover takes it from here.
+    /// A replica whose log was found to have a gap. The log directory mover reads this field to choose a replica to
+    /// move.
     pub replica_with_gap: Option<(TopicIdPartition, MachineIndex)>,
     /// Topic id and number of partitions of `__consumer_offsets`.
     pub offsets_topic: Option<(Uuid, i32)>,
-    /// Batches that were sent with acks=0, and whose connection the client then closed in order. The second number is
-    /// the value of `restarts` at that time.
+    /// Batches that were sent with acks=0 on a connection that the client then closed gracefully. Each batch number is
+    /// paired with the value of `restarts` at that time.
     pub sent_without_acks: Vec<(u32, u64)>,
-    /// How often a node went down, for any reason.
+    /// How many times any node has gone down, for any reason.
     pub restarts: u64,
-    /// The faults are over. Operators begin no new changes, and everything has to recover.
+    /// True once fault injection has ended. The simulated operators then start no new changes, and the cluster has to
+    /// recover.
     pub faults_ended: bool,
-    /// Producers send no new batches, so that readers reach the end.
+    /// True once producers have stopped sending new batches, so that readers can reach the end of each log.
     pub producing_ended: bool,
 }
 
@@ -214,8 +218,8 @@ impl Model {
         self.violations.push(text.into());
     }
 
-    /// Checks a machine's quorum after each of its steps. Only the controller of the newest epoch counts: decisions
-    /// of an older one can no longer be committed.
+    /// Checks a machine's quorum actor after each of its steps. Only the controller of the newest epoch is considered,
+    /// because the decisions of an older controller can no longer be committed.
     pub fn check_quorum(&mut self, now: u64, machine: MachineIndex, status: &Inspection<'_>) {
         let found = self.majorities.check(machine, status);
         self.violations.extend(found.err());
@@ -232,7 +236,7 @@ impl Model {
         }
     }
 
-    /// Response times are not checked until this time.
+    /// Suspends the checks of response times until `until`.
     pub fn skip_response_times_until(&mut self, until: u64) {
         self.disturbed_at = until.max(self.disturbed_at);
     }

@@ -1,4 +1,5 @@
-//! Muted connections. As in the server, their requests reach the actor only when the mute has ended.
+//! Simulates connections that are muted by a quota. As in the real server, their requests reach the actor only when the
+//! mute has ended.
 
 use protocol::ApiKey;
 
@@ -23,7 +24,8 @@ impl World {
         let (Some(until_us), clock) = (link.muted_until_us, &self.machines[link.machine].clock) else {
             return;
         };
-        // The clock of the machine may have become slower.
+        // The machine's clock may have slowed down since this event was scheduled. If the mute is not over yet on that
+        // clock, schedule the event again.
         if link.is_open_at_node && clock.time(self.now).monotonic_us < until_us {
             return self.schedule(clock.until(self.now, until_us).max(1), WorldEvent::Unmute(connection));
         }
@@ -36,7 +38,8 @@ impl World {
         let is_produce = frame.starts_with(&ApiKey::Produce.code().to_be_bytes());
         let Some(link) = self.network.get(connection).filter(|_| is_produce) else { return };
         let now_us = self.machines[link.machine].clock.time(self.now).monotonic_us;
-        // A single node has confirmed the quota itself. A node of a cluster may not have read it yet.
+        // A single node knows the quota, because it acknowledged the change itself. A node in a cluster may not have
+        // learned of it yet.
         if !self.model.is_cluster {
             self.model.quotas.on_known(link, now_us);
         }

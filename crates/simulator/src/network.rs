@@ -20,7 +20,8 @@ pub struct PendingRequest {
     pub has_no_response: bool,
 }
 
-/// An answer of the node. Its file slices are read when it leaves the node, or when it arrives at the client.
+/// A response that a node has written. Its file slices are read either when it leaves the node or when it arrives at
+/// the client.
 pub enum Written {
     Frame(bytes::Bytes),
     Slices(Vec<Chunk>),
@@ -68,7 +69,7 @@ pub enum Owner {
 pub enum Direction {
     /// To the node that accepted the connection.
     ToServer,
-    /// To the client or node that opened it.
+    /// To the client or node that opened the connection.
     ToClient,
 }
 
@@ -84,9 +85,9 @@ pub struct Link {
     pub unanswered: VecDeque<PendingRequest>,
     /// Requests whose answers the client waits for, oldest first.
     pub awaited: VecDeque<PendingRequest>,
-    /// The connection is open at the node: it gets frames.
+    /// True while the node's end of the connection is open, so that the node receives requests.
     pub is_open_at_node: bool,
-    /// The connection is open at the client: it gets answers.
+    /// True while the client's end of the connection is open, so that the client receives responses.
     pub is_open_at_client: bool,
     /// The client has not closed its sending side.
     pub is_sending: bool,
@@ -95,23 +96,23 @@ pub struct Link {
     pub peer: PeerState,
     /// Number of requests that have arrived and are not answered.
     pub arrived: usize,
-    /// The node reads nothing until this time of its own clock.
+    /// If set, the node does not read from this connection until its own clock reaches this time.
     pub muted_until_us: Option<u64>,
     /// Arrival time of the last message to the node.
     last_at_server: u64,
     /// Arrival time of the last message to the client.
     last_at_client: u64,
-    /// Messages to the node that a cut network holds back.
+    /// Messages to the node that are held back while the network is cut.
     held_to_server: Vec<WorldEvent>,
-    /// Messages to the client that a cut network holds back.
+    /// Messages to the client that are held back while the network is cut.
     held_to_client: Vec<WorldEvent>,
 }
 
 impl Link {
-    /// Whether the node closes the connection now. It does so when the client has closed its sending side and all
-    /// complete requests are answered. If the client no longer reads answers, it is enough that the node has begun to
-    /// handle these requests. The node begins them one after another, but a Produce begins while the Produce requests
-    /// before it still wait.
+    /// Whether the node should close the connection now. It does so once the client has closed its sending side and all
+    /// complete requests have been answered. If the client no longer reads responses, it is enough that the node has
+    /// started all these requests. The node runs requests one at a time, except that a Produce may start while earlier
+    /// Produces are unanswered.
     pub fn is_done(&self) -> bool {
         let begun = self.arrived <= 1
             || self.unanswered.iter().take(self.arrived).all(|one| one.api_key == ApiKey::Produce);
@@ -122,7 +123,7 @@ impl Link {
         }
     }
 
-    /// Messages that a cut network holds back.
+    /// The messages in this direction that are held back while the network is cut.
     pub fn held(&self, direction: Direction) -> &[WorldEvent] {
         match direction {
             Direction::ToServer => &self.held_to_server,
@@ -137,13 +138,15 @@ impl Link {
         }
     }
 
-    /// Arrival time of a message to the node that would arrive at `at`: later than every message sent before it.
+    /// Returns the arrival time of a message to the node. This is `at`, or later if necessary for the message to arrive
+    /// after all earlier ones.
     pub fn arrival_at_server(&mut self, at: u64) -> u64 {
         self.last_at_server = at.max(self.last_at_server + 1);
         self.last_at_server
     }
 
-    /// Arrival time of a message to the client that would arrive at `at`: later than every message sent before it.
+    /// Returns the arrival time of a message to the client. This is `at`, or later if necessary for the message to
+    /// arrive after all earlier ones.
     pub fn arrival_at_client(&mut self, at: u64) -> u64 {
         self.last_at_client = at.max(self.last_at_client + 1);
         self.last_at_client
@@ -156,13 +159,16 @@ pub struct Network {
     pub links: BTreeMap<u64, Link>,
     /// Connection attempts that have not reached their target yet.
     pub dialing: BTreeSet<Dialer>,
-    /// Connections between nodes, by the machine and actor that opened them and the actor's own id for them.
+    /// The connections between nodes. The key consists of the machine and the actor that opened the connection, and
+    /// that actor's own id for it.
     pub dialed: BTreeMap<(MachineIndex, usize, ConnectionId), u64>,
-    /// Pairs of machines: nothing that the first one sends arrives at the second one before this time.
+    /// The network cuts. For each pair of sending and receiving machine, the time until which no message gets through.
     pub cuts: BTreeMap<(MachineIndex, MachineIndex), u64>,
-    /// No fetch that a machine sends to this listener of another node arrives before this time.
+    /// For each sending machine and target listener, the time until which the machine's fetches to other nodes are
+    /// delayed.
     pub late_fetches: BTreeMap<(MachineIndex, u16), u64>,
-    /// The barrier between the controller of the first machine and the client listener of the second.
+    /// The firewalls and proxies between controllers and brokers' client listeners, by (controller's machine, broker's
+    /// machine).
     pub barriers: BTreeMap<(MachineIndex, MachineIndex), Barrier>,
     last: u64,
 }
@@ -213,7 +219,8 @@ impl Network {
         self.cuts.contains_key(&(from, to))
     }
 
-    /// Cuts the network until this time, or longer if it is cut already: nothing that `from` sends arrives at `to`.
+    /// Blocks all messages from `from` to `to` until the given time. An existing cut that lasts longer is not
+    /// shortened.
     pub fn cut_until(&mut self, from: MachineIndex, to: MachineIndex, until: u64) {
         let known = self.cuts.entry((from, to)).or_default();
         *known = until.max(*known);

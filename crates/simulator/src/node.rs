@@ -35,24 +35,24 @@ pub const VOTERS_MAX: usize = 7;
 /// Largest number of log directories on a machine.
 pub const DIRECTORIES_MAX: usize = 3;
 
-/// How often a machine's disk can be formatted in a run.
+/// The maximum number of times that a machine's disk is formatted in a run.
 pub const FORMATS_MAX: usize = 2;
 
 /// Settings that all machines of a run share.
 pub struct Cluster {
     pub nodes: usize,
-    /// The configuration names the voters. Otherwise the voters are written to the disk when it is formatted.
+    /// True if the voters are listed in the configuration. Otherwise they are written to the disk when it is formatted.
     pub names_voters: bool,
     pub metadata_version: MetadataVersion,
     /// Level of `eligible.leader.replicas.version` at the beginning.
     pub eligible_leaders: i16,
-    /// A stop syncs this many logs of a directory one by one. If there are more, the rest is synced with the
-    /// directory as a whole.
+    /// How many logs of a directory are synced individually at shutdown. Any further logs are covered by one sync of
+    /// the whole directory.
     pub logs_synced_alone: usize,
     /// How many connections and open files a shard may have.
     pub open_files: usize,
-    /// Size of the metadata log from one snapshot to the next; the log before the snapshot is deleted. `None`: nothing
-    /// of the log is deleted.
+    /// How many bytes the metadata log grows between two snapshots. The log before a snapshot is deleted. If this is
+    /// `None`, the log is never deleted.
     pub snapshot_bytes: Option<u64>,
     pub settings: Settings,
 }
@@ -66,11 +66,11 @@ fn host(machine: MachineIndex) -> String {
     format!("node{}", machine + 1)
 }
 
-/// A computer: its disk, its clocks, and the node while one runs.
+/// A simulated computer: its disk, its clocks, and its node if one is running.
 pub struct Machine {
     index: MachineIndex,
     cluster: Arc<Cluster>,
-    /// How often the disk was formatted.
+    /// How many times the disk has been formatted.
     formats: usize,
     pub files: MemoryFileSystem,
     pub directories: Vec<PathBuf>,
@@ -78,35 +78,36 @@ pub struct Machine {
     config: Arc<NodeConfig>,
     properties: Arc<StaticConfig>,
     pub node: Option<Node>,
-    /// How often a node was started.
+    /// How many times a node has been started on this machine.
     pub lives: u32,
     pub clock: Clock,
-    /// Pace of the clocks while no fault changes it, see `clock`.
+    /// The speed of the machine's clocks when no fault affects them, in millionths of the simulation's speed.
     pub own_pace: u64,
     /// The worst way in which the node went down since it was last ready.
     pub death: Option<Death>,
     /// The last start came after a clean stop, and so had to remove the clean-shutdown files.
     pub started_after_stop: bool,
-    /// The log directory that this life of the node cannot use.
+    /// The log directory that the node cannot use until its next restart.
     pub lost_directory: Option<PathBuf>,
     /// The node started without recovery points and is not ready yet.
     pub lacks_recovery_points: bool,
     /// For each log, the offset up to which it was on the disk at the last power loss.
     pub durable: BTreeMap<TopicIdPartition, i64>,
-    /// A planned halt in a file system call is a power loss instead of a killed process.
+    /// If true, the crash that is planned inside a file system call is a power loss. Otherwise it only kills the
+    /// process.
     pub halt_loses_power: bool,
-    /// When each fault that lasts for a while ends.
+    /// The end time of each ongoing fault.
     pub faults: BTreeMap<Fault, u64>,
     pub slow_flush: bool,
-    /// Each write call may take long, and its actor stands still meanwhile.
+    /// True while write calls may be slow. The calling actor is blocked until its write completes.
     pub slow_write: bool,
     /// Messages to and from other nodes are lost, together with their connections.
     pub loses_messages: bool,
-    /// How many log directories had been synced as a whole when a shard last stopped.
+    /// The number of whole-directory syncs that had been made at the time a shard last stopped.
     pub sync_everything_calls: u64,
 }
 
-/// Number of an actor: 0 is the quorum, the shards follow.
+/// The index of an actor within its node: 0 is the quorum, and the shards follow.
 pub fn actor_of(id: ActorId) -> usize {
     match id {
         ActorId::Quorum => 0,
@@ -114,7 +115,7 @@ pub fn actor_of(id: ActorId) -> usize {
     }
 }
 
-/// The actor with this number.
+/// The actor with this index. The inverse of `actor_of`.
 pub fn id_of(actor: usize) -> ActorId {
     match actor.checked_sub(1) {
         None => ActorId::Quorum,
@@ -128,23 +129,23 @@ pub struct Node {
     pub quorum: Quorum,
     pub shards: Vec<Shard>,
     pub is_ready: bool,
-    /// The end of the actor's turn is scheduled.
+    /// For each actor, whether the event that ends its turn is already scheduled.
     pub turn_pending: Vec<bool>,
-    /// When the actor wants to be woken, on the machine's own clock.
+    /// When each actor wants to be woken, on the machine's own clock.
     pub wake_at: Vec<u64>,
-    /// The actor stands still until this time because of a fault. Its events wait in `deferred`.
+    /// For each actor, the time until which a fault stalls it. Its events wait in `deferred`.
     pub stalled_until: Vec<Option<u64>>,
-    /// The actor waits for its own write call. Its events wait in `deferred`.
+    /// For each actor, whether it is blocked in a write call. Its events wait in `deferred`.
     pub writing: Vec<bool>,
     pub deferred: Vec<VecDeque<Event>>,
     /// Arrival time of the last message, for each pair of sender and receiver.
     pub pairs: BTreeMap<(usize, usize), u64>,
-    /// When the disk worker has done all its jobs.
+    /// For each actor, the time at which its disk worker will have finished all queued jobs.
     pub disk_free: Vec<u64>,
     pub is_stopping: bool,
     /// Shards that have stopped.
     pub stopped: BTreeSet<usize>,
-    /// A disk fault has happened in this life.
+    /// True if a disk fault has happened since the node started.
     pub disk_failed: bool,
 }
 
@@ -162,7 +163,7 @@ pub fn directory_path(at: usize) -> PathBuf {
     PathBuf::from(format!("/data{at}"))
 }
 
-/// Index of the log directory with this id; also finds the ids from before the disk was formatted again.
+/// Returns the index of the log directory with this id. Ids from before the disk was reformatted are recognized too.
 pub fn directory_of(machine: MachineIndex, id: Uuid) -> Option<usize> {
     (0..DIRECTORIES_MAX).find(|at| (1..=FORMATS_MAX).any(|format| directory_id(machine, format, *at) == id))
 }
@@ -216,8 +217,8 @@ impl Machine {
         }
     }
 
-    /// Formats the log directories for the cluster. An added broker does not get the voters, only the addresses where
-    /// it can ask for them.
+    /// Formats the log directories for the cluster. An added broker is not given the list of voters, only the bootstrap
+    /// addresses from which it can learn them.
     pub fn format(&mut self) {
         self.formats += 1;
         let (index, formats, cluster) = (self.index, self.formats, &self.cluster);
@@ -253,7 +254,7 @@ impl Machine {
         self.sync_everything_calls = 0;
     }
 
-    /// The node, if it is still in this life.
+    /// Returns the node if `life` is still its current life, which means that it has not gone down since.
     pub fn node_in_life(&mut self, life: u32) -> Option<&mut Node> {
         self.node.as_mut().filter(|node| node.life == life)
     }
@@ -263,22 +264,23 @@ impl Machine {
         self.node.as_ref().is_some_and(|node| node.is_ready && !node.is_stopping)
     }
 
-    /// Whether the node has this listener. A node without the controller role has none for controllers.
+    /// Whether the node has this listener. Only nodes with the controller role have the controller listener.
     pub fn has_listener(&self, listener: u16) -> bool {
         usize::from(listener) < self.config.listeners.len()
     }
 
-    /// The longest time between two searches for old segments. The machine's clocks may be slow.
+    /// The longest time between two retention checks, allowing for a slow clock on this machine.
     pub fn retention_check_ms(&self) -> i64 {
         self.cluster.settings.log_retention_check_interval_ms * 6 / 5 + 500
     }
 
-    /// Whether a disk fault has happened in this life of the node.
+    /// Whether a disk fault has happened since the node last started.
     pub fn disk_failed(&self) -> bool {
         self.node.as_ref().is_some_and(|node| node.disk_failed)
     }
 
-    /// Creates a node from the files. `effects` gets the first effects of its quorum.
+    /// Starts a node from the files on the machine's disk. The initial effects of its quorum actor are added to
+    /// `effects`.
     pub fn start(&self, now: Time, random: &mut Random, effects: &mut Vec<Effect>) -> Result<Node, String> {
         let files: Arc<dyn FileSystem> = Arc::new(self.files.clone());
         let (opened, mut all_lost) =
@@ -334,7 +336,7 @@ impl Machine {
 }
 
 impl Node {
-    /// Whether the actor stands still, so that its events must wait.
+    /// Whether the actor is stalled, so that its events have to be deferred.
     pub fn is_held_up(&self, actor: usize) -> bool {
         self.stalled_until[actor].is_some() || self.writing[actor]
     }

@@ -1,5 +1,6 @@
-//! Connections between nodes. An actor of one node opens them, an actor of another one accepts them. Messages that a
-//! cut network holds back arrive in order when the cut ends, unless the connection breaks before.
+//! Connections between nodes, opened by an actor on one node and accepted by an actor on another. While the network is
+//! cut, messages are held back. They arrive in order when the cut ends, unless the connection has broken in the
+//! meantime.
 
 use actor::event::{Address, ConnectionId, Event};
 use bytes::Bytes;
@@ -32,7 +33,7 @@ impl World {
         self.schedule(delay, WorldEvent::Dial(dialer, address));
     }
 
-    /// A connection attempt reaches its target, or fails.
+    /// Handles a node's attempt to connect to another node, which either reaches its target or fails.
     pub fn on_dial(&mut self, dialer: Dialer, address: &Address) {
         if !self.network.dialing.remove(&dialer) {
             return;
@@ -127,8 +128,8 @@ impl World {
         }
     }
 
-    /// Records what a request claims: the sender of BeginQuorumEpoch leads in that epoch, and the sender of Vote is a
-    /// candidate.
+    /// Records the role that a request claims for its sender: BeginQuorumEpoch claims leadership of an epoch, and Vote
+    /// claims candidacy.
     fn record_claims(&mut self, id: u64, api_key: ApiKey, frame: Bytes) {
         if !matches!(api_key, ApiKey::BeginQuorumEpoch | ApiKey::Vote) {
             return;
@@ -190,7 +191,7 @@ impl World {
         }
     }
 
-    /// An answer arrives at the node that sent the request.
+    /// Handles the arrival of a response at the node that sent the request.
     pub fn on_peer_reply(&mut self, dialer: Dialer, id: u64, frame: &Bytes) {
         let Some(link) = self.network.get(id) else { return };
         let (machine, is_controllers) = (link.machine, link.listener == CONTROLLERS);
@@ -206,7 +207,7 @@ impl World {
         }
     }
 
-    /// The node that opened the connection learns that it has ended.
+    /// Tells the node that opened a connection that the connection has closed.
     pub fn on_peer_closed(&mut self, dialer: Dialer) {
         let Dialer { machine, life, actor, connection } = dialer;
         if self.network.dialed.remove(&(machine, actor, connection)).is_some()
@@ -216,7 +217,7 @@ impl World {
         }
     }
 
-    /// The node that opened the connection closes it.
+    /// Closes a connection on behalf of the node that opened it.
     pub fn close_dialed(&mut self, machine: MachineIndex, actor: usize, connection: ConnectionId) {
         let life = self.machines[machine].lives;
         self.network.dialing.remove(&Dialer { machine, life, actor, connection });
@@ -230,8 +231,8 @@ impl World {
         }
     }
 
-    /// Ends the connections that a node had opened when it went down. After a power loss the other side learns of it
-    /// late.
+    /// Called when a node goes down, to end the connections that it had opened. After a power loss, the other side
+    /// takes longer to notice.
     pub fn drop_dialed(&mut self, machine: MachineIndex, is_power_loss: bool) {
         self.network.dialing.retain(|dialer| dialer.machine != machine);
         self.network.dialed.retain(|(from, _, _), _| *from != machine);
@@ -246,15 +247,15 @@ impl World {
         }
     }
 
-    /// Draws the time until the other side of a connection learns that this side went down.
+    /// Picks a random delay after which the other side of a connection notices that this side went down.
     pub fn delay_until_noticed(&mut self, is_power_loss: bool) -> u64 {
         let most = if is_power_loss { 3 * SECOND } else { 20_000 };
         50 + self.draws.network.below(most)
     }
 
-    /// During the fault `LostMessages`, loses a message between nodes now and then, and returns true if it does. The
-    /// connection breaks too: what was sent before the message still arrives, what follows does not. A connection that
-    /// breaks in the middle of a message has the same effect, since the receiver waits for complete messages.
+    /// During a `LostMessages` fault, occasionally drops a message between nodes, and returns true if it did. The
+    /// connection breaks as well, so earlier messages still arrive but later ones do not. This also models a connection
+    /// that breaks in the middle of a message, since the receiver only acts on complete messages.
     pub fn maybe_lose_message(&mut self, id: u64) -> bool {
         let Some(link) = self.network.links.get(&id).filter(|link| !link.is_broken) else { return false };
         let Owner::Node(dialer) = link.owner else { return false };
@@ -273,7 +274,7 @@ impl World {
         true
     }
 
-    /// Whether a cut network holds back a message that would arrive now.
+    /// Whether a message that is due to arrive now must be held back because the network is cut.
     pub fn is_held_up(&mut self, id: u64, direction: Direction) -> bool {
         let Some(link) = self.network.links.get(&id) else { return false };
         let Owner::Node(dialer) = link.owner else {
@@ -286,7 +287,7 @@ impl World {
         cut || !link.held(direction).is_empty()
     }
 
-    /// Ends a cut: what `from` sends arrives at `to` again.
+    /// Heals a network cut, so that messages from `from` reach `to` again.
     pub fn end_cut(&mut self, from: MachineIndex, to: MachineIndex) {
         self.network.cuts.remove(&(from, to));
         for id in self.network.between(from, to) {
@@ -300,7 +301,7 @@ impl World {
         }
     }
 
-    /// Delivers the messages that a cut or a mute held back.
+    /// Delivers the messages that were held back while the network was cut or the connection was muted.
     pub fn release(&mut self, id: u64, direction: Direction) {
         let Some(link) = self.network.get(id) else { return };
         let held = std::mem::take(link.held_mut(direction));

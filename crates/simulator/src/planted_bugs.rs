@@ -1,5 +1,5 @@
-//! Checks that the simulator finds the planted bugs. Each bug is switched on alone, and the ordinary seeds run until
-//! one fails that passes without the bug.
+//! Checks that the simulator finds the deliberately planted bugs. The bugs are enabled one at a time. For each bug,
+//! ordinary seeds are run until a seed is found that fails with the bug and passes without it.
 
 use std::process::ExitCode;
 

@@ -9,7 +9,7 @@ use types::TopicIdPartition;
 use crate::faults::Fault;
 use crate::world::{MachineIndex, World, WorldEvent};
 
-/// The longest times until a power loss, in microseconds. One of them is drawn.
+/// Upper bounds for the delay before a power loss, in microseconds. One of them is picked at random.
 const SOON: [u64; 3] = [2000, 20_000, 300_000];
 
 /// A replica's log after the last turn of its shard.
@@ -20,20 +20,22 @@ struct Seen {
     active_segment_base: i64,
 }
 
-/// The power losses that are left in this run.
+/// Tracks the power losses that are still to be injected in this run.
 pub struct PowerCuts {
     random: Random,
     left: u64,
     /// A power loss that leaves a gap in a log is still to come, see `log_gaps`.
     leaves_gap: bool,
-    /// Machines whose power loss takes the recovery points too. That often happens soon after a new segment.
+    /// The machines that also lose their recovery points in their power loss. This is often the case for a power loss
+    /// soon after a segment roll.
     takes_recovery_points: BTreeSet<MachineIndex>,
     seen: BTreeMap<(MachineIndex, TopicIdPartition), Seen>,
 }
 
 impl PowerCuts {
-    /// Half of the runs have up to three, unless their disks must not lose anything. If replicas of a cluster can move
-    /// between log directories, every run whose disks may lose data can have one more, which leaves a gap.
+    /// Plans the power losses of a run. Runs where disks must lose no data get none, and half of the other runs get up
+    /// to three. If the run is a cluster in which replicas can move between log directories, and disks may lose data,
+    /// it can get one additional power loss that leaves a gap in a log.
     pub fn new(mut random: Random, is_lossless: bool, has_moves: bool) -> PowerCuts {
         let is_planned = random.one_in(2) && !is_lossless;
         let left = if is_planned { 1 + random.below(3) } else { 0 };
@@ -78,7 +80,8 @@ impl World {
         if truncated {
             self.cut_power_soon(machine, SOON, "power loss after a truncation");
         } else if rolled && random.one_in(30) {
-            // the last records before a new segment are on the disk about a millisecond later
+            // Cut the power within a millisecond, because that is about how long it takes for the last records of the
+            // previous segment to reach the disk.
             self.cut_power_soon(machine, [1000; 3], "power loss after a new segment");
             if self.power_cuts.random.one_in(2) {
                 self.power_cuts.takes_recovery_points.insert(machine);
@@ -86,12 +89,12 @@ impl World {
         }
     }
 
-    /// Whether the last power loss of the machine has taken its recovery points.
+    /// Whether the machine lost its recovery points in its last power loss.
     pub fn has_lost_recovery_points(&mut self, machine: MachineIndex) -> bool {
         self.power_cuts.takes_recovery_points.remove(&machine)
     }
 
-    /// The machine starts after a clean stop.
+    /// Called when a machine starts after a clean shutdown. May schedule a power loss shortly afterwards.
     pub fn maybe_cut_power_after_start(&mut self, machine: MachineIndex) {
         if self.power_cuts.left > 0 && !self.model.faults_ended && self.power_cuts.random.one_in(2) {
             self.cut_power_soon(machine, SOON, "power loss after a clean stop and a start");

@@ -1,5 +1,6 @@
-//! The state of partitions in the metadata, and the checks at the end of a run of several nodes: every replica is in
-//! sync, the replicas of a partition have the same records, and no record is missing that had to survive.
+//! Tracks the state of partitions in the metadata, and runs the final checks of a multi-node run: every replica is in
+//! sync, all replicas of a partition have the same records, and every record that was guaranteed to survive is still
+//! there.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -69,7 +70,7 @@ pub fn partitions(image: &MetadataImage) -> BTreeMap<TopicIdPartition, Partition
     partitions
 }
 
-/// The log of one replica, as its files have it.
+/// The log of one replica, as read from its files.
 struct ReplicaLog {
     /// Base offset of the first segment.
     first: i64,
@@ -77,7 +78,7 @@ struct ReplicaLog {
 }
 
 impl World {
-    /// Takes the newest image: checks each change of a partition, and counts leader changes.
+    /// Processes the newest image: checks each change of a partition, and counts leader changes.
     pub fn update_partitions(&mut self, image: &MetadataImage) {
         let partitions = partitions(image);
         if !image.eligible_leader_replicas_enabled() {
@@ -137,8 +138,9 @@ impl World {
         self.disturb_in_sync_sets(&before);
     }
 
-    /// Allows a gap if the only replica in sync is an uncertain one. An uncertain replica that joins the in-sync set of
-    /// another leader has fetched what it lacked.
+    /// Allows the partition to have a gap if its only in-sync replica is listed in `Model::uncertain_replicas`. A
+    /// replica is removed from that list when it joins the in-sync set under another leader, because it has then
+    /// fetched the records that it lacked.
     fn update_gaps(&mut self, id: &TopicIdPartition, partition: &PartitionState) {
         let Some(leader) = partition.leader else { return };
         if partition.in_sync == [leader] && self.model.uncertain_replicas.contains(&(*id, leader)) {
@@ -146,7 +148,7 @@ impl World {
         }
         let was_in_sync =
             |machine| self.model.partitions.get(id).is_some_and(|before| before.in_sync.contains(machine));
-        // the image may be older than the crash, until the node is ready
+        // Ignore nodes that are not ready yet, because the image may still date from before their crash.
         let is_ready =
             |machine: &MachineIndex| self.machines[*machine].node.as_ref().is_some_and(|node| node.is_ready);
         let joined = partition.in_sync.iter().filter(|machine| **machine != leader && !was_in_sync(machine));
@@ -155,7 +157,7 @@ impl World {
         }
     }
 
-    /// Checks the disks of all machines against each other and against what was promised.
+    /// Checks the disks of all machines against each other, and against the records that are guaranteed to survive.
     pub fn compare(&mut self) {
         self.compare_metadata();
         self.check_unfinished_moves();
@@ -185,8 +187,8 @@ impl World {
         }
     }
 
-    /// Checks that each replica is in exactly one log directory of its machine. It is the directory that the metadata
-    /// records, and to which the replica was last moved.
+    /// Checks that each replica is in exactly one log directory of its machine. That directory must match both the
+    /// metadata and the destination of the replica's last move.
     fn check_directories(&mut self, id: TopicIdPartition, name: &str, partition: &PartitionState) {
         for &machine in &partition.replicas {
             let places = self.directories_with(machine, &id, name);
@@ -204,7 +206,7 @@ impl World {
         }
     }
 
-    /// Checks that no unfinished copy is left, so every move between log directories has ended.
+    /// Checks that no future log is left, which means that every move between log directories has finished.
     fn check_unfinished_moves(&mut self) {
         for machine in self.active_machines() {
             for directory in self.machines[machine].directories.clone() {
@@ -255,11 +257,11 @@ impl World {
         Some(ReplicaLog { first, seen })
     }
 
-    /// Checks that all replicas have the same batches, from the first offset that the files of all replicas have.
-    /// Records below the lowest log start offset are left out, because no replica shows them. The files may differ
-    /// there: a follower that diverged only below its leader's log start offset continues from that offset, as in
-    /// Apache Kafka, and keeps the older records in its files. A follower also keeps the records that its leader has lost
-    /// in a gap.
+    /// Checks that all replicas have the same batches, starting at the first offset that is present in the files of
+    /// every replica. Records below the lowest log start offset are ignored, because no replica serves them and the
+    /// files may legitimately differ there. As in Apache Kafka, a follower that has diverged only below its leader's
+    /// log start offset continues from that offset, and keeps its older records in its files. A follower also keeps any
+    /// records that its leader has lost in a gap.
     fn compare_replicas(
         &mut self,
         id: TopicIdPartition,
@@ -288,8 +290,8 @@ impl World {
         }
     }
 
-    /// Checks that no record is missing that had to survive. `survival` lists these records. In runs whose disks lose
-    /// nothing they are all records that were acknowledged or read.
+    /// Checks that every record that was guaranteed to survive is still there. `survival` tracks which records these
+    /// are. In runs where disks lose no data, the guarantee covers every record that was acknowledged or read.
     fn check_survivors(&mut self, id: TopicIdPartition, name: &str, held: &ReplicaLog) {
         let loses = self.model.topic(id.topic_id).is_some_and(|topic| topic.settings.deletes_old_records);
         let from = if loses { held.first } else { 0 };
@@ -319,8 +321,8 @@ impl World {
         }
     }
 
-    /// Checks that the committed part of the metadata log is the same on all machines. Machines that are off for good
-    /// are left out: they may have records that an old leader never replicated to a majority.
+    /// Checks that the committed part of the metadata log is the same on all machines. Machines that are permanently
+    /// switched off are skipped, because they may hold records that an old leader never replicated to a majority.
     fn compare_metadata(&mut self) {
         for machine in self.active_machines() {
             let directory = self.machines[machine].directories[0].join("__cluster_metadata-0");

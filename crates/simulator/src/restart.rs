@@ -1,5 +1,6 @@
-//! How a node goes down and starts again. It is killed, loses power, or stops in order; then it starts on the files
-//! that are left. A single node's logs are checked against what was promised before clients connect again.
+//! Takes nodes down and starts them again. A node is killed, loses power, or shuts down cleanly, and then restarts on
+//! whatever files are left. In a single-node run, the logs are checked against the durability guarantees before clients
+//! reconnect.
 
 use platform::FileSystem;
 use platform::memory::Fault as DiskFault;
@@ -11,13 +12,13 @@ use crate::replicas::PartitionState;
 use crate::world::{MachineIndex, NodeEvent, SECOND, World, WorldEvent};
 
 impl World {
-    /// The machine halted in a file system call.
+    /// Takes a node down after its machine has halted in the middle of a file system call.
     pub fn on_halt(&mut self, machine: MachineIndex) {
         let death = if self.machines[machine].halt_loses_power { Death::PowerLoss } else { Death::Kill };
         self.take_down(machine, death);
     }
 
-    /// The node gives up. That is allowed only after a disk fault.
+    /// Called when a node exits with a fatal error. This is a violation unless the node has had a disk fault.
     pub fn on_fatal(&mut self, machine: MachineIndex, reason: &str) {
         self.log_line(|| format!("node {machine} gives up: {reason}"));
         if !self.machines[machine].disk_failed() {
@@ -40,8 +41,8 @@ impl World {
         if death == Death::PowerLoss {
             self.update_durable_ends(machine);
         }
-        // Moves between log directories continue only after a kill, and only if no directory has failed: the node
-        // cancels moves out of a failed one.
+        // Moves between log directories are expected to resume only after a kill. They are not expected to resume if a
+        // directory has failed, because the node cancels moves out of a failed directory.
         let is_whole =
             !self.machines[machine].disk_failed() && self.machines[machine].lost_directory.is_none();
         let keeps_moves = death == Death::Kill && is_whole;
@@ -54,8 +55,9 @@ impl World {
         self.machines[machine].node = None;
         match death {
             Death::Kill => self.files(machine).kill(),
-            // A log directory that this life could not use may have writes of an earlier life that were never synced.
-            // The stop did not sync them either, so they must not be lost here.
+            // Do not follow a clean shutdown with a power loss if the node ran without one of its log directories. That
+            // directory may still hold unsynced writes from before the node's last start. The shutdown could not sync
+            // them, so the simulator must not discard them here.
             Death::Stop if self.draws.faults.one_in(2) || self.machines[machine].lost_directory.is_some() => {
                 self.files(machine).kill();
             }
@@ -95,7 +97,7 @@ impl World {
             self.model.survival.crashed(machine, &self.model.partitions);
         }
         self.model.generations.restart();
-        // the worst death since the node was last ready is kept
+        // Remember the most severe way in which the node has gone down since it was last ready.
         let since = &mut self.machines[machine].death;
         *since = Some(match since {
             Some(Death::PowerLoss) => Death::PowerLoss,
@@ -110,7 +112,8 @@ impl World {
         self.schedule(after, WorldEvent::Start(machine));
     }
 
-    /// Starts a node that goes down now within half a second, as a supervisor does.
+    /// Schedules a quick restart, within half a second, of a node that is going down now, as a process supervisor
+    /// would.
     pub fn start_soon(&mut self, machine: MachineIndex) {
         let after = SECOND / 10 + self.draws.extra.below(4 * SECOND / 10);
         self.schedule(after, WorldEvent::Start(machine));
@@ -164,7 +167,7 @@ impl World {
         self.model.images.restart(machine);
         self.lose_recovery_points(machine);
         self.allow_gaps(machine);
-        // sometimes the machine halts again during the start
+        // sometimes make the machine halt again while the node is starting
         if !self.model.faults_ended && life > 1 && self.draws.faults.one_in(6) {
             let loses = self.draws.faults.one_in(2) && !(self.is_cluster() && self.model.is_lossless);
             self.machines[machine].halt_loses_power = loses;
@@ -210,9 +213,9 @@ impl World {
         }
     }
 
-    /// Deletes or empties the recovery point files before some starts, as an operator or another file system might.
-    /// Records that can be read must not be lost because of that. If power was lost as well, a replica gets the records
-    /// that it lacks from the other replicas.
+    /// Before some starts, deletes or empties the recovery point checkpoints, as an operator or a different file system
+    /// might. This must not cause the loss of any readable records. If the machine also lost power, a replica fetches
+    /// its missing records from the other replicas.
     fn lose_recovery_points(&mut self, machine: MachineIndex) {
         let loses_records = self.machines[machine].death == Some(Death::PowerLoss);
         let loses_points = self.has_lost_recovery_points(machine) || self.draws.checkpoints.one_in(6);
@@ -240,9 +243,10 @@ impl World {
         }
     }
 
-    /// Allows gaps in logs if the machine lost power and has no recovery points. Without recovery points the node
-    /// cannot tell lost records from records that compaction removed. So the log of a partition may have a gap if this
-    /// machine has the only replica in sync, now or when it leads again: the controller may learn late of the crash.
+    /// Allows gaps in logs if the machine has lost both power and its recovery points. Without recovery points, the
+    /// node cannot distinguish lost records from records that compaction removed. A partition may therefore have a gap
+    /// if this machine is its only in-sync replica. That can be the case now, or later when the machine leads again,
+    /// because the controller may learn of the crash late.
     fn allow_gaps(&mut self, machine: MachineIndex) {
         let started = &self.machines[machine];
         if started.death == Some(Death::PowerLoss) && started.lacks_recovery_points {
@@ -257,8 +261,9 @@ impl World {
         }
     }
 
-    /// Writes the recovery points again if a single node loses power before it has written new ones. Without them its
-    /// log could lack records unnoticed, and no other replica has these records. So that case is not tested.
+    /// In a single-node run, restores the recovery point checkpoints if the node loses power before it has written new
+    /// ones. Otherwise its log could lose records unnoticed, with no other replica to fetch them from. That combination
+    /// of faults is deliberately not tested.
     fn restore_recovery_points(&mut self, machine: MachineIndex) {
         let lacks_all = std::mem::take(&mut self.machines[machine].lacks_recovery_points);
         if self.is_cluster() {
@@ -266,7 +271,8 @@ impl World {
         }
         let files = self.files(machine).clone();
         for directory in self.machines[machine].directories.clone() {
-            // after a clean stop, the node writes new ones only when it is ready
+            // The file may still be missing or empty, because after a clean shutdown the node writes new recovery
+            // points only once it is ready.
             let path = directory.join(storage::RECOVERY_POINT);
             if !lacks_all && files.file_size(&path).is_ok_and(|size| size > 0) {
                 continue;
@@ -278,8 +284,8 @@ impl World {
         }
     }
 
-    /// Before some starts of a cluster's node, makes one log directory unusable. Its contents are back at the next
-    /// start.
+    /// In a cluster, sometimes makes one log directory unusable before a node starts. The directory and its contents
+    /// are available again at the following start.
     fn lose_directory(&mut self, machine: MachineIndex) {
         let directories = &self.machines[machine].directories;
         let others = directories.len().saturating_sub(1) as u64;
@@ -300,12 +306,13 @@ impl World {
         self.machines[machine].lost_directory = Some(path);
     }
 
-    /// The node is ready to serve clients.
+    /// Called when a node becomes ready to serve clients.
     pub fn on_ready(&mut self, machine: MachineIndex) {
         self.log_line(|| format!("node {machine} is ready"));
         self.coverage.count("transition", "ready");
         self.machines[machine].lacks_recovery_points = false;
-        // if this node becomes a leader at once, group records that only other replicas had are lost
+        // If this node becomes a leader right after its power loss, any group records that only the other replicas had
+        // are lost.
         if self.is_cluster() && self.machines[machine].death == Some(Death::PowerLoss) {
             self.model.ownership.lose_power();
         }
@@ -321,7 +328,7 @@ impl World {
         self.trace.add(u64::from(lives));
     }
 
-    /// Reports a single node that is not ready 30 s after its start.
+    /// In a single-node run, reports a violation if the node is not ready 30 s after its start.
     pub fn check_started(&mut self, machine: MachineIndex, life: u32) {
         // in a cluster no node gets ready without a majority of the voters, so only a single node is checked
         let is_alone = self.machines.len() == 1;
@@ -342,7 +349,8 @@ impl World {
         }
     }
 
-    /// Stops a node. `is_orderly`: it hands over its leaderships before its shards stop.
+    /// Stops a node. If `is_orderly` is set, the node hands over the leadership of its partitions before its shards
+    /// stop.
     pub fn begin_orderly_stop(&mut self, machine: MachineIndex, is_orderly: bool) {
         if !self.machines[machine].serves() {
             return;
@@ -366,7 +374,7 @@ impl World {
         }
     }
 
-    /// An actor has stopped. The quorum is the last one, and the node goes down with it.
+    /// Called when an actor has stopped. The quorum actor stops last, and the node then goes down.
     pub fn on_stopped(&mut self, machine: MachineIndex, actor: usize) {
         self.log_line(|| format!("actor {actor} of node {machine} has stopped"));
         if actor > 0 {
@@ -383,7 +391,7 @@ impl World {
         }
     }
 
-    /// Counts the log directories that the stop of a shard has synced as a whole.
+    /// Counts how many log directories a stopping shard has synced with one call for the whole directory.
     fn count_whole_syncs(&mut self, machine: MachineIndex) {
         let syncs = self.files(machine).sync_everything_calls();
         let before = std::mem::replace(&mut self.machines[machine].sync_everything_calls, syncs);
@@ -392,7 +400,7 @@ impl World {
         }
     }
 
-    /// Reports a single node that has not stopped 30 s after it was asked to.
+    /// In a single-node run, reports a violation if the node has not stopped 30 s after it was asked to.
     pub fn check_stopped(&mut self, machine: MachineIndex, life: u32) {
         let is_alone = self.machines.len() == 1;
         if self.machines[machine].node_in_life(life).is_some_and(|node| !node.disk_failed && is_alone) {

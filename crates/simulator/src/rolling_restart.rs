@@ -1,6 +1,7 @@
-//! Rolling restarts: the nodes are stopped in order and started again, one after another. The next node stops when the
-//! one before is back in all its in-sync sets. During other faults a rolling restart promises nothing more than a
-//! single stop. After the faults `leadership_gaps` checks that clients hardly notice it.
+//! Rolling restarts: the nodes are shut down cleanly and restarted, one after another. The next node is stopped once
+//! the previous one has rejoined all its in-sync sets. While other faults are active, a rolling restart has no stronger
+//! guarantees than a single shutdown. After the faults have ended, `leadership_gaps` checks that clients hardly notice
+//! it.
 
 use std::collections::VecDeque;
 
@@ -10,7 +11,7 @@ use crate::world::{MachineIndex, SECOND, World, WorldEvent};
 /// How often the progress of a rolling restart is checked.
 const CHECK_INTERVAL: u64 = 20_000;
 
-/// During other faults, the longest time to wait for a node before the next one is stopped.
+/// While other faults are being injected: the longest time to wait for a restarted node before stopping the next one.
 const PATIENCE: u64 = 6 * SECOND;
 
 /// Without other faults, the longest time from the stop of a node until it is back in all its in-sync sets.
@@ -31,12 +32,12 @@ pub struct RollingRestart {
     /// Nodes that were not restarted yet.
     left: VecDeque<MachineIndex>,
     turn: Option<NodeRestart>,
-    /// The other faults are over.
+    /// True if this rolling restart runs after all other faults have ended.
     is_without_faults: bool,
 }
 
 impl World {
-    /// Begins a rolling restart, unless one is in progress. `is_without_faults`: the other faults are over.
+    /// Begins a rolling restart, unless one is in progress. `is_without_faults` is true if all other faults have ended.
     pub fn begin_rolling_restart(&mut self, is_without_faults: bool) {
         if self.rolling.is_some() {
             return;
@@ -90,12 +91,12 @@ impl World {
         turn
     }
 
-    /// Whether the turn of a node is over: it is back in sync in all its partitions, or has taken too long during
-    /// faults.
+    /// Whether the rolling restart can move on from this node. It can once the node is back in sync in all its
+    /// partitions or, while other faults are active, once the node has taken too long.
     fn is_over(&mut self, turn: &NodeRestart, is_without_faults: bool) -> bool {
         let machine = turn.machine;
         let is_new = self.machines[machine].lives > turn.life && self.machines[machine].serves();
-        // a replica with a damaged log stays out of sync until it is repaired
+        // ignore damaged topics, because a replica with a damaged log stays out of sync until it is repaired
         let mut its = self.model.partitions.iter().filter(|(id, partition)| {
             partition.replicas.contains(&machine) && !self.model.is_damaged(id.topic_id)
         });

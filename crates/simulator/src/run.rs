@@ -1,4 +1,5 @@
-//! One run from its beginning to its end: draws the nodes, faults and clients of a seed, and makes the last checks.
+//! Runs one simulation from start to finish: derives the nodes, faults and clients from the seed, and performs the
+//! final checks.
 
 use std::sync::Arc;
 
@@ -22,13 +23,14 @@ use crate::node::{Cluster, Machine, VOTERS_MAX};
 use crate::power_cuts::PowerCuts;
 use crate::world::{Client, MachineIndex, SECOND, World, WorldEvent};
 
-/// Time from the end of the faults to the end of the run, for a single node. Producers send new records only for the
-/// first part of it, `PRODUCING_TIME`. A group whose members have died needs longest to recover: half a second until
-/// the node is back, 2 s until their sessions expire, 3 s for members that do not join again, and 3 s for those that
-/// join and do not ask for their assignment. That makes 8.5 s; the rest is for delays and a commit.
+/// The time from the end of the faults to the end of a single-node run. Producers send new records only during the
+/// first part of it, `PRODUCING_TIME`. The value is determined by the slowest recovery, that of a group whose members
+/// have died. It takes half a second for the node to come back and 2 s for the sessions to expire. The group then waits
+/// 3 s for members that do not rejoin, and another 3 s for members that join but never ask for their assignment. That
+/// adds up to 8.5 s, and the rest allows for delays and a commit.
 const RECOVERY_TIME: u64 = 14 * SECOND;
-/// Time from the end of the faults to the end of the run, for several nodes. A node may start as late as 4 s after the
-/// faults, and the quorum and the partitions elect their leaders after that.
+/// In a run with several nodes, the time from the end of the faults to the end of the run. A node may start as late as
+/// 4 s after the faults, and the quorum and the partitions elect their leaders only after that.
 pub const RECOVERY_TIME_OF_CLUSTER: u64 = 18 * SECOND;
 /// How long producers continue after the end of the faults.
 pub const PRODUCING_TIME: u64 = 7 * SECOND;
@@ -39,7 +41,7 @@ const ANSWER_MAX: u64 = 8 * SECOND;
 /// 3.7-IV1, the last version that does not record log directories.
 const WITHOUT_DIRECTORIES: MetadataVersion = MetadataVersion(16);
 
-/// What to run.
+/// The options of one simulation run.
 #[derive(Clone, Debug, Default)]
 pub struct Options {
     pub seed: u64,
@@ -47,13 +49,13 @@ pub struct Options {
     pub nodes: Option<usize>,
     /// Number of shards of each node; drawn from the seed if `None`.
     pub shards: Option<u16>,
-    /// The run keeps a log of all events for a person to read.
+    /// Whether to keep a human-readable log of all events.
     pub keeps_log: bool,
     /// With `keeps_log`, the log also has the file system calls on paths that contain this text.
     pub log_path: Option<String>,
 }
 
-/// The result of a seed.
+/// The result of running the simulation with one seed.
 #[derive(Debug)]
 pub struct Report {
     /// Number of events.
@@ -65,12 +67,12 @@ pub struct Report {
     pub coverage: Coverage,
     /// The first violation of an invariant.
     pub violation: Option<String>,
-    /// Lines about what happened, if the run kept them.
+    /// The human-readable event log, if `Options::keeps_log` was set.
     pub log: Vec<String>,
 }
 
-/// Runs one seed. Each feature that was added to the simulator later draws from a random generator of its own, so that
-/// the older draws of a seed stay the same.
+/// Runs one seed. Each feature that was added to the simulator later has its own random generator, so that adding it
+/// did not change the random choices that existing seeds already made.
 pub fn run(options: Options) -> Report {
     let mut random = Random::new(options.seed ^ 0x5eed_0000_0000_0000);
     let drawn = [1, 3, 1, 3, 2, 4][random.below(6) as usize];
@@ -112,7 +114,8 @@ pub fn run(options: Options) -> Report {
     if world.log_path.is_some() {
         world.machines.iter().for_each(|machine| machine.files.start_trace());
     }
-    // without directories in the metadata the controller cannot learn that one has failed, so no disk may fail
+    // If the metadata does not record log directories, the controller cannot learn that a directory has failed, so the
+    // run must have no disk failures.
     let is_lossless = nodes > 1 && random.one_in(2) || !records_directories;
     (world.model.is_cluster, world.model.is_lossless) = (nodes > 1, is_lossless);
     world.model.in_sync_members.is_lossless = is_lossless;
@@ -177,8 +180,8 @@ fn raise_barriers(world: &mut World, seed: u64) {
     }
 }
 
-/// Plans clocks with different paces, extra faults and the end of the run. In some runs a rolling restart comes first,
-/// and plans the end itself.
+/// Schedules different clock speeds, extra faults and the end of the run. Some runs finish with a rolling restart,
+/// which then schedules the end of the run itself.
 fn schedule_extra_faults(world: &mut World, random: &mut Random, faults_end: u64) {
     let nodes = world.model.nodes;
     if random.one_in(3) {
@@ -209,14 +212,15 @@ fn metadata_version(seed: u64, nodes: usize, directories: usize) -> MetadataVers
     }
 }
 
-/// How many files a shard may have open. In half of the runs they are so few that files are closed and opened again all
-/// the time.
+/// Chooses how many files a shard may have open. In half of the runs, the limit is so low that files are constantly
+/// closed and reopened.
 fn open_files(seed: u64) -> usize {
     let mut random = Random::new(seed ^ 0x0f11_e500_0000_0000);
     if random.one_in(2) { 2 + random.below(30) as usize } else { usize::MAX }
 }
 
-/// `offsets.commit.timeout.ms`: shorter or longer than a follower may hang before it leaves the in-sync set.
+/// Chooses `offsets.commit.timeout.ms`. Depending on the seed, it is either shorter or longer than the time after which
+/// a hanging follower is removed from the in-sync set.
 fn write_timeout_ms(seed: u64) -> i32 {
     [400, 1000, 5000][Random::new(seed ^ 0x0c31_0000_0000_0000).below(3) as usize]
 }
@@ -321,7 +325,7 @@ fn add_programs(world: &mut World, random: &mut Random, mut programs: Vec<Box<dy
 }
 
 impl World {
-    /// Checks batches that were sent with acks=0. Such a batch is in the log if its request arrived completely and no
+    /// Checks batches that were sent with acks=0. Such a batch must be in the log if its whole request arrived and no
     /// node has gone down since.
     fn check_sent_without_acks(&mut self) {
         let promised = std::mem::take(&mut self.model.sent_without_acks);

@@ -1,5 +1,5 @@
-//! The event queue. Events are ordered by time; the seed orders events of the same time. Events that must stay in
-//! order need different times.
+//! The event queue. Events are ordered by time, and ties are broken randomly, based on the seed. Events that must stay
+//! in order therefore need different times.
 
 use std::cmp::{Ordering, Reverse};
 use std::collections::BinaryHeap;
@@ -38,7 +38,7 @@ impl<T> Ord for Planned<T> {
     }
 }
 
-/// Times are microseconds of the simulation.
+/// The queue of future events, ordered by simulated time in microseconds.
 pub struct Scheduler<T> {
     planned: BinaryHeap<Reverse<Planned<T>>>,
     random: Random,

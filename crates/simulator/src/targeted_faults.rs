@@ -5,8 +5,8 @@ use crate::invariants::durability::Death;
 use crate::world::{MachineIndex, SECOND, World};
 
 impl World {
-    /// The machine that a fault hits: the drawn one, unless the fault is targeted. `None` if no machine has the role
-    /// that a targeted fault hits.
+    /// Returns the machine to apply a fault to. For an ordinary fault this is `drawn`, the randomly chosen machine. For
+    /// a targeted fault it is the machine with the targeted role, or `None` if no machine has that role.
     pub fn targeted_machine(&mut self, fault: Fault, drawn: MachineIndex) -> Option<MachineIndex> {
         match fault {
             Fault::HitLeader | Fault::HangOverElection => self.busy_leader(),
@@ -16,7 +16,7 @@ impl World {
         }
     }
 
-    /// The machine crashes, or pauses for so long that others take over.
+    /// Crashes the machine, or pauses it for long enough that other nodes take over.
     pub fn crash_or_pause(&mut self, machine: MachineIndex) {
         match self.draws.extra.below(4) {
             0 => self.pause(machine),
@@ -25,8 +25,8 @@ impl World {
         }
     }
 
-    /// The machine hangs for longer than an election and a broker's session take. If another node is the active
-    /// controller, that node is killed. It starts again soon, because the election may need its vote.
+    /// Makes the machine hang for longer than an election plus a broker session. If the active controller is on another
+    /// node, that node is killed. It is restarted soon, because the election may need its vote.
     pub fn hang_over_election(&mut self, machine: MachineIndex) {
         self.pause_for(machine, 13 * SECOND / 2);
         if let Some(controller) = self.active_controller().filter(|controller| *controller != machine) {
@@ -56,7 +56,7 @@ impl World {
         leaders.max_by_key(|(_, status)| status.epoch).map(|(machine, _)| machine)
     }
 
-    /// The coordinator of one of the first two groups.
+    /// The coordinator of `group-0` or `group-1`, picked at random.
     fn coordinator(&mut self) -> Option<MachineIndex> {
         let group = format!("group-{}", self.draws.extra.below(2));
         let id = self.model.partition_of_group(&group)?;

@@ -31,7 +31,7 @@ pub type MachineIndex = usize;
 pub enum WorldEvent {
     Start(MachineIndex),
     Dial(Dialer, Address),
-    /// A connection reaches the node that it was opened to.
+    /// A new connection reaches its target node.
     Opened(u64),
     /// A request arrives at the node.
     Frame(u64, bytes::Bytes),
@@ -43,13 +43,14 @@ pub enum WorldEvent {
     Unmute(u64),
     /// An answer arrives at the side that opened the connection.
     Reply(u64, Written),
-    /// The side that opened the connection learns that it has ended.
+    /// The side that opened a connection learns that the connection has closed.
     Closed(u64),
     /// A client could not connect.
     Refused {
         client: usize,
     },
-    /// The wake-up that a client asked for, unless `token` is outdated because it has asked for another one.
+    /// A wake-up that a client has requested. It is ignored if the client has since requested another one, which makes
+    /// `token` outdated.
     Wake {
         client: usize,
         token: u64,
@@ -64,20 +65,20 @@ pub enum WorldEvent {
     },
     Fault(MachineIndex, Fault),
     FaultEnds(MachineIndex, Fault),
-    /// The node must be ready now, if it is still in this life.
+    /// The deadline by which the node must be ready. It is ignored if the node has gone down in the meantime.
     StartDeadline(MachineIndex, u32),
-    /// The node must have stopped now, if it is still in this life.
+    /// The deadline by which the node must have stopped. It is ignored if the node has gone down in the meantime.
     StopDeadline(MachineIndex, u32),
     AddedBroker(BrokerAction),
-    /// The added broker is to be drained, as soon as it is registered.
+    /// Starts moving all replicas off the broker that was added during the run, as soon as that broker is registered.
     DrainAddedBroker,
     /// The faults end.
     FaultsOver,
-    /// A rolling restart begins. The faults are over.
+    /// A rolling restart begins, after all other faults have ended.
     RollingRestart,
     /// The next check of the rolling restart in progress.
     CheckRollingRestart,
-    /// Producers stop, so that readers reach the end.
+    /// Producers stop, so that readers can reach the end of each log.
     ProducingEnds,
     End,
 }
@@ -103,11 +104,11 @@ pub enum NodeEvent {
     },
     /// The end of a turn.
     Turn,
-    /// A timer, for this time on the machine's own clock.
+    /// A timer fires. The value is the time for which it was set, on the machine's own clock.
     Tick(u64),
     /// The disk worker carries out this job.
     Disk(Job),
-    /// The worker of the cleaner does a step of this many bytes.
+    /// A log cleaner worker runs one step of this pass, processing about this many bytes.
     Clean(Box<storage::Cleaning>, u64),
     Dialed(ConnectionId),
     DialFailed(ConnectionId),
@@ -115,9 +116,9 @@ pub enum NodeEvent {
         token: DiskToken,
         result: Result<(), DiskFailure>,
     },
-    /// A stall has ended.
+    /// The actor resumes after a fault has stalled it.
     Resume,
-    /// The slow writes of a step are done; these are the step's effects.
+    /// The slow writes of an actor's step have completed, so the effects of that step can now be applied.
     Written(Vec<Effect>),
     /// The node is asked to hand over its leaderships before it stops.
     Leave,
@@ -129,23 +130,24 @@ pub struct Client {
     pub program: Box<dyn Program>,
     pub link: Option<u64>,
     pub random: Random,
-    /// Number of the newest wake-up that the program asked for.
+    /// Identifies the most recent wake-up that the program requested.
     pub token: u64,
 }
 
-/// Random generators, one for each part of the simulator, so that a draw in one part does not change the others.
+/// A separate random generator for each part of the simulator, so that a random choice in one part does not affect the
+/// other parts.
 pub struct Draws {
     pub network: Random,
     pub disk: Random,
     pub faults: Random,
     pub node: Random,
-    /// The machines that clients connect to, and on which they request faults.
+    /// Chooses the machines that clients connect to and request faults on.
     pub machine: Random,
-    /// The faults of `faults::plan_extra`, and everything that was added to the simulator after them.
+    /// Used for the faults of `faults::plan_extra`, and for every feature that was added to the simulator after them.
     pub extra: Random,
-    /// Log directories that a start cannot use.
+    /// Chooses the log directories that are unusable when a node starts.
     pub lost_directories: Random,
-    /// Recovery points that a start does not find.
+    /// Chooses the recovery point checkpoints that are missing when a node starts.
     pub checkpoints: Random,
 }
 
@@ -163,7 +165,7 @@ pub struct World {
     pub last_correlation: i32,
     pub events: u64,
     pub is_over: bool,
-    /// Lines about what happened, for a person who repeats a seed.
+    /// A log of what happened, for a developer who reruns a seed.
     pub log: Option<Vec<String>>,
     /// File system calls on paths that contain this text are logged too.
     pub log_path: Option<String>,
@@ -171,9 +173,9 @@ pub struct World {
     /// The rolling restart in progress.
     pub rolling: Option<RollingRestart>,
     pub in_sync_faults: InSyncFaults,
-    /// Faults that are due in this time are postponed, see `postpone_other_faults`.
+    /// Faults that fall due within this period are postponed (see `postpone_other_faults`).
     pub undisturbed: std::ops::Range<u64>,
-    /// A vector that each step uses again. It is empty between two steps.
+    /// A buffer for effects that is reused by every step. It is empty between steps.
     effects: Vec<Effect>,
 }
 
@@ -241,7 +243,7 @@ impl World {
         self.scheduler.at(self.now + after_us, what);
     }
 
-    /// Schedules an event for an actor. It is dropped if the node goes down before.
+    /// Schedules an event for an actor. The event is dropped if the node goes down before it is due.
     pub fn schedule_in_node(&mut self, after_us: u64, machine: MachineIndex, actor: usize, what: NodeEvent) {
         if let Some(node) = &self.machines[machine].node {
             let life = node.life;
@@ -351,7 +353,8 @@ impl World {
                 if node.wake_at[actor] != at {
                     return;
                 }
-                // the clock may have slowed down since the timer was set, so the timer may fire too early
+                // the clock may have slowed down since the timer was set; if the timer has fired too early, set it
+                // again
                 if self.time(machine).monotonic_us < at {
                     return self.schedule_timer(machine, actor);
                 }
@@ -376,7 +379,7 @@ impl World {
         }
     }
 
-    /// Passes an event to an actor, or defers it while the actor stands still.
+    /// Passes an event to an actor, or defers the event if the actor is stalled.
     pub fn step(&mut self, machine: MachineIndex, actor: usize, event: Event) {
         let now = self.time(machine);
         let Machine { node: Some(node), files, .. } = &mut self.machines[machine] else { return };
@@ -502,7 +505,7 @@ impl World {
         self.deliver_deferred_events(machine, actor);
     }
 
-    /// Gives an actor the events that were deferred while it stood still.
+    /// Delivers the events that were deferred while the actor was stalled.
     fn deliver_deferred_events(&mut self, machine: MachineIndex, actor: usize) {
         let now = self.time(machine);
         let Some(node) = &mut self.machines[machine].node else { return };

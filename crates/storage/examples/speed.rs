@@ -78,7 +78,7 @@ fn main() {
     idle_partitions(&options);
 }
 
-/// Measures the cost of a partition that was written to once and is idle since.
+/// Measures the cost of a partition that was written to once and has been idle ever since.
 fn idle_partitions(options: &dyn Fn(&str, bool, i64) -> LogOptions) {
     const COUNT: u64 = 2000;
     let status = |name: &str| {
@@ -108,7 +108,7 @@ fn idle_partitions(options: &dyn Fn(&str, bool, i64) -> LogOptions) {
     }
 }
 
-/// The user time of this process in milliseconds, as precise as clock ticks are.
+/// The user CPU time of this process in milliseconds, with a resolution of one clock tick.
 fn user_ms() -> u64 {
     let stat = std::fs::read_to_string("/proc/self/stat").expect("linux");
     let after_name = stat.rsplit(')').next().expect("a name");
@@ -116,7 +116,8 @@ fn user_ms() -> u64 {
     ticks * 10
 }
 
-/// The least that an append can cost: writes a header and a payload of the same sizes to a plain file.
+/// Measures the lower bound for the cost of an append, by writing a header and a payload of the same sizes to a plain
+/// file.
 fn raw(root: &std::path::Path, batch: &[u8], turns: usize) -> u128 {
     let path = root.join("raw");
     let _ = OsFileSystem.remove_file(&path);

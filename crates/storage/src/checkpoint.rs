@@ -32,7 +32,7 @@ pub fn write_offsets(file_system: &dyn FileSystem, path: &Path, entries: &[Parti
     file_system.write_atomically(path, format_offsets(entries).as_bytes()).at_path(|| path.to_owned())
 }
 
-/// The content of an offset checkpoint.
+/// Formats the entries as the text of an offset checkpoint file.
 pub fn format_offsets(entries: &[PartitionOffset]) -> String {
     let lines = entries
         .iter()

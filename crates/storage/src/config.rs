@@ -11,7 +11,7 @@ pub struct LogConfig {
     pub index_interval_bytes: u32,
     /// A flush is due after this many appended records; `i64::MAX` means never.
     pub flush_messages: i64,
-    /// A flush is due this long after the last one; `i64::MAX` means never.
+    /// A flush is due this long after the previous flush; `i64::MAX` means never.
     pub flush_ms: i64,
     /// -1 means no limit.
     pub retention_ms: i64,
@@ -33,8 +33,8 @@ pub struct LogConfig {
     pub producer_id_expiration_ms: i64,
     /// Largest size that a batch may reach when it is decompressed for validation.
     pub decompressed_bytes_max: usize,
-    /// Trusts the header of a compressed batch and does not decompress its records, unless a validation rule needs
-    /// them.
+    /// Whether to trust the header of a compressed batch and skip decompressing its records, unless a validation rule
+    /// needs them.
     pub trust_compressed: bool,
 }
 

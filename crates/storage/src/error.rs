@@ -1,5 +1,5 @@
-//! The errors of this crate. Each variant of `Error` stands for one reaction of the caller: take the log directory
-//! offline, refuse the client's request, or leave the partition closed.
+//! The errors of this crate. Each variant of `Error` requires a different reaction from the caller: take the log
+//! directory offline, refuse the client's request, or leave the partition closed.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -71,8 +71,8 @@ pub(crate) fn read_existing(file_system: &dyn FileSystem, path: &Path) -> Result
     }
 }
 
-/// Checks the result of a write that can be repeated later. Returns true if the write has succeeded, and false if disk
-/// space, memory or file descriptors are used up. All other errors stay errors.
+/// Interprets the result of a write that can be retried later. Returns true if the write succeeded, and false if it ran
+/// out of disk space, memory or file descriptors. Any other error is passed on.
 pub(crate) fn had_room(written: Result<()>) -> Result<bool> {
     match written {
         Err(Error::OutOfResources { .. }) => Ok(false),
@@ -98,7 +98,7 @@ pub enum AppendError {
     /// The producer's epoch, sequence number or transaction does not allow the batch.
     #[error(transparent)]
     Producer(#[from] ProducerRefusal),
-    /// RECORD_LIST_TOO_LARGE
+    /// The records do not fit into one segment (RECORD_LIST_TOO_LARGE).
     #[error("a batch of {size} bytes is larger than segment.bytes ({max})")]
     LargerThanSegment { size: usize, max: usize },
     /// The offsets of a fetched or copied batch do not follow the log end offset. Nothing was appended.
@@ -128,7 +128,7 @@ impl AppendError {
 /// Why a read failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    /// OFFSET_OUT_OF_RANGE
+    /// The offset is outside the log's range (OFFSET_OUT_OF_RANGE).
     #[error("offset {offset} is out of range: the log starts at {start} and ends at {end}")]
     OutOfRange { offset: Offset, start: Offset, end: Offset },
     /// CORRUPT_MESSAGE: the stored bytes are damaged.

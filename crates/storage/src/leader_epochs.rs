@@ -17,13 +17,13 @@ impl EpochEnd {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LeaderEpochs {
     entries: Vec<(LeaderEpoch, Offset)>,
-    /// There are changes that the checkpoint file does not have yet.
+    /// True if the entries have changed since the checkpoint file was last written.
     dirty: bool,
 }
 
 impl LeaderEpochs {
-    /// Takes the entries of a checkpoint. Epochs and start offsets must increase. If an entry breaks this order, the
-    /// earlier entries that it contradicts are dropped.
+    /// Builds the list from the entries of a checkpoint file. Both epochs and start offsets must increase. If an entry
+    /// violates this order, the earlier entries that conflict with it are dropped.
     pub fn new(entries: Vec<(LeaderEpoch, Offset)>) -> LeaderEpochs {
         let mut epochs = LeaderEpochs::default();
         entries.into_iter().for_each(|(epoch, start)| epochs.assign(epoch, start));
@@ -47,8 +47,8 @@ impl LeaderEpochs {
         self.dirty = false;
     }
 
-    /// Stores that the records from `start` on have this epoch. Removes the entries that contradict this, because they
-    /// have a later epoch or begin at or after `start`.
+    /// Records that `epoch` begins at offset `start`. Any conflicting entries are removed, namely those that have a
+    /// later epoch or begin at or after `start`.
     pub fn assign(&mut self, epoch: LeaderEpoch, start: Offset) {
         if epoch.0 < 0 || start.0 < 0 {
             return;
@@ -63,9 +63,10 @@ impl LeaderEpochs {
         self.dirty = true;
     }
 
-    /// Stores the epoch of a batch that recovery has read. The checkpoint may have later epochs for its offset: a power
-    /// failure can undo a truncation and keep the checkpoint that was written after it. With such an epoch the replica
-    /// would claim to have the new leader's records.
+    /// Records the epoch of a batch that recovery has read, overriding the checkpoint if necessary. The checkpoint may
+    /// list a later epoch for the batch's offset, because a power failure can undo a truncation while keeping the
+    /// checkpoint that was written after it. If that later epoch were kept, the replica would wrongly claim to have the
+    /// new leader's records.
     pub fn correct(&mut self, epoch: LeaderEpoch, base: Offset) {
         if epoch.0 < 0 || self.epoch_of(base) == Some(epoch) {
             return;
@@ -104,9 +105,10 @@ impl LeaderEpochs {
         self.entries.clear();
     }
 
-    /// The end offset of an epoch, as OffsetForLeaderEpoch defines it. If the log does not have `epoch`, the result is
-    /// the next lower epoch with its end offset. If all epochs of the log are higher, it is `epoch` with the start
-    /// offset of the first one; if all are lower or there are none, it is `UNKNOWN`.
+    /// The end offset of an epoch, as OffsetForLeaderEpoch defines it. If the log does not contain `epoch`, the result
+    /// is the next lower epoch and its end offset, with two exceptions. If all epochs in the log are higher, the result
+    /// is `epoch` together with the start offset of the log's first epoch. If all epochs in the log are lower, or there
+    /// are none, the result is `UNKNOWN`.
     pub fn end_offset(&self, epoch: LeaderEpoch, log_end_offset: Offset) -> EpochEnd {
         if epoch.0 < 0 {
             return EpochEnd::UNKNOWN;

@@ -1,8 +1,8 @@
 //! Partition logs on disk, in Kafka's layout: segments, indexes, producer state, recovery, retention and compaction.
 //!
-//! `LogDirectory` is one entry of `log.dirs`. It opens `Log`s, which are plain values that their owner keeps. All calls
-//! are synchronous. A log only plans its syncs (`FlushPlan`), because they block; the caller picks the thread that runs
-//! the plan.
+//! A `LogDirectory` represents one entry of `log.dirs`. It opens `Log`s, which are plain values owned by the caller.
+//! All calls are synchronous. Because syncing blocks, a log does not sync its files itself. It returns a `FlushPlan`,
+//! and the caller decides which thread runs it.
 
 mod checkpoint;
 mod cleaner;

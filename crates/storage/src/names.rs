@@ -9,7 +9,7 @@ pub const LOG: &str = ".log";
 pub const OFFSET_INDEX: &str = ".index";
 pub const TIME_INDEX: &str = ".timeindex";
 pub const TRANSACTION_INDEX: &str = ".txnindex";
-/// The files of a segment. The `.log` file comes first.
+/// The suffixes of a segment's files. `.log` comes first.
 pub const SEGMENT_FILES: [&str; 4] = [LOG, OFFSET_INDEX, TIME_INDEX, TRANSACTION_INDEX];
 pub const SNAPSHOT: &str = ".snapshot";
 pub const DELETED: &str = ".deleted";
@@ -19,7 +19,7 @@ pub const SWAP: &str = ".swap";
 /// The longest file name that common file systems accept.
 const NAME_MAX: usize = 255;
 
-/// `00000000000000000042.log`
+/// The name of a segment file, such as `00000000000000000042.log`.
 pub fn segment_file(base: Offset, suffix: &str) -> String {
     format!("{:020}{suffix}", base.0)
 }
@@ -31,13 +31,13 @@ pub fn parse_segment_file(name: &str, suffix: &str) -> Option<Offset> {
     numeric.then(|| digits.parse().ok().map(Offset)).flatten()
 }
 
-/// The role of a partition directory, as the end of its name shows.
+/// The role of a partition directory, as indicated by the suffix of its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DirectoryKind {
     Current,
     /// The copy of a replica that is moving here from another log directory.
     Future,
-    /// A directory that waits for its deletion.
+    /// A directory that is marked for deletion.
     Delete,
     /// A replica that is no longer assigned to this broker. Its records are kept.
     Stray,
@@ -54,9 +54,9 @@ impl DirectoryKind {
     }
 }
 
-/// The name of a partition directory. A current directory has the plain name of its partition. All others contain
-/// `unique`, so that their names differ when a topic is deleted and created again. If such a name would be too long,
-/// the end of the topic name is cut off, as in Kafka.
+/// Builds the name of a partition directory. The directory of a current replica is simply named after its partition.
+/// The names of all other kinds include `unique`, so that they do not collide when a topic is deleted and recreated. If
+/// such a name would be too long, the topic name is shortened, as in Kafka.
 pub fn partition_directory(partition: &TopicPartition, kind: DirectoryKind, unique: Uuid) -> String {
     if kind == DirectoryKind::Current {
         return partition.to_string();

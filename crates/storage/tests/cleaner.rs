@@ -1,4 +1,5 @@
-//! The cleaner: its rules one by one, random logs against a model, and a fault at each call of a pass.
+//! Tests the cleaner in three ways: each rule on its own, random logs compared with a model, and a fault injected at
+//! each file system call of a pass.
 
 mod support;
 
@@ -19,14 +20,14 @@ fn config() -> LogConfig {
     LogConfig { compact: true, delete: false, ..support::config() }
 }
 
-/// A log whose log directory survives a crash.
+/// Creates a log, and syncs the root so that the log directory survives a crash.
 fn create(system: &MemoryFileSystem, config: &LogConfig) -> Log {
     let log = support::create(system, config);
     system.sync_directory(Path::new("/")).unwrap();
     log
 }
 
-/// A batch of records like `a=1 b`, where `b` is a tombstone.
+/// Builds a batch from text such as `a=1 b`. A key without a value (`b`) is a tombstone.
 fn keyed(text: &str, timestamp: i64, options: BatchOptions) -> Vec<u8> {
     let mut builder = BatchBuilder::new(options);
     for record in text.split(' ') {
@@ -66,7 +67,8 @@ fn bytes_from(log: &mut Log, offset: Offset, bytes_max: u64) -> Vec<u8> {
     log.read(offset, bytes_max, log.end_offset(), true).unwrap().slice.unwrap().read().unwrap()
 }
 
-/// What a consumer of committed records reads once the open transactions are aborted, and the number of markers.
+/// Returns the records that a read_committed consumer would get if all open transactions were aborted, and the number
+/// of markers in the log.
 fn read(log: &mut Log) -> (Content, usize) {
     let (mut content, mut markers, mut at) = (Content::new(), 0, log.start_offset());
     let mut aborted: Vec<_> = log.open_transactions().collect();
@@ -167,7 +169,7 @@ fn tombstones_and_markers_stay_until_their_horizon() {
     append(&mut log, &aborted);
     end_transaction(&mut log, 1, false);
     log.expire_producers(i64::MAX);
-    // The first pass removes the aborted batch, and the second one gives its marker a horizon.
+    // The first pass removes the aborted batch, and the second pass sets a delete horizon on its marker.
     for (now_ms, removes_expired, expected) in [
         (0, true, (true, 1)),
         (99, true, (true, 1)),
@@ -254,7 +256,7 @@ fn a_truncation_or_a_stop_abandons_the_pass() {
 
 #[test]
 fn a_damaged_batch_replaces_nothing() {
-    // the base offset, the length and the value
+    // Damage the batch's base offset, its length and the record's value in turn.
     for position in [7, 11, 68] {
         let system = system();
         let mut log = create(&system, &config());
@@ -350,7 +352,7 @@ fn a_cleaned_log_means_the_same_as_one_that_is_never_cleaned() {
     }
 }
 
-/// A log with a clean part whose horizons pass at 100, and a dirty part that is not synced.
+/// Builds a log that has a clean part, whose delete horizons expire at time 100, and an unsynced dirty part.
 fn half_cleaned(seed: u64) -> (MemoryFileSystem, Log) {
     let (random, system) = (&mut Random::new(seed % 3), MemoryFileSystem::new(seed));
     let mut log = create(&system, &config());
@@ -374,7 +376,7 @@ fn a_crash_at_any_call_of_a_pass_and_of_the_next_start_loses_nothing() {
         } else {
             system.kill()
         }
-        // Each start gets one call further.
+        // Crash repeatedly during startup. Each attempt gets one file system call further than the previous one.
         for _ in 0..30 {
             system.plan_fault(1, Fault::Halt);
             let options = storage::LogOptions {

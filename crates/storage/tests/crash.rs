@@ -1,6 +1,6 @@
-//! Crashes at every write, sync and rename of a scenario. Afterwards all synced records are there, the log is a prefix
-//! of what was appended, the indexes lead to the right batches, and the producers' state is the one that a replay of
-//! the log gives.
+//! Injects a crash at every write, sync and rename of a scenario. After recovery, all synced records must be present,
+//! and the log must be a prefix of what was appended. The indexes must point to the right batches, and the producer
+//! state must match the state obtained by replaying the log.
 
 mod support;
 
@@ -15,12 +15,12 @@ use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 
 const CONTEXT: AppendContext = AppendContext { now_ms: 0, api_version: 13 };
 
-/// What the scenario knows at the moment it stops.
+/// What `scenario` had appended, synced and deleted by the time it stopped.
 #[derive(Default)]
 struct Known {
     /// The values of all records that the scenario has tried to append, in order; `None` for a marker.
     values: Vec<Option<String>>,
-    /// Records below this offset are synced, and the scenario was told so.
+    /// The log has reported to the scenario that all records below this offset are synced.
     synced: Offset,
     recovery_point: Offset,
     /// Records below this offset were deleted on purpose.
@@ -91,8 +91,8 @@ fn check(system: &MemoryFileSystem, known: &Known, context: &str) {
         assert_eq!(known.synced, Offset(0), "{context}");
         return;
     }
-    // After a crash, the recovery point and the start offset in the checkpoints may be older than the last sync, but
-    // never newer.
+    // Also try an older recovery point: after a crash, the checkpointed recovery point and start offset may be older
+    // than the last sync, but never newer.
     for recovery_point in [known.recovery_point, Offset(known.recovery_point.0 / 2)] {
         let open = storage::LogOptions { recovery_point: Some(recovery_point), ..options(system, &config()) };
         let (mut log, _) = Log::open(open).unwrap_or_else(|error| panic!("{context}: {error}"));
@@ -114,7 +114,7 @@ fn check(system: &MemoryFileSystem, known: &Known, context: &str) {
     }
 }
 
-/// The recovered state equals that of a log that is read from its beginning.
+/// Checks that the recovered state equals the state obtained by replaying the log from its beginning.
 fn check_state(system: &MemoryFileSystem, log: &mut Log, context: &str) {
     let mut replayed = {
         let copy = MemoryFileSystem::new(0);
@@ -132,8 +132,8 @@ fn check_state(system: &MemoryFileSystem, log: &mut Log, context: &str) {
     for state in [&mut *log, &mut replayed] {
         state.on_high_watermark(end);
     }
-    // Only fields that a snapshot restores are compared. It has only a producer's last batch, and a single timestamp
-    // for that batch and the marker after it.
+    // Compare only the fields that a snapshot restores. A snapshot stores only the last batch of each producer, and a
+    // single timestamp for both that batch and the marker after it.
     let producers = |log: &Log| {
         let entries = log.producers().entries();
         entries
@@ -149,7 +149,8 @@ fn check_state(system: &MemoryFileSystem, log: &mut Log, context: &str) {
             })
             .collect::<Vec<_>>()
     };
-    // After a deletion, the two are not compared: only the recovered log may know the producers of deleted records.
+    // Skip the comparison if segments were deleted. The recovered log may still know the producers of the deleted
+    // records, but the replayed log cannot.
     if log.first_segment_base() == Offset(0) {
         assert_eq!(producers(log), producers(&replayed), "{context}");
         assert_eq!(log.first_unstable_offset(), replayed.first_unstable_offset(), "{context}");
@@ -157,7 +158,8 @@ fn check_state(system: &MemoryFileSystem, log: &mut Log, context: &str) {
         assert_eq!(aborted(log), aborted(&replayed), "{context}");
     }
     let epochs = |log: &Log| {
-        // The leader epoch checkpoint may include a deletion that the start offset checkpoint does not.
+        // Ignore epochs in the deleted range. The leader epoch checkpoint may already reflect a deletion that the start
+        // offset checkpoint does not.
         let start = log.start_offset().max(Offset(12));
         log.epochs().entries().iter().copied().filter(|(_, first)| *first > start).collect::<Vec<_>>()
     };
@@ -223,7 +225,7 @@ fn a_full_disk_refuses_appends_until_there_is_space() {
     let mut log = create(&system, &config());
     let mut appended = 0;
     for turn in 0..60 {
-        // At every third turn the disk is full, at a different byte each time.
+        // In every third iteration the disk runs full, each time at a different byte.
         let (total, free) = system.space("/".as_ref()).unwrap();
         if turn % 3 == 1 {
             system.set_capacity((total - free) + turn % 97);
@@ -285,7 +287,8 @@ fn trusted_batches_are_appended_all_or_none() {
         system.changes() - before
     };
     for (filler, fault) in [0, 3, 5].into_iter().flat_map(|n| [(n, Fault::Torn), (n, Fault::Full)]) {
-        // `calls` was counted without a roll. A roll makes a few calls more, at most eight.
+        // Inject the fault at each file system call in turn. `calls` was counted without a segment roll, which adds at
+        // most eight.
         for at in 0..calls + 8 {
             let system = MemoryFileSystem::new(at);
             let mut log = create(&system, &config());
@@ -300,7 +303,7 @@ fn trusted_batches_are_appended_all_or_none() {
             assert_eq!(log.end_offset(), Offset(filler + added), "{context}");
             system.heal();
             if fault == Fault::Full {
-                // The next append overwrites the refused batches.
+                // The next append overwrites whatever the failed append left in the file.
                 append_records(&mut log, 1, 0);
                 let found: Vec<i64> = read_all(&mut log, Offset(0)).iter().map(|(at, _)| *at).collect();
                 assert_eq!(found, expected(filler + added + 1), "{context}");
@@ -321,8 +324,8 @@ fn trusted_batches_are_appended_all_or_none() {
     assert_eq!(log.end_offset(), Offset(0));
 }
 
-/// A sync fails, so that the records are only in memory. The next process cannot write them back, because the file
-/// system needs new space even for that and has none.
+/// A sync fails, so the records exist only in the page cache. After a restart, recovery cannot rewrite them, because
+/// the disk is full and this file system needs new space even for an overwrite.
 #[test]
 fn records_that_cannot_be_written_back_do_not_count_as_synced() {
     for is_full in [true, false] {
@@ -356,8 +359,8 @@ fn records_that_cannot_be_written_back_do_not_count_as_synced() {
     }
 }
 
-/// A log on a full volume that copies on write. The sync after `append` has failed, and the next process could not write
-/// the records back.
+/// Builds a log on a full copy-on-write volume. The sync after `append` has failed, and recovery after the restart
+/// could not rewrite the records.
 fn log_with_unwritten_records(
     system: &MemoryFileSystem,
     config: &LogConfig,
@@ -381,7 +384,7 @@ fn log_with_unwritten_records(
     reopen(system, config, recovery_point, false).0
 }
 
-/// Sizes of the writes to `.log` files that a flush plan makes. The plan is then run.
+/// Plans and runs a flush. Returns the sizes of the writes to `.log` files that were made while planning.
 fn written_back(system: &MemoryFileSystem, log: &mut Log) -> Vec<u64> {
     system.start_trace();
     let plan = log.flush_plan(0).unwrap();
@@ -418,7 +421,8 @@ fn records_are_written_back_in_pieces_once_the_disk_has_room() {
         let bytes: u64 = written_back(&system, &mut log).iter().sum();
         assert!(bytes < 10 * MIB, "{bytes}");
         plans += 1;
-        // New records need not be written back, so they do not keep the log from catching up.
+        // Newly appended records do not have to be rewritten, so they do not prevent the log from working off its
+        // backlog.
         for _ in 0..320 {
             append(&mut log, &batch(&[&value], 0));
         }

@@ -19,7 +19,8 @@ fn system_with_directory() -> MemoryFileSystem {
     system
 }
 
-/// Closes all files. The first call may only clear the marks of their last use.
+/// Closes all files of the log. This takes more than one call, because the first call may only clear the files'
+/// "recently used" flags.
 fn free(log: &mut Log) {
     log.free_files().unwrap();
     log.free_files().unwrap();
@@ -82,8 +83,8 @@ fn a_file_in_use_is_not_closed() {
     free(&mut log);
 }
 
-/// Every operation of a log, at any limit of open files. The log refuses some of them, loses nothing, and works again
-/// when the limit is raised.
+/// Runs every log operation under each possible limit of open files. The log may refuse some operations, but it must
+/// lose nothing, and must work again once the limit is raised.
 #[test]
 fn nothing_is_lost_at_the_limit_of_open_files() {
     for limit in 0..4 {
@@ -110,7 +111,8 @@ fn nothing_is_lost_at_the_limit_of_open_files() {
             let flushed = if turn % 7 == 0 { log.checkpoint_plan(0) } else { log.flush_plan(0) };
             match flushed {
                 Ok(plan) => {
-                    // Syncing a directory needs a descriptor too, so the plan runs without the limit.
+                    // Lift the limit on open files before running the flush plan, because syncing a directory needs a
+                    // descriptor too.
                     system.set_open_files_max(usize::MAX);
                     plan.run(&system).unwrap();
                     log.flushed(plan.to);

@@ -141,8 +141,8 @@ fn damage(system: &MemoryFileSystem, random: &mut Random) {
             }
             4 => write(system, path, &random_bytes(200, random)),
             5 => {
-                // A copy with another suffix. A crash during a segment replacement leaves some of these files; others
-                // are never written by Kafka.
+                // Copy the file under a different suffix. Some of these suffixes are left behind by a crash during a
+                // segment swap, and others are never written by Kafka.
                 let name = path.file_name().unwrap().to_string_lossy().into_owned();
                 let suffix = pick(&[".swap", ".cleaned", ".deleted", ".tmp", ".index", ".snapshot"], random);
                 write(system, &path.with_file_name(format!("{name}{suffix}")), &bytes);
@@ -216,7 +216,8 @@ fn use_directory(system: &MemoryFileSystem, random: &mut Random) {
     for found in partitions {
         let opened = directory.open_log(&found, config(), &points, clean, 0);
         let Ok((mut log, _)) = opened else { continue };
-        // After an unclean shutdown with no recovery point above the first segment, every batch was verified.
+        // Recovery has verified every batch if the shutdown was unclean and the recovery point was not above the start
+        // of the first segment.
         let recovery_point = points.recovery_point(&found.partition).unwrap_or(Offset(0));
         let checked = !clean && recovery_point <= log.first_segment_base();
         read(&mut log, checked, random);

@@ -1,5 +1,5 @@
-//! Gaps between segments. A gap that compaction has left stays. A gap that a crash has left ends the log. If nothing
-//! tells which kind of gap it is, the records after it are uncertain.
+//! Tests how recovery handles gaps between segments. A gap left by compaction is kept. At a gap left by a crash, the
+//! log is truncated. If recovery cannot tell what caused a gap, it marks the later records as uncertain.
 
 mod support;
 
@@ -11,13 +11,14 @@ use types::Offset;
 
 const RECORDS: i64 = 5_500;
 
-/// One record a batch, and about 500 batches a segment.
+/// A configuration in which a segment holds about 500 batches of one record each.
 fn sizes() -> LogConfig {
     LogConfig { segment_bytes: 50_000, index_interval_bytes: 4096, ..LogConfig::default() }
 }
 
-/// A log in which compaction has kept only some records, in all segments but the last. `keeps` decides by the offset of
-/// a record and by its distance from the segment's base offset. The offsets of the kept records are returned too.
+/// Builds a log in which all segments but the last have been compacted. `keeps` is called with a record's offset and
+/// its distance from the segment's base offset, and decides whether the record is kept. Also returns the offsets of the
+/// kept records.
 fn compacted(keeps: impl Fn(i64, i64) -> bool) -> (MemoryFileSystem, Vec<i64>) {
     let system = system();
     let mut log = create(&system, &sizes());
@@ -89,7 +90,7 @@ fn the_uncertain_offset_is_stored_until_a_leader_appends() {
     let (system, expected) = compacted(|_, place| place < 400);
     let unsure = open(&system, None).first_uncertain_offset();
     assert_eq!(unsure, Some(Offset(400)));
-    // A recovery point checkpoint that was written again does not make the records certain.
+    // The records stay uncertain even after a new recovery point checkpoint has been written.
     for recovery_point in [Some(0), Some(400), None] {
         system.kill();
         let mut log = open(&system, recovery_point);
@@ -129,8 +130,9 @@ fn a_follower_truncates_at_the_uncertain_offset() {
     assert_eq!((log.first_uncertain_offset(), offsets(&mut log).len()), (None, 400));
 }
 
-/// After a power failure, recovery ends the log at the first gap if the recovery point is known. If it is not, recovery
-/// keeps everything that can be read, and nothing is missing below the uncertain offset.
+/// After a power failure, recovery truncates the log at the first gap if the recovery point is known. If the recovery
+/// point is unknown, recovery keeps all readable records, and no record may be missing below the first uncertain
+/// offset.
 #[test]
 fn no_record_is_missing_below_the_uncertain_offset() {
     let mut unsure = 0;

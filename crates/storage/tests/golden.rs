@@ -1,6 +1,6 @@
-//! Log directories written by Kafka 4.3.1 (`testdata/kafka-4.3/make.sh`), with every codec, headers, committed and
-//! aborted transactions, and groups. They are opened after a clean shutdown and after a kill, and must read as
-//! Kafka's own consumer reads them.
+//! Tests with log directories written by Kafka 4.3.1 (`testdata/kafka-4.3/make.sh`). They cover every codec, record
+//! headers, committed and aborted transactions, and groups. They are opened both after a clean shutdown and after a
+//! kill, and must yield the same records as Kafka's own consumer gets.
 
 use std::collections::BTreeMap;
 use std::io::Read as _;
@@ -187,7 +187,7 @@ fn kafkas_directories_can_be_read_and_reopened() {
         let mut node = start(unpack(&format!("{name}.tar.gz")));
         assert_eq!(node.clean, clean);
         check(&mut node, &expected);
-        // The directory is opened again twice: after a clean shutdown of this program, and after a kill.
+        // Reopen the directory twice: after a clean shutdown of Barnabas, and after a kill.
         let mut node = start(stop(node));
         assert!(node.clean);
         check(&mut node, &expected);
@@ -203,8 +203,8 @@ fn kafkas_clean_directory_can_be_recovered_from_its_start() {
     let expected = String::from_utf8(testdata("clean.txt.gz")).unwrap();
     let system = unpack("clean.tar.gz");
     system.remove_file(Path::new("/data/.kafka_cleanshutdown")).unwrap();
-    // The recovery points are at the log ends, so nothing would be scanned. They are removed, so that recovery begins
-    // at 0.
+    // Remove the recovery points, so that recovery starts at offset 0. They are at the ends of the logs, so nothing
+    // would be scanned otherwise.
     system.write_atomically(Path::new("/data/recovery-point-offset-checkpoint"), b"0\n0\n").unwrap();
     check(&mut start(system), &expected);
 }

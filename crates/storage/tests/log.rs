@@ -118,7 +118,7 @@ fn offsets_too_far_apart_roll() {
     assert_eq!((log.active_segment_base(), log.end_offset()), (Offset(1 << 40), Offset((1 << 40) + 1)));
     let all = [(0, "x".to_owned()), (1 << 31, "y".to_owned()), (1 << 40, "y".to_owned())];
     assert_eq!(read_all(&mut log, Offset(0)), all);
-    // A kill loses none of them, because no crash causes a gap that wide.
+    // Recovery after a kill keeps all three records, because a gap this wide cannot have been caused by a crash.
     system.kill();
     let (mut log, opened) = reopen(&system, &LogConfig::default(), Offset(0), false);
     assert_eq!((read_all(&mut log, Offset(0)).as_slice(), opened.removed_segments), (&all[..], 0));
@@ -219,12 +219,12 @@ fn followers_append_whole_new_batches_up_to_an_epoch() {
         sent.extend_from_slice(&bytes);
     }
     let size = batch(&["x", "y"], 0).len();
-    // First the last batch is incomplete, then the batches are already in the log.
+    // In the first append, the last batch is incomplete. In the second, the batches are already in the log.
     let followed = log.append_as_follower(&sent[..size * 5 + 10], LeaderEpoch(9), 0).unwrap();
     assert_eq!((followed.bytes, followed.end_offset, followed.records), (size * 5, Offset(10), 10));
     let again = log.append_as_follower(&sent, LeaderEpoch(9), 0);
     assert!(matches!(again, Err(AppendError::OutOfOrder { offset: Offset(0), end: Offset(10) })));
-    // The append stops before a leader epoch that is too high.
+    // The append stops before the first batch with a leader epoch above the given maximum of 1.
     let followed = log.append_as_follower(&sent[size * 5..], LeaderEpoch(1), 0).unwrap();
     assert_eq!(followed.end_offset, Offset(40));
     assert!(followed.rolled);
@@ -258,7 +258,7 @@ fn retention_by_size_time_and_start() {
         let system = system();
         let config = config(change);
         let mut log = create(&system, &config);
-        // 9 batches a segment, with timestamps from 0 to 39.
+        // Append 40 batches with timestamps 0 to 39. Each segment holds 9 batches.
         for i in 0..40 {
             append_records(&mut log, 1, i);
         }

@@ -42,7 +42,7 @@ impl Model {
         self.records.truncate(to as usize);
         self.batches.retain(|base| *base < to);
         self.synced = self.synced.min(to);
-        // After a truncation, the model does not know what the log still knows about the producer.
+        // After a truncation, the model cannot predict how much of the producer's state the log still has.
         self.last_idempotent = None;
         self.sequence = -1;
     }
@@ -144,7 +144,7 @@ impl World {
         let wrong = batch_with(&texts, timestamp, Some((1, 0, self.model.sequence + 7, false)), compression);
         let refused = self.log.append_as_leader(&wrong, LeaderEpoch(self.model.epoch), &context);
         if let Ok(taken) = refused {
-            // The log knows nothing of the producer and accepts any sequence number.
+            // The log has no state for the producer, so it accepted the wrong sequence number. Remove that batch again.
             assert_eq!(taken.base_offset.0, self.model.end());
             self.cut(taken.base_offset.0);
             return;
@@ -174,7 +174,7 @@ impl World {
             .find(|(timestamp, _)| *timestamp >= time);
         let found =
             self.log.offset_for_timestamp(time).unwrap().map(|found| (found.timestamp, found.offset.0));
-        // The first segment may still have deleted records. Their timestamps must not be found.
+        // The first segment may still contain records below the log start offset. The lookup must not return them.
         assert_eq!(found, expected, "time {time}");
     }
 
@@ -333,7 +333,8 @@ fn damaged_directories() {
     }
 }
 
-/// Random I/O errors: the log refuses an append or its directory fails, and all synced records are there afterwards.
+/// Injects random I/O errors. Each error either makes the log refuse an append or fails its directory, and all synced
+/// records must still be there afterwards.
 #[test]
 fn failing_disks() {
     for seed in 0..100 {

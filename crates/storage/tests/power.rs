@@ -60,7 +60,8 @@ fn an_undone_deletion_leaves_no_torn_segment() {
         }
         let deleted = log.apply_retention(1000, log.end_offset()).unwrap().deleted_segments;
         assert_eq!((deleted, log.start_offset()), (1, Offset(8)));
-        // The recovery point checkpoint is written after the deletion, although no flush has synced the deletion.
+        // Use the recovery point from after the deletion, as if it had been checkpointed before any flush synced the
+        // deletion.
         let recovery_point = log.recovery_point();
         system.crash();
         check(&system, recovery_point, false, 0, &format!("seed {seed}"));
@@ -126,8 +127,8 @@ fn an_undone_truncation_before_a_roll_leaves_no_surplus_bytes() {
     }
 }
 
-/// After a clean start, the next roll writes the last index entries of the old segment again. A power failure then must
-/// not lose them.
+/// After a restart from a clean shutdown, the next roll rewrites the last index entries of the old segment. A power
+/// failure at that point must not lose them.
 #[test]
 fn records_are_found_by_time_after_a_clean_start_a_roll_and_a_power_failure() {
     for seed in 0..SEEDS {
@@ -174,8 +175,8 @@ fn records_are_found_by_time_after_a_full_disk_and_a_power_failure() {
     }
 }
 
-/// The disk is full when a transaction is aborted, so a later flush creates the transaction index. A power failure then
-/// must not lose it, or consumers of committed records would read the aborted ones.
+/// The disk is full when a transaction is aborted, so the transaction index is only created by a later flush. A power
+/// failure after that flush must not lose the index, or read_committed consumers would receive aborted records.
 #[test]
 fn aborted_transactions_survive_a_full_disk_and_a_power_failure() {
     let system = system_with_directory(0);
@@ -229,7 +230,7 @@ fn a_follower_keeps_batches_after_a_gap() {
     }
 }
 
-/// The gap is between segments that were synced long ago, for example by another program.
+/// Recovery must keep a gap between segments that were synced long ago, for example by another program.
 #[test]
 fn a_gap_below_the_recovery_point_stays() {
     let system = system_with_directory(1);
@@ -251,8 +252,9 @@ fn a_gap_below_the_recovery_point_stays() {
     }
 }
 
-/// A flush fails and ends the process, but the machine keeps running. The next process finds all records in memory.
-/// What it flushes must survive a crash, although the kernel takes those pages for clean.
+/// A flush fails and the process exits, but the machine keeps running, so the restarted process finds all records in
+/// the page cache. Once that process has flushed them, they must survive a crash, even though the kernel had already
+/// marked their pages as clean.
 #[test]
 fn records_of_a_failed_flush_survive_after_the_next_process_has_flushed() {
     for seed in 0..SEEDS {
@@ -281,8 +283,8 @@ fn records_of_a_failed_flush_survive_after_the_next_process_has_flushed() {
     }
 }
 
-/// A power failure may undo a truncation and keep the leader epochs that were written after it. The log must not claim
-/// that its old records are the new leader's.
+/// A power failure may undo a truncation but keep the leader epoch checkpoint that was written after it. The log must
+/// not attribute the restored old records to the new leader's epoch.
 #[test]
 fn leader_epochs_are_those_of_the_records_after_an_undone_truncation() {
     let mut undone = 0;

@@ -48,12 +48,13 @@ fn sequences() {
         ((1, 0, 44, false), 1, Ok((4, false))),
         ((1, 0, 45, false), 1, Ok((5, false))),
         ((1, 0, 46, false), 1, Ok((6, false))),
-        // Only the last five of six batches are kept. The log is known to have had the first one, but its offset is
-        // unknown.
+        // Only the last five of the six batches are remembered. A retry of the first batch is still recognized as a
+        // duplicate, but its offset is unknown.
         ((1, 0, 40, false), 2, Err(46)),
         ((1, 0, 42, false), 1, Ok((2, true))),
         ((1, 0, 41, false), 1, Err(46)),
-        // Sequence numbers that were never sent, and batches of another length than before, are refused.
+        // A retry is refused if its sequence numbers were never sent, or if its length differs from that of the
+        // original batch.
         ((1, 0, 39, false), 2, Err(45)),
         ((1, 0, 41, false), 2, Err(45)),
         ((1, 0, 43, false), 2, Err(45)),
@@ -76,7 +77,8 @@ fn sequences() {
     }
 }
 
-/// The log can lose what it knows about a producer. It then does not report batches from before the loss as duplicates.
+/// A log can lose a producer's state. After that, it must not report retries of batches from before the loss as
+/// duplicates.
 #[test]
 fn an_old_duplicate_is_only_reported_if_the_log_is_known_to_have_had_it() {
     let system = system();
@@ -134,8 +136,8 @@ fn producers_are_restored_from_snapshots_and_by_replay() {
             let all = names(&system);
             let snapshots: Vec<_> = all.iter().filter(|name| name.ends_with(".snapshot")).collect();
             assert!(!snapshots.is_empty());
-            // The snapshots are damaged and not removed: without any snapshot, a clean shutdown means that there are no
-            // producers.
+            // Corrupt the snapshots instead of removing them. After a clean shutdown, a log without any snapshot is
+            // assumed to have no producers.
             for name in snapshots {
                 let path = std::path::PathBuf::from(format!("/data/t-0/{name}"));
                 platform::FileSystem::open(&system, &path, platform::OpenMode::ReadWrite)
@@ -223,7 +225,8 @@ fn transactions() {
     assert_eq!(aborted(&log, 0, 37), [(2, 2, 4), (2, 10, 11), (2, 16, 17), (2, 22, 23)]);
 }
 
-/// The truncated transaction is committed afterwards, so its records must not be skipped as aborted.
+/// The abort of a transaction is truncated away, and the transaction is then committed. Its records must not be skipped
+/// as aborted.
 #[test]
 fn a_truncated_transaction_index_stays_truncated_after_a_power_failure() {
     for earlier_aborted in [0, 1] {
@@ -255,8 +258,8 @@ fn a_truncated_transaction_index_stays_truncated_after_a_power_failure() {
     }
 }
 
-/// With transaction.version 2 the epoch is raised for each transaction. A late marker of the previous transaction
-/// then has the epoch of the open one.
+/// With transaction.version 2, the producer epoch is bumped for each transaction. A delayed marker of the previous
+/// transaction therefore has the same epoch as the transaction that is now open.
 #[test]
 fn a_late_marker_does_not_end_the_next_transaction() {
     let system = system();
@@ -376,8 +379,8 @@ fn a_copy_has_the_producers_of_deleted_records() {
     }
 }
 
-/// The start after the first crash still reads the producer's records. The start after the second crash finds them
-/// deleted, and only a snapshot has the producer.
+/// After the first crash, recovery can still read the producer's records. By the time of the second crash they have
+/// been deleted, so the producer's state can only come from a snapshot.
 #[test]
 fn a_producer_of_deleted_records_survives_two_crashes() {
     let system = system();
@@ -395,7 +398,8 @@ fn a_producer_of_deleted_records_survives_two_crashes() {
     assert_eq!(send(&mut log, (1, 0, 0, false), 1), Ok((0, true)));
 }
 
-/// The marker is already in the log. Without the index entry, consumers of committed records would read aborted ones.
+/// The abort marker is already in the log when writing the index fails. Without the index entry, read_committed
+/// consumers would receive aborted records.
 #[test]
 fn an_aborted_transaction_is_kept_if_its_index_cannot_be_written() {
     let out_of_files = |system: &platform::MemoryFileSystem| system.set_open_files_max(system.open_files());

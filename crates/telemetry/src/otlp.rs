@@ -4,7 +4,7 @@
 use crate::protobuf::{Malformed, Value, fields, nested, single};
 use crate::series::{Builder, Labels, Metric, add_label};
 
-// The numbers of the fields. Each name starts with the message that has the field.
+// Protobuf field numbers. Each constant is named after its message, followed by its field.
 const DATA_RESOURCE_METRICS: u64 = 1;
 const RESOURCE_METRICS_RESOURCE: u64 = 1;
 const RESOURCE_METRICS_SCOPES: u64 = 2;
@@ -26,7 +26,7 @@ const VALUE_BOOL: u64 = 2;
 const VALUE_INTEGER: u64 = 3;
 const VALUE_DOUBLE: u64 = 4;
 
-/// With this temporality, a point has the change since the last push.
+/// OpenTelemetry's delta temporality: a data point holds the change since the previous push.
 const DELTA: u64 = 1;
 
 /// Adds all data points of a push to the builder.
@@ -44,7 +44,8 @@ pub fn decode(data: &[u8], builder: &mut Builder<'_>) -> Result<(), Malformed> {
     Ok(())
 }
 
-/// `resource` is `None` if the attributes of the resource are beyond the limits for labels.
+/// Adds the data points of one metric to the builder. `resource` holds the labels of the metric's resource, or is
+/// `None` if they exceed the label limits.
 fn decode_metric(
     message: &[u8],
     resource: Option<&Labels>,
@@ -88,7 +89,7 @@ fn value_of(point: &[u8]) -> Result<Option<f64>, Malformed> {
     })
 }
 
-/// Adds the attributes in a field of the message to the labels. Returns `None` if they are beyond the limits.
+/// Adds the attributes in field `number` of the message to `labels`. Returns `None` if they exceed the label limits.
 fn with_attributes(mut labels: Labels, message: &[u8], number: u64) -> Result<Option<Labels>, Malformed> {
     for attribute in nested(message, number) {
         let attribute = attribute?;

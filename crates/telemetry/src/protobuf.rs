@@ -14,7 +14,7 @@ pub enum Value<'a> {
     Fixed32,
 }
 
-/// The fields of a message, each with its number. An error is the last item.
+/// Iterates over the fields of a message, each with its field number. The iterator ends after the first error.
 pub fn fields(mut rest: &[u8]) -> impl Iterator<Item = Result<(u64, Value<'_>), Malformed>> {
     std::iter::from_fn(move || {
         if rest.is_empty() {

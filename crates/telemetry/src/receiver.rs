@@ -14,16 +14,16 @@ use crate::otlp;
 use crate::series::{Builder, Pushed};
 use crate::subscription::{Client, Subscription, Terms};
 
-/// The largest number of instances, as in Kafka.
+/// The maximum number of client instances that are tracked, as in Kafka.
 const INSTANCES_MAX: usize = 16_384;
-/// The memory for the values of all clients.
+/// The memory limit for the metric values of all clients together.
 const BYTES_MAX: usize = 64 << 20;
-/// A silent instance is forgotten after three intervals, but not before this time.
+/// The minimum time for which a silent client instance is kept. It is kept for three push intervals if that is longer.
 const KEPT_US: u64 = 60_000_000;
-/// The accepted codecs. A client takes the first one that it has.
+/// The accepted compression codecs. A client uses the first one that it supports.
 const CODECS: [Codec; 4] = [Codec::Zstd, Codec::Lz4, Codec::Gzip, Codec::Snappy];
 
-/// Counts since the start.
+/// Counters since the receiver was created.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Counts {
     pub pushes: u64,
@@ -46,9 +46,9 @@ pub struct Snapshot {
 #[derive(Default)]
 struct Instance {
     subscription_id: i32,
-    /// The earliest time of the next GetTelemetrySubscriptions.
+    /// The earliest time at which the client may send its next GetTelemetrySubscriptions.
     next_get_us: u64,
-    /// The earliest time of the next PushTelemetry.
+    /// The earliest time at which the client may send its next PushTelemetry.
     next_push_us: u64,
     has_terminated: bool,
     expires_us: u64,
@@ -61,7 +61,7 @@ pub struct Receiver {
     push_bytes_max: i32,
     instances: BTreeMap<Uuid, Instance>,
     by_expiry: BTreeSet<(u64, Uuid)>,
-    /// The memory of the values in `instances`.
+    /// The memory used by the metric values in `instances`.
     bytes: usize,
     counts: Counts,
 }
@@ -85,7 +85,7 @@ impl Receiver {
         let mut instance = self.take(now_us, id, &terms);
         let is_early = now_us < instance.next_get_us;
         if !is_early {
-            // The first push may come at any time, because clients send it after a random delay.
+            // Accept the first push at any time, because clients send it after a random delay.
             (instance.next_get_us, instance.next_push_us) = (now_us + terms.interval_us(), 0);
         }
         self.keep(now_us, id, &terms, instance);
@@ -149,7 +149,7 @@ impl Receiver {
         Snapshot { counts: self.counts, bytes: self.bytes, instances }
     }
 
-    /// Decompresses a push. The limit applies before and after the decompression.
+    /// Decompresses a push. `telemetry.max.bytes` limits both its compressed and its decompressed size.
     fn unpack(&self, codec: Codec, bytes: &[u8]) -> Result<Vec<u8>, ErrorCode> {
         let bytes_max = usize::try_from(self.push_bytes_max).unwrap_or(0);
         if bytes.len() > bytes_max {
@@ -164,7 +164,8 @@ impl Receiver {
         })
     }
 
-    /// Takes an instance out for the time of a request. It starts afresh if its subscriptions have changed.
+    /// Removes a client instance from the table while its request is handled, and returns it. Its state is reset if its
+    /// subscriptions have changed.
     fn take(&mut self, now_us: u64, id: Uuid, terms: &Terms) -> Instance {
         self.expire(now_us);
         let known = self.remove(id).filter(|instance| instance.subscription_id == terms.id);
@@ -197,7 +198,7 @@ impl Receiver {
 }
 
 impl Instance {
-    /// Checks a push in Kafka's order, and returns its codec.
+    /// Validates a push, making the checks in the same order as Kafka, and returns its codec.
     fn admit_push(
         &mut self,
         now_us: u64,
@@ -216,7 +217,8 @@ impl Instance {
             _ if request.subscription_id != terms.id => Err(ErrorCode::UnknownSubscriptionId),
             codec => codec.ok_or(ErrorCode::UnsupportedCompressionType),
         };
-        // After these two errors the client asks for its subscription again at once.
+        // After either of the two errors above, the client immediately sends GetTelemetrySubscriptions, so do not
+        // throttle that request.
         self.next_get_us = if codec.is_ok() { self.next_push_us } else { 0 };
         codec
     }

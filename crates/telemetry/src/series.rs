@@ -14,7 +14,7 @@ const CLIENT_BYTES_MAX: usize = 2 << 20;
 const LABELS_MAX: usize = 12;
 /// The longest name of a metric, and the longest name or value of a label, in bytes.
 const TEXT_MAX: usize = 256;
-/// The memory of a series or a label without its texts.
+/// The memory used by a series or a label, not counting its strings.
 const OVERHEAD_BYTES: usize = 128;
 
 /// The labels that the broker sets. A client cannot override them.
@@ -26,7 +26,7 @@ pub type Labels = Vec<(String, String)>;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Series {
-    /// The name ends in `_total` if the series is a counter, and only then.
+    /// The metric name. It ends in `_total` if and only if the series is a counter.
     pub name: String,
     pub labels: Labels,
 }
@@ -34,10 +34,10 @@ pub struct Series {
 /// The last push of one client.
 #[derive(Debug, Default)]
 pub struct Pushed {
-    /// The labels that name the client. They belong to each of its series.
+    /// The labels that identify the client. They apply to each of its series.
     pub identity: Labels,
     pub values: BTreeMap<Series, f64>,
-    /// An estimate of the memory.
+    /// An estimate of the memory that this push uses.
     pub(crate) bytes: usize,
 }
 
@@ -94,7 +94,7 @@ impl<'a> Builder<'a> {
         }
         if metric.is_delta {
             let total = self.pushed.values.get(&series).or_else(|| self.previous.values.get(&series));
-            // A change that is not a number would spoil the total for ever.
+            // Ignore a NaN or infinite delta, which would corrupt the total permanently.
             value = total.unwrap_or(&0.0) + if value.is_finite() { value } else { 0.0 };
         }
         if self.pushed.values.insert(series, value).is_none() {
@@ -112,10 +112,11 @@ pub(crate) fn add_label(labels: &mut Labels, key: &str, value: String) -> bool {
     if key.len() > TEXT_MAX || value.len() > TEXT_MAX {
         return false;
     }
-    // Prometheus refuses names that start with a digit, and reserves those that start with underscores.
+    // Prefix a name that does not start with a letter: Prometheus rejects names that start with a digit, and reserves
+    // those that start with underscores.
     let start = if key.starts_with(|first: char| first.is_ascii_alphabetic()) { "" } else { "key_" };
     let name = format!("{start}{}", sanitized(key));
-    // For Prometheus, an empty label is the same as no label.
+    // Skip an empty label, which Prometheus treats as absent, and any label that the broker sets itself.
     if value.is_empty() || IDENTITY.contains(&name.as_str()) {
         return true;
     }
@@ -126,7 +127,8 @@ pub(crate) fn add_label(labels: &mut Labels, key: &str, value: String) -> bool {
     labels.len() <= LABELS_MAX
 }
 
-/// All names get one prefix, so that no client can write to a metric of the broker.
+/// The name under which a client metric is exported. It always starts with `kafka_client_`, so that no client can
+/// overwrite a broker metric.
 fn exported_name(metric: &Metric<'_>) -> String {
     let own = metric.name.strip_prefix("org.apache.kafka.").unwrap_or(metric.name);
     let name = format!("kafka_client_{}", sanitized(own));

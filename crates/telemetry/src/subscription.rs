@@ -1,4 +1,4 @@
-//! Subscriptions, and the metrics that they ask of one client.
+//! Client metrics subscriptions, and which metrics they request from a given client.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -12,7 +12,7 @@ use types::Uuid;
 const INTERVAL_MS: i32 = 300_000;
 /// The prefix that stands for all metrics.
 const ALL: &str = "*";
-/// The memory of one compiled pattern.
+/// The memory limit for one compiled regular expression.
 const PATTERN_BYTES_MAX: usize = 1 << 20;
 
 /// The properties of a client that the broker knows from its connection.
@@ -35,7 +35,8 @@ impl Client {
             "client_source_port" => self.address.port().to_string(),
             "client_source_address" => match self.address.ip().to_canonical() {
                 IpAddr::V4(ip) => ip.to_string(),
-                // Java writes all eight groups, and patterns that were written for Kafka expect them.
+                // Write all eight groups of an IPv6 address, as Java does, because patterns written for Kafka expect
+                // that form.
                 IpAddr::V6(ip) => ip.segments().map(|group| format!("{group:x}")).join(":"),
             },
             _ => return None,
@@ -84,7 +85,8 @@ fn compile(item: &str) -> Result<(String, Regex), String> {
 
 /// The combination of all subscriptions that match one client.
 pub(crate) struct Terms {
-    /// The subscription id. It changes with the prefixes and the interval, and all brokers calculate the same one.
+    /// The subscription id. It changes whenever the metric prefixes or the push interval change, and all brokers
+    /// compute the same value.
     pub id: i32,
     pub prefixes: BTreeSet<Str>,
     pub interval_ms: i32,

@@ -24,7 +24,7 @@ fn client() -> Client {
     }
 }
 
-/// Each subscription has its metrics, its interval and its patterns.
+/// Creates a receiver with these subscriptions, each given as its `metrics`, `interval.ms` and `match` configs.
 fn receiver_with(subscriptions: &[[&str; 3]]) -> Receiver {
     let mut receiver = Receiver::new(1 << 20);
     for values in subscriptions {

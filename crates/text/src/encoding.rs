@@ -1,5 +1,6 @@
-//! Detects the encoding of a file. Windows saves UTF-8 with a byte order mark, and UTF-16 with or without one. The
-//! rest of the crate gets UTF-8, or the unchanged bytes of an older encoding.
+//! Detects the encoding of a file. Windows programs save UTF-8 with a byte order mark, and UTF-16 with or without one.
+//! Such files are converted to plain UTF-8 for the rest of the crate. Files in a legacy encoding are passed on
+//! unchanged.
 
 use std::borrow::Cow;
 
@@ -8,7 +9,8 @@ use crate::Fault;
 const UTF_8_BOM: &[u8] = &[0xef, 0xbb, 0xbf];
 const UTF_32_BOMS: [&[u8]; 2] = [&[0xff, 0xfe, 0, 0], &[0, 0, 0xfe, 0xff]];
 
-/// Characters without width, which editors do not show. Text from web pages and joined files may contain them.
+/// Zero-width characters, which editors do not show. They can occur in text that was copied from web pages, and in
+/// concatenated files.
 const INVISIBLE: [char; 5] = ['\u{feff}', '\u{200b}', '\u{200c}', '\u{200d}', '\u{2060}'];
 
 /// The byte order of UTF-16.
@@ -47,14 +49,14 @@ pub fn decode(bytes: &[u8]) -> Result<String, Fault> {
     }
 }
 
-/// The line and column after this text.
+/// Returns the line and column of the position right after the text `before`.
 pub(crate) fn end_of(before: &str) -> (usize, usize) {
     let line = before.matches('\n').count() + 1;
     let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
     (line, column)
 }
 
-/// Removes invisible characters at both ends: all kinds of blanks, and characters without width.
+/// Trims all kinds of whitespace, as well as zero-width characters, from both ends.
 pub fn trim(text: &str) -> &str {
     text.trim_matches(is_invisible)
 }
@@ -63,8 +65,8 @@ pub(crate) fn is_invisible(c: char) -> bool {
     c.is_whitespace() || INVISIBLE.contains(&c)
 }
 
-/// Recognises UTF-16 without a byte order mark, and returns its byte order. Configs and JSON begin with an ASCII
-/// character, which has one zero byte in UTF-16.
+/// Detects UTF-16 without a byte order mark, and returns its byte order. This relies on config and JSON files starting
+/// with an ASCII character, one of whose two bytes is zero in UTF-16.
 fn utf_16_order_without_bom(bytes: &[u8]) -> Option<ByteOrder> {
     match bytes {
         [1..=127, 0, ..] => Some(ByteOrder::Little),

@@ -6,7 +6,7 @@ use std::fmt;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fault {
     pub line: usize,
-    /// In characters.
+    /// The column, counted in characters rather than bytes.
     pub column: usize,
     pub reason: String,
 }

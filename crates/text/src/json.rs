@@ -16,7 +16,8 @@ pub fn parse(bytes: &[u8]) -> Result<Value, Fault> {
     serde_json::from_str(&text).map_err(|error| fault(&text, &error))
 }
 
-/// Converts an error of `serde_json`, which counts columns in bytes and has the position at the end of its text.
+/// Converts a `serde_json` error to a `Fault`. Unlike a `Fault`, that error counts columns in bytes and appends the
+/// position to its message.
 fn fault(text: &str, error: &serde_json::Error) -> Fault {
     let (number, bytes) = (error.line(), error.column());
     let message = error.to_string();
@@ -63,7 +64,7 @@ impl From<Mismatch> for String {
     }
 }
 
-/// Reads a required field with `kind`, which is one of the functions below.
+/// Reads a required field. `kind` converts its value, and is a function such as `string` or `integer`.
 pub fn field<'a, T>(
     value: &'a Value,
     name: &str,

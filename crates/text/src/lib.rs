@@ -1,5 +1,5 @@
-//! Reads files that people write: their encoding, Java properties and JSON. All commands use this crate, so a file
-//! from Notepad, PowerShell or `Properties.store` means the same to each of them.
+//! Parses hand-written files: it detects their encoding, and reads Java properties and JSON. All commands use this
+//! crate, so they all interpret a file in the same way, whether it came from Notepad, PowerShell or `Properties.store`.
 
 mod encoding;
 mod fault;

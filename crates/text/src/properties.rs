@@ -1,20 +1,21 @@
 //! Reads and writes `java.util.Properties` files. Each entry has its line number, for error messages.
 //!
-//! The rules are those of `Properties.load`: comments begin with `#` or `!`; `=`, `:` or blanks follow the key;
-//! lines can continue; and `\t \n \r \f` and `\uXXXX` are escapes. Java reads each byte as one character (Latin-1).
-//! This reader takes a line as UTF-8 if it is valid UTF-8, and the entry also has the value that Java would read.
+//! The syntax is that of `Properties.load`. Comments begin with `#` or `!`. The key is separated from the value by `=`,
+//! `:` or whitespace. Lines can be continued, and `\t \n \r \f` and `\uXXXX` are escapes. One difference is that Java
+//! reads each byte as one character (Latin-1), whereas this parser decodes a line as UTF-8 if it is valid UTF-8. The
+//! entry then also holds the value that Java would read.
 
 use crate::Fault;
 use crate::encoding::{is_invisible, to_utf_8};
 
-/// One entry. A duplicate key has two entries, of which the last one applies.
+/// One key-value entry of a properties file. A key that appears twice gives two entries, and the last one wins.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
     pub key: String,
     pub value: String,
-    /// The number of its first line, from 1.
+    /// The line on which the entry starts, counting from 1.
     pub line: usize,
-    /// The value that Java reads, if it differs: `é` in a UTF-8 file is `Ã©` in Java.
+    /// The value as Java would read it, if that differs from `value`: Java reads `é` in a UTF-8 file as `Ã©`.
     pub java_value: Option<String>,
     /// Whether the line is not valid UTF-8, so that the value was read as Latin-1.
     pub is_latin_1: bool,
@@ -76,7 +77,7 @@ fn joined(first: &[u8], lines: &mut Lines<'_>) -> Option<Vec<u8>> {
     Some(line)
 }
 
-/// Whether the next line continues this one: it ends with an odd number of backslashes.
+/// Whether this line is continued on the next line, which is the case if it ends with an odd number of backslashes.
 fn continues(line: &[u8]) -> bool {
     line.iter().rev().take_while(|&&byte| byte == b'\\').count() % 2 == 1
 }
@@ -88,8 +89,8 @@ fn without_blanks(line: &[u8]) -> &[u8] {
     line.get(blanks..).unwrap_or_default()
 }
 
-/// Removes blanks and invisible characters at the start. With such a character before it, `log.dirs` would be an
-/// unknown key that looks right in the error message.
+/// Removes leading whitespace and invisible characters. Otherwise an invisible character before `log.dirs` would turn
+/// it into an unknown key that looks correct in the error message.
 fn without_leading_invisible(line: &[u8]) -> &[u8] {
     let valid = line.utf8_chunks().next().map_or("", |chunk| chunk.valid());
     let invisible = valid.len() - valid.trim_start_matches(is_invisible).len();
@@ -118,7 +119,7 @@ fn entry(line: &[u8], number: usize) -> Result<Entry, Fault> {
     Ok(Entry { key, value, line: number, java_value, is_latin_1 })
 }
 
-/// Java keeps ASCII blanks at the end of a value, so only other invisible characters are removed there.
+/// Whether this character is trimmed from the end of a value. ASCII whitespace is not trimmed, because Java keeps it.
 fn is_invisible_non_ascii(c: char) -> bool {
     !c.is_ascii() && is_invisible(c)
 }
@@ -168,7 +169,8 @@ fn unescape(text: &str) -> Option<String> {
     Some(out)
 }
 
-/// Appends the characters of `\u` escapes. They are UTF-16 units, so two may make one character.
+/// Decodes the collected `\u` escapes and appends the result. The escapes are UTF-16 code units, so a surrogate pair
+/// yields a single character.
 fn decode_units(units: &mut Vec<u16>, out: &mut String) {
     out.extend(char::decode_utf16(units.drain(..)).map(|c| c.unwrap_or(char::REPLACEMENT_CHARACTER)));
 }
@@ -182,7 +184,7 @@ fn unicode(chars: &mut std::str::Chars<'_>) -> Option<u16> {
     Some(unit)
 }
 
-/// Writes entries like `Properties.store`, in ASCII. Java and this reader read the same text from them.
+/// Writes entries in ASCII, like `Properties.store`. Java and this parser both read the output back as the same text.
 pub fn write<'a>(entries: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
     let mut text = String::new();
     for (key, value) in entries {
@@ -201,7 +203,8 @@ fn escape(text: &str, is_key: bool, out: &mut String) {
             '\n' => out.push_str("\\n"),
             '\r' => out.push_str("\\r"),
             '\u{c}' => out.push_str("\\f"),
-            // A blank ends a key and is skipped before a value, so it is escaped in both places.
+            // A space needs no escape inside a value. It must be escaped in a key, where it would end the key, and at
+            // the start of a value, where it would be skipped.
             ' ' if !is_key && at > 0 => out.push(' '),
             ' ' | '=' | ':' | '#' | '!' | '\\' => out.extend(['\\', c]),
             '!'..='~' => out.push(c),
@@ -259,7 +262,7 @@ mod tests {
         assert_eq!(one("a=é".as_bytes()), ("é".into(), Some("Ã©".into()), false));
         assert_eq!(one(b"a=\xe9"), ("é".into(), None, true));
         assert_eq!(one(b"a=\\u00e9"), ("é".into(), None, false));
-        // An invalid byte changes only its own line.
+        // A byte that is not valid UTF-8 affects the decoding of its own line only.
         assert_eq!(parse(b"a=\xe9\nb=\xc3\xa9").unwrap()[1].value, "é");
     }
 

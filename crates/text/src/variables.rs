@@ -1,8 +1,9 @@
 //! Config providers (`config.providers`): replaces `${provider:path:key}` and `${provider:key}` in values by text
 //! from the environment, from a properties file, or from the files of a directory.
 //!
-//! Kafka's three provider classes are built in, with their parameters. As in Kafka, a variable without a value
-//! stays as it is. Here it is also reported, because a path that contains `${...}` is hardly intended.
+//! Kafka's three provider classes are built in, including their parameters. As in Kafka, a variable that cannot be
+//! resolved is left in the text. Unlike Kafka, Barnabas also reports it, because a path that contains `${...}` is
+//! almost certainly a mistake.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -12,7 +13,7 @@ use regex::Regex;
 
 const PROVIDERS: &str = "config.providers";
 const PACKAGE: &str = "org.apache.kafka.common.config.provider.";
-/// The advice for a value whose variable is not replaced, because no provider is configured.
+/// The hint shown when a `${...}` variable is not replaced because no config provider is configured.
 pub const HOW_TO_USE_THE_ENVIRONMENT: &str = "To use environment variables, write ${env:NAME} and set \
     config.providers=env and config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider";
 
@@ -30,7 +31,7 @@ pub struct Refused {
     pub message: String,
 }
 
-/// A variable without a value, and the reason. It stays in the text as it is.
+/// A variable that could not be resolved, and the reason why. Such a variable is left in the text unchanged.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{key}: the variable {variable} is not replaced: {reason}")]
 pub struct Unresolved {
@@ -40,7 +41,8 @@ pub struct Unresolved {
     pub reason: String,
 }
 
-/// Replaces the variables of the configured providers and returns those that have no value.
+/// Replaces the `${...}` variables in `values` using the configured providers. Returns the variables that could not be
+/// resolved.
 pub fn resolve(
     values: &mut BTreeMap<String, String>,
     surroundings: &Environment<'_>,
@@ -172,7 +174,8 @@ fn allowed_paths(
         if !path.is_absolute() {
             return Err(refused(format!("Path {} is not absolute", path.display())));
         }
-        // This only finds out whether the path exists. Reading a directory fails too, but with another error.
+        // The read only serves to check that the path exists. Reading a directory fails too, but with a different error
+        // than reading a missing path.
         match (surroundings.read)(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 Err(refused(format!("Path {} does not exist", path.display())))
@@ -197,8 +200,8 @@ fn normalize(path: &Path) -> PathBuf {
     normalized
 }
 
-/// The outer error must prevent the start of the process. The inner result is the value, or the reason why there is
-/// none.
+/// The result of looking up a variable. An outer error is fatal, and the process must not start. The inner result is
+/// either the value or the reason why the variable has none.
 type Found = Result<Result<String, String>, String>;
 
 impl Provider {
@@ -258,7 +261,7 @@ fn allowed_path(path: &str, allowed: Option<&[PathBuf]>) -> Option<PathBuf> {
     allowed.iter().any(|one| path.starts_with(one)).then_some(path)
 }
 
-/// The content of a file as a value. The last line end is left out, because `echo` writes one, and it would
+/// Reads a file's content for use as a value. The trailing newline is removed, because `echo` adds one and it would
 /// otherwise end up inside a path.
 fn file_content(folder: &Path, name: &str, surroundings: &Environment<'_>) -> Found {
     let missing = || Ok(Err(format!("{} has no file {name}", folder.display())));

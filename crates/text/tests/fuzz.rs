@@ -1,5 +1,5 @@
-//! Parses damaged files. Each gives entries, a value, or an error with a line of the file. The memory that this takes
-//! is limited by the size of the file.
+//! Fuzz tests that parse damaged files. Parsing must either succeed or fail with an error that points to a line of the
+//! file, and its memory use must be bounded by the size of the file.
 
 #[path = "../../../fuzz/fuzzing.rs"]
 mod fuzzing;

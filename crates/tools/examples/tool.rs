@@ -1,5 +1,5 @@
-//! Runs one tool without the `barnabas` binary: `cargo run --example tool -- topics --list …`. A comparison with
-//! Kafka's tools uses this program.
+//! Runs one tool without the `barnabas` binary: `cargo run --example tool -- topics --list …`. Used to compare these
+//! tools with Kafka's.
 
 use std::process::ExitCode;
 

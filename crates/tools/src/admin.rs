@@ -18,8 +18,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 /// A partition: the name of its topic and its number.
 pub type TopicAndPartition = (String, i32);
 
-/// Connects to the cluster that the command line names and waits until a broker answers. `call` is the admin call that
-/// the error names if no broker answers in time, as with Kafka's client.
+/// Connects to the cluster given on the command line and waits until a broker responds. If none responds in time, the
+/// error message mentions the admin call `call`, as the message of Kafka's client does.
 pub async fn connect(parsed: &Parsed, call: &str) -> Result<Admin, ToolExit> {
     connect_to(crate::connecting::cluster(parsed)?, call).await
 }
@@ -30,8 +30,8 @@ pub async fn connect_to(cluster: Cluster, call: &str) -> Result<Admin, ToolExit>
     for attempt in 0.. {
         match cluster.any().await {
             Ok(node) => {
-                // Kafka's client first asks for metadata, which controllers do not serve. So the tool fails if
-                // --bootstrap-server names a controller.
+                // Fail if --bootstrap-server points to a controller. Kafka's tools fail in that case too, because their
+                // client starts with a Metadata request, which controllers do not serve.
                 if !cluster.config().of_controllers {
                     node.version(protocol::ApiKey::Metadata)
                         .map_err(|error| ToolExit::error(java_text(&error)))?;
@@ -111,7 +111,8 @@ pub fn joined(numbers: &[i32]) -> String {
     numbers.iter().map(i32::to_string).collect::<Vec<_>>().join(",")
 }
 
-/// Parses the value of --topic: regular expressions, separated by commas, each for the whole name of a topic.
+/// Parses the value of --topic, a comma-separated list of regular expressions. An expression must match the whole name
+/// of a topic.
 pub fn topic_filter(text: &str) -> Result<regex::Regex, ToolExit> {
     let text = text.trim().replace(',', "|").replace([' ', '"', '\''], "");
     regex::Regex::new(&format!("^(?:{text})$"))

@@ -1,12 +1,12 @@
-//! Command lines of the tools that Kafka wrote with argparse4j. Names can be abbreviated as long as they stay
-//! unambiguous, values follow as `--name value` or `--name=value`, and some arguments take several values.
-//! Errors are printed after the usage.
+//! Parses the command lines of the tools for which Kafka uses argparse4j. An argument name can be abbreviated as long
+//! as it stays unambiguous. Values are given as `--name value` or `--name=value`, and some arguments take several
+//! values. Errors are printed after the usage text.
 
 use std::process::ExitCode;
 
 use crate::ToolExit;
 
-/// A tool's command line.
+/// The definition of a tool's command line.
 pub struct ArgumentLine {
     /// The program's name in the usage and in errors.
     pub program: &'static str,
@@ -26,7 +26,7 @@ pub struct Argument {
     pub value: &'static str,
     pub about: &'static str,
     pub required: bool,
-    /// Whether the argument takes all values that follow, not only one.
+    /// Whether the argument takes all the values that follow it, rather than just one.
     pub many: bool,
     pub choices: &'static [&'static str],
 }
@@ -77,7 +77,7 @@ pub struct Arguments {
     names: Vec<(&'static str, String)>,
 }
 
-/// Runs a whole tool. Without arguments it prints the help and fails.
+/// The entry point of a tool. Without arguments, it prints the help and fails.
 pub fn main(
     line: &'static ArgumentLine,
     arguments: Vec<String>,
@@ -111,7 +111,7 @@ pub fn parse_and_run(
     }
 }
 
-/// Prints the usage, and then the error in the command line. kafka-features prints only the error.
+/// Prints the usage text, followed by the command-line error. For kafka-features, only the error is printed.
 pub fn usage_error(program: &str, usage: &str, text: &str) -> ExitCode {
     if program != "kafka-features" {
         eprintln!("{usage}");
@@ -119,7 +119,7 @@ pub fn usage_error(program: &str, usage: &str, text: &str) -> ExitCode {
     error_line(program, text)
 }
 
-/// Prints an error in the command line without the usage, as a misspelled word needs no more.
+/// Prints a command-line error without the usage text, which is not needed for a simple misspelling.
 pub fn error_line(program: &str, text: &str) -> ExitCode {
     match program {
         "kafka-features" => eprintln!("Command line error: {text}. Type --help for help."),

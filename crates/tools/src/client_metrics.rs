@@ -46,7 +46,7 @@ const OPTIONS: &[OptionDefinition] = &[
     flag("json", "With --list and --describe: prints JSON."),
 ];
 
-/// The configs of a subscription, each after the option that sets it.
+/// The configs of a subscription, as (command-line option, config name).
 const CONFIGS: [(&str, &str); 3] = [("interval", "interval.ms"), ("match", "match"), ("metrics", "metrics")];
 const RESOURCE: i8 = ConfigResource::CLIENT_METRICS;
 
@@ -114,7 +114,7 @@ fn random_name() -> Result<String, ToolExit> {
     }
 }
 
-/// The change for `--alter` or `--delete`. A subscription ends when its last config is deleted.
+/// Builds the config change for `--alter` or `--delete`. A subscription is deleted by deleting all its configs.
 fn change(parsed: &Parsed) -> Change {
     let mut change = Change::default();
     for (option, config) in CONFIGS {

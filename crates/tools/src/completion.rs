@@ -1,4 +1,5 @@
-//! Shell completion. The script of a shell passes the words up to the cursor to the binary, and `candidates` answers.
+//! Shell completion. The completion script passes the words up to the cursor to the binary, which computes the
+//! completions with `candidates`.
 
 mod values;
 
@@ -38,8 +39,8 @@ pub fn command_names(own: &[Command]) -> Vec<String> {
     own.iter().map(|command| command.name.clone()).chain(others).collect()
 }
 
-/// The words that can replace the last word of `line`, sorted. The first word is the program. If there are none, the
-/// shell offers files.
+/// The sorted completions for the last word of `line`, whose first word is the program. If there are no completions,
+/// the shell offers file names.
 pub fn candidates(line: &[String], own: &[Command]) -> Vec<String> {
     let [program, words @ .., typed] = line else { return Vec::new() };
     let program = program.rsplit('/').next().unwrap_or(program);
@@ -54,14 +55,15 @@ pub fn candidates(line: &[String], own: &[Command]) -> Vec<String> {
         None if typed.starts_with('k') => crate::names().map(|name| format!("kafka-{name}")).collect(),
         None => command_names(own),
     };
-    // The name of a group can contain control characters, which must not reach the terminal.
+    // Drop candidates with control characters. Group names can contain them, and they must not reach the terminal.
     found.retain(|word| word.starts_with(typed) && !word.contains(char::is_control));
     found.sort_unstable();
     found.dedup();
     found
 }
 
-/// `words` are the arguments between the command and the word that is being typed.
+/// The completions for an argument of the command `called`. `words` are the arguments between the command and the word
+/// being typed.
 fn of_command(called: &str, words: &[String], typed: &str, own: &[Command]) -> Vec<String> {
     let called = called.trim_end_matches(".sh");
     let name = called.trim_start_matches("kafka-");

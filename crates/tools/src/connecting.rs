@@ -1,4 +1,4 @@
-//! Connects the tools to a cluster, as --bootstrap-server, --command-config and --command-property say.
+//! Connects the tools to the cluster that is specified by --bootstrap-server, --command-config and --command-property.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -45,13 +45,14 @@ pub fn check_for(kinds: &[ClientKind], given: &Properties) -> Result<(), client:
     Ok(())
 }
 
-/// The consumer's configuration without warnings. `check` has already printed the warnings about the user's properties.
-/// The others are about properties that the tool sets, which the user cannot change.
+/// Builds the consumer's configuration and discards its warnings. `check` has already printed the warnings about the
+/// user's properties. Any remaining warnings concern properties that the tool sets itself, which the user cannot
+/// change.
 pub fn consumer_config(properties: &Properties) -> Result<ConsumerConfig, client::Error> {
     Ok(ConsumerConfig { warnings: Vec::new(), ..ConsumerConfig::from_properties(properties)? })
 }
 
-/// The producer's configuration without warnings, which `check` has already printed.
+/// Builds the producer's configuration and discards its warnings, because `check` has already printed them.
 pub fn producer_config(properties: &Properties) -> Result<ProducerConfig, client::Error> {
     Ok(ProducerConfig { warnings: Vec::new(), ..ProducerConfig::from_properties(properties)? })
 }
@@ -106,7 +107,7 @@ pub fn client_properties(parsed: &Parsed) -> Result<Properties, ToolExit> {
     Ok(properties)
 }
 
-/// The cluster that the command line names. No connection is opened yet.
+/// A client for the cluster given on the command line. No connection is opened yet.
 pub fn cluster(parsed: &Parsed) -> Result<Cluster, ToolExit> {
     Ok(Cluster::new(ClientConfig::from_properties(&client_properties(parsed)?)?))
 }
@@ -126,8 +127,8 @@ pub fn block_on<T>(future: impl Future<Output = Result<T, ToolExit>>) -> Result<
     outcome
 }
 
-/// The id of a consumer group for one run of a tool. It is random: two tools that start in the same
-/// millisecond would otherwise share a group, and each would print only a part of the records.
+/// Generates a consumer group id for one run of a tool. The id is random rather than time-based. Otherwise two tools
+/// that start in the same millisecond would share a group, and each would print only some of the records.
 pub fn unique_group_id(prefix: &str) -> String {
     use std::hash::{BuildHasher, RandomState};
     format!("{prefix}-{}", RandomState::new().hash_one(std::process::id()) as u32)

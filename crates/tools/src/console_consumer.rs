@@ -52,7 +52,7 @@ async fn consume(cluster: Cluster, config: ConsumerConfig, settings: Settings) -
         }
     };
     eprintln!("Processed a total of {written} messages");
-    // All records are printed, so the tool ignores it if the consumer cannot leave its group.
+    // All records have been printed by now, so a failure to leave the group is ignored.
     let _ = tokio::time::timeout(Duration::from_secs(10), consumer.close()).await;
     if settings.systest_events {
         say!("shutdown_complete");
@@ -86,8 +86,8 @@ fn assign_or_subscribe(consumer: &mut Consumer, settings: &Settings) -> Result<(
     }
 }
 
-/// Prints records until `max_messages` are printed or no record arrives within the timeout. The error is the
-/// text of an exception.
+/// Prints records until `max_messages` have been printed or no record arrives within the timeout. An error is formatted
+/// like a Java exception.
 async fn print(consumer: &mut Consumer, settings: &Settings, written: &mut u64) -> Result<(), String> {
     let mut out = BufWriter::with_capacity(64 << 10, std::io::stdout());
     let wait = settings.timeout.unwrap_or(Duration::from_secs(1 << 30));
@@ -105,8 +105,8 @@ async fn print(consumer: &mut Consumer, settings: &Settings, written: &mut u64) 
         };
         for record in records {
             if settings.max_messages.is_some_and(|max| *written >= max) {
-                // The consumer goes back to the first record that is not printed. Otherwise it would commit an offset
-                // after that record, and the next run would skip it.
+                // Seek back to the first record that was not printed. Otherwise the consumer would commit an offset
+                // beyond that record, and the next run would skip it.
                 let partition = TopicPartition { topic: record.topic.clone(), partition: record.partition };
                 let position = consumer.position(&partition).unwrap_or(i64::MAX);
                 consumer.seek(&partition, record.offset.min(position));

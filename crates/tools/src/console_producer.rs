@@ -137,7 +137,7 @@ fn producer_properties(parsed: &Parsed) -> Result<Properties, ToolExit> {
         if parsed.has("max-partition-memory-bytes") { "max-partition-memory-bytes" } else { "batch-size" };
     for (option, key) in MERGED {
         let option = if *option == "batch-size" { batch_size } else { option };
-        // All of these values are numbers, except that of acks.
+        // Every option in `MERGED` takes a number, except the one for `acks`.
         if *key != "acks" {
             parsed.number::<i64>(option)?;
         }
@@ -183,12 +183,12 @@ async fn produce(
         code = interrupted_again() => code,
     };
     eprintln!("Records that may not have been sent: {}", unsent.load(Ordering::Relaxed));
-    // `exit` is called instead of `return`, because a producer that is dropped would still send its records.
+    // Exit instead of returning, because dropping the producer would still send its pending records.
     std::process::exit(code.into())
 }
 
-/// Sends lines until the input ends or the first signal arrives. Lines that were read before are still sent. `unsent`
-/// counts the lines whose outcome is not known.
+/// Sends lines until the input ends or a signal arrives. Lines that have already been read by then are still sent.
+/// `unsent` counts the lines whose outcome is not yet known.
 async fn send_lines(
     producer: &Producer,
     mut reader: LineReader,
@@ -215,7 +215,8 @@ async fn send_lines(
     outcome
 }
 
-/// Sends one record. An error is logged and the next record follows, as in Kafka's tool.
+/// Sends one record. If that fails, the error is logged and the tool continues with the next record, as Kafka's tool
+/// does.
 async fn send(producer: &Producer, record: ProducerRecord, sync: bool, unsent: &Arc<AtomicUsize>) {
     let size = |bytes: &Option<bytes::Bytes>| match bytes {
         Some(bytes) => format!("{} bytes", bytes.len()),
@@ -251,8 +252,8 @@ async fn send(producer: &Producer, record: ProducerRecord, sync: bool, unsent: &
 /// One line of the input; None is the end of the input.
 type Line = Option<Vec<u8>>;
 
-/// Reads standard input on a separate thread, so that batches are sent while the user types nothing. On a terminal,
-/// each line is preceded by the prompt `>`. The thread ends once the returned sender is dropped.
+/// Reads standard input on a separate thread, so that pending batches are still sent while the tool waits for input. On
+/// a terminal, the prompt `>` is printed before each line. The thread ends once the returned sender is dropped.
 fn lines(unsent: Arc<AtomicUsize>) -> (Sender<Line>, Receiver<Line>) {
     let (sender, receiver) = tokio::sync::mpsc::channel(1024);
     let weak = sender.downgrade();

@@ -180,7 +180,7 @@ impl Totals {
         }
     }
 
-    /// The columns of one line: the records that were read since `since`.
+    /// Formats the columns of one output line, which reports the records that were read after `since`.
     fn columns(&self, since: Reported) -> String {
         let elapsed = whole_millis(since.at.elapsed());
         let (megabytes, before) = (mebibytes(self.bytes), mebibytes(since.bytes));

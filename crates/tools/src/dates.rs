@@ -8,8 +8,9 @@ pub fn now_ms() -> i64 {
     i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }
 
-/// Formats a time by a pattern of SimpleDateFormat: the letters `yMdHhmsSa`, text in quotes, and all other
-/// characters unchanged. Two quotes are an apostrophe, inside quoted text, too.
+/// Formats a time using a Java SimpleDateFormat pattern. The pattern letters `yMdHhmsSa` are supported. Quoted text and
+/// all other characters are copied unchanged. Two consecutive single quotes produce an apostrophe, both inside and
+/// outside quoted text.
 pub fn format(ms: i64, pattern: &str) -> String {
     let (year, month, day) = civil(ms.div_euclid(86_400_000));
     let of_day = ms.rem_euclid(86_400_000);

@@ -71,7 +71,7 @@ struct Settings {
     key_size: usize,
     header_count: usize,
     header_key_size: usize,
-    /// None for headers whose value is null.
+    /// The size of each header value, or None to send null values.
     header_value_size: Option<usize>,
 }
 

@@ -1,4 +1,4 @@
-//! The flags of any tool in one form, whichever parser the tool uses.
+//! A common representation of a tool's flags, independent of which argument parser the tool uses.
 
 use crate::{ToolArguments, argparse, arguments_of, options};
 
@@ -42,7 +42,7 @@ pub fn without_values<'a>(words: &'a [String], flags: &[Flag]) -> Vec<(usize, &'
     let mut rest = words.iter().enumerate();
     while let Some((index, word)) = rest.next() {
         found.push((index, word.as_str()));
-        // Kafka's tools also accept a flag with one dash, and a value after `--name=` and a space.
+        // Normalize the flag, because Kafka's tools also accept `-name value` and `--name= value`.
         let name = format!("--{}", word.trim_start_matches('-').trim_end_matches('='));
         if word.starts_with('-') && flags.iter().any(|flag| flag.takes_value && flag.name == name) {
             let is_flag = words.get(index + 1).is_some_and(|next| next.starts_with("--"));

@@ -1,4 +1,4 @@
-//! kafka-get-offsets: prints the offsets of partitions at a time, at the start or at the end of the log.
+//! kafka-get-offsets: prints each partition's earliest offset, latest offset, or offset for a timestamp.
 
 use std::process::ExitCode;
 
@@ -47,7 +47,8 @@ const SENTINELS: [(&str, i64); 6] = [
     ("earliest-pending-upload", -6),
 ];
 
-/// The partitions that one rule selects: the topics, the first partition, and the partition after the last one.
+/// A rule that selects partitions: a pattern for the topic name, and the start (inclusive) and end (exclusive) of a
+/// range of partitions.
 type Rule = (Regex, i64, i64);
 
 pub fn main(arguments: Vec<String>) -> ExitCode {

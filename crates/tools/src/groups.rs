@@ -37,7 +37,7 @@ pub fn main(arguments: Vec<String>) -> ExitCode {
     crate::options::main(&COMMAND_LINE, arguments, run)
 }
 
-/// Checks the command line, and returns whether it selects a group.
+/// Validates the command line, and returns a predicate for the groups that it selects.
 pub fn filter(parsed: &Parsed) -> Result<impl Fn(&ListedGroup) -> bool, ToolExit> {
     if !parsed.has("list") {
         return Err(ToolExit::usage("Command must include exactly one action: --list."));

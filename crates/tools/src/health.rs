@@ -13,12 +13,12 @@ use crate::live::{View, query};
 pub struct Health {
     /// Node id of the active controller; -1 if there is none.
     pub leader: i32,
-    /// Whether the controllers do not answer, although a broker does. The other fields are then the last state that
-    /// this broker received.
+    /// True if a broker responds but the controllers do not. The other fields then show the last state that this broker
+    /// received.
     pub controllers_unreachable: bool,
     /// Registered brokers that are not fenced, by node id.
     pub brokers: Vec<i32>,
-    /// Those of `brokers` that answer, with the number of partitions that each leads.
+    /// The brokers in `brokers` that respond, each with the number of partitions that it leads.
     pub answering: BTreeMap<i32, usize>,
     /// Failed log directories: broker and path.
     pub failed_directories: Vec<(i32, String)>,
@@ -28,8 +28,8 @@ pub struct Health {
     pub under_replicated: usize,
 }
 
-/// Queries the cluster behind these servers (`host:port,…`). If no server answers within `timeout`, the error is a text
-/// for the operator.
+/// Queries the cluster at these bootstrap servers (`host:port,…`). If no server responds within `timeout`, returns an
+/// error message for the operator.
 pub fn health(servers: &str, timeout: Duration) -> Result<Health, String> {
     block_on(query(servers, timeout)).map(|view| Health::from(&view)).map_err(|stop| match stop {
         ToolExit::Usage(text) | ToolExit::Error(text) => text,

@@ -7,17 +7,17 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::ToolExit;
 
-/// Signals within this time count as one, because one cause may send two: `timeout` signals its child and
-/// then its whole process group, and when a terminal is closed, both the shell and the kernel signal its
-/// jobs.
+/// Signals that arrive within this time are treated as one, because a single cause can send two. For example, `timeout`
+/// signals its child and then the whole process group. Likewise, when a terminal is closed, both the shell and the
+/// kernel signal its jobs.
 const SAME_CAUSE: Duration = Duration::from_millis(200);
 
-/// Waits for the first signal that ends the process, and returns the exit code for it.
+/// Waits for the first termination signal, and returns the exit code for it.
 pub async fn interrupted() -> ToolExit {
     ToolExit::Code(next_signal().await)
 }
 
-/// Waits for the second signal that ends the process, and returns the exit code for it.
+/// Waits for a second termination signal, and returns the exit code for it.
 pub async fn interrupted_again() -> u8 {
     next_signal().await;
     tokio::time::sleep(SAME_CAUSE).await;
@@ -39,9 +39,9 @@ async fn arrival(kind: SignalKind) {
     }
 }
 
-/// Waits until the terminal is closed. A tool that was started with `nohup` must keep running then, so for such a tool
-/// this function never returns. Only Linux tells whether that is the case. On other systems the tool leaves the signal
-/// alone, so `nohup` works, and without it the signal ends the tool at once.
+/// Waits for SIGHUP, which means that the terminal was closed. Never returns under `nohup`, because the tool must then
+/// keep running. `nohup` can be detected only on Linux, so no handler is installed on other systems: `nohup` still
+/// works there, and without it SIGHUP ends the tool immediately.
 async fn hangup() {
     let status = std::fs::read_to_string("/proc/self/status").ok();
     match status.is_none_or(|status| ignores_hangup(&status)) {
@@ -50,8 +50,8 @@ async fn hangup() {
     }
 }
 
-/// Whether the process with this `/proc/PID/status` ignores SIGHUP, which is signal 1. The system call that tells it
-/// would need `unsafe`.
+/// Whether a process ignores SIGHUP (signal 1), judging by the contents of its `/proc/PID/status`. The file is used
+/// because the equivalent system call would need `unsafe`.
 fn ignores_hangup(status: &str) -> bool {
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     ignored.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).is_some_and(|mask| mask & 1 == 1)

@@ -1,4 +1,4 @@
-//! Text that Kafka's tools print because they are written in Java: exception classes and log lines.
+//! Reproduces the Java-specific output of Kafka's tools: exception class names and log lines.
 
 use std::collections::BTreeMap;
 use std::io::Write;

@@ -1,5 +1,6 @@
-//! `--json` for short forms that list or describe: prints the tool's data for programs, as one JSON value on
-//! standard output. Fields are never removed. An error is a line on standard error, with exit code 1.
+//! Implements `--json` for the short forms that list or describe something. The result is printed on standard output as
+//! a single JSON value, for use by other programs. Fields are never removed from this format. An error is printed as a
+//! line on standard error, with exit code 1.
 
 use std::process::ExitCode;
 
@@ -11,7 +12,7 @@ use crate::options::Parsed;
 use crate::output::say;
 use crate::{ToolExit, connecting, consumer_groups, groups, metadata_quorum, reassign, topics};
 
-/// Runs a tool with `--json`. `arguments` are those of Kafka's tool.
+/// Runs a tool with JSON output (`--json`). `arguments` use the syntax of the corresponding Kafka tool.
 pub fn main(tool: &str, arguments: &[String]) -> ExitCode {
     match run(tool, arguments) {
         Ok(value) => {
@@ -108,7 +109,7 @@ async fn describe_topics(admin: &Admin, parsed: &Parsed) -> Result<Value, ToolEx
     Ok(Value::Array(found))
 }
 
-/// The number of the source of configs that are set on the topic itself.
+/// The `config_source` value in DescribeConfigs for configs that are set on the topic itself.
 const TOPIC_CONFIG: i8 = 1;
 
 async fn list_groups(admin: &Admin, parsed: &Parsed) -> Result<Value, ToolExit> {

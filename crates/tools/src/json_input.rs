@@ -1,5 +1,5 @@
-//! Reads the JSON files that users pass to tools. Errors have the text of Kafka's tools and the position of
-//! the fault.
+//! Reads the JSON files that users pass to tools. Error messages match those of Kafka's tools, and include the position
+//! in the file.
 
 use serde_json::Value;
 

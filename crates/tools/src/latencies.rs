@@ -15,8 +15,8 @@ pub struct Latencies {
 const SAMPLES_MAX: u64 = 500_000;
 
 impl Latencies {
-    /// Creates the latencies of a test of `expected` records. With more records than `SAMPLES_MAX`, only every n-th
-    /// latency is kept.
+    /// Creates an empty collection for a test that will send `expected` records. If that is more than `SAMPLES_MAX`,
+    /// only every n-th latency is kept.
     pub fn for_records(expected: u64) -> Latencies {
         let sampling = (expected / expected.clamp(1, SAMPLES_MAX)).max(1);
         Latencies { sampling, ..Latencies::default() }

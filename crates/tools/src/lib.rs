@@ -59,7 +59,7 @@ pub use tool_exit::ToolExit;
 
 type Main = fn(Vec<String>) -> ExitCode;
 
-/// The arguments of a tool, in one of the three styles of Kafka's tools.
+/// The definition of a tool's arguments, in one of the three command-line styles that Kafka's tools use.
 enum ToolArguments {
     Options(&'static options::CommandLine),
     Arguments(&'static argparse::ArgumentLine),
@@ -132,7 +132,8 @@ pub fn run(called: &str, arguments: Vec<OsString>) -> Option<ExitCode> {
     if let Some(form) = short_forms::find(name, &arguments) {
         return form.run(&arguments[1..]);
     }
-    // `barnabas features` shows its verbs. `kafka-features` prints Kafka's error.
+    // Without arguments, `barnabas features` prints its help with the subcommands, whereas `kafka-features` prints the
+    // same error as Kafka.
     if arguments.is_empty() && !subcommand_names(called).is_empty() {
         find(name)?(vec!["--help".to_owned()]);
         return Some(ExitCode::FAILURE);
@@ -140,7 +141,7 @@ pub fn run(called: &str, arguments: Vec<OsString>) -> Option<ExitCode> {
     Some(find(name)?(arguments))
 }
 
-/// The text for `barnabas help TOOL`. None if the command has verbs, because it then prints its help itself.
+/// The text for `barnabas help TOOL`. None if the command has subcommands, because such a command prints its own help.
 pub fn help(called: &str) -> Option<String> {
     match arguments_of(called.strip_prefix("kafka-").unwrap_or(called))? {
         _ if short_forms::nouns().contains(&called) => None,
@@ -150,7 +151,7 @@ pub fn help(called: &str) -> Option<String> {
     }
 }
 
-/// The subcommands of a tool, which is named without `kafka-`.
+/// The subcommands of a tool. `tool` is its name without the `kafka-` prefix.
 pub fn subcommand_names(tool: &str) -> Vec<&'static str> {
     match arguments_of(tool) {
         Some(ToolArguments::Subcommands(commands)) => commands.iter().map(|command| command.name).collect(),

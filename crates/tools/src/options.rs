@@ -1,6 +1,6 @@
-//! Command lines in the style of joptsimple, which most of Kafka's tools use, without abbreviations: `--name
-//! value`, `--name=value` or `-name value`. A repeated option adds a value, arguments that are no options are
-//! ignored, and `--` ends the options.
+//! Parses command lines in the style of joptsimple, which most of Kafka's tools use: `--name value`, `--name=value` or
+//! `-name value`. Abbreviated option names are not supported. Repeating an option adds another value, non-option
+//! arguments are ignored, and `--` ends the options.
 
 mod help;
 mod parse;
@@ -12,7 +12,7 @@ pub use parse::{Parsed, cannot_parse};
 
 use crate::{ToolExit, output::say};
 
-/// A tool's command line.
+/// The definition of a tool's command line.
 pub struct CommandLine {
     /// The tool's name without `kafka-`.
     pub name: &'static str,
@@ -37,7 +37,7 @@ pub struct OptionDefinition {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Argument {
     None,
-    /// The argument must be given. The text is its name in the help.
+    /// The option requires an argument. The string is the argument's name in the help.
     Required(&'static str, Kind),
     Optional(&'static str, Kind),
 }
@@ -140,5 +140,5 @@ pub fn main(
     }
 }
 
-/// The output of `--version`: the version of Kafka that these tools match, because scripts expect one.
+/// The output of `--version`. Scripts expect a Kafka version here, so this is the Kafka version that these tools match.
 pub const VERSION: &str = "4.3.1";

@@ -1,10 +1,11 @@
-//! Prints to standard output. If its reader has gone away, as in `| head`, the process ends quietly, as SIGPIPE would
-//! end it. The signal itself stays ignored, because a broker that closes its connection must not end the process.
+//! Prints to standard output. If the reader has closed the pipe, as `| head` does, the process exits quietly, as if it
+//! had been killed by SIGPIPE. The real signal stays ignored, because otherwise a broker that closes its connection
+//! would kill the process too.
 
 use std::fmt::Arguments;
 use std::io::{ErrorKind, Write};
 
-/// The exit code that a shell reports for a process that SIGPIPE ended.
+/// The exit code that a shell reports for a process killed by SIGPIPE.
 const SIGPIPE_EXIT_CODE: i32 = 141;
 
 /// Like `println!`, but ends the process if standard output is closed.
@@ -21,12 +22,13 @@ pub fn line(text: Arguments<'_>) {
     }
 }
 
-/// After this call, `print!`, `println!`, `eprint!` and `eprintln!` end the process without a panic message
-/// if they cannot write. For command line programs, not for servers: a server continues without its output.
+/// After this call, `print!`, `println!`, `eprint!` and `eprintln!` exit the process without a panic message if they
+/// cannot write. This is meant for command-line tools only, since a server should keep running when its output is
+/// closed.
 pub fn exit_when_output_closes() {
     let default_hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
-        // The panic of the standard library tells only in its text why the write failed.
+        // The standard library's panic message is the only way to find out why the write failed.
         match panic.payload().downcast_ref::<String>() {
             Some(text) if text.starts_with("failed printing to std") => {
                 cannot_print(text.contains("Broken pipe"), text);

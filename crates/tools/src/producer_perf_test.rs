@@ -239,7 +239,7 @@ impl Payloads {
     }
 }
 
-/// The generator xorshift64*.
+/// The next pseudo-random number, generated with xorshift64*.
 fn random(state: &mut u64) -> u64 {
     *state ^= *state >> 12;
     *state ^= *state << 25;
@@ -342,9 +342,9 @@ impl Load {
         Load { throttle: Throttle::new(settings.throughput), settings, payloads, progress, sent: 0 }
     }
 
-    /// Waits until the next record is due. None after the last one.
+    /// Waits until the next record is due, and returns it. None after the last record.
     async fn next(&mut self) -> Option<(ProducerRecord, Completion)> {
-        // Nothing else in the sending loop waits, so this call gives the runtime time to process responses.
+        // Yield now and then, so that the runtime can process responses. Nothing else in the sending loop yields.
         if self.sent % 256 == 255 {
             tokio::task::yield_now().await;
         }
@@ -378,7 +378,7 @@ async fn send_all(properties: &Properties, payloads: Payloads, settings: Setting
     let client = connecting::client_config(properties)?;
     if let Some(duration) = settings.transaction_duration {
         let mut config = TransactionalConfig::from_properties(properties)?;
-        // The tool has already printed these warnings.
+        // The tool has already printed the warnings about the producer's properties, so do not repeat them.
         config.producer.warnings.clear();
         let mut producer = TransactionalProducer::init(client, config).await.map_err(|error| error.0)?;
         let mut load = Load::start(payloads, settings);

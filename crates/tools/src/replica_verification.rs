@@ -40,12 +40,12 @@ const OPTIONS: &[OptionDefinition] = &[
     long("report-interval-ms", "ms", "Time between two progress reports.").default_value("30000"),
 ];
 
-/// The replica id of a client that may also fetch from followers.
+/// The special replica id that lets a client fetch from followers as well as from the leader.
 const DEBUGGING_REPLICA: i32 = -2;
-/// The last version of Fetch that names topics by name. It also has the field `replica_id`, which versions after 14
-/// lack.
+/// The last version of Fetch that identifies topics by name. It also still has the `replica_id` field, which was
+/// removed after version 14.
 const FETCH_VERSION_MAX: i16 = 12;
-/// The high watermark of a replica that returned nothing.
+/// The placeholder high watermark for a replica that returned nothing.
 const NO_HIGH_WATERMARK: i64 = -1;
 
 pub fn main(arguments: Vec<String>) -> ExitCode {
@@ -253,7 +253,7 @@ async fn fetch(admin: &Admin, verification: &Verification, limits: &Limits) -> F
     for id in brokers {
         let request = request(verification, id, limits);
         let cluster = admin.cluster.clone();
-        // All brokers are asked at the same time, because each may wait for records.
+        // Fetch from all brokers concurrently, because each fetch may block waiting for records.
         pending.push((
             id,
             tokio::spawn(async move {
@@ -402,7 +402,8 @@ mod tests {
         }
     }
 
-    /// The encoder refuses a request with a field that the request's version does not have.
+    /// The Fetch request must not set a field that some version lacks, because the encoder would refuse it in that
+    /// version.
     #[test]
     fn a_request_can_be_sent_in_each_version_that_names_topics() {
         let verification = Verification {

@@ -14,14 +14,15 @@ pub const DEFAULT_SERVER: &str = "localhost:9092";
 
 type Words = &'static [&'static str];
 
-/// A noun and a verb, and the command line that they stand for.
+/// A short form: a noun and a verb, such as `topics list`, and the tool command line that they expand to.
 pub struct Form {
     noun: &'static str,
     pub verb: &'static str,
     pub tool: &'static str,
-    /// Arguments for the tool; `{}` stands for the name that follows the verb.
+    /// The arguments passed to the tool. `{}` is replaced by the name (of a topic, for example) that the user types
+    /// after the verb.
     options: Words,
-    /// The label of the name that follows the verb, in brackets if the name is optional.
+    /// The placeholder that the help shows for the name after the verb, in brackets if the name is optional.
     name: &'static str,
     about: &'static str,
     /// Options that are often added, without their dashes. The help lists them.
@@ -133,7 +134,8 @@ impl Form {
         Some(if tool_exit::has_failed() { ExitCode::FAILURE } else { code })
     }
 
-    /// Finds the mistakes that the tool cannot explain, because it knows neither `--json` nor the name after the verb.
+    /// Catches mistakes that the underlying tool could not report clearly, because it knows neither `--json` nor the
+    /// positional name after the verb.
     fn check(&self, words: &[String]) -> Result<(), String> {
         let flags = self.all_flags();
         for (_, word) in flags::without_values(words, &flags) {
@@ -166,12 +168,13 @@ impl Form {
         flags
     }
 
-    /// The flag of the tool that gets the name after the verb.
+    /// The flag, such as `--topic`, through which the positional name after the verb is passed to the tool.
     pub fn name_flag(&self) -> Option<&'static str> {
         self.options.strip_suffix(&["{}"])?.last().copied()
     }
 
-    /// Whether one of the tool's own flags takes the place of the name.
+    /// Whether `words` contain a flag, such as `--topic` or `--all-groups`, that takes the place of the positional
+    /// name.
     fn is_named_by_flag(&self, words: &[String]) -> bool {
         let names = [self.name_flag().unwrap_or_default().trim_start_matches('-'), "all-groups"];
         let given = words.iter().filter(|word| word.starts_with('-'));
@@ -180,7 +183,8 @@ impl Form {
             .any(|flag| names.contains(&flag))
     }
 
-    /// The position of the name, which may stand before, between or after the flags.
+    /// The index in `words` of the positional name (of a topic, for example), which may appear before, between or after
+    /// the flags.
     pub fn name_index(&self, words: &[String]) -> Option<usize> {
         self.name_flag()?;
         if !words.first()?.starts_with("--") {
@@ -191,7 +195,8 @@ impl Form {
         (!self.is_named_by_flag(words)).then_some(index)
     }
 
-    /// The arguments for the tool. If an optional name is missing, the command applies to all topics or groups.
+    /// Expands the short form into the tool's arguments. If an optional name is missing, the command applies to all
+    /// topics or groups.
     fn expand(&self, words: &[String]) -> Vec<String> {
         let mut out: Vec<String> = self.options.iter().map(|option| (*option).to_owned()).collect();
         let mut rest = words.to_vec();
@@ -213,21 +218,22 @@ impl Form {
     }
 }
 
-/// kafka-topics takes a regular expression, in which a dot stands for any character. So the dots in a topic's name are
-/// escaped. Text that cannot be a topic's name, such as `test.*`, stays a regular expression.
+/// Escapes the dots in a topic name, because kafka-topics treats the name as a regular expression, in which a dot
+/// matches any character. Text that is not a valid topic name, such as `test.*`, is left unchanged and works as a
+/// regular expression.
 fn exact_name(name: &str) -> String {
     let is_name = name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
     if is_name { name.replace('.', "\\.") } else { name.to_owned() }
 }
 
-/// All nouns, each once.
+/// The distinct nouns of the short forms, such as `topics` and `groups`.
 pub fn nouns() -> Vec<&'static str> {
     let mut nouns: Vec<&str> = FORMS.iter().map(|form| form.noun).collect();
     nouns.dedup();
     nouns
 }
 
-/// The verbs of a noun.
+/// The verbs that can follow a noun in a short form, such as `list` after `topics`.
 pub fn verbs(noun: &str) -> Vec<&'static str> {
     FORMS.iter().filter(|form| form.noun == noun).map(|form| form.verb).collect()
 }

@@ -8,7 +8,8 @@ pub fn closest<'a>(typed: &str, known: impl IntoIterator<Item = &'a str>) -> Opt
     let typed = bare(typed);
     let known: Vec<&str> = known.into_iter().collect();
     let names = || known.iter().map(|word| bare(word));
-    // Two swapped letters count as two edits, which is too many for a short word. So they are looked for first.
+    // Look for a name with the same letters first, because two swapped letters count as two edits, which is too many
+    // for a short word to match.
     let letters = sorted_letters(typed);
     let meant = names()
         .find(|name| sorted_letters(name) == letters)
@@ -24,7 +25,7 @@ fn sorted_letters(word: &str) -> Vec<u8> {
     letters
 }
 
-/// The end of a message about an unknown word, in parentheses.
+/// The hint to append to an error about an unknown word: `(did you mean …?)` or `(see --help)`.
 pub fn hint<'a>(typed: &str, known: impl IntoIterator<Item = &'a str>) -> String {
     closest(typed, known)
         .map_or_else(|| "(see --help)".to_owned(), |meant| format!("(did you mean {meant}?)"))

@@ -65,7 +65,7 @@ pub const CONTROLLER: argparse::Argument = argparse::value(
 pub const CONFIG: argparse::Argument =
     argparse::value("--command-config", "file", "Properties of the client.");
 
-/// The cluster that --bootstrap-server or --bootstrap-controller name.
+/// A client for the cluster given by --bootstrap-server or --bootstrap-controller.
 pub fn cluster(arguments: &Arguments) -> Result<Cluster, ToolExit> {
     arguments.exclusive(&["--bootstrap-server", "--bootstrap-controller"], true)?;
     let mut properties = match arguments.value("--command-config").or(arguments.value("--config")) {

@@ -15,8 +15,8 @@ impl Throttle {
         Throttle { per_second, start: Instant::now() }
     }
 
-    /// Waits until the record with this number, counted from 0, may be sent. Waits of up to 2 ms are left out, because
-    /// timers are not more precise. The next record then waits longer.
+    /// Waits until the record with this number, counted from 0, may be sent. A wait of up to 2 ms is skipped, because
+    /// timers are not precise enough for it. The next record makes up for this by waiting longer.
     pub async fn wait(&self, number: u64) {
         if self.per_second < 0.0 {
             return;

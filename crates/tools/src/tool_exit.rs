@@ -3,10 +3,11 @@
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// A process runs one tool, so one flag is enough.
+/// Set by `note_failure`. A global flag is enough, because a process runs only one tool.
 static HAS_FAILED: AtomicBool = AtomicBool::new(false);
 
-/// Records a failure after which Kafka's tool still exits with 0. A short form then exits with 1.
+/// Records a failure after which Kafka's tool still exits with 0. If the tool was run through a short form (`barnabas
+/// NOUN VERB`), it exits with 1 instead.
 pub fn note_failure() {
     HAS_FAILED.store(true, Ordering::Relaxed);
 }
@@ -16,14 +17,14 @@ pub fn has_failed() -> bool {
     HAS_FAILED.load(Ordering::Relaxed)
 }
 
-/// The last output of the tool, and its exit code.
+/// How a tool exits early: its final message and its exit code.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ToolExit {
     /// The command line is wrong. Prints the message and then the help on stderr; exit code 1.
     Usage(String),
     /// Prints the message on stderr; exit code 1.
     Error(String),
-    /// Everything is printed already; only the exit code is left.
+    /// Exits with this code. All output has already been printed.
     Code(u8),
 }
 
@@ -36,7 +37,8 @@ impl ToolExit {
         ToolExit::Error(message.into())
     }
 
-    /// Prints the message and returns the exit code. `help` follows the message about a wrong command line.
+    /// Prints the message and returns the exit code. After a usage error, the text that `help` returns is printed as
+    /// well.
     pub fn report(self, help: impl FnOnce() -> String) -> ExitCode {
         match self {
             ToolExit::Usage(message) => {
@@ -52,8 +54,8 @@ impl ToolExit {
     }
 }
 
-/// Advice for the case that a broker has accepted a request but does not answer. Most often it waits for the
-/// controllers.
+/// The hint that is printed when a broker has accepted a request but does not respond. The most common cause is that
+/// the broker is waiting for the controllers.
 const HINT: &str = "Without a majority of the controllers, brokers cannot answer requests that need them. To see which \
                     nodes run and who leads, use: barnabas cluster status --bootstrap-server host:port";
 

@@ -4,8 +4,8 @@ use types::Uuid;
 
 const LETTERS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
-/// Decodes 22 letters into 16 bytes. Padding is allowed, and the unused bits of the last letter are ignored,
-/// as in Java.
+/// Decodes 22 base64 characters into 16 bytes. As in Java, padding is allowed and the unused bits of the last character
+/// are ignored.
 pub fn parse(text: &str) -> Result<Uuid, String> {
     if text.len() > 24 {
         let head: String = text.chars().take(24).collect();

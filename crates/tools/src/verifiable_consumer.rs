@@ -1,5 +1,5 @@
-//! kafka-verifiable-consumer: reads as a member of a group and prints assignments, reads and commits as lines
-//! of JSON.
+//! kafka-verifiable-consumer: consumes as a member of a group, and prints a line of JSON whenever it gets an
+//! assignment, reads records or commits offsets.
 
 use std::collections::BTreeMap;
 use std::process::ExitCode;
@@ -151,7 +151,8 @@ async fn consume(mut consumer: Consumer, settings: Settings) -> Result<(), ToolE
 
 async fn read(consumer: &mut Consumer, settings: &Settings) -> Result<(), Error> {
     let mut consumed = 0;
-    // The first call of `take_rebalances` makes `poll` return also when the assignment changes.
+    // This call is made for its side effect: once `take_rebalances` has been called, `poll` also returns when the
+    // assignment changes.
     drop(consumer.take_rebalances());
     while settings.records.is_none_or(|max| consumed < max) {
         let records = consumer.poll(Duration::from_secs(3600)).await?;

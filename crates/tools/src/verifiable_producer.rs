@@ -63,7 +63,7 @@ fn run(arguments: &Arguments) -> Result<(), ToolExit> {
     let from_arguments = [
         ("bootstrap.servers", servers),
         ("acks", arguments.value("--acks").unwrap_or("-1")),
-        // Without retries, every failed send is visible.
+        // Disable retries, so that every failed send is reported.
         ("retries", "0"),
     ];
     let mut properties: Properties =
@@ -90,7 +90,7 @@ fn run(arguments: &Arguments) -> Result<(), ToolExit> {
     connecting::block_on(async move { produce(Producer::new(cluster, config), settings).await })
 }
 
-/// The properties of --command-config, or of its deprecated name `old`.
+/// Reads the properties file given with --command-config, or with the deprecated option whose name is passed in `old`.
 pub fn file_properties(arguments: &Arguments, old: &str) -> Result<Properties, ToolExit> {
     let new = "--command-config";
     if arguments.has(old) && arguments.has(new) {
@@ -123,7 +123,8 @@ pub fn print_event(name: &str, rest: Value) {
 #[derive(Default)]
 struct Outcomes {
     acked: AtomicU64,
-    /// Locked while an outcome is counted and printed, so that the lines are in the order of the count.
+    /// Held while an outcome is counted and printed, so that outcomes are printed in the order in which they were
+    /// counted.
     printing: Mutex<()>,
 }
 async fn produce(producer: Producer, settings: Settings) -> Result<(), ToolExit> {

@@ -1,10 +1,11 @@
-//! Warnings about properties of a console tool's reader or formatter that have no effect or an unexpected one.
+//! Warns about reader and formatter properties of the console tools that either have no effect or do something
+//! unexpected.
 
 use client::Properties;
 use settings::did_you_mean;
 
-/// `switches` are the names of properties that are true or false, `texts` those of properties with any value.
-/// All other names are unknown.
+/// Returns the warnings for `properties`. `switches` lists the known boolean properties, and `texts` lists the other
+/// known properties. Any other name counts as unknown.
 pub fn warnings(properties: &Properties, switches: &[&str], texts: &[&str]) -> Vec<String> {
     let warning = |(name, value): (&String, &String)| {
         if texts.contains(&name.as_str()) {

@@ -1,6 +1,6 @@
-//! Sends signals to a console producer whose broker does not answer. After the first signal, the producer still tries
-//! to send the typed lines. The second signal ends it. The producer runs in its own process: this test program, started
-//! again.
+//! Sends signals to a console producer whose broker does not respond. After the first signal, the producer must keep
+//! trying to send the lines that were typed. The second signal must end it. To give the producer its own process, the
+//! test starts a second copy of this test binary.
 
 use std::io::Write;
 use std::net::{TcpListener, TcpStream};
@@ -30,18 +30,21 @@ fn second_signal_ends_the_producer() {
     }
     end(producer, "TERM", 143);
 
-    // Standard error cannot be written, as if the terminal was closed. The warning is lost, but the line is sent.
+    // Writes to standard error fail, as if the terminal were closed. The warning is lost, but the producer still sends
+    // its input line.
     let (mut producer, _silent) = start("exec 2>/dev/full; ");
     producer.kill().unwrap();
     producer.wait().unwrap();
 }
 
-/// Starts a producer with one typed line and an input that stays open. Its connection gets no answer.
+/// Starts a producer and writes one line to its standard input, which stays open. Its connection is accepted, but never
+/// gets a response.
 fn start(before: &str) -> (Child, TcpStream) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let program = std::env::current_exe().unwrap();
     let mut producer = Command::new("env")
-        // If this test runs under `nohup`, the producer would otherwise inherit that SIGHUP is ignored.
+        // Reset all signals to their default handling. If this test ran under `nohup`, the producer would otherwise
+        // ignore SIGHUP too.
         .args([
             "--default-signal",
             "sh",
@@ -56,7 +59,7 @@ fn start(before: &str) -> (Child, TcpStream) {
         .spawn()
         .unwrap();
     producer.stdin.as_mut().unwrap().write_all(b"a\n").unwrap();
-    // The producer connects once it has read the line.
+    // Wait for the producer to connect, which shows that it has read its input line.
     listener.set_nonblocking(true).unwrap();
     for _ in 0..1000 {
         if let Ok((connection, _)) = listener.accept() {
@@ -78,7 +81,8 @@ fn survives(producer: &mut Child, signal: &str) -> bool {
     producer.try_wait().unwrap().is_none()
 }
 
-/// Repeats the signal until the process ends, because a signal soon after the first one counts as the same.
+/// Repeats the signal until the process exits. One signal may not be enough, because the tool treats signals in quick
+/// succession as a single one.
 fn end(mut producer: Child, signal: &str, code: i32) {
     let has_ended = (0..10).any(|_| !survives(&mut producer, signal));
     let _ = producer.kill();

@@ -73,7 +73,7 @@ impl ProducerEpoch {
     pub const NONE: ProducerEpoch = ProducerEpoch(-1);
 }
 
-/// A partition, identified by the name of its topic. Messages for people name partitions in this way.
+/// A partition, identified by the name of its topic. This is the form used in human-readable messages.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TopicPartition {
     pub topic: Arc<str>,
@@ -86,7 +86,7 @@ impl fmt::Display for TopicPartition {
     }
 }
 
-/// A partition, identified by the id of its topic. A deleted topic's name can be used again, its id never.
+/// A partition, identified by the id of its topic. Unlike the name of a deleted topic, its id is never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TopicIdPartition {
     pub topic_id: Uuid,

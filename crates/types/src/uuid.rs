@@ -19,8 +19,9 @@ impl Uuid {
         self == Self::ZERO
     }
 
-    /// Makes an id from 16 random bytes, as Kafka does (RFC 4122 version 4). `None` if the text would begin with `-`,
-    /// which tools take for an option. The caller must then draw new bytes.
+    /// Makes an id from 16 random bytes, as Kafka does (RFC 4122 version 4). Returns `None` if the id's text form would
+    /// begin with `-`, because command-line tools would mistake it for an option. The caller must then retry with new
+    /// random bytes.
     pub fn from_random(mut bytes: [u8; 16]) -> Option<Uuid> {
         bytes[6] = bytes[6] & 0x0f | 0x40;
         bytes[8] = bytes[8] & 0x3f | 0x80;
@@ -43,7 +44,8 @@ impl fmt::Display for Uuid {
         let n = u128::from_be_bytes(self.0);
         let mut text = [0u8; 22];
         for (i, c) in text.iter_mut().enumerate() {
-            // 22 characters have 132 bits: the last one has two bits of the id and four zero bits.
+            // 22 base64 characters hold 132 bits, so the last character holds the id's final two bits followed by four
+            // zero bits.
             let index = if i == 21 { (n << 4) & 63 } else { (n >> (122 - 6 * i)) & 63 };
             *c = ALPHABET[index as usize];
         }

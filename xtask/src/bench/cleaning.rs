@@ -1,5 +1,6 @@
-//! The load of the log cleaner: one partition of 1 KiB records, of which half overwrite a random earlier key. The log is
-//! written while the broker is stopped. Cleaning begins when its topic gets `cleanup.policy=compact`.
+//! The benchmark of the log cleaner. It uses one partition with 1 KiB records, half of which overwrite a random earlier
+//! key. The log is written while the broker is stopped, and cleaning is triggered by setting `cleanup.policy=compact`
+//! on the topic.
 
 use std::sync::Arc;
 use std::thread;
@@ -30,7 +31,7 @@ pub fn clean(bench: &Bench, party: MeasuredSystem, codec: Codec) -> Result<Vec<F
             vec![per_gib(codec_seconds(bytes, codec)?)]
         });
     };
-    // the keys of 10 GiB fit into one pass
+    // Give the cleaner enough memory to handle all keys of a 10 GiB log in one pass.
     let settings = settings
         .property("log.cleaner.dedupe.buffer.size", 256 << 20)
         .property("log.cleaner.min.cleanable.ratio", 0)
@@ -53,7 +54,7 @@ pub fn clean(bench: &Bench, party: MeasuredSystem, codec: Codec) -> Result<Vec<F
             .load(&address, "endtoend", &[("rate", "3000".into()), ("seconds", seconds.to_string())])?
             .number("p99")
     };
-    // the first run and the first pass also warm up Kafka's compiler
+    // The first run and the first cleaner pass also warm up the JIT compiler of Kafka's JVM.
     p99(bench.sizes.seconds)?;
     let without = [p99(1)?, p99(1)?, p99(1)?];
     let mut during = Vec::new();
@@ -72,7 +73,8 @@ pub fn clean(bench: &Bench, party: MeasuredSystem, codec: Codec) -> Result<Vec<F
     ])
 }
 
-/// Batches with this many bytes of values. The values are random digits, which compress to about half.
+/// Generates batches whose record values total `bytes` bytes. The values are random digits, which compress to about
+/// half their size.
 fn batches(bytes: u64, codec: Codec) -> impl Iterator<Item = Result<Vec<u8>>> {
     let (mut random, mut keys) = (Random::new(1), 0);
     let digits: Vec<u8> = (0..4 << 20).map(|_| b'0' + random.below(10) as u8).collect();
@@ -89,7 +91,8 @@ fn batches(bytes: u64, codec: Codec) -> impl Iterator<Item = Result<Vec<u8>>> {
     })
 }
 
-/// Fills the log of a topic. Returns its entry in the cleaner's checkpoint once it is clean.
+/// Fills the log of a topic. Returns the entry that the cleaner's checkpoint will contain once this log has been
+/// cleaned.
 fn write_log(settings: &Settings, topic: &str, bytes: u64, codec: Codec) -> Result<PartitionOffset> {
     let directory = LogDirectory::open(Arc::new(OsFileSystem), &settings.data())?;
     let partition = TopicPartition { topic: topic.into(), partition: 0 };
@@ -116,7 +119,8 @@ fn until_cleaned(
     Ok(())
 }
 
-/// The floor: the CPU seconds to decompress every batch once and to compress half of it.
+/// Measures the lower bound for cleaning: the CPU seconds needed to decompress every batch once and to recompress half
+/// of its data.
 fn codec_seconds(bytes: u64, codec: Codec) -> Result<f64> {
     let cpu_time = || Duration::try_from(rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime));
     let mut total = Duration::ZERO;

@@ -1,4 +1,5 @@
-//! The machine's floor: a program that does only the least that a load requires.
+//! The floor: a program that does only the minimum work that a benchmark requires. It gives a lower bound for any
+//! broker on this machine.
 
 use std::net::TcpStream;
 use std::process::{Command, Stdio};
@@ -17,7 +18,7 @@ pub struct Floor {
 }
 
 impl Floor {
-    /// Starts the program as `sink`, `echo` or `sendfile`, on one processor.
+    /// Starts the floor program in the mode `what` (`sink`, `echo` or `sendfile`), pinned to one processor.
     pub fn start(bench: &Bench, what: &str) -> Result<Floor> {
         Floor::start_with(bench, what, &[])
     }
@@ -41,7 +42,8 @@ impl Floor {
         let process = Process::spawn("floor", &mut command)?;
         let floor = Floor { process, address };
         let deadline = Instant::now() + Duration::from_secs(10);
-        // no connection is opened to find out, because the sink would take it for a client with an empty stream
+        // Wait until the program is listening, without connecting to it. The sink would mistake a test connection for a
+        // client that sends an empty stream.
         while !listens(&floor.address)? {
             if Instant::now() > deadline {
                 bail!("the floor program does not listen at {} after 10 s", floor.address);
@@ -51,7 +53,7 @@ impl Floor {
         Ok(floor)
     }
 
-    /// Runs `action`. Returns its result, and the CPU seconds that the program used meanwhile.
+    /// Runs `action`. Returns its result, and the CPU seconds that the floor program used meanwhile.
     pub fn measured<T>(&self, action: impl FnOnce() -> Result<T>) -> Result<(T, f64)> {
         let before = cpu_seconds(self.process.id())?;
         let result = action()?;
@@ -59,8 +61,8 @@ impl Floor {
     }
 }
 
-/// Looks for the port in the kernel's list of sockets: state 0A means listening, and the port is in hexadecimal
-/// digits.
+/// Whether something listens on the address's port, according to the kernel's socket table. In that table, ports are
+/// hexadecimal and state 0A means listening.
 fn listens(address: &str) -> Result<bool> {
     let Some((_, port)) = address.rsplit_once(':') else { return Ok(TcpStream::connect(address).is_ok()) };
     let wanted = format!(":{:04X} 00000000:0000 0A", port.parse::<u16>()?);

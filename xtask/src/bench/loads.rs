@@ -1,5 +1,5 @@
-//! The loads for one node. Each runs against one broker or the floor. A load without a floor returns no figures for
-//! it.
+//! The single-node benchmarks. Each runs against either a broker or the lower-bound program (see `floor`). A benchmark
+//! that has no such lower bound returns no figures for it.
 
 use std::time::{Duration, Instant};
 
@@ -108,14 +108,15 @@ pub fn broker(bench: &Bench, settings: &Settings, partitions: u64) -> Result<Sub
     Ok(subject)
 }
 
-/// How records are produced, as fast as the broker accepts them.
+/// The parameters of a benchmark that produces records as fast as the broker accepts them.
 struct Produced {
-    /// Bytes of a record's value.
+    /// The size of each record's value in bytes.
     record: u64,
     acks: &'static str,
     partitions: u64,
     linger: &'static str,
-    /// Most records that the client buffers. With many partitions this limits the size of its batches.
+    /// The maximum number of records that the client buffers. With many partitions, this limits the size of its
+    /// batches.
     held: u64,
 }
 
@@ -141,7 +142,8 @@ fn produce(bench: &Bench, party: MeasuredSystem, produced: Produced) -> Result<V
     let Some(settings) = bench.settings(party)? else {
         let floor = match partitions {
             ..=6 => Floor::start(bench, "sink")?,
-            // with many partitions each batch goes to another file
+            // with many partitions a broker writes each batch to a different file, so the baseline program does the
+            // same
             many => Floor::start_sink(bench, many, (produced.held / many).max(1) * produced.record)?,
         };
         let (_, cpu) = floor.measured(|| bench.load(&floor.address, "stream", &options(bytes)))?;
@@ -220,7 +222,8 @@ fn end_to_end(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
     let milliseconds =
         |seen: &super::run::Seen, name: &str| -> Result<f64> { Ok(seen.number(name)? / 1000.0) };
     let Some(settings) = bench.settings(party)? else {
-        // the same rate of requests against an echo, on two connections: the cost of the client and the machine
+        // Send requests at the same rate to an echo server, over two connections. This measures the cost of the client
+        // and the machine alone.
         let floor = Floor::start(bench, "echo")?;
         let mut options = options(seconds);
         options.push(("connections", "2".to_owned()));
@@ -249,7 +252,7 @@ fn end_to_end(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
 fn first_ack(bench: &Bench, settings: &Settings) -> Result<(Subject, f64)> {
     let start = Instant::now();
     let subject = settings.launch()?;
-    // the client polls while the broker starts, so the client's own start does not count
+    // The client is already polling while the broker starts, so the client's own startup time is not measured.
     let options =
         [("topic", "bench".to_owned()), ("record-bytes", "100".to_owned()), ("seconds", "300".to_owned())];
     bench.load(&settings.bootstrap(), "first", &options).with_context(|| subject.log_tail())?;
@@ -260,7 +263,7 @@ fn start(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
     let Some(settings) = bench.settings(party)? else { return Ok(Vec::new()) };
     settings.prepare()?;
     let (subject, milliseconds) = first_ack(bench, &settings)?;
-    // after this time, the work that a broker does at its start is over
+    // Wait until the broker has finished its startup work.
     std::thread::sleep(Duration::from_secs(5));
     let resident = subject.resident_kib()? as f64 / 1024.0;
     subject.stop()?;
@@ -300,7 +303,7 @@ fn commits(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
 }
 
 fn reload(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
-    /// Partitions, and so commits, in one request.
+    /// The number of partitions in one request, and therefore the number of offsets that it commits.
     const PARTITIONS: u64 = 1000;
     let Some(settings) = bench.settings(party)? else { return Ok(Vec::new()) };
     let subject = broker(bench, &settings, PARTITIONS)?;

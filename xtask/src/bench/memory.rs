@@ -1,6 +1,6 @@
-//! Fills the page cache with clean pages before each load, as on a machine that has run for a long time. Otherwise
-//! the first broker to use a page would pay for it: if the host has to provide the page first, that costs seconds for
-//! each GiB.
+//! Fills the page cache with clean pages before each benchmark, as it would be on a machine that has been running for a
+//! long time. Otherwise the first broker to touch a page would be at a disadvantage. A virtual machine's host may have
+//! to provide the page first, which costs seconds per GiB.
 
 use std::fs::{self, File};
 use std::io::{Read, Seek};
@@ -11,11 +11,11 @@ use anyhow::{Context, Result};
 const BLOCK: usize = 1 << 20;
 /// Number of blocks that are read before the free memory is checked again.
 const BLOCKS: usize = 64;
-/// Memory that is left free. With this much the kernel reclaims pages before they are needed.
+/// How much memory is left free. This is enough for the kernel to reclaim pages before they are needed.
 const LEFT_KIB: u64 = 512 << 10;
 
-/// A sparse file that is read again and again: its pages fill the memory and use no disk. The kernel reclaims the
-/// pages first that were read longest ago, and those are the next ones to be read.
+/// A sparse file that is read in a loop, so that its pages fill the memory without using disk space. The kernel
+/// reclaims the least recently read pages first, and these are exactly the pages that the loop reads next.
 pub struct Filler {
     path: PathBuf,
     file: File,
@@ -24,7 +24,7 @@ pub struct Filler {
 }
 
 impl Filler {
-    /// Creates the file with `gib` GiB and fills the memory; with 0 it does nothing.
+    /// Creates a sparse file of `gib` GiB and reads it to fill the page cache. With 0, nothing is filled.
     pub fn new(path: PathBuf, gib: u64) -> Result<Filler> {
         let file = File::options().read(true).write(true).create(true).truncate(true).open(&path)?;
         let size = gib << 30;
@@ -34,7 +34,7 @@ impl Filler {
         Ok(filler)
     }
 
-    /// Reads until almost no memory is free.
+    /// Reads the file into the page cache until almost no memory is free.
     pub fn top_up(&mut self) -> Result<()> {
         let mut read = 0;
         while read < self.size && free_kib()? > LEFT_KIB {

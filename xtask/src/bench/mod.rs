@@ -1,5 +1,5 @@
-//! `cargo xtask bench`: runs the loads against Barnabas, Apache Kafka and the machine's floor, in turn on one
-//! machine. Writes the table and the plot of `docs/BENCHMARKS.md`.
+//! `cargo xtask bench`: runs the benchmarks against Barnabas, Apache Kafka and a lower-bound program (see `floor`), one
+//! after another on the same machine. Writes the table and the plot in `docs/BENCHMARKS.md`.
 
 mod cleaning;
 mod cluster;
@@ -133,7 +133,7 @@ impl BenchArguments {
         self.write(all, &samples)
     }
 
-    /// The systems in the order in which they are measured. Each round begins with another one.
+    /// The systems in the order in which they are measured in this round. Each round starts with a different system.
     fn parties(&self, round: usize) -> Vec<MeasuredSystem> {
         let mut parties = vec![MeasuredSystem::Floor, MeasuredSystem::Barnabas, MeasuredSystem::Kafka];
         parties.retain(|party| party.kind().is_none_or(|kind| !self.without.contains(&kind)));
@@ -174,7 +174,8 @@ impl BenchArguments {
         let table = report::document(loads, samples, &report::About { title, run: &run, plot });
         println!("\n{table}");
         let profile = fs::read_to_string(root().join(format!("bench/PROFILE{name}.md")))?;
-        // figures of small loads or of only some loads do not replace the project's figures
+        // The results of a quick or partial run go to a different folder, so that they do not overwrite the project's
+        // published figures.
         let folder = if self.quick || !self.only.is_empty() {
             root().join("target/bench")
         } else {
@@ -188,7 +189,8 @@ impl BenchArguments {
     }
 }
 
-/// Says what was measured on which machine, because figures from different machines cannot be compared.
+/// Describes the version under test and the machine's hardware, because figures from different machines cannot be
+/// compared.
 fn version_and_hardware() -> Result<String> {
     let processors = fs::read_to_string("/proc/cpuinfo")?;
     let model = processors.lines().find_map(|line| line.strip_prefix("model name")?.split_once(": "));

@@ -1,4 +1,5 @@
-//! The table and the plot. Each figure is a median with its range; ratios are taken within each round.
+//! Renders the benchmark results as a table and a plot. Each figure is a median with its range. Ratios between systems
+//! are computed within each round.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -7,7 +8,7 @@ use super::MeasuredSystem;
 use super::loads::Load;
 use super::run::Figure;
 
-/// A figure, with its load and the system on which it was measured.
+/// One measured figure, with the workload and the system that it belongs to.
 #[derive(Clone, Debug)]
 pub struct Sample {
     pub load: &'static str,
@@ -73,13 +74,14 @@ impl Line<'_> {
         self.values.get(&party).map(Vec::as_slice).unwrap_or_default()
     }
 
-    /// One ratio for each round, from figures that were measured one after another.
+    /// The ratio between two systems in each round, so that each ratio compares figures that were measured back to
+    /// back.
     fn ratios(&self, above: MeasuredSystem, below: MeasuredSystem) -> Vec<f64> {
         self.of(above).iter().zip(self.of(below)).map(|(above, below)| above / below).collect()
     }
 }
 
-/// The parts of the document that differ between one node and three.
+/// The parts of the benchmark report that differ between single-node and three-node runs.
 pub struct About<'a> {
     pub title: &'a str,
     pub run: &'a str,

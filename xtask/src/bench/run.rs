@@ -1,5 +1,5 @@
-//! The common parts of all loads: a fresh broker on its own processors, the load client on another one, and CPU times
-//! from `/proc`.
+//! Code that all benchmarks share. It starts a fresh broker on dedicated processors, runs the load generator on a
+//! separate processor, and reads CPU times from `/proc`.
 
 use std::fs;
 use std::path::PathBuf;
@@ -12,7 +12,7 @@ use super::MeasuredSystem;
 use crate::install::quietly;
 use crate::subject::{JAVA_AS_SHIPPED, Kind, Settings, Subject};
 
-/// The size of each load.
+/// The size of each benchmark workload.
 pub struct Sizes {
     pub bytes: u64,
     pub seconds: u64,
@@ -24,10 +24,11 @@ pub struct Sizes {
     pub reloaded_commits: u64,
     pub recovery_bytes: u64,
     pub cleaning_bytes: u64,
-    /// How often a node of Barnabas is killed or suspended. Kafka takes seconds each time, so it has fewer faults.
+    /// How many times a Barnabas node is killed or suspended. Kafka gets fewer faults, because it takes seconds to
+    /// recover from each.
     pub faults: usize,
     pub kafka_faults: usize,
-    /// How often the active controller is killed in a cluster with many partitions.
+    /// How many times the active controller is killed in the benchmark with many partitions.
     pub controllers: usize,
     /// Number of topics with 1,000 partitions each.
     pub large_topics: u64,
@@ -72,7 +73,7 @@ impl Sizes {
     }
 }
 
-/// One result of a load.
+/// One measured result of a benchmark workload.
 #[derive(Clone, Debug)]
 pub struct Figure {
     pub metric: &'static str,
@@ -89,7 +90,7 @@ pub fn more(metric: &'static str, value: f64, unit: &'static str) -> Figure {
     Figure { metric, value, unit, more_is_better: true }
 }
 
-/// The output of the load client.
+/// The JSON output of the load generator.
 pub struct Seen(Value);
 
 impl Seen {
@@ -108,7 +109,8 @@ pub struct Bench {
 }
 
 impl Bench {
-    /// Settings of a broker with an empty data folder; `None` for the floor.
+    /// The settings for a broker with an empty data folder. `None` for the floor, which is a minimal baseline program
+    /// and not a broker.
     pub fn settings(&self, party: MeasuredSystem) -> Result<Option<Settings>> {
         let Some(kind) = party.kind() else { return Ok(None) };
         let mut settings = Settings::new(kind, self.folder.join("broker"))?
@@ -123,28 +125,29 @@ impl Bench {
         Ok(Some(settings))
     }
 
-    /// Removes the files of the brokers and the floor.
+    /// Removes the files written by the brokers and by the floor (the baseline program).
     pub fn clear(&self) {
         // the folders may already be gone
         let _ = fs::remove_dir_all(self.folder.join("broker"));
         let _ = fs::remove_dir_all(self.folder.join("floor"));
     }
 
-    /// Path of the floor's file. If the floor writes several files, their names begin with this path.
+    /// The path of the data file of the floor (the baseline program). If it writes several files, their names begin
+    /// with this path.
     pub fn floor_file(&self) -> Result<PathBuf> {
         let folder = self.folder.join("floor");
         fs::create_dir_all(&folder)?;
         Ok(folder.join("data"))
     }
 
-    /// Runs a load of the client on the processor that no broker uses.
+    /// Runs the load generator with the workload `load`, pinned to the processor that no broker uses.
     pub fn load(&self, address: &str, load: &str, options: &[(&str, String)]) -> Result<Seen> {
         let mut command = Command::new("taskset");
         command.args(["-c", &client_processor()]).arg(&self.load_client);
         Bench::run_load(command, address, load, options)
     }
 
-    /// Runs a load of the client on all processors.
+    /// Runs the load generator with the workload `load`, without pinning it to a processor.
     pub fn load_anywhere(&self, address: &str, load: &str, options: &[(&str, String)]) -> Result<Seen> {
         Bench::run_load(Command::new(&self.load_client), address, load, options)
     }
@@ -166,12 +169,12 @@ pub fn measured<T>(subject: &Subject, action: impl FnOnce() -> Result<T>) -> Res
     Ok((result, subject.cpu_seconds()? - before))
 }
 
-/// The processors of the broker: the first ones.
+/// The processors that the broker is pinned to: the first `count`.
 pub fn processors(count: usize) -> String {
     format!("0-{}", count.max(1) - 1)
 }
 
-/// The processor of the client: the last one.
+/// The processor that the load generator is pinned to: the last one.
 fn client_processor() -> String {
     let count = std::thread::available_parallelism().map_or(1, usize::from);
     (count - 1).to_string()

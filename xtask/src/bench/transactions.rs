@@ -1,4 +1,4 @@
-//! The loads with transactions on one node.
+//! The single-node transaction benchmarks.
 
 use std::time::Instant;
 
@@ -27,7 +27,7 @@ pub fn commit(bench: &Bench, party: MeasuredSystem, records: u64, partitions: u6
     let subject = broker(bench, &settings, partitions)?;
     let run =
         || bench.load(&settings.bootstrap(), "commit", &options(records, partitions, bench.sizes.seconds));
-    // The first run creates the internal topic, and lets Java compile its code.
+    // A warm-up run, which creates `__transaction_state` and lets the JVM's JIT compile its code.
     run()?;
     let (seen, cpu) = measured(&subject, run)?;
     subject.stop()?;
@@ -39,7 +39,7 @@ pub fn commit(bench: &Bench, party: MeasuredSystem, records: u64, partitions: u6
     ])
 }
 
-/// Measures the memory of many transactional ids, and how soon a restarted broker serves them.
+/// Measures how much memory many transactional ids use, and how soon a restarted broker serves them.
 pub fn many_ids(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
     let Some(settings) = bench.settings(party)? else { return Ok(Vec::new()) };
     let (subject, address) = (broker(bench, &settings, 1)?, settings.bootstrap());
@@ -51,7 +51,7 @@ pub fn many_ids(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
     subject.stop()?;
     let start = Instant::now();
     let subject = settings.launch()?;
-    // So many ids reach all partitions of the internal topic.
+    // 500 transactional ids are enough to touch every partition of the internal topic.
     initialize(500)?;
     let milliseconds = start.elapsed().as_secs_f64() * 1000.0;
     subject.stop()?;

@@ -35,7 +35,8 @@ impl Checker {
         self.kinds.values().sum()
     }
 
-    /// The number of violations of each kind, then the first ones of each kind.
+    /// Formats a report that gives the number of violations of each kind, followed by the first few violations of each
+    /// kind.
     pub fn report(&self) -> String {
         let kinds: Vec<String> = self.kinds.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
         format!("{}\n  {}", kinds.join(", "), self.violations.join("\n  "))
@@ -49,7 +50,8 @@ impl Checker {
         }
     }
 
-    /// Loads the final contents of all partitions from the last readers, which read them from the beginning.
+    /// Loads the final contents of all partitions from the output of `last_readers`, which have read them from the
+    /// beginning at the end of the run.
     pub fn load_final_contents(&mut self, last_readers: &[Client]) -> Result<()> {
         for reader in last_readers {
             let mut partitions: Vec<Vec<Name>> = Vec::new();
@@ -140,7 +142,8 @@ impl Checker {
         if found == Some(name) {
             return;
         }
-        // a client whose batch was a duplicate may not know its offset
+        // a client may not learn the offset of a duplicate batch, so without an offset accept the record anywhere in
+        // the partition
         let all = self.contents.get(topic).and_then(|partitions| partitions.get(partition));
         let elsewhere = all.and_then(|records| records.iter().position(|one| *one == name));
         if offset < 0 && elsewhere.is_some() {
@@ -188,7 +191,7 @@ impl Checker {
         Ok(())
     }
 
-    /// Checks that the offset that a reader got is the one after its last record.
+    /// Checks that the offset of a record that a reader received directly follows the offset of its previous record.
     fn check_offset(&mut self, client: &str, found: (usize, i64), due: Option<i64>) {
         if due != Some(found.1) {
             let (partition, offset) = found;
@@ -197,7 +200,8 @@ impl Checker {
         }
     }
 
-    /// Checks that no member of a group starts or commits below an offset that was committed before its request.
+    /// Checks that a group member never starts reading, or commits, at an offset lower than one that had already been
+    /// committed when the member sent its request.
     pub fn group(&mut self, group: &Client, end: &Client) -> Result<()> {
         let mut events = self.events_of(group)?;
         if group.name == MIXED_GROUP {
@@ -205,7 +209,8 @@ impl Checker {
         }
         events.extend(self.events_of(end)?);
         let mut due: BTreeMap<(String, usize), i64> = BTreeMap::new();
-        // for each partition, commits as (acknowledged at, offset) and claims as (requested at, offset, action)
+        // For each partition, collect the acknowledged commits as (time of acknowledgement, offset), and the offsets at
+        // which members started or committed as (time of request, offset, action).
         let mut committed: BTreeMap<usize, Vec<(i64, i64)>> = BTreeMap::new();
         let mut claims: BTreeMap<usize, Vec<(i64, i64, &str)>> = BTreeMap::new();
         for event in events {
@@ -242,7 +247,8 @@ impl Checker {
         Ok(())
     }
 
-    /// The members of the mixed group have the names of their protocols.
+    /// Checks that both the classic member and the consumer-protocol member of the mixed group received records. Each
+    /// member is named after its protocol.
     fn check_both_protocols(&mut self, events: &[Event]) {
         for protocol in ["classic", "consumer"] {
             if !events.iter().any(|event| matches!(event, Event::Got { member, .. } if member == protocol)) {
@@ -251,7 +257,7 @@ impl Checker {
         }
     }
 
-    /// Compares the offsets at which members start or commit with the commits that were acknowledged before.
+    /// Checks that no member starts or commits at an offset below a commit that was acknowledged earlier.
     fn check_commits(
         &mut self,
         group: &str,

@@ -14,7 +14,7 @@ use super::node::{Node, Shape, bootstrap};
 use super::workload::{ClientSetup, Programs};
 use crate::install::quietly;
 
-/// Time after which a cluster knows that a node has gone or is back.
+/// How long the cluster takes to notice that a node has gone down or come back.
 const NOTICED: Duration = Duration::from_millis(700);
 const STOP_LIMIT: Duration = Duration::from_secs(30);
 
@@ -28,7 +28,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Formats and starts all nodes. The data of the last node is on the small disk.
+    /// Formats and starts all nodes. The last node keeps its data on a small disk, which a fault can fill.
     pub fn start_all(folder: &Path, shape: &Shape, disk_mib: u64, heal_limit: Duration) -> Result<Cluster> {
         let disk_folder = folder.join("small-disk");
         let disk = SmallDisk::mount(disk_folder.clone(), disk_mib)?;
@@ -75,7 +75,7 @@ impl Cluster {
         bootstrap(self.nodes.len())
     }
 
-    /// Returns an error if a node has ended by itself.
+    /// Returns an error if a node has exited unexpectedly.
     pub fn check(&mut self) -> Result<()> {
         for node in &mut self.nodes {
             if let Some(status) = node.has_ended()? {
@@ -85,15 +85,15 @@ impl Cluster {
         Ok(())
     }
 
-    /// Runs one of Barnabas' own tools in the namespace of the clients.
+    /// Runs one of Barnabas' own tools in the clients' network namespace.
     pub fn tool(&self, arguments: &[&str]) -> Result<String> {
         let mut command = self.network.inside(0, "timeout");
         command.arg("20").arg(&self.binary).args(arguments);
         quietly(&mut command)
     }
 
-    /// Waits until every replica of every partition is in sync and stays so for a while, because the cluster notices
-    /// the last fault late. Returns how long that took.
+    /// Waits until every replica of every partition is in sync, and returns how long that took. The replicas must stay
+    /// in sync for a while, because the cluster may not have noticed the last fault yet.
     pub fn heal(&mut self) -> Result<Duration> {
         let start = Instant::now();
         let mut since: Option<Instant> = None;
@@ -156,7 +156,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Stops all nodes at once. The last ones may find no majority, and end without one.
+    /// Stops all nodes at once. The last nodes may no longer have a quorum, and have to exit without it.
     pub fn stop_all(&mut self) -> Result<()> {
         for node in &mut self.nodes {
             let log = node.log();
@@ -176,7 +176,7 @@ pub struct Entry {
     /// The node that has the fault; 0 for the whole cluster.
     pub node: usize,
     pub from_ms: i64,
-    /// `None`: the fault is still active.
+    /// When the fault ended, or `None` if it is still active.
     pub to_ms: Option<i64>,
 }
 
@@ -199,7 +199,7 @@ impl Timeline {
         self.entries.len() - 1
     }
 
-    /// Corrects the beginning of a fault, which is earlier than its entry.
+    /// Backdates the start time of a fault, because the fault took effect before its entry was added.
     pub fn began(&mut self, at: usize, from_ms: i64) {
         if let Some(entry) = self.entries.get_mut(at) {
             entry.from_ms = from_ms;
@@ -224,7 +224,7 @@ impl Timeline {
         counts
     }
 
-    /// Converts a time of the clients to seconds since the start of the run.
+    /// Converts a timestamp from the clients' output to seconds since the start of the run.
     pub fn seconds(&self, ms: i64) -> f64 {
         (ms - self.start_ms) as f64 / 1000.0
     }

@@ -13,7 +13,8 @@ use rustix::fs::FallocateFlags;
 
 use crate::install::quietly;
 
-/// A file system in memory. It is unmounted when this value is dropped, and also by the guardian of the network.
+/// An in-memory file system. It is unmounted when this value is dropped. The network's cleanup process (`Guardian`)
+/// also unmounts it, in case this tool is killed.
 pub struct SmallDisk {
     pub folder: PathBuf,
 }
@@ -36,7 +37,8 @@ impl SmallDisk {
         let file = File::create(self.ballast())?;
         let room = rustix::fs::fstatvfs(&file)?;
         let free = room.f_bavail.saturating_mul(room.f_frsize).saturating_sub(left);
-        // the node writes meanwhile, so there may be less room than measured
+        // Fall back to smaller sizes if necessary. The node keeps writing, so there may be less free space now than was
+        // measured.
         for bytes in [free, free.saturating_sub(1 << 20), free.saturating_sub(8 << 20)] {
             if bytes > 0 && rustix::fs::fallocate(&file, FallocateFlags::empty(), 0, bytes).is_ok() {
                 return Ok(());
@@ -56,7 +58,7 @@ impl Drop for SmallDisk {
     }
 }
 
-/// Writers that write and sync all the time, until this is dropped.
+/// Threads that keep a disk busy by writing and syncing continuously, until this value is dropped.
 pub struct Saturation {
     over: Arc<AtomicBool>,
     writers: Vec<JoinHandle<()>>,
@@ -100,7 +102,7 @@ fn write(mut file: File, over: &AtomicBool) {
     let piece = vec![0x5a; PIECE];
     let mut count = 0;
     while !over.load(Ordering::Relaxed) {
-        // a full disk ends these writers, not the run
+        // If the disk is full, this writer just stops. That is not a failure of the run.
         if file.write_all(&piece).and_then(|()| file.sync_data()).is_err() {
             return;
         }

@@ -1,5 +1,6 @@
-//! Injects faults that the seed draws. Each has a node, a beginning and an end. A hard fault makes its node
-//! unreachable; there are never more hard faults at a time than the cluster must tolerate.
+//! Injects random faults, as determined by the seed. Each fault has a node, a start time and an end time. A fault that
+//! makes its node unreachable is called hard. There are never more hard faults at once than the cluster is supposed to
+//! tolerate.
 
 use std::time::{Duration, Instant};
 
@@ -53,7 +54,7 @@ impl Kind {
         matches!(self, Kind::Kill | Kind::Pause | Kind::Cut | Kind::Disk | Kind::Rolling)
     }
 
-    /// Whether the fault can never make a live broker look dead.
+    /// True if this kind of fault can never make a live broker appear dead.
     pub fn leaves_brokers_alone(self) -> bool {
         matches!(self, Kind::Clock | Kind::Saturate | Kind::Move)
     }
@@ -69,7 +70,7 @@ enum Undo {
     SetClock,
     StopWriters(Saturation),
     MoveBack(Move),
-    /// The end of the fault was already requested, so only its entry in the timeline has to end.
+    /// The fault has already been undone, so all that remains is to close its entry in the timeline.
     Nothing,
 }
 
@@ -87,21 +88,22 @@ pub struct FaultPlan {
     pub kinds: Vec<Kind>,
     pub until: Instant,
     pub longest: Duration,
-    /// Most nodes that may be unreachable at a time.
+    /// The maximum number of nodes that may be unreachable at the same time.
     pub away_max: usize,
 }
 
-/// Draws faults, begins them and ends them.
+/// Chooses random faults, starts them and ends them.
 pub struct FaultInjector {
     random: Random,
     plan: FaultPlan,
-    /// The kinds that are still to be drawn. When all were drawn, the deck is filled again.
+    /// The kinds of fault that have not been used yet in this round. Like a deck of cards, the list is refilled once it
+    /// is empty.
     deck: Vec<Kind>,
     active: Vec<Active>,
 }
 
 const TICK: Duration = Duration::from_millis(50);
-/// Time until a move back is requested again, if the cluster could not accept it.
+/// How long to wait before retrying the reassignment that ends a `Move` fault, if the cluster could not accept it.
 const ASKED_AGAIN_AFTER: Duration = Duration::from_millis(500);
 
 impl FaultInjector {
@@ -130,7 +132,7 @@ impl FaultInjector {
         Duration::from_millis(least + self.random.below(most.saturating_sub(least) + 1))
     }
 
-    /// Draws the length of a fault. Short ones are more frequent.
+    /// Picks a random duration for a fault. Short durations are more likely than long ones.
     fn length(&mut self) -> Duration {
         let most = self.plan.longest.as_millis() as u64;
         let (one, other) = (self.millis(1000, most), self.millis(1000, most));
@@ -140,12 +142,14 @@ impl FaultInjector {
     /// Ends the faults whose time is over.
     fn end_finished(&mut self, cluster: &mut Cluster, now: Instant) -> Result<()> {
         let is_over = |one: &Active| one.until <= now;
-        // other faults end first: their nodes may be needed to decide a move back
+        // End moves last. Ending a move takes another reassignment, and the cluster may need the nodes that other
+        // faults affect in order to accept it.
         let is_soon = |one: &Active| is_over(one) && one.kind != Kind::Move;
         while let Some(at) =
             self.active.iter().position(is_soon).or_else(|| self.active.iter().position(is_over))
         {
-            // hard faults may keep nodes away for longer, so the end of this move must not wait for them
+            // While hard faults keep nodes unreachable, the cluster may be unable to accept the reassignment that ends
+            // this move. In that case try once and retry later, instead of blocking here.
             let others_wait = self.active.iter().any(|one| one.kind.is_hard());
             let one = &mut self.active[at];
             if others_wait && let Undo::MoveBack(back) = &one.end {
@@ -162,7 +166,8 @@ impl FaultInjector {
         Ok(())
     }
 
-    /// Draws a fault and begins it, if its node is free and not too many nodes are unreachable.
+    /// Chooses a random fault and starts it, unless its node already has a conflicting fault or too many nodes are
+    /// unreachable.
     fn begin_one(&mut self, cluster: &mut Cluster) -> Result<()> {
         if self.deck.is_empty() {
             self.deck.clone_from(&self.plan.kinds);
@@ -170,7 +175,7 @@ impl FaultInjector {
         let kind = self.deck[self.random.below(self.deck.len() as u64) as usize];
         let node = match kind {
             Kind::Disk => cluster.small_disk(),
-            // a move concerns the whole cluster
+            // a partition reassignment affects the whole cluster, which is recorded as node 0
             Kind::Move => 0,
             _ => 1 + self.random.below(cluster.nodes.len() as u64) as usize,
         };
@@ -201,7 +206,7 @@ impl FaultInjector {
             Kind::Saturate => self.saturate(cluster, node),
         };
         let active = begun.with_context(|| format!("could not begin {kind:?} on node {node}"))?;
-        // nodes may notice the fault before its entry is in the timeline, so the entry gets the earlier time
+        // Nodes may notice the fault before its entry is added to the timeline, so backdate the entry.
         cluster.timeline.began(active.at, from_ms);
         self.active.push(active);
         Ok(())
@@ -237,7 +242,8 @@ impl FaultInjector {
     fn cut(&mut self, cluster: &mut Cluster, node: usize) -> Result<Active> {
         let length = self.length();
         let mut others = self.some_peers(cluster, node);
-        // sometimes the node loses the clients too; otherwise they reach a node that the other nodes do not reach
+        // Sometimes cut the node off from the clients too. Otherwise the clients can still reach a node that its peers
+        // cannot reach.
         if self.random.one_in(3) {
             others.push(0);
         }
@@ -260,7 +266,7 @@ impl FaultInjector {
         Ok(self.active(cluster, (Kind::Link, node), length, &text, Undo::Unshape(others)))
     }
 
-    /// Draws all other nodes, or one of them.
+    /// Randomly picks either all other nodes or just one of them.
     fn some_peers(&mut self, cluster: &Cluster, node: usize) -> Vec<LinkEnd> {
         let mut others: Vec<LinkEnd> = (1..=cluster.nodes.len()).filter(|other| *other != node).collect();
         if self.random.one_in(3) {
@@ -287,7 +293,7 @@ impl FaultInjector {
         Ok(self.active(cluster, (Kind::Clock, node), length, &text, Undo::SetClock))
     }
 
-    /// Reassigns a partition. `None`: the cluster cannot accept that now.
+    /// Reassigns a partition. Returns `None` if the cluster cannot accept a reassignment at the moment.
     fn reassign(&mut self, cluster: &mut Cluster) -> Result<Option<Active>> {
         let nodes = cluster.nodes.len();
         let there = Move::draw(&mut self.random, nodes);
@@ -327,7 +333,7 @@ fn end(over: Active, cluster: &mut Cluster) -> Result<()> {
         Undo::Unshape(others) => cluster.network.unshape(node, &others)?,
         Undo::SetClock => cluster.node(node)?.set_clock(0)?,
         Undo::StopWriters(saturation) => saturation.stop(),
-        // the node continues without a restart
+        // only free the space: the node must carry on without a restart
         Undo::FreeDisk => cluster.disk.free()?,
         Undo::MoveBack(back) => back.insist(cluster)?,
         Undo::Nothing => {}

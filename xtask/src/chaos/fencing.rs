@@ -1,15 +1,15 @@
-//! Counts false alarms: brokers that were fenced although they were alive and reachable. A fencing counts only if no
-//! fault could explain it, neither an active one nor one that ended a short time before.
+//! Counts false alarms, in which a broker was fenced although it was alive and reachable. A fencing counts as a false
+//! alarm only if no active or recently ended fault could explain it.
 
 use anyhow::Result;
 
 use super::cluster::{Cluster, Entry};
 use crate::node_log::fenced;
 
-/// For how long after its end a fault can explain a fencing, in addition to the session timeout.
+/// A fault can explain a fencing until the session timeout plus this time has passed since the fault ended.
 const AFTERMATH_MS: i64 = 4000;
 
-/// Number of fencings, and those that no fault explains.
+/// The total number of fencings, and the list of fencings that no fault explains.
 #[derive(Default)]
 pub struct Fencings {
     pub all: usize,

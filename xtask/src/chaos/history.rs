@@ -7,7 +7,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 
-/// Names a record: the number of its producer in this run, and its number from that producer.
+/// Identifies a record by its producer's index in this run and its sequence number within that producer.
 pub type Name = (u16, u64);
 
 /// Gives each producer's name a small number.
@@ -29,7 +29,7 @@ impl Producers {
     }
 }
 
-/// One line of a client program's output. `compat/README.md` describes the letters.
+/// One line of a client program's output. `compat/README.md` explains the letter that identifies each kind of line.
 pub enum Event {
     Acknowledged { ms: i64, name: Name, partition: usize, offset: i64 },
     Failed { why: String },

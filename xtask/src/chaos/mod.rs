@@ -1,6 +1,6 @@
-//! `cargo xtask chaos`: runs a cluster of real processes, each in its own network namespace, and injects faults that
-//! a seed draws. Meanwhile clients in several languages write, read and commit. At the end everything recovers, and
-//! the answers that the clients got are compared with the contents of the logs.
+//! `cargo xtask chaos`: runs a cluster of real processes, each in its own network namespace, and injects random faults
+//! based on a seed. Meanwhile, clients in several languages produce, consume and commit. At the end the cluster is
+//! allowed to recover, and the responses that the clients received are compared with the contents of the logs.
 //!
 //! Needs root, network namespaces and nftables, and TUN devices for slow links. Everything is removed when the command
 //! ends, even if it is killed.
@@ -38,7 +38,7 @@ use workload::{Client, Programs, THROTTLED_WRITER, TOPICS, Workload};
 const END_LIMIT: Duration = Duration::from_secs(120);
 /// Time before the first fault, so that all nodes and clients are connected.
 const CALM: Duration = Duration::from_secs(5);
-/// A third of what the throttled writer tries to send.
+/// The quota of the throttled writer: a third of the rate at which it tries to send.
 const QUOTA: &str = "producer_byte_rate=20000";
 const DISK_MIB: u64 = 384;
 const DISK_MIB_A_MINUTE: f64 = 64.0;
@@ -127,7 +127,7 @@ impl Chaos {
         let outcome = self.play(random, &mut cluster, &programs, folder);
         cluster.nodes.iter_mut().for_each(node::Node::kill);
         if outcome.is_err() || self.keep {
-            // the small disk is unmounted together with the network, so its contents are copied before
+            // Copy the contents of the small disk now, because it is unmounted when the network is torn down.
             let last = folder.join(format!("node-{}/data", shape.nodes));
             let _ = quietly(
                 std::process::Command::new("cp").arg("-r").arg(cluster.disk.folder.join("data")).arg(last),
@@ -140,8 +140,8 @@ impl Chaos {
         if self.faults.is_empty() { Kind::ALL.to_vec() } else { self.faults.clone() }
     }
 
-    /// Builds a binary whose clock can be set off, which no release has; or takes the one that `BARNABAS_BINARY`
-    /// names.
+    /// Returns the binary that `BARNABAS_BINARY` points to, if that variable is set. Otherwise builds a binary whose
+    /// wall clock can be shifted, a feature that release builds do not have.
     fn binary(&self) -> Result<PathBuf> {
         if std::env::var_os("BARNABAS_BINARY").is_some() {
             return subject::binary();
@@ -152,7 +152,7 @@ impl Chaos {
             arguments.push("--release");
         }
         cargo(&arguments)?;
-        // the binary is copied, because the next build of the product replaces the original
+        // Copy the binary, because the next regular build would overwrite it.
         let copy = root().join("target/chaos");
         fs::create_dir_all(&copy)?;
         let copy = copy.join(format!("barnabas-{profile}"));
@@ -187,7 +187,7 @@ impl Chaos {
         let text = format!("the faults are over; all replicas in sync after {:.1} s", healed.as_secs_f64());
         cluster.timeline.note(&text);
         workload.check()?;
-        // Without its quota, the throttled writer sends its last records at once.
+        // Remove the quota, so that the throttled writer can send its remaining records without delay.
         alter_quota(cluster, ["--delete-config", "producer_byte_rate"])?;
         workload::end(&mut workload.writers, END_LIMIT)?;
         workload::end(&mut workload.readers, END_LIMIT)?;

@@ -11,7 +11,8 @@ use super::workload::TOPICS;
 
 /// Number of replicas that every partition has when the run ends.
 const REPLICAS: usize = 3;
-/// For how long a reassignment is requested again and again, because the cluster may have no majority at first.
+/// How long to keep retrying a reassignment request. Retries are needed because the controllers may not have a majority
+/// at first.
 const ASKED_FOR: Duration = Duration::from_secs(60);
 
 /// A partition and its new replicas, the preferred leader first.
@@ -23,7 +24,8 @@ pub struct Move {
 }
 
 impl Move {
-    /// Draws a partition and any three nodes; or only two, so that `back` has to copy a replica again.
+    /// Picks a random partition and either three or two random nodes as its new replicas. With only two, the later move
+    /// from `back` has to copy a replica again.
     pub fn draw(random: &mut Random, nodes: usize) -> Move {
         let (topic, partitions) = TOPICS[random.below(TOPICS.len() as u64) as usize];
         let partition = random.below(partitions as u64) as usize;
@@ -31,7 +33,7 @@ impl Move {
         Move { topic, partition, replicas: draw_nodes(random, nodes, count) }
     }
 
-    /// A move of the same partition to three nodes.
+    /// A move that brings the same partition back to three replicas, on random nodes.
     pub fn back(self, random: &mut Random, nodes: usize) -> Move {
         Move { replicas: draw_nodes(random, nodes, REPLICAS), ..self }
     }

@@ -1,6 +1,6 @@
-//! The network of a run: one namespace for each node and one for the clients, connected by a bridge in another one.
-//! Nothing is added to the machine's own namespace. A guardian process removes everything when this tool ends, even
-//! if the tool is killed.
+//! The network of a run. Each node has its own namespace, the clients share another, and a bridge in a further
+//! namespace connects them all. Nothing is added to the machine's own namespace. A separate guardian process removes
+//! everything when this tool exits, even if the tool is killed.
 
 use std::fs;
 use std::os::unix::process::CommandExt;
@@ -12,7 +12,7 @@ use anyhow::{Context, Result};
 use crate::install::{self, quietly};
 use crate::process::Process;
 
-/// Prefix of all namespaces. The id of the process that created them follows.
+/// The prefix of all namespace names. It is followed by the id of the process that created the namespace.
 const PREFIX: &str = "bbchaos";
 /// The network interface of a namespace.
 const LINK: &str = "eth0";
@@ -20,7 +20,7 @@ const LINK: &str = "eth0";
 const SHAPED: &str = "shape0";
 const TABLE: &str = "chaos";
 
-/// The namespaces of a run, with the programs that shape their links.
+/// The network namespaces of a run, and the processes that add delay and packet loss to their links.
 pub struct Network {
     tag: String,
     nodes: usize,
@@ -28,7 +28,7 @@ pub struct Network {
     _guardian: Guardian,
 }
 
-/// The direction of a cut, seen from the node that is cut off.
+/// The direction in which packets are dropped, as seen from the node that is cut off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Direction {
     Both,
@@ -44,7 +44,7 @@ pub fn address(end: LinkEnd) -> String {
 }
 
 impl Network {
-    /// Creates the namespaces. `shaped`: with links that can be slow and lossy, which need TUN devices.
+    /// Creates the namespaces. If `shaped` is set, the links can be made slow and lossy, which requires TUN devices.
     pub fn build(nodes: usize, disk: &Path, shaped: bool) -> Result<Network> {
         for (program, package) in [("ip", "iproute2"), ("nft", "nftables")] {
             install::package(program, package)?;
@@ -88,8 +88,8 @@ impl Network {
     fn shaper(&self, node: LinkEnd, name: &str, program: &Path) -> Result<Process> {
         ip(&["-n", name, "tuntap", "add", "dev", SHAPED, "mode", "tun"])?;
         ip(&["-n", name, "link", "set", SHAPED, "up"])?;
-        // Packets leave by the shaped interface, but the answers arrive by the normal one. The kernel would drop them
-        // if `rp_filter` were on.
+        // Turn off `rp_filter`. Packets leave through the shaped interface but their replies arrive on the normal one,
+        // so the filter would drop the replies.
         for interface in ["all", "default", LINK, SHAPED] {
             let file = format!("/proc/sys/net/ipv4/conf/{interface}/rp_filter");
             quietly(self.inside(node, "sh").args(["-c", &format!("echo 0 > {file}")]))?;
@@ -132,8 +132,8 @@ impl Network {
         Ok(())
     }
 
-    /// Delays packets from a node to the others by `delay_ms` and up to `jitter_ms` more, and loses `loss` of a
-    /// thousand.
+    /// Degrades the links from a node to the others. Each packet is delayed by `delay_ms` plus up to `jitter_ms`, and
+    /// `loss` out of every thousand packets are dropped.
     pub fn shape(&mut self, node: LinkEnd, others: &[LinkEnd], quality: (u64, u64, u64)) -> Result<()> {
         let (delay_ms, jitter_ms, loss) = quality;
         for other in others {
@@ -158,14 +158,15 @@ impl Network {
     }
 }
 
-/// A process that removes the network when its standard input ends. This tool holds that input open.
+/// A cleanup process that removes the network when its standard input is closed. This tool holds the other end of the
+/// pipe, so the cleanup runs however the tool exits.
 struct Guardian(Child);
 
 impl Guardian {
     fn start(tag: &str, disk: &Path) -> Result<Guardian> {
         let mut command = Command::new(std::env::current_exe()?);
         command.args(["chaos", "--sweep", tag, "--sweep-disk"]).arg(disk);
-        // the guardian has its own process group, so that an interrupt of this tool does not reach it
+        // give the cleanup process its own process group, so that interrupting this tool does not kill it too
         Ok(Guardian(command.stdin(Stdio::piped()).process_group(0).spawn()?))
     }
 }
@@ -182,7 +183,8 @@ fn ip(arguments: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// The guardian's work: waits for the end of its input, then removes all namespaces with this tag.
+/// The body of the cleanup process (`Guardian`): waits until its standard input is closed, then removes all namespaces
+/// with this tag.
 pub fn guard(tag: &str, disk: &Path) -> Result<()> {
     std::io::copy(&mut std::io::stdin(), &mut std::io::sink())?;
     sweep(tag)?;
@@ -207,7 +209,7 @@ fn sweep(tag: &str) -> Result<()> {
     Ok(())
 }
 
-/// Deletes the namespaces of earlier runs whose guardian was killed too.
+/// Deletes the namespaces left behind by earlier runs whose cleanup process (`Guardian`) was killed along with them.
 fn sweep_abandoned() -> Result<()> {
     for name in namespaces()? {
         let Some(rest) = name.strip_prefix(PREFIX) else { continue };

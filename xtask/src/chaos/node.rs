@@ -1,4 +1,5 @@
-//! A node: a process in its own namespace, with a data folder, a log, and a clock that can be set off.
+//! A node of a chaos run: a process in its own network namespace, with a data folder, a log file, and a wall clock that
+//! can be shifted.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -22,7 +23,7 @@ pub struct Shape {
     pub nodes: usize,
     pub shards: u64,
     pub session_ms: u64,
-    /// Links can be slow and lossy.
+    /// Whether the run can add delay and packet loss to network links.
     pub shaped: bool,
 }
 
@@ -40,7 +41,7 @@ pub fn bootstrap(nodes: usize) -> String {
 }
 
 impl Node {
-    /// Formats a node, with its data in `data`. It does not run yet.
+    /// Formats a node that keeps its data in `data`, without starting it.
     pub fn format(id: usize, folder: PathBuf, data: PathBuf, shape: &Shape) -> Result<Node> {
         fs::create_dir_all(&folder)?;
         fs::create_dir_all(&data)?;
@@ -121,7 +122,7 @@ impl Node {
         self.running.as_ref().map_or(Ok(()), |process| process.signal(signal))
     }
 
-    /// Stops the node in order.
+    /// Shuts the node down cleanly.
     pub fn stop(&mut self, limit: Duration) -> Result<()> {
         self.signal(Signal::TERM)?;
         self.ends(limit)
@@ -137,7 +138,7 @@ impl Node {
         Ok(())
     }
 
-    /// The exit status, if the node has ended by itself.
+    /// Returns the exit status if the node has exited unexpectedly.
     pub fn has_ended(&mut self) -> Result<Option<ExitStatus>> {
         let Some(process) = &mut self.running else { return Ok(None) };
         let status = process.has_ended()?;
@@ -147,9 +148,9 @@ impl Node {
         Ok(status)
     }
 
-    /// Sets the node's wall clock off by `offset_ms`.
+    /// Shifts the node's wall clock by `offset_ms`.
     pub fn set_clock(&self, offset_ms: i64) -> Result<()> {
-        // the file is replaced in one step, because the node reads it all the time
+        // Replace the file atomically, because the node reads it all the time.
         let beside = self.folder.join("clock.new");
         fs::write(&beside, offset_ms.to_string())?;
         fs::rename(beside, self.clock())?;

@@ -13,12 +13,13 @@ use crate::install;
 use crate::process::Process;
 use crate::shell::root;
 
-/// Name and partitions of each topic.
+/// The name and partition count of each topic.
 pub const TOPICS: &[(&str, usize)] = &[("letters", 6), ("orders", 3), ("single", 1)];
 
 /// The writer that exceeds its quota. Its name is also its client id.
 pub const THROTTLED_WRITER: &str = "throttled-writer";
-/// The group with members of both protocols. Its name is also the command of its program.
+/// The group that has both classic and consumer-protocol members. Its name is also the command passed to the client
+/// program that runs it.
 pub const MIXED_GROUP: &str = "mixed-group";
 
 /// Writers: name, language, index of the topic, records per second.
@@ -50,7 +51,7 @@ enum Language {
     Go,
 }
 
-/// The installed program of each language.
+/// The installed client program for each language.
 pub struct Programs {
     java: String,
     python: PathBuf,
@@ -158,7 +159,8 @@ impl ClientSetup<'_> {
         Ok(all)
     }
 
-    /// Reads the committed offsets of all groups. Each client has the name of its group with `-end`.
+    /// Reads the committed offsets of all groups. Each returned client is named after its group, with the suffix
+    /// `-end`.
     pub fn committed(&self, limit: Duration) -> Result<Vec<Client>> {
         let mut all = Vec::new();
         for (group, _, at) in GROUPS {
@@ -170,7 +172,7 @@ impl ClientSetup<'_> {
 }
 
 impl Workload {
-    /// Returns an error if a program has ended by itself.
+    /// Returns an error if a client program has exited unexpectedly.
     pub fn check(&mut self) -> Result<()> {
         for client in self.writers.iter_mut().chain(&mut self.readers).chain(&mut self.groups) {
             if let Some(status) = client.process.has_ended()? {

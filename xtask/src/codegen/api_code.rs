@@ -4,7 +4,8 @@ use anyhow::{Context, Result};
 
 use super::schema::Message;
 
-/// API keys of the requests that a broker forwards to the controller. Kafka's specifications do not contain this.
+/// API keys of the requests that a broker forwards to the controller. They are listed here because Kafka's message
+/// specifications do not mark them.
 const FORWARDED: [i16; 22] =
     [19, 20, 30, 31, 33, 37, 38, 39, 40, 43, 44, 45, 46, 49, 51, 55, 57, 64, 67, 80, 81, 94];
 
@@ -91,7 +92,7 @@ fn table_row(api: &Api) -> String {
     let request = api.request;
     let (min, max) = (request.versions.min, request.versions.max);
     let stable = if request.unstable { max - 1 } else { max };
-    // if the release before does not have the API, its range of versions is empty
+    // If the previous Kafka release does not have this API, its version range for that release is empty.
     let before = match request.before {
         Some(before) => (before.min, before.max),
         None if request.new => (0, -1),

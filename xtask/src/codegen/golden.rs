@@ -1,4 +1,5 @@
-//! Records golden bytes with Kafka's own classes: runs `Golden.java` with the newest jars, and compresses its output.
+//! Records reference encodings for the golden tests, using Kafka's own classes. It runs `Golden.java` with the newest
+//! jars and compresses the output.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};

@@ -1,5 +1,6 @@
-//! Imports the message specifications from Kafka's jars: names, types, versions and defaults, without the comments.
-//! The newest release is used. If the release before has other versions of a message, those are recorded too.
+//! Imports the message specifications from Kafka's jars: names, types, versions and defaults, but not the comments. The
+//! newest release is used. If the previous release supports a different range of versions for a message, that range is
+//! recorded too.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -12,7 +13,7 @@ use super::Files;
 use super::notation::{parse_versions, print};
 use super::schema::{Field, FieldType, Message, Struct, Versions};
 
-/// Name of a jar without its release, and the release.
+/// Splits the file name of a jar into its base name and its release number.
 fn split_name(path: &Path) -> Option<(String, String)> {
     let name = path.file_stem()?.to_str()?;
     let at = name.rfind('-')?;
@@ -44,7 +45,8 @@ pub fn import(folder: &Path) -> Result<Files> {
     Ok(files(&newest))
 }
 
-/// One file for each request with its response, or key with its value.
+/// Groups the messages into schema files. A request shares a file with its response, and a record key shares a file
+/// with its value.
 fn files(messages: &BTreeMap<(String, String), Message>) -> Files {
     let mut files = Files::new();
     for ((group, name), message) in messages {
@@ -118,8 +120,8 @@ fn versions(value: &Value, name: &str) -> Result<Option<Versions>> {
     text(value, name).map_or(Ok(None), parse_versions)
 }
 
-/// Reads the specification of one message. `None` for messages without any valid version, and for headers, whose code
-/// is written by hand.
+/// Parses the specification of one message. Returns `None` for a message that has no valid version. Also returns `None`
+/// for headers, because their code is not generated.
 fn read_message(value: &Value) -> Result<Option<Message>> {
     let name = text(value, "name").context("no name")?;
     let kind = match text(value, "type").context("no type")? {

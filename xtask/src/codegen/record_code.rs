@@ -1,5 +1,5 @@
-//! Generates the enums of records that contain their own type: those of the quorum (a frame with type and version),
-//! and those of the coordinators (a key with its type, a value with its version).
+//! Generates the enums for records whose encoding includes their own type. The quorum's records start with a frame that
+//! holds the type and the version. The coordinators' records have the type in the key and the version in the value.
 
 use anyhow::{Context, Result};
 
@@ -19,7 +19,7 @@ pub fn record_enums(group: &str, messages: &[Message]) -> Result<String> {
 const USES: &str =
     "\nuse bytes::Bytes;\n\nuse crate::{DecodeError, EncodeError, Message, Reader, Versions, Writer};\n";
 
-/// Name of each variant, number of its type, and its message.
+/// Returns the name, the record type number and the message of each enum variant.
 fn variants<'a>(
     messages: &'a [Message],
     kind: &str,

@@ -19,15 +19,15 @@ impl Versions {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Message {
-    /// request, response, metadata, key, value, data
+    /// One of `request`, `response`, `metadata`, `key`, `value` or `data`.
     pub kind: String,
     pub name: String,
-    /// API key, or record type
+    /// The API key of a request or response, or the type number of a record
     pub key: Option<i16>,
     pub versions: Versions,
-    /// Versions in the release before, if they differ
+    /// The versions that the previous Kafka release supports, if they differ.
     pub before: Option<Versions>,
-    /// The release before does not have the message
+    /// True if the previous Kafka release does not have this message.
     pub new: bool,
     pub flexible: Option<Versions>,
     pub listeners: Vec<String>,
@@ -52,9 +52,9 @@ pub struct Field {
     pub nullable: Option<Versions>,
     pub tag: Option<(u32, Versions)>,
     pub default: Option<String>,
-    /// Versions without the field may drop its value silently
+    /// Whether the value may be dropped silently when encoding a version that lacks the field
     pub ignorable: bool,
-    /// Fields of the struct that is this field's type, if it is described here
+    /// If this field's type is a struct that is defined inline, the fields of that struct.
     pub fields: Vec<Field>,
 }
 
@@ -106,7 +106,7 @@ impl FieldType {
         }
     }
 
-    /// The struct of a value or of its elements.
+    /// The name of the struct, if this type is a struct or an array of structs.
     pub fn struct_name(&self) -> Option<&str> {
         match self {
             FieldType::Struct(name) => Some(name),

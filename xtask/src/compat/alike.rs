@@ -89,12 +89,14 @@ fn ask(nodes: &Nodes, when: &str) -> Result<Answers> {
     rows.collect()
 }
 
-/// The requests with different answers, and the reasons. Each line has both, separated by a tab.
+/// Parses the list of known differences. Each line holds a request and the reason why its responses differ, separated
+/// by a tab.
 fn listed_differences(text: &str) -> BTreeMap<&str, &str> {
     text.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once('\t')).collect()
 }
 
-/// Numbers the requests that were sent several times: `describe assigned` and `describe assigned (2)`.
+/// Makes the names of repeated requests unique by numbering them, as in `describe assigned` and `describe assigned
+/// (2)`.
 fn numbered(rows: &Answers) -> BTreeMap<String, &str> {
     let mut numbered = BTreeMap::new();
     for (asked, answer) in rows {
@@ -108,7 +110,8 @@ fn numbered(rows: &Answers) -> BTreeMap<String, &str> {
 
 type Difference = (String, String, String);
 
-/// Differences that are not listed, and listed requests whose answers are equal.
+/// Reports the differences that are not in the list of known differences, and also the listed requests whose responses
+/// turn out to be equal.
 fn compare(kafka: &Answers, ours: &Answers, listed: &BTreeMap<&str, &str>) -> (Vec<Difference>, Vec<String>) {
     let (kafka, ours) = (numbered(kafka), numbered(ours));
     let (mut unlisted, mut stale) = (Vec::new(), Vec::new());

@@ -31,7 +31,8 @@ pub struct Row {
     pub detail: String,
 }
 
-/// Checks with a client's own topics. Later checks need the results of earlier ones.
+/// The names of the checks that a client runs on its own topics. The order matters, because later checks depend on the
+/// results of earlier ones.
 pub fn own() -> Vec<String> {
     let mut checks = vec!["version".to_owned(), "create".to_owned()];
     checks.extend(CODECS.iter().map(|codec| format!("produce.{codec}")));
@@ -41,12 +42,12 @@ pub fn own() -> Vec<String> {
     checks
 }
 
-/// Checks that read the records of another client, one for each codec.
+/// The names of the checks that read another client's records. There is one check for each codec.
 pub fn reads_of(other: &str) -> Vec<String> {
     CODECS.iter().map(|codec| format!("read.{codec}@{other}")).collect()
 }
 
-/// Runs the checks. A check without a result, because the program hung or ended, has failed.
+/// Runs the checks. If the program hangs or exits before it reports the result of a check, that check counts as failed.
 pub fn run(program: &Program, bootstrap: &str, checks: &[String], folder: &Path) -> Result<Vec<Row>> {
     let errors =
         File::options().create(true).append(true).open(folder.join(format!("{}.stderr", program.name)))?;
@@ -73,7 +74,8 @@ pub fn run(program: &Program, bootstrap: &str, checks: &[String], folder: &Path)
     Ok(rows)
 }
 
-/// Parses a result. Other lines, for example messages of a library, are skipped.
+/// Parses a line of a client program's output as the result of a check. Returns `None` for other lines, such as a
+/// library's log messages.
 fn row(client: &str, line: &str) -> Option<Row> {
     let mut fields = line.splitn(3, '\t');
     let (check, outcome, detail) = (fields.next()?, fields.next()?, fields.next()?);
@@ -86,7 +88,7 @@ fn row(client: &str, line: &str) -> Option<Row> {
     Some(Row { client: client.to_owned(), check: check.to_owned(), outcome, detail: detail.to_owned() })
 }
 
-/// Creates a topic with the Java client, so that the programs under test need not choose its partitions.
+/// Creates a topic with the Java client, so that the programs under test do not have to set its partition count.
 pub fn create_topic(java: &Program, bootstrap: &str, topic: &str, partitions: usize) -> Result<()> {
     let mut command = java.command();
     command.args([bootstrap, "topic", topic, &partitions.to_string()]).stdin(Stdio::null());

@@ -10,26 +10,27 @@ use crate::shell::root;
 pub struct Client {
     pub name: &'static str,
     pub title: &'static str,
-    /// Part of the quick run.
+    /// Whether the client is included in a quick run.
     pub quick: bool,
     /// The client's producer is idempotent, so it never writes a record twice.
     pub idempotent: bool,
     /// The client's program can read a group's committed offsets. Otherwise the Java client reads them.
     pub reads_commits: bool,
-    /// The client's consumer continues when a broker dies. Otherwise it ends with an error, also with Apache Kafka.
+    /// True if the client's consumer keeps running when a broker dies. The other consumers exit with an error, and do
+    /// so against Apache Kafka too.
     pub outlives_brokers: bool,
-    /// The client has the group protocol of KIP-848.
+    /// Whether the client supports the consumer group protocol of KIP-848.
     pub consumer_protocol: bool,
     pub transactions: Transactions,
     install: fn() -> Result<Vec<String>>,
 }
 
-/// The transactions that a client has.
+/// How well a client supports transactions.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Transactions {
     None,
     WithoutOffsets,
-    /// The consumer returns some aborted records, also from Apache Kafka.
+    /// The client's consumer returns some aborted records, even when it reads from Apache Kafka.
     WithoutIsolation,
     Complete,
 }
@@ -191,7 +192,7 @@ pub struct Program {
 }
 
 impl Program {
-    /// Adds an environment variable of the contract.
+    /// Sets one of the environment variables that are described in `compat/README.md`.
     pub fn with(mut self, variable: &'static str, value: impl ToString) -> Program {
         self.environment.push((variable, value.to_string()));
         self

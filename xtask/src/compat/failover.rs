@@ -1,7 +1,8 @@
-//! Kills each of three nodes with kill -9 in turn, while clients produce and their groups consume. So each partition
-//! changes its leader, each group its coordinator, and the cluster its controller. Then a fourth broker is added,
-//! gets its share of partitions, and is removed again. No record may be lost. None may be duplicated if the producer
-//! is idempotent. No member may get a record again that was committed.
+//! Kills each of the three nodes in turn with kill -9, while clients produce and their groups consume. This forces a
+//! change of every partition's leader, every group's coordinator, and the active controller. Then a fourth broker is
+//! added, receives its share of the partitions, and is removed again. No record may be lost, and an idempotent
+//! producer's records must not be duplicated. A record must not be delivered again once the group has committed an
+//! offset past it.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -16,7 +17,7 @@ use super::members::{Running, Scenario};
 use super::own_producer::OwnProducer;
 use crate::quorum_nodes::{Nodes, tool};
 
-/// One client with its producer and its group.
+/// One client's part in the failover test: its producer and its consumer group.
 struct Part<'a> {
     client: &'a Client,
     scenario: Scenario<'a>,
@@ -28,7 +29,7 @@ struct Part<'a> {
     longest_ms: u128,
 }
 
-/// The result of a client.
+/// A client's name and its result in the failover test.
 pub type Verdict = (&'static str, Result<String>);
 
 /// Runs the clients at the same time, and kills each node once.
@@ -96,7 +97,7 @@ fn side_by_side<T: Send, R: Send>(
     })
 }
 
-/// Returns the clients that succeeded. The others get their verdict.
+/// Returns the clients that succeeded. The errors of the other clients are added to `verdicts`.
 fn keep<T>(results: Vec<(&'static str, Result<T>)>, verdicts: &mut Vec<Verdict>) -> Vec<T> {
     let mut kept = Vec::new();
     for (name, result) in results {
@@ -141,7 +142,8 @@ impl<'a> Part<'a> {
         Ok(Part { client, scenario, reader, flow, members, longest_ms: 0 })
     }
 
-    /// Waits until the members have got everything that is committed. From then on they must not get any of it again.
+    /// Waits until the members have received all records below the group's committed offsets. From then on, none of
+    /// these records may be delivered again.
     fn hold(&mut self) -> Result<()> {
         let committed = self.scenario.committed(self.reader)?;
         let committed: Vec<(usize, u64)> = committed
@@ -159,7 +161,8 @@ impl<'a> Part<'a> {
     }
 
     fn moved(&mut self, when: &str) -> Result<()> {
-        // records from before may still be on the way to the members: only later ones count
+        // Older records may still be on their way to the members, so only records beyond the current log end offsets
+        // prove progress.
         let ends = self.ends()?;
         self.scenario.until(&mut self.members, when, |seen, _| {
             ends.iter().all(|(at, end)| seen.highest.get(at).is_some_and(|highest| highest >= end))

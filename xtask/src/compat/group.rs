@@ -1,5 +1,6 @@
-//! A consumer group with two to eight members, while records flow. Two members join, two more, then four more; two
-//! are killed and four leave. The remaining members must have got every record, and every commit must be kept.
+//! Grows and shrinks a consumer group while records are being produced. First two members join, then two more, and then
+//! four more. After that, two members are killed and four leave. The group must have received every record, and no
+//! commit may be lost.
 
 use std::process::Command;
 
@@ -13,7 +14,8 @@ use crate::{install, subject};
 pub fn run(mut scenario: Scenario, reader: &Program, protocol: &str) -> Result<String> {
     let sent = play(&mut scenario)?;
     scenario.all_committed(reader)?;
-    // Some clients silently use the classic protocol if the broker refuses the other one.
+    // Verify the group's type, because some clients silently fall back to the classic protocol if the broker refuses
+    // the consumer protocol.
     let list = ["kafka-groups", "--bootstrap-server", scenario.bootstrap, "--list", "--group-type", protocol];
     let listed = install::quietly(Command::new(subject::binary()?).args(list))?;
     let is_listed = listed.split_whitespace().any(|word| word == scenario.group);
@@ -31,7 +33,7 @@ fn play(scenario: &mut Scenario) -> Result<u64> {
     stayers.push(scenario.members(4)?);
     scenario.until_one_receives(&mut stayers, 2)?;
 
-    // two members die without leaving: the group waits for their sessions to expire
+    // kill a process with two members; they do not leave the group, so it has to wait for their sessions to expire
     let mut killed = stayers.remove(1);
     killed.process.kill();
     while let Ok(line) = killed.lines.recv() {

@@ -1,5 +1,5 @@
-//! Adds a fourth broker while clients produce and consume. It gets its share of partitions and leaders, loses them
-//! again, and is removed. The clients are checked as after the kills.
+//! Adds a fourth broker while clients produce and consume. The broker receives its share of the replicas and leaders,
+//! is drained again, and is removed. The clients are then checked in the same way as after a node was killed.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use anyhow::{Context, Result, bail};
 
 use crate::quorum_nodes::{Nodes, tool};
 
-/// A broker that is added for a while.
+/// A broker that joins the cluster during the test and is removed again later.
 pub struct AddedBroker {
     id: usize,
     /// The topics whose partitions are reassigned.
@@ -15,7 +15,7 @@ pub struct AddedBroker {
 }
 
 impl AddedBroker {
-    /// Adds the broker and moves its share to it. Returns when the broker leads some partitions.
+    /// Adds a broker and reassigns its share of the partitions to it. Returns when the broker leads some of them.
     pub fn join(nodes: &mut Nodes, topics: Vec<String>, folder: &Path) -> Result<AddedBroker> {
         let brokers = nodes.0.len() + 1;
         let id = nodes.add_broker(&folder.join("newcomer"))?;
@@ -32,7 +32,7 @@ impl AddedBroker {
         Ok(broker)
     }
 
-    /// Moves everything away from the broker, stops it and unregisters it.
+    /// Moves all replicas off the added broker, then stops and unregisters it.
     pub fn leave(self, nodes: &mut Nodes, folder: &Path) -> Result<()> {
         self.spread(nodes, &(1..self.id).collect::<Vec<_>>(), folder)?;
         self.elect_preferred(nodes)?;

@@ -1,5 +1,5 @@
-//! The common parts of the scenarios with groups: a producer, members that print the records that they get, and a
-//! summary of those records.
+//! Code that the consumer group scenarios share. It runs a producer and group members that print each record they
+//! receive, and keeps a summary of the received records.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -36,27 +36,28 @@ impl Running {
         Ok(Running { process, lines, input })
     }
 
-    /// Ends the program's standard input, which asks the program to stop.
+    /// Closes the program's standard input, which tells the program to stop.
     pub fn end(&mut self) {
         drop(self.input.take());
     }
 }
 
-/// The records that the members have got so far.
+/// The records that the group's members have received so far.
 #[derive(Default)]
 pub struct Seen {
-    /// Numbers of the producer's records.
+    /// The numbers that the producer gave to the received records.
     pub numbers: BTreeSet<u64>,
     /// Highest offset of each partition.
     pub highest: BTreeMap<usize, u64>,
     /// Committed offsets: no record before them may be delivered again.
     pub committed: BTreeMap<usize, u64>,
-    /// A record that was delivered again although a later offset was committed.
+    /// The partition and offset of a record that was delivered again although a later offset had been committed.
     pub gone_back: Option<(usize, u64)>,
 }
 
 impl Seen {
-    /// Takes a `got` line. Returns its partition and offset.
+    /// Processes a `got` line, which a member prints for each record that it receives. Returns the record's partition
+    /// and offset.
     pub fn take(&mut self, line: &str) -> Option<(usize, u64)> {
         let mut fields = line.strip_prefix("got\t")?.split('\t');
         let (partition, offset) = (fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
@@ -81,7 +82,8 @@ pub struct Scenario<'a> {
 }
 
 impl<'a> Scenario<'a> {
-    /// Creates the topic. `what` distinguishes the scenarios of a client.
+    /// Creates a scenario and its topic. `what` goes into the topic and group names, to keep the scenarios of one
+    /// client apart.
     pub fn new(
         program: &'a Program,
         java: &Program,
@@ -121,8 +123,8 @@ impl<'a> Scenario<'a> {
         self.until(members, "joining", |_, row| row.is_some_and(|(member, _)| member == which))
     }
 
-    /// Takes lines from all members until `done` returns true. `done` is called once before, and then for each line
-    /// with the member's index, the partition and the offset.
+    /// Processes the output of all members until `done` returns true. `done` is called once at the start, and then for
+    /// each line with the member's index, the partition and the offset.
     pub fn until(
         &mut self,
         members: &mut [Running],
@@ -196,7 +198,7 @@ impl<'a> Scenario<'a> {
         Ok(found)
     }
 
-    /// After all members have left, the committed offset of each partition must be its end.
+    /// Checks, after all members have left, that the group has committed the end offset of each partition.
     pub fn all_committed(&self, reader: &Program) -> Result<()> {
         let found = self.committed(reader)?;
         for (partition, highest) in &self.seen.highest {

@@ -87,7 +87,7 @@ impl Compat {
         if self.install {
             return Ok(());
         }
-        // Barnabas' tools check the results, also those of Apache Kafka
+        // Always build Barnabas, because its tools check the results even when the broker under test is Apache Kafka.
         subject::build(Kind::Barnabas)?;
         let mut runs = Vec::new();
         for nodes in self.nodes() {

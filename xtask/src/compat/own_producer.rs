@@ -1,5 +1,6 @@
-//! Tests Barnabas' own idempotent producer. It starts right after each kill, when the metadata may still name the
-//! dead node as a leader. At the end each acknowledged record must be in the topic once, at its acknowledged offset.
+//! Tests Barnabas' own idempotent producer. The producer is started right after each kill, when the metadata may still
+//! list the dead node as a leader. At the end, each acknowledged record must be in the topic exactly once, at the
+//! offset that was acknowledged.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -16,7 +17,7 @@ type RecordPosition = (i64, i64);
 
 pub struct OwnProducer {
     topic: String,
-    /// A file with `retries`, because the tool does not retry by default.
+    /// A properties file that sets `retries`, because the verifiable producer does not retry by default.
     properties: PathBuf,
     rounds: usize,
     /// The acknowledged partition and offset of each value.
@@ -76,7 +77,8 @@ fn acknowledged(text: &str) -> Result<BTreeMap<String, RecordPosition>> {
     Ok(found)
 }
 
-/// Parses lines like `Partition:0<TAB>Offset:7<TAB>value`. Returns every place of each value.
+/// Parses lines like `Partition:0<TAB>Offset:7<TAB>value`. For each value, returns every partition and offset at which
+/// it was found.
 fn there(text: &str) -> BTreeMap<String, Vec<RecordPosition>> {
     let mut found: BTreeMap<String, Vec<RecordPosition>> = BTreeMap::new();
     for line in text.lines() {
@@ -100,7 +102,7 @@ fn first_wrong(
     for (value, said) in acknowledged {
         match there.get(value).map(Vec::as_slice) {
             None | Some([]) => return Some(format!("{value}, acknowledged at {said:?}, is missing")),
-            // the acknowledgement of a duplicate may not contain the offset of the record
+            // accept any position if the acknowledgement had no offset, which can happen for a duplicate
             Some([place]) if place == said || said.1 < 0 => {}
             Some([place]) => return Some(format!("{value}, acknowledged at {said:?}, is at {place:?}")),
             Some(places) => return Some(format!("{value} is in the log {} times: {places:?}", places.len())),

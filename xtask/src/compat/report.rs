@@ -1,4 +1,4 @@
-//! The table of clients and checks, and the failures.
+//! Renders the compatibility results: a table of clients and checks, and a list of failures.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -40,7 +40,8 @@ pub struct Run {
 const ONE: &str = "## One node";
 const THREE: &str = "## Three nodes";
 
-/// The document after these runs. A table without a new run stays as it was in `before`.
+/// Returns the document, updated with the results of these runs. A table that has no new results is copied unchanged
+/// from `before`.
 pub fn document(subject: &str, clients: &[&Client], runs: &[Run], before: &str) -> String {
     let mut text = format!(
         "# Clients\n\nWritten by `cargo xtask compat`: real clients, each in its own language, against {subject}. Every \
@@ -61,7 +62,7 @@ pub fn document(subject: &str, clients: &[&Client], runs: &[Run], before: &str) 
     text
 }
 
-/// A section of the page, with its heading and the empty line before it.
+/// Extracts a section from a Markdown page, including its heading and the empty line before the heading.
 fn section(page: &str, heading: &str) -> String {
     let Some(start) = page.find(&format!("\n{heading}\n")) else { return String::new() };
     let own = page.get(start..).unwrap_or_default();
@@ -132,7 +133,8 @@ fn cell(rows: &[&Row], prefix: &str) -> String {
     }
 }
 
-/// A prefix that ends with a period matches all checks of a kind; any other matches one check.
+/// Whether a check matches `prefix`. A prefix that ends with a period matches every check that starts with it. Any
+/// other prefix must equal the check's name.
 fn matches(check: &str, prefix: &str) -> bool {
     if prefix.ends_with('.') { check.starts_with(prefix) } else { check == prefix }
 }

@@ -37,8 +37,8 @@ impl<'a> Session<'a> {
         self.rows.into_inner().map_err(|_| anyhow!("a client's thread panicked"))
     }
 
-    /// Runs Java first, because the others read its records; then the others at the same time. Finally Java reads
-    /// their records.
+    /// Runs the Java client first, because the other clients read its records. Then runs the other clients
+    /// concurrently. Finally, the Java client reads the records that they wrote.
     pub fn play(&self, clients: &[&Client], programs: &[Program], jobs: usize) -> Result<()> {
         let java = programs.first().context("no Java")?;
         let pairs: Vec<(&Client, &Program)> = clients.iter().copied().zip(programs).collect();
@@ -112,7 +112,8 @@ impl<'a> Session<'a> {
         Row { client: client_name, check, outcome, detail }
     }
 
-    /// Kills the nodes in turn, once for each `jobs` clients.
+    /// Runs the failover test, which kills each node in turn. The clients are tested in groups of `jobs`, and the kills
+    /// are repeated for each group.
     pub fn failover(
         &self,
         nodes: &mut Nodes,
@@ -145,7 +146,7 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    /// The Java client reads all records that the others have written, in one run.
+    /// Runs the Java client once to read back all records that the other clients have written.
     fn judge(&self, java: &Program) -> Result<()> {
         let mut rows = self.rows.lock().map_err(|_| anyhow!("poisoned"))?;
         let written: Vec<(String, String)> = rows
@@ -166,7 +167,8 @@ impl<'a> Session<'a> {
     }
 }
 
-/// Renames `read.gzip@java` to `of-java.gzip`, or the same with another kind.
+/// Renames a read check to `<kind>.<codec>`. For example, with the kind `of-java`, `read.gzip@java` becomes
+/// `of-java.gzip`.
 fn kind_of_read(check: &str, kind: &str) -> String {
     let codec = check.strip_prefix("read.").and_then(|rest| rest.split('@').next()).unwrap_or(check);
     format!("{kind}.{codec}")

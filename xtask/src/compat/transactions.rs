@@ -1,4 +1,5 @@
-//! Transactions and compacted topics. The clients' programs write and read; the expected results are only here.
+//! Tests clients with transactions and compacted topics. The client programs only write and read, and this file
+//! compares their output with the expected results.
 
 use std::path::Path;
 use std::thread;
@@ -11,10 +12,11 @@ use super::clients::{Client, Program, Transactions};
 use crate::topic::Topic;
 
 const PARTITIONS: usize = 3;
-/// The values of each partition after the check `transactions`: all of them, and the committed ones.
+/// The values that each partition must contain after the `transactions` check. This constant lists all values, and the
+/// next one lists only the committed values.
 const WRITTEN: &str = "t0 t1 t2 fenced end";
 const COMMITTED: &str = "t0 t2 end";
-/// The values of each partition of the compacted topics after cleaning.
+/// The record values that each partition of the compacted topics must contain after compaction.
 const CLEANED: &str = "b1 b2 b5 b7 b8 c0 c3 c6 c9 null end";
 const COMPACTED: [&str; 2] = ["compacted.plain", "compacted.transactional"];
 const COMPACTION: &[&str] = &["cleanup.policy=compact", "segment.ms=600000", "min.cleanable.dirty.ratio=0"];
@@ -84,7 +86,8 @@ fn detail(row: &Row) -> Result<&str> {
     Ok(&row.detail)
 }
 
-/// Each client has its own words for PRODUCER_FENCED and INVALID_PRODUCER_EPOCH. Sarama has only the number.
+/// Checks that the error message reports a fenced producer. Each client words PRODUCER_FENCED and
+/// INVALID_PRODUCER_EPOCH differently, and Sarama prints only the error code.
 fn expect_fenced(refusal: &str) -> Result<()> {
     let is_fenced = ["fence", "epoch", "code = 90"].iter().any(|word| refusal.to_lowercase().contains(word));
     ensure!(is_fenced, "the old producer failed for another reason: {refusal}");
@@ -97,7 +100,8 @@ fn expect_offsets(topic: &Topic) -> Result<()> {
     Ok(())
 }
 
-/// Checks words of the form `PARTITION:VALUE`.
+/// Compares the records that a client has read, printed as words of the form `PARTITION:VALUE`, with the expected
+/// values.
 fn expect_read(words: &str, expected: &str) -> Result<()> {
     let mut partitions = vec![Vec::new(); PARTITIONS];
     for word in words.split_whitespace() {

@@ -1,6 +1,6 @@
-//! A worker of Kafka Connect in distributed mode copies a file to a topic exactly once, and the topic to another file.
-//! The file sink promises each line at least once. The connectors are created once: after a kill, the worker finds them
-//! and their offsets in its compacted topics.
+//! Runs a Kafka Connect worker in distributed mode. It copies a file to a topic exactly once, and copies that topic to
+//! another file. The file sink only guarantees at-least-once delivery. The connectors are created only once, because
+//! after a kill the worker restores them and their offsets from its compacted topics.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -21,7 +21,8 @@ use crate::topic::Topic;
 
 const CLASS: &str = "org.apache.kafka.connect.cli.ConnectDistributed";
 
-/// Properties of any worker, also in MirrorMaker. A restarted worker takes over the tasks within seconds.
+/// The properties that all Connect workers use, including those in MirrorMaker. They let a restarted worker resume the
+/// tasks within seconds.
 pub const WORKER: &str = "\
 exactly.once.source.support=enabled
 plugin.discovery=service_load

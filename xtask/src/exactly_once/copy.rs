@@ -15,7 +15,7 @@ use crate::quorum_nodes::tool;
 use crate::shell::{cargo, root};
 
 const COPIERS: u64 = 3;
-/// Longer than the example's session timeout.
+/// How long a copier is suspended. This is longer than the session timeout of `copy_exactly_once`.
 const SUSPENSION: Duration = Duration::from_secs(8);
 
 pub fn check(run: &mut Run, copier: Option<PathBuf>, duration: Duration, seed: u64) -> Result<String> {
@@ -48,7 +48,7 @@ fn build() -> Result<PathBuf> {
     Ok(root().join("target/release/examples/copy_exactly_once"))
 }
 
-/// Returns a summary of the faults.
+/// Kills brokers, and kills or suspends copiers, for `duration`. Returns a summary of these faults.
 fn inject_faults(
     run: &mut Run,
     copiers: &mut [Program],
@@ -84,8 +84,8 @@ fn inject_faults(
     ))
 }
 
-/// Suspends a copier, if possible while its transaction is open, which a random moment seldom hits. Returns whether
-/// it is open.
+/// Suspends a copier, trying to catch it while it has a transaction open. Suspending it at a random moment would rarely
+/// achieve that. Returns true if a transaction is open.
 fn suspend_in_transaction(copier: &Program, bootstrap: &str) -> Result<bool> {
     let process = &copier.process;
     let describe = [

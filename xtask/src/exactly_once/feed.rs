@@ -1,4 +1,4 @@
-//! The input of a program: numbered lines at a steady rate, into a topic or a file.
+//! Generates the input for a program under test, by writing numbered lines to a topic or a file at a steady rate.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -17,20 +17,20 @@ use crate::process::Process;
 use crate::subject::binary;
 use crate::topic::Topic;
 
-/// With these, the rate is about 200 lines a second.
+/// Together, these constants give a rate of about 200 lines per second.
 const INTERVAL: Duration = Duration::from_millis(50);
 const LINES_PER_INTERVAL: usize = 10;
 
 pub const WORDS_PER_LINE: usize = 3;
 
-/// The line with this number. Its first word is the number, which is also the key of its record.
+/// Generates the input line with this number. Its first word is the number, which is also the key of its record.
 pub fn line(number: usize) -> String {
     format!("{number} w{} w{}", number % 7, number % 31)
 }
 
 pub struct Feed {
     count: Arc<AtomicUsize>,
-    /// The thread ends when the sender is dropped.
+    /// The thread that writes the input lines, and a sender that stops the thread when dropped.
     writing: Option<(Sender<()>, JoinHandle<io::Result<()>>)>,
     producer: Option<Process>,
 }
@@ -78,12 +78,12 @@ impl Feed {
         Feed { count, writing: Some((stop, thread)), producer: None }
     }
 
-    /// Number of lines so far.
+    /// The number of input lines written so far.
     pub fn count(&self) -> usize {
         self.count.load(Ordering::Relaxed)
     }
 
-    /// Ends the input, and waits until all lines are written.
+    /// Stops generating input, and waits until all lines have been written.
     pub fn end(&mut self) -> Result<()> {
         if let Some((stop, thread)) = self.writing.take() {
             drop(stop);

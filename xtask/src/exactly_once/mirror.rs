@@ -1,5 +1,5 @@
-//! MirrorMaker 2 copies one topic from a node of Apache Kafka to the cluster, and another one in the opposite
-//! direction, both exactly once. It creates the copies itself.
+//! MirrorMaker 2 copies one topic from an Apache Kafka node to the cluster under test, and another topic in the
+//! opposite direction, both exactly once. MirrorMaker creates the target topics itself.
 
 use anyhow::Result;
 

@@ -1,5 +1,6 @@
-//! `cargo xtask exactly-once`: programs read and write in transactions while they and the brokers are killed. Their
-//! output must be exactly what their input demands. Each program gets a new cluster of three nodes.
+//! `cargo xtask exactly-once`: runs programs that read and write in transactions, and repeatedly kills both the
+//! programs and the brokers. Each program must still produce exactly the output that is expected for its input. Each
+//! program gets a new three-node cluster.
 
 mod connect;
 mod copy;

@@ -16,7 +16,8 @@ pub struct Program {
     pub process: Process,
 }
 
-/// A command that ends with this tool, even if the tool is interrupted. Its output is appended to `log`.
+/// Builds a command whose process is terminated when this tool exits, even if the tool is interrupted. Its output is
+/// appended to `log`.
 pub fn command(program: &Path, log: &Path) -> Result<Command> {
     let log = File::options().create(true).append(true).open(log)?;
     let mut command = Command::new("setpriv");
@@ -25,12 +26,12 @@ pub fn command(program: &Path, log: &Path) -> Result<Command> {
     Ok(command)
 }
 
-/// A command for a class with the jars and sources of `compat/<project>`.
+/// Builds a command that runs a Java class, using the jars and sources of `compat/<project>`.
 pub fn java(project: &str, class: &str, folder: &Path) -> Result<Command> {
     let mut java = command(Path::new("java"), &folder.join("program.log"))?;
     let logging = root().join("compat/java/log4j2.properties");
     java.args(JAVA_SMALL).arg(format!("-Dlog4j2.configurationFile={}", logging.display()));
-    // A killed program leaves its temporary files behind.
+    // Put temporary files into the run's folder, because a killed program leaves them behind.
     java.arg(format!("-Djava.io.tmpdir={}", folder.display()));
     java.args(["-cp", &install::java(project, &[])?, class]);
     Ok(java)
@@ -41,7 +42,8 @@ impl Program {
         Ok(Program { process: Process::spawn(name, &mut command)?, command })
     }
 
-    /// Starts a class of `compat/programs` whose argument is a file with these properties.
+    /// Starts a Java class from `compat/programs`. The properties are written to a file, which is passed as the
+    /// argument.
     pub fn with_properties(class: &str, properties: &str, folder: &Path) -> Result<Program> {
         let file = folder.join("program.properties");
         fs::write(&file, properties)?;
@@ -57,7 +59,7 @@ impl Program {
         Ok(())
     }
 
-    /// Returns an error if the program has ended by itself.
+    /// Returns an error if the program has exited unexpectedly.
     pub fn check(&mut self) -> Result<()> {
         match self.process.has_ended()? {
             Some(status) => bail!("{} ended by itself with {status}", self.process.name),

@@ -1,4 +1,5 @@
-//! A consumer of committed records that runs beside the kills. So it also sees a record that is visible only briefly.
+//! A read_committed consumer that keeps running while nodes and programs are killed. This way it also catches records
+//! that are visible only briefly.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -21,7 +22,8 @@ pub type Records = Vec<Vec<(String, String)>>;
 
 pub struct Reader {
     topic: String,
-    /// One consumer for each partition, because a member of a group could read a record again after a rebalance.
+    /// A separate consumer for each partition. A consumer group is not used, because its members could read a record
+    /// again after a rebalance.
     consumers: Vec<Process>,
     lines: Receiver<(usize, String)>,
     pub records: Records,
@@ -55,7 +57,7 @@ impl Reader {
         })
     }
 
-    /// Reads a topic that has `count` records. Surplus records are read too.
+    /// Reads a topic that is expected to have `count` records. Any unexpected additional records are read too.
     pub fn read_all(topic: &Topic, count: usize, folder: &Path) -> Result<Records> {
         let mut reader = Reader::start(topic, folder)?;
         reader.wait_for(count, || Ok(()))?;
@@ -93,7 +95,7 @@ impl Reader {
         }
     }
 
-    /// Gives surplus records the time to arrive.
+    /// Waits a little longer, so that any unexpected additional records have time to arrive.
     pub fn wait_for_surplus(&mut self) -> Result<()> {
         thread::sleep(SURPLUS_TIME);
         self.count().map(drop)

@@ -1,4 +1,5 @@
-//! The cluster and the folder of one scenario, and the kills that the Java programs go through.
+//! Holds the cluster and the folder of one scenario, and runs the sequence of kills that the Java programs are tested
+//! with.
 
 use std::fs;
 use std::path::PathBuf;
@@ -39,7 +40,7 @@ pub struct Run {
     pub folder: PathBuf,
 }
 
-/// An input of a program, and the output that belongs to it.
+/// An input that is fed to the program under test, and the reader of the corresponding output.
 pub struct Flow {
     pub feed: Feed,
     pub output: Reader,
@@ -66,13 +67,13 @@ impl Run {
         Topic::create(&self.bootstrap, name, PARTITIONS, &[])
     }
 
-    /// Starts to write to one topic and to read the other.
+    /// Starts writing lines to the `input` topic and reading the `output` topic.
     pub fn flow(&self, input: &Topic, output: &Topic, records_per_line: usize) -> Result<Flow> {
         let (feed, output) = (Feed::to_topic(input, &self.folder)?, Reader::start(output, &self.folder)?);
         Ok(Flow { feed, output, records_per_line })
     }
 
-    /// Kills a node with SIGKILL, and starts it again after a pause. Fails if any node has ended by itself.
+    /// Kills a node with SIGKILL, and starts it again after a pause. Fails if any node has exited unexpectedly.
     pub fn restart_node(&mut self, id: usize, pause: Duration) -> Result<()> {
         self.nodes.check()?;
         let node = self.nodes.node(id)?;
@@ -81,8 +82,8 @@ impl Run {
         node.start()
     }
 
-    /// Kills each node once, and the program after each node. The program must catch up after each kill. Then ends the
-    /// input, and waits for the rest of the output.
+    /// Kills each node once, and kills the program after each of the nodes. The program must catch up with its input
+    /// after every kill. Finally, ends the input and waits for the rest of the output.
     pub fn kill_in_turn(&mut self, program: &mut Program, flows: &mut [Flow]) -> Result<()> {
         self.catch_up(program, flows, "the start")?;
         for id in 1..=NODES {
@@ -96,7 +97,8 @@ impl Run {
         flows.iter_mut().try_for_each(|flow| flow.output.wait_for_surplus())
     }
 
-    /// Waits for the output of all lines up to a moment after now, which a killed program cannot have written.
+    /// Waits briefly for more input, and then waits until the output covers all input so far. The newest lines cannot
+    /// have been processed before the kill, so this proves that the program is working again.
     fn catch_up(&mut self, program: &mut Program, flows: &mut [Flow], event: &str) -> Result<()> {
         thread::sleep(Duration::from_millis(300));
         for flow in flows {

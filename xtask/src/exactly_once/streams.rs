@@ -10,7 +10,7 @@ use crate::topic::Topic;
 
 pub const APPLICATION: &str = "word-count";
 
-/// Without a cache, each word of the input gives one record of the output.
+/// The record cache is disabled, so that each word of the input produces one output record.
 const PROPERTIES: &str = "\
 processing.guarantee=exactly_once_v2
 num.stream.threads=2
@@ -24,7 +24,7 @@ pub fn check(run: &mut Run) -> Result<String> {
     count_words(run, &mut program, &topics)
 }
 
-/// Starts an instance of the application. Its state and its log are in a folder of this name.
+/// Starts an instance of the Kafka Streams application. It keeps its state and its log file in a folder called `name`.
 pub fn instance(run: &Run, name: &str, own_properties: &str) -> Result<Program> {
     let folder = run.folder.join(name);
     std::fs::create_dir_all(&folder)?;

@@ -10,7 +10,8 @@ use super::reader::{Reader, Records};
 use super::run::Flow;
 use crate::topic::Topic;
 
-/// Checks that the output equals the input in each partition, for the consumer that ran all the time and for a new one.
+/// Checks that the output equals the input in each partition. This is checked twice: with the records of the consumer
+/// that ran throughout the test, and with those of a fresh consumer.
 pub fn copied(input: &Topic, output: &Topic, flow: &Flow, folder: &Path) -> Result<()> {
     let count = flow.feed.count();
     let original = Reader::read_all(input, count, folder)?;
@@ -45,7 +46,8 @@ pub fn each_line_once(records: &Records, count: usize) -> Result<()> {
     Ok(())
 }
 
-/// Checks that each word has the counts 1, 2, 3 and so on, up to its count in the first `count` lines.
+/// Checks that the counts emitted for each word are 1, 2, 3 and so on, up to the number of times that the word occurs
+/// in the first `count` lines.
 pub fn word_counts(records: &Records, count: usize) -> Result<()> {
     let mut counts: BTreeMap<String, i64> = BTreeMap::new();
     for (word, value) in records.iter().flatten() {

@@ -16,7 +16,7 @@ use super::{START, check_indexes, dump, files, of_kind};
 pub fn judge(root: &Path, class_path: &str) -> Result<()> {
     let expected = write(root)?;
     let mut files = files(root)?;
-    // the active segment is empty, and the tool does not check an empty index
+    // Skip empty files. The active segment is empty, and the tool does not check an empty index.
     files.retain(|path| path.metadata().is_ok_and(|about| about.len() > 0));
     let (text, _) = super::dump_with_gaps(class_path, &["--print-data-log"], &of_kind(&files, "log"))?;
     let records =
@@ -38,7 +38,8 @@ pub fn judge(root: &Path, class_path: &str) -> Result<()> {
     Ok(())
 }
 
-/// Writes transactions with all codecs and cleans them in three passes. Returns the lines that the dump must have.
+/// Writes transactions with all codecs and compacts them in three passes. Returns the lines that Kafka's dump of the
+/// log must contain.
 fn write(root: &Path) -> Result<BTreeSet<String>> {
     let config =
         LogConfig { compact: true, segment_bytes: 20_000, index_interval_bytes: 300, ..Default::default() };

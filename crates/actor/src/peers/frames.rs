@@ -15,7 +15,7 @@ const REPLICA_STATE_FROM: i16 = 15;
 /// How the peer has answered ApiVersions.
 pub(super) enum ApiVersionsAnswer {
     Versions(Vec<(i16, Versions)>),
-    /// The peer does not support the version of the request, which must be sent again in this version.
+    /// The peer does not support the version that was used. The request must be retried with the given version.
     RetryWith(i16),
 }
 
@@ -69,7 +69,7 @@ pub(super) fn encode_api_versions(
     encode(Request::ApiVersions(api_versions_request()), version, correlation_id, client_id)
 }
 
-/// Asks which versions the peer supports, and names this software.
+/// Builds the request that asks the peer for its supported versions and reports the name of this software.
 pub fn api_versions_request() -> ApiVersionsRequest {
     ApiVersionsRequest {
         client_software_name: Str::from_static(SOFTWARE_NAME),
@@ -109,8 +109,8 @@ fn supported_versions(answer: &ApiVersionsResponse) -> Vec<(i16, Versions)> {
     answer.api_keys.iter().map(|row| (row.api_key, Versions::new(row.min_version, row.max_version))).collect()
 }
 
-/// The newest version that both nodes support. This node supports the versions of the Kafka release that it
-/// implements.
+/// The highest version of an API that both this node and the peer support. This node supports the same versions as the
+/// Kafka release that it implements.
 pub(super) fn common_version(api_key: ApiKey, theirs: &[(i16, Versions)]) -> Option<i16> {
     let (_, theirs) = theirs.iter().find(|(key, _)| *key == api_key.code())?;
     api_key.previous_stable_versions().highest_common(*theirs)

@@ -1,6 +1,7 @@
-//! Connections to other nodes. Each peer has an address, one connection and a queue of requests with deadlines. After a
-//! failure, the peer is paused before it is dialed again. The pause is shorter the longer the last connection lived: a
-//! peer that was connected for long is dialed again at once, which soon shows whether it is still alive.
+//! Connections to other nodes. Each peer has an address, one connection, and a queue of requests with deadlines. After
+//! a failure, the peer is paused for a backoff period before it is dialed again. The backoff is reduced by how long the
+//! last connection lived. When a long-lived connection fails, the peer is therefore redialed immediately, which quickly
+//! shows whether it is still alive.
 //!
 //! The states of one peer: Idle -> Dialing -> CheckingApiVersions -> Ready; any failure -> Paused -> Idle.
 
@@ -24,20 +25,20 @@ use peer::{Peer, PeerOutput};
 
 pub use frames::api_versions_request;
 
-/// Settings of the connections, named like Kafka's configurations. Times are in milliseconds.
+/// Settings for connections to other nodes, named after Kafka's configs. Times are in milliseconds.
 #[derive(Clone, Debug)]
 pub struct PeerSettings {
     /// The client id in the header of each request.
     pub client_id: String,
-    /// The lane of these connections, see `ConnectionId::dialed`.
+    /// Selects the range of ids that these connections use (see `ConnectionId::dialed`).
     pub lane: u8,
-    /// The pause after the first failure, and the longest pause. Each pause is up to a fifth longer or
-    /// shorter, at random.
+    /// The initial and the maximum reconnect backoff. Each backoff gets a random jitter of up to 20% in either
+    /// direction.
     pub reconnect_backoff_ms: u64,
     pub reconnect_backoff_ms_max: u64,
-    /// How long dialing and ApiVersions may take together.
+    /// The time limit for connecting and completing the ApiVersions exchange.
     pub connection_setup_timeout_ms: u64,
-    /// The limit for unanswered requests to one peer, including those that are not sent yet.
+    /// The maximum number of unanswered requests to one peer, including requests that have not been sent yet.
     pub requests_max: usize,
 }
 
@@ -59,7 +60,7 @@ impl PeerSettings {
 pub enum Failure {
     /// There was no connection, or it ended before the answer. The request may have been carried out.
     Disconnected,
-    /// The peer could not be connected to, so the request was not carried out.
+    /// Connecting to the peer failed, so the request was not carried out.
     Refused,
     /// There was no answer in time. The request may have been carried out.
     TimedOut,
@@ -67,7 +68,7 @@ pub enum Failure {
     UnsupportedVersion,
 }
 
-/// A request that has ended.
+/// A request that has completed or failed.
 #[derive(Debug)]
 pub struct Done<T> {
     pub token: T,
@@ -134,7 +135,7 @@ impl<T> PeerConnections<T> {
             .is_some_and(|peer| !peer.is_paused(now) && peer.count() < self.settings.requests_max)
     }
 
-    /// When the pause of a peer ends, in monotonic microseconds.
+    /// If the peer is paused after a failure, returns when that backoff ends, in monotonic microseconds.
     pub fn paused_until(&self, now: Time, id: NodeId) -> Option<u64> {
         self.peers.get(&id).filter(|peer| peer.is_paused(now)).and_then(Peer::deadline)
     }
@@ -161,7 +162,7 @@ impl<T> PeerConnections<T> {
         self.carry_out(now, id, outcome, effects);
     }
 
-    /// Whether these `PeerConnections` have dialed the connection. It is then in their lane.
+    /// Whether the connection was dialed by this instance, which is the case if its id is in this instance's lane.
     pub fn owns(&self, connection: ConnectionId) -> bool {
         connection.is_dialed() && connection.lane() == self.settings.lane
     }
@@ -184,7 +185,7 @@ impl<T> PeerConnections<T> {
         self.carry_out(now, id, outcome, effects);
     }
 
-    /// The connection has ended, or could not be established: its requests fail.
+    /// Fails the requests of a connection that was closed or could not be established.
     fn on_end(
         &mut self,
         now: Time,
@@ -198,7 +199,7 @@ impl<T> PeerConnections<T> {
         self.fail(now, id, reason, failure, effects);
     }
 
-    /// Handles an event about one of these connections. Returns every other event.
+    /// Handles the event if it concerns one of these connections. Otherwise returns it to the caller.
     pub fn on_event(&mut self, now: Time, event: Event, effects: &mut Vec<Effect>) -> Option<Event> {
         match event {
             Event::Dialed { connection } if self.owns(connection) => {
@@ -218,8 +219,8 @@ impl<T> PeerConnections<T> {
         None
     }
 
-    /// Ends requests and connections that took too long. Call it when `deadline` has come; additional calls
-    /// do no harm.
+    /// Times out overdue requests and connection attempts. Call this at the time returned by `deadline`; extra calls
+    /// are harmless.
     pub fn on_tick(&mut self, now: Time, effects: &mut Vec<Effect>) {
         let due = |peer: &Peer<T>| peer.deadline().is_some_and(|at| at <= now.monotonic_us);
         let ids: Vec<NodeId> = self.peers.iter().filter(|(_, peer)| due(peer)).map(|(id, _)| *id).collect();
@@ -228,19 +229,19 @@ impl<T> PeerConnections<T> {
             if peer.end_pause(now) {
                 continue;
             }
-            // Answers arrive in the order of the requests. If one answer is late, those after it cannot be expected
-            // either, so the connection has failed.
+            // Responses arrive in request order, so an overdue response also blocks all later responses. The whole
+            // connection is therefore treated as failed.
             self.done.extend(peer.take_late(now, id));
             self.fail(now, id, "no answer in time", Failure::Disconnected, effects);
         }
     }
 
-    /// When `on_tick` has something to do, in monotonic microseconds.
+    /// The time at which `on_tick` must next be called, in monotonic microseconds.
     pub fn deadline(&self) -> Option<u64> {
         self.peers.values().filter_map(Peer::deadline).min()
     }
 
-    /// The requests that have ended since the last call.
+    /// Takes the results of the requests that have completed or failed since the previous call.
     pub fn take_done(&mut self) -> Vec<Done<T>> {
         std::mem::take(&mut self.done)
     }
@@ -279,8 +280,8 @@ impl<T> PeerConnections<T> {
         }
     }
 
-    /// The pause after a failure. It doubles with each failure in a row, up to the longest pause, and is then changed
-    /// by up to a fifth at random.
+    /// Returns the reconnect backoff. It doubles with each consecutive failure, up to the maximum, and then gets a
+    /// random jitter of up to 20%.
     fn pause_us(&mut self, failures: u32) -> u64 {
         let PeerSettings { reconnect_backoff_ms: first, reconnect_backoff_ms_max: max, .. } = self.settings;
         let ms = first.saturating_mul(1 << failures.min(20)).min(max);

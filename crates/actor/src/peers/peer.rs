@@ -57,7 +57,7 @@ type Ended<T> = (T, Result<(i16, Response), Failure>);
 pub(super) struct PeerOutput<T> {
     pub frames: Vec<(ConnectionId, Vec<Chunk>)>,
     pub done: Vec<Ended<T>>,
-    /// Set if the connection cannot be used any more: the reason.
+    /// If the connection has become unusable, this holds the reason.
     pub broken: Option<String>,
 }
 
@@ -75,7 +75,7 @@ impl<T> PeerOutput<T> {
 #[derive(Debug)]
 pub(super) struct Peer<T> {
     pub address: Address,
-    /// Failures in a row.
+    /// The number of consecutive failures.
     pub failures: u32,
     state: State,
     versions: Vec<(i16, Versions)>,
@@ -227,7 +227,8 @@ impl<T> Peer<T> {
         }
     }
 
-    /// Pauses the peer after a failure. Returns a log message for the first failure in a row.
+    /// Pauses the peer after a failure. Returns a message to log, but only for the first of a series of consecutive
+    /// failures.
     pub fn pause(&mut self, until_us: u64, id: NodeId, reason: &str) -> Option<String> {
         self.state = State::Paused { until_us };
         self.failures = self.failures.saturating_add(1);
@@ -248,7 +249,7 @@ impl<T> Peer<T> {
         sent.chain(unsent).map(|token| Done { token, peer: id, result: Err(failure) }).collect()
     }
 
-    /// Removes the requests whose time is over, and returns them as failed.
+    /// Removes the requests whose deadline has passed, and returns them as timed out.
     pub fn take_late(&mut self, now: Time, id: NodeId) -> Vec<Done<T>> {
         let mut late = Vec::new();
         let done = |token| Done { token, peer: id, result: Err(Failure::TimedOut) };

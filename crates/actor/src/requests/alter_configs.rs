@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use protocol::messages::{alter_configs_response, incremental_alter_configs_response};
 use protocol::{ErrorCode, Response, Str};
 
-/// A resource that is not sent to the controller: this broker has refused it, or it concerns this broker
-/// alone.
+/// A resource that this broker answers itself instead of forwarding it to the controller, either because the broker
+/// rejected it or because it affects only this broker.
 #[derive(Debug)]
 pub struct LocallyAnsweredResource {
     pub resource_type: i8,
@@ -15,9 +15,9 @@ pub struct LocallyAnsweredResource {
     pub error: Option<(ErrorCode, String)>,
 }
 
-/// `configs` has each config key, and whether the key has a value or needs none, because it is deleted. Returns Kafka's
-/// error message if a key appears twice or lacks a value. Without this check, a config would be removed if a client
-/// forgot its value.
+/// Returns Kafka's error message if a config key appears twice or is missing its value. Without this check, a client
+/// that forgot a value would remove the config by accident. `configs` yields each key with a flag that is true if the
+/// key has a value, or is being deleted and so needs none.
 pub fn malformed<'a>(configs: impl Iterator<Item = (&'a Str, bool)>) -> Option<String> {
     let (mut seen, mut without_value) = (BTreeSet::new(), Vec::new());
     for (name, has_value) in configs {

@@ -18,9 +18,9 @@ type Refusal = (ErrorCode, String);
 const SET: i8 = 0;
 const DELETE: i8 = 1;
 
-/// Changes the log levels as the request asks, and removes these resources from the request: they are not sent to the
-/// controller. `own` is the actor that got the request, and `loggers` are its loggers. Returns the answers for the
-/// removed resources.
+/// Applies the requested log level changes and returns their results. The logger resources are removed from the
+/// request, because they must not be forwarded to the controller. `own` is the actor that received the request, and
+/// `loggers` are that actor's loggers.
 pub fn alter_loggers(
     loggers: &mut Loggers,
     request: &mut Request,
@@ -49,8 +49,8 @@ pub fn alter_loggers(
     answered
 }
 
-/// Sends the new levels to the other actors and to the server, and logs them. The other actors get them
-/// before the answer leaves, so a client that then asks another thread sees the change.
+/// Sends the new levels to the other actors and to the server, and logs them. This happens before the response is sent,
+/// so the client sees the change even if its next request is handled by another thread.
 fn send_levels(
     loggers: &Loggers,
     changes: &[AlterableConfig],
@@ -69,16 +69,16 @@ fn send_levels(
     }
 }
 
-/// Called when another actor has changed log levels. If two actors change levels at the same time, each first sends
-/// only its own levels to the server. Each then merges the levels of the other actor and sends the result, so the last
-/// levels that the server gets are complete.
+/// Merges log levels that another actor has changed, and passes the result to the server. If two actors change levels
+/// concurrently, each first sends the server only its own change. Both then merge the other's change and send again, so
+/// the server ends up with both.
 pub fn on_levels(loggers: &mut Loggers, levels: &Levels, effects: &mut Vec<Effect>) {
     if loggers.merge(levels) {
         effects.push(Effect::LogLevels(Arc::new(loggers.chosen().clone())));
     }
 }
 
-/// The loggers with the levels that the resource asks for.
+/// Returns the loggers as they are after applying the level changes in this resource.
 fn changed(
     loggers: &Loggers,
     (own, node): (ActorId, &NodeConfig),
@@ -104,7 +104,7 @@ fn changed(
     Ok(changed)
 }
 
-/// The new level of a logger. `None` if the level of its parent is to apply.
+/// Returns the new level for a logger, or `None` if the logger should inherit its parent's level.
 fn wanted(loggers: &Loggers, config: &AlterableConfig) -> Result<Option<&'static str>, Refusal> {
     let name = &config.name;
     let exists = || match loggers.exists(name) {

@@ -23,9 +23,9 @@ impl EndpointType {
     }
 }
 
-/// The error response if the request wants other endpoints than those that the listener describes. Version 0 has no
-/// endpoint type and always wants brokers. It gets INVALID_REQUEST, because its clients do not know the errors of later
-/// versions.
+/// Returns an error response if the request asks for an endpoint type that this listener does not describe. Version 0
+/// has no endpoint type field and always asks for brokers. In that version the error is INVALID_REQUEST, because such
+/// clients do not know the newer error codes.
 pub fn refuse_endpoint_type(
     request: &DescribeClusterRequest,
     api_version: i16,

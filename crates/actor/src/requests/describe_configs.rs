@@ -68,8 +68,8 @@ fn one(
     result
 }
 
-/// The configs of one resource, with the values in force. Their synonyms and the configs of the cluster are shown as
-/// they were set, with variables instead of values.
+/// Returns the configs of one resource with their effective values. Synonyms and cluster-wide configs are shown as they
+/// were set, with their variables unresolved.
 fn entries(known: Known<'_>, resource_type: i8, name: &Str) -> Result<Vec<Entry>, Refusal> {
     let Known { image, dynamic, node, loggers } = known;
     let (layers, set) = (dynamic.layers(node), image.layers(node.node_id.0, &node.properties));
@@ -84,7 +84,7 @@ fn entries(known: Known<'_>, resource_type: i8, name: &Str) -> Result<Vec<Entry>
             Err((ErrorCode::InvalidTopicException, None))
         }
         ConfigResource::TOPIC if image.topics.by_name(name).is_none() => {
-            // Kafka's message is empty too.
+            // The error message is empty, as it is in Kafka.
             Err((ErrorCode::UnknownTopicOrPartition, Some(String::new())))
         }
         ConfigResource::TOPIC => shown(describe::topic(image.properties(&own), layers)),

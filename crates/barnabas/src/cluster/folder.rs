@@ -40,7 +40,7 @@ impl Folder {
         self.0.join(format!("node-{id}.pid"))
     }
 
-    /// The nodes that were created, by id.
+    /// The nodes that have a properties file in this folder, ordered by id.
     pub fn nodes(&self) -> Result<Vec<Node>> {
         let mut nodes = Vec::new();
         for id in 1.. {
@@ -56,7 +56,7 @@ impl Folder {
         Ok(nodes)
     }
 
-    /// The nodes that were created. If there are none, the error says how to create them.
+    /// Like `nodes`, but fails if the folder has no nodes. The error explains how to create a cluster.
     pub fn existing_nodes(&self) -> Result<Vec<Node>> {
         let nodes = self.nodes()?;
         if nodes.is_empty() {
@@ -68,7 +68,7 @@ impl Folder {
         Ok(nodes)
     }
 
-    /// Writes the properties files of this many nodes. Each is a broker and a controller, as in Kafka's own
+    /// Writes the properties files for `count` nodes. Each node is both a broker and a controller, as in Kafka's own
     /// example file.
     pub fn create(&self, count: u16, first_port: u16) -> Result<()> {
         fs::create_dir_all(&self.0).with_context(|| self.0.display().to_string())?;
@@ -83,8 +83,8 @@ impl Folder {
         let voters = voters.join(",");
         let replicas = count.min(3);
         let folder = Folder(fs::canonicalize(&self.0)?);
-        // The file of node 1 is written last. `nodes` finds no cluster without it, so an interrupted command leaves no
-        // incomplete cluster.
+        // Write node 1's file last. Without that file, `nodes` reports that there is no cluster, so an interrupted
+        // command does not leave a half-created cluster behind.
         for id in (1..=count).rev() {
             let (client, controller) = ports(id)?;
             let text = format!(
@@ -108,8 +108,8 @@ impl Folder {
         Ok(fs::write(self.pid_file(id), format!("{pid}\n"))?)
     }
 
-    /// The process id of a node, if it is running. The command line of that process must name the node's file,
-    /// because the system may have given the process id to another program.
+    /// Returns the process id of a node if it is running. Also checks that the command line of the process mentions the
+    /// node's file, because the operating system may have reused the id for another program.
     pub fn running_pid(&self, id: u16) -> Option<i32> {
         let pid: i32 = fs::read_to_string(self.pid_file(id)).ok()?.trim().parse().ok()?;
         let line = fs::read(format!("/proc/{pid}/cmdline")).ok()?;

@@ -101,8 +101,8 @@ pub fn run(arguments: &[OsString]) -> ExitCode {
     let folder = Folder::new(arguments.folder);
     let outcome = match arguments.command {
         Command::Start { nodes, port } => {
-            // `start` succeeds once all nodes serve. Replicas that are not in sync again yet are printed, but
-            // are no failure.
+            // `start` succeeds once all nodes are serving. Replicas that have not caught up yet are reported, but do
+            // not make the command fail.
             nodes::start(&folder, nodes, port)
                 .and_then(|()| status::print(&folder))
                 .and_then(|_| print_first_steps(&folder))

@@ -21,7 +21,7 @@ const PORT_TIMEOUT: Duration = Duration::from_secs(2);
 const DEFAULT_COUNT: u16 = 3;
 const DEFAULT_PORT: u16 = 9092;
 
-/// Starts all nodes and waits until they serve. `count` and `port` are set if the user gave them.
+/// Starts all nodes and waits until they serve requests. `count` and `port` are `None` unless the user specified them.
 pub fn start(folder: &Folder, count: Option<u16>, port: Option<u16>) -> Result<()> {
     let existing = folder.nodes()?;
     if existing.is_empty() {
@@ -48,7 +48,8 @@ fn launch_and_wait(folder: &Folder, nodes: &[Node], launched: &mut BTreeMap<u16,
     let servers = servers(nodes);
     let end = Instant::now() + START_TIMEOUT;
     loop {
-        // The loop checks all nodes again, because one that was just killed may still run at the first check.
+        // Check every node on each iteration, because a node that was just killed may still be running during the first
+        // check.
         for &Node { id, .. } in nodes {
             if let Some(child) = launched.get_mut(&id) {
                 if child.try_wait()?.is_some() {
@@ -73,7 +74,7 @@ fn launch_and_wait(folder: &Folder, nodes: &[Node], launched: &mut BTreeMap<u16,
     }
 }
 
-/// The first port from `wanted` on where there are enough free ports for this many nodes.
+/// Searches upwards from `wanted` for enough consecutive free ports for `count` nodes, and returns the first of them.
 fn choose_port(wanted: u16, count: u16) -> Result<u16> {
     let has_room = |first: &u16| (*first..first + count * 2).all(|port| try_port(port).is_ok());
     let port =
@@ -84,7 +85,7 @@ fn choose_port(wanted: u16, count: u16) -> Result<u16> {
     Ok(port)
 }
 
-/// Tries both addresses of `localhost`. A machine without IPv6 is no error.
+/// Checks that the port can be bound on both `::1` and `127.0.0.1`. Missing IPv6 support is not an error.
 fn try_port(port: u16) -> std::io::Result<()> {
     match TcpListener::bind(("::1", port)) {
         Err(error) if error.kind() == ErrorKind::AddrInUse => Err(error),
@@ -110,8 +111,8 @@ fn check_ports(ports: impl Iterator<Item = u16>) -> Result<()> {
     Ok(())
 }
 
-/// Whether all nodes serve. Each node must answer itself: the controller does not notice at once that a node
-/// was killed, and still counts it while it starts again.
+/// Whether all nodes are serving. Each node has to respond itself, because the controller takes a while to notice that
+/// a node was killed, and still considers it alive while it restarts.
 fn all_serve(health: &Health, nodes: &[Node]) -> bool {
     let serves = |node: &Node| {
         let id = i32::from(node.id);
@@ -120,7 +121,8 @@ fn all_serve(health: &Health, nodes: &[Node]) -> bool {
     health.leader >= 0 && !health.controllers_unreachable && nodes.iter().all(serves)
 }
 
-/// Refuses a node count or a port that differs from the existing cluster, which cannot be changed.
+/// Fails if the requested node count or port differs from that of the existing cluster, because a cluster cannot be
+/// changed after it is created.
 fn check_unchanged(folder: &Folder, nodes: &[Node], count: Option<u16>, port: Option<u16>) -> Result<()> {
     let first_port = nodes.first().map_or(DEFAULT_PORT, |node| node.port);
     if count.is_none_or(|count| usize::from(count) == nodes.len())
@@ -159,8 +161,8 @@ fn format(folder: &Folder) -> Result<()> {
     Ok(())
 }
 
-/// Ends the nodes of a start that has failed. A node that does not shut down in time is killed, because it may be
-/// waiting for the others.
+/// Stops the nodes that were already launched when starting the cluster failed. A node that does not shut down in time
+/// is killed, because it may be waiting for the others.
 fn abandon(launched: BTreeMap<u16, Child>) {
     let is_running = |child: &mut Child| matches!(child.try_wait(), Ok(None));
     let mut children: Vec<Child> = launched.into_values().collect();
@@ -209,7 +211,7 @@ pub fn stop(folder: &Folder, only: Option<u16>) -> Result<()> {
 
 fn last_lines(folder: &Folder, id: u16) -> String {
     let text = std::fs::read_to_string(folder.log(id)).unwrap_or_default();
-    // The indented lines are the suggestions of an earlier start.
+    // Skip indented lines: they are the commands that the node suggested when it started earlier.
     let lines: Vec<&str> = text.lines().filter(|line| !line.starts_with("  ")).collect();
     lines.iter().skip(lines.len().saturating_sub(5)).map(|line| format!("  {line}\n")).collect()
 }
@@ -223,7 +225,7 @@ mod tests {
         let nodes = [1, 2].map(|id| Node { id, port: 9090 + id * 2 });
         let rows = [
             (1, false, [(1, 0), (2, 0)].into(), vec![1, 2], true),
-            // Node 2 was just killed. The controller still counts it, but it does not answer.
+            // Node 2 was just killed. The controller still considers it alive, but the node does not respond.
             (1, false, [(1, 0)].into(), vec![1, 2], false),
             (1, false, [(1, 0), (2, 0)].into(), vec![1], false),
             (-1, false, [(1, 0), (2, 0)].into(), vec![1, 2], false),

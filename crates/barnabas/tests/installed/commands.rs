@@ -63,7 +63,8 @@ fn nouns_show_their_verbs() {
     }
 }
 
-/// A node with the topic `orders` and a group whose name a shell must not run. Also returns the flag for its address.
+/// Starts a node with the topic `orders` and a group whose name contains shell syntax that must never be executed. Also
+/// returns the `--bootstrap-server` argument for the node.
 fn node_with_group(user: &User) -> (Node, String) {
     let node = user.start("barnabas");
     let server = format!("--bootstrap-server localhost:{}", node.port);
@@ -90,7 +91,7 @@ fn short_forms_exit_with_1_after_a_failure() {
         ("reassignments verify plan", 1),
         ("groups describe", 0),
         ("leaders elect", 0),
-        // Kafka's tools keep their exit codes.
+        // With Kafka's own command syntax, the exit codes are the same as Kafka's.
         ("kafka-consumer-groups --delete --group none", 0),
         ("topics stray --list", 0),
     ] {
@@ -135,7 +136,7 @@ fn bash_completes_topics_groups_and_values() {
     ] {
         let complete = r#"COMP_CWORD=$((${#COMP_WORDS[@]} - 1)); _barnabas; echo -n "${COMPREPLY[*]}""#;
         let line = format!("eval \"$(barnabas completion bash)\"; COMP_WORDS=({words}); {complete}");
-        // Completion offers nothing if the node answers late, as it can on a busy machine.
+        // Retry, because completion offers nothing if the node answers too slowly, which can happen on a busy machine.
         let offered = (0..20).map(|_| user.run(0, &line)).find(|text| !text.is_empty());
         assert_eq!(offered.as_deref(), Some(expected), "{words}");
     }

@@ -1,4 +1,4 @@
-//! The command line as a new user meets it: a binary outside the checkout, called from a shell.
+//! Tests the command line as a new user sees it: a binary outside the checkout, run from a shell.
 
 mod commands;
 mod starts;

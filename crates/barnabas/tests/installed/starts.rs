@@ -1,4 +1,4 @@
-//! Starts of nodes and clusters: ports, directories, messages and log files.
+//! Tests starting nodes and clusters: ports, directories, messages and log files.
 
 use crate::user::{User, unused_ports, wait_until};
 
@@ -14,7 +14,8 @@ fn user_with_files() -> User {
     user
 }
 
-/// The three commands that a start has suggested, as one line that ends after the first record.
+/// Joins the three commands that a node suggests at startup into one shell line. The last command exits after consuming
+/// one record.
 fn suggested(output: &str) -> String {
     let lines = output.split_once("  try ").unwrap().1.lines().take(3).map(str::trim);
     lines.collect::<Vec<_>>().join(" && ") + " --max-messages 1"

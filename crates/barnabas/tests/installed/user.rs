@@ -10,7 +10,8 @@ use tempfile::TempDir;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_barnabas");
 
-/// The directory of the binary. A suggested command must quote this name.
+/// The directory that holds the binary. Its name needs shell quoting, to test that the commands a node suggests are
+/// quoted.
 const BIN: &str = "user's bin";
 
 pub struct User(TempDir);
@@ -19,7 +20,7 @@ pub struct User(TempDir);
 pub struct Node {
     process: Child,
     pub port: u16,
-    /// What the start has printed.
+    /// What the node printed at startup.
     pub output: String,
 }
 
@@ -28,7 +29,8 @@ impl User {
         let user = User(TempDir::new().unwrap());
         fs::create_dir(user.path(BIN)).unwrap();
         let binary = user.path(BIN).join("barnabas");
-        // Another process makes the copy. A file that a thread of this one writes cannot be started reliably.
+        // If hard-linking fails, copy with `cp`. A binary written by a thread of this process cannot be executed
+        // reliably.
         if fs::hard_link(PROGRAM, &binary).is_err() {
             assert!(Command::new("cp").arg(PROGRAM).arg(binary).status().unwrap().success());
         }
@@ -53,7 +55,7 @@ impl User {
         command
     }
 
-    /// Runs a line, checks its exit code, and returns both of its outputs.
+    /// Runs a shell command, checks its exit code, and returns its combined stdout and stderr.
     #[track_caller]
     pub fn run(&self, code: i32, line: &str) -> String {
         let output = self.shell(line).output().unwrap();
@@ -90,10 +92,12 @@ impl Drop for Node {
     }
 }
 
-/// The first of six free ports. They lie below the ports that the system gives to the connections of other tests.
+/// Returns the first of six consecutive free ports. They are below the ephemeral range, so other tests' connections
+/// cannot take them.
 pub fn unused_ports() -> u16 {
     let bind = |port: u16| TcpListener::bind(("127.0.0.1", port));
-    // The port before the six stays bound until the process ends. This keeps other tests away from them.
+    // Reserve a block of six ports by keeping the port just below it bound until the process exits. Other tests then
+    // skip the block.
     let reserve = |first: &u16| {
         bind(first - 1).map(std::mem::forget).is_ok() && (*first..first + 6).all(|port| bind(port).is_ok())
     };

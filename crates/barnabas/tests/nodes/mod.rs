@@ -1,4 +1,4 @@
-//! Three nodes of the program on this machine, for tests that need a real cluster.
+//! Runs three Barnabas nodes on this machine, for tests that need a real cluster.
 #![allow(dead_code, reason = "each test file uses a part")]
 
 use std::io::Write;

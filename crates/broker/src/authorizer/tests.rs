@@ -1,4 +1,4 @@
-//! Replaces the authorizer by one that refuses what a test names, and checks the errors that clients get.
+//! These tests install an authorizer that denies selected operations, and check the errors that clients receive.
 
 use std::cell::RefCell;
 
@@ -80,7 +80,8 @@ fn find(key_type: i8, key: &str) -> Request {
 
 type Client = (Node, ConnectionId);
 
-/// A client of a node with a group that has committed offset 7 for partition 0 of topics t and u.
+/// Returns a client connected to a test node. On that node, a group has committed offset 7 for partition 0 of topics t
+/// and u.
 fn client() -> Client {
     let mut node = Node::new(1);
     node.create_topic("t", 1, &[]);
@@ -103,7 +104,7 @@ fn error_of(response: &Response) -> ErrorCode {
     }
 }
 
-/// Sends a request while these operations are refused, and checks the first error of its response.
+/// Sends a request while the authorizer denies the operations in `refused`, and checks the first error in the response.
 fn check(
     client: &mut Client,
     refused: &[Refused],
@@ -243,7 +244,7 @@ fn transactions_need_their_id_and_their_group() {
     );
 }
 
-/// A join of group `s`, whose topology reads `source` and has the changelog `log`.
+/// A heartbeat that joins streams group `s`, with a topology that reads `source` and has the changelog topic `log`.
 fn streams_join(source: &str) -> StreamsGroupHeartbeatRequest {
     use protocol::messages::streams_group_heartbeat_request::{Subtopology, TopicInfo, Topology};
     let subtopology = Subtopology {

@@ -47,7 +47,7 @@ impl Shard {
         });
     }
 
-    /// Calls a coordinator and runs the effects of the call.
+    /// Runs `call` on the coordinator of the partition in `slot`, then carries out the effects that it produced.
     pub(super) fn drive<C: HostedCoordinator>(
         &mut self,
         turn: &mut Turn,
@@ -61,8 +61,8 @@ impl Shard {
         self.run_effects::<C>(turn, slot, effects);
     }
 
-    /// Sends replies and messages and appends writes until the coordinator has no more of them. A write that fails or
-    /// is committed may cause further ones.
+    /// Carries out the coordinator's effects (replies, messages and writes) until none are left. A write that fails or
+    /// is committed can produce further effects.
     fn run_effects<C: HostedCoordinator>(
         &mut self,
         turn: &mut Turn,
@@ -165,8 +165,8 @@ impl Shard {
         }
     }
 
-    /// Called when the high watermark of a partition may have moved. The coordinator's replayed records or its writes
-    /// may be committed now.
+    /// Called when the high watermark of a partition may have advanced. This can commit records that the coordinator
+    /// has replayed or written.
     pub(super) fn commit<C: HostedCoordinator>(&mut self, turn: &mut Turn, slot: Slot) {
         self.finish_loading::<C>(turn, slot);
         let partition = C::set(&mut self.coordinators).partitions.get(&slot);
@@ -211,7 +211,7 @@ fn batch_of(write: &Write, compression: Compression) -> Result<bytes::Bytes, Err
         compression,
         producer_id,
         producer_epoch,
-        // The log checks no sequence numbers of a coordinator. Kafka writes 0.
+        // The log does not check sequence numbers in batches written by a coordinator. Use 0, as Kafka does.
         base_sequence: if write.producer.is_some() { 0 } else { NO_SEQUENCE },
         transactional: write.producer.is_some(),
         ..Default::default()

@@ -12,7 +12,7 @@ use crate::shard::{Shard, Turn};
 
 const ASSIGNORS: &str = "group.consumer.assignors";
 
-/// A config of a group, and the broker configs that have its default and its limits.
+/// A per-group config, with the names of the broker configs that supply its default, minimum and maximum.
 struct Setting {
     name: &'static str,
     default: &'static str,
@@ -136,7 +136,8 @@ impl Protocol {
         }
     }
 
-    /// Applies a group's own configs. The broker's limits may have changed since they were set, and the limits win.
+    /// Applies a group's config overrides, clamped to the broker's limits, which may have changed since the overrides
+    /// were set.
     fn overridden(&self, mut settings: GroupSettings, own: &Properties, cluster: &Cluster) -> GroupSettings {
         for setting in self.settings {
             let Some(given) = own.get(setting.name).and_then(|text| text.trim().parse::<i32>().ok()) else {
@@ -151,7 +152,8 @@ impl Protocol {
 }
 
 impl Shard {
-    /// Warns, once for the node, of entries of `group.consumer.assignors` that are classes of the operator's own.
+    /// Warns about custom Java classes in `group.consumer.assignors`, which are not supported. Only shard 0 warns, so
+    /// that each warning appears once per node.
     pub(crate) fn warn_of_unknown_assignors(&self, turn: &mut Turn) {
         if self.id.0 != 0 {
             return;

@@ -45,12 +45,12 @@ pub(super) fn compression(settings: &Settings) -> Compression {
     codec.map_or(Compression::NONE, Compression::new)
 }
 
-/// How a reply depends on what the client's principal may do.
+/// Describes how a reply must be adjusted for the permissions of the client's principal.
 pub(crate) enum GroupReplyOptions {
     Unchanged,
-    /// Requests that describe groups: adds the operations on each group that the principal may do.
+    /// For requests that describe groups: adds the principal's authorized operations to each group in the response.
     AuthorizedOperations(Arc<str>),
-    /// StreamsGroupHeartbeat: creates missing internal topics in the name of this client.
+    /// StreamsGroupHeartbeat: creates missing internal topics on behalf of this client.
     CreatesTopics(Box<RequestContext>),
     /// OffsetFetch: hides the offsets of topics that the principal may not describe.
     DescribedTopics {
@@ -88,7 +88,8 @@ impl HostedCoordinator for GroupCoordinator {
     type ReplyOptions = GroupReplyOptions;
 
     const SUBJECT: &'static str = "consumer groups";
-    // No replica has a better copy of the records, and consumers can continue with their offsets.
+    // A group coordinator starts even if too few replicas are in sync to commit the loaded records. No other replica
+    // has a better copy of them, and starting lets consumers continue from their offsets.
     const MAY_LOAD_UNCOMMITTED: bool = true;
 
     fn set(coordinators: &mut Coordinators) -> &mut CoordinatorSet<GroupCoordinator> {
@@ -124,7 +125,8 @@ impl HostedCoordinator for GroupCoordinator {
 }
 
 impl Shard {
-    /// Runs a request about groups of one partition of this shard. Offsets of a transaction must be admitted first.
+    /// Runs a group request on one of this shard's partitions. A transactional offset commit has to pass
+    /// `transactions::admission` first.
     pub(crate) fn run_group_request(
         &mut self,
         turn: &mut Turn,
@@ -175,7 +177,7 @@ impl Shard {
 }
 
 fn add_authorized_operations(response: &mut Response, principal: &str) {
-    // The three responses have different types with the same fields.
+    // This is a macro because the three responses that describe groups have the same fields but different types.
     macro_rules! add_to {
         ($response:expr) => {
             for group in $response.groups.iter_mut().filter(|group| group.error_code == 0) {
@@ -195,7 +197,8 @@ fn add_authorized_operations(response: &mut Response, principal: &str) {
 /// Hides the offsets of topics that the principal may not describe. If the request asks for all offsets of a group,
 /// these topics are left out of the response. If the request names them, they get an error.
 fn hide_offsets(response: &mut OffsetFetchResponse, principal: &str, fetches_all: bool) {
-    // If the request has an unknown topic id, the response has no name for it and already contains an error.
+    // Skip topics with an empty name. They were requested by an unknown topic id, so the response already has an error
+    // for them.
     let is_hidden =
         |name: &str| !name.is_empty() && !authorize(principal, Operation::Describe, Resource::Topic(name));
     let error_code = ErrorCode::TopicAuthorizationFailed.code();
@@ -226,7 +229,8 @@ fn hide_offsets(response: &mut OffsetFetchResponse, principal: &str, fetches_all
     }
 }
 
-/// The reply to a request about groups that is refused with this error. `None` for other requests.
+/// Builds the response that rejects a group request with this error. Returns `None` if the request is not a group
+/// request.
 pub(crate) fn refuse_group_request(request: Request, api_version: i16, error: ErrorCode) -> Option<Response> {
     command(request).map(|command| response(GroupCoordinator::refuse(&command, api_version, error)))
 }

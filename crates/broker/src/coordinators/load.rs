@@ -1,6 +1,6 @@
-//! Loads a coordinator when a leadership begins: replays the partition's log, one piece in each turn, so that other
-//! clients of the shard need not wait for a long log. Until the whole log is replayed, requests are refused and clients
-//! retry.
+//! Loads a coordinator when this node becomes the leader of its partition. The log is replayed one piece per turn, so
+//! that a long log does not block the shard's other clients. Until the replay is complete, requests are rejected and
+//! clients retry.
 
 use actor::event::Level;
 use bytes::Bytes;
@@ -16,13 +16,13 @@ use super::partition::{CoordinatorPartition, Loading};
 use crate::partitions::Slot;
 use crate::shard::{Shard, Turn};
 
-/// The pause after a piece could not be read for lack of file descriptors.
+/// How long to wait before retrying a read that failed because no file descriptor was available.
 const RETRY_MS: i64 = 200;
 /// The largest size of one decompressed batch.
 const BATCH_BYTES_MAX: usize = 100 << 20;
 
 impl Shard {
-    /// Starts to load the coordinator of a partition, which this shard leads from now on.
+    /// Starts loading the coordinator of a partition that this shard has just become the leader of.
     pub(super) fn begin_coordinator<C: HostedCoordinator>(&mut self, turn: &Turn, slot: Slot) {
         let Some(start) = self.partitions.at(slot).map(|partition| partition.log.log_start_offset()) else {
             return;
@@ -39,7 +39,7 @@ impl Shard {
         set.is_changed = true;
     }
 
-    /// Replays the next piece of every log that is not read to its end.
+    /// Replays the next piece of the log for each coordinator that has not reached the end of its log yet.
     pub(super) fn load<C: HostedCoordinator>(&mut self, turn: &mut Turn) {
         let replaying = |(slot, partition): (&Slot, &CoordinatorPartition<C>)| match partition.loading {
             Loading::Replaying(from) => {
@@ -87,8 +87,8 @@ impl Shard {
                     loaded.loading = Loading::Replaying(next);
                 }
             }
-            // The partition gets no coordinator, as in Kafka: a coordinator that knows only a part of the records would
-            // give clients wrong answers.
+            // As in Kafka, leave the partition without a coordinator, because a partially loaded coordinator would give
+            // clients wrong answers.
             Err(error) => {
                 let (name, subject) = (partition.name(), C::SUBJECT);
                 let text = format!(
@@ -101,7 +101,7 @@ impl Shard {
         }
     }
 
-    /// Ends the loading once the replayed records are committed.
+    /// Finishes loading a coordinator, once the records that it replayed are committed.
     pub(super) fn finish_loading<C: HostedCoordinator>(&mut self, turn: &mut Turn, slot: Slot) {
         let set = C::set(&mut self.coordinators);
         let waiting = set.partitions.get_mut(&slot).filter(|at| at.loading == Loading::AwaitingCommit);

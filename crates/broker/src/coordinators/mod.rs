@@ -58,7 +58,8 @@ impl Coordinators {
         self.transactions.config.transaction_version = cluster.image.feature_level(TRANSACTION_VERSION);
     }
 
-    /// When to call `run_coordinator_timers`, in monotonic microseconds; 0 while a log is being replayed.
+    /// When to call `run_coordinator_timers`, in monotonic microseconds. Due immediately while a log is being replayed,
+    /// unless a failed read is waiting to be retried.
     pub fn next_deadline(&mut self) -> Option<u64> {
         self.groups.next_deadline().into_iter().chain(self.transactions.next_deadline()).min()
     }
@@ -69,29 +70,30 @@ pub(crate) trait HostedCoordinator: Coordinator<Config: 'static> {
     /// The details of a request that the shard keeps to complete the coordinator's reply.
     type ReplyOptions;
 
-    /// What the coordinator keeps, for log messages.
+    /// A description of what the coordinator manages, such as "consumer groups", for use in log messages.
     const SUBJECT: &'static str;
-    /// Whether the coordinator may start while too few replicas are in sync to commit the records that it has loaded.
+    /// Whether the coordinator may start serving when the records it has loaded cannot be committed because too few
+    /// replicas are in sync.
     const MAY_LOAD_UNCOMMITTED: bool;
 
     fn set(coordinators: &mut Coordinators) -> &mut CoordinatorSet<Self>;
 
-    /// Does the work that a reply asks of the broker, before the reply is sent.
+    /// A hook that runs before a coordinator's reply is sent, for any work that the reply requires from the broker.
     fn on_reply(_: &mut Shard, _: &mut Turn, _: &mut Self::Response, _: &Self::ReplyOptions) {}
 
     fn response(reply: Self::Response, options: Self::ReplyOptions) -> Response;
 
-    /// Sends a message of the coordinator of one partition to other brokers.
+    /// Sends a message to other brokers on behalf of the partition's coordinator.
     fn send(shard: &mut Shard, turn: &mut Turn, slot: Slot, message: Self::Message);
 }
 
 impl Shard {
-    /// Starts or ends the coordinator of a partition, if its topic has coordinators. `begins` is true if a new
-    /// leadership of this node begins, and `leads` if this node leads the partition.
+    /// Starts or stops the coordinator of a partition, if its topic has coordinators. `leads` is true if this node
+    /// leads the partition, and `begins` is true if that leadership has just started.
     pub(crate) fn assign_coordinator(&mut self, turn: &mut Turn, slot: Slot, begins: bool, leads: bool) {
         if begins || !leads {
-            // This node may have led the partition before, because one image may contain the end of a leadership and
-            // the start of a new one. The requests that wait for the old coordinator are refused.
+            // A coordinator may still exist from an earlier leadership, because a single metadata image can both end a
+            // leadership and start a new one. Drop that coordinator and fail the requests that are waiting for it.
             self.abandon_coordinator(turn, slot);
         }
         let Some(partition) = self.partitions.at(slot).filter(|_| begins) else { return };
@@ -114,7 +116,8 @@ impl Shard {
         self.abandon::<TransactionCoordinator>(turn, slot);
     }
 
-    /// Called when the high watermark of a partition may have moved, and writes of its coordinator may be committed.
+    /// Called when the high watermark of a partition may have advanced, which can commit pending writes of its
+    /// coordinator.
     pub(crate) fn commit_coordinator_writes(&mut self, turn: &mut Turn, slot: Slot) {
         self.commit::<GroupCoordinator>(turn, slot);
         self.commit::<TransactionCoordinator>(turn, slot);

@@ -16,10 +16,11 @@ use crate::shard::Origin;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Loading {
-    /// The log is read from this offset on.
+    /// The log is being replayed, and the next read starts at this offset.
     Replaying(Offset),
-    /// The whole log is read, but not all its records are known to be committed. Clients must not see records that the
-    /// previous leader has appended only here, because the next change of leader may remove them.
+    /// The whole log has been read, but some of its records are not yet known to be committed. The previous leader may
+    /// have replicated them only to this node, so another leader change could still remove them. Clients must not see
+    /// such records.
     AwaitingCommit,
     Loaded,
 }
@@ -30,7 +31,7 @@ pub(crate) struct Waiting<ReplyOptions> {
     pub options: ReplyOptions,
 }
 
-/// Records of a coordinator that are not known to be committed.
+/// Records that a coordinator has written and that are not yet known to be committed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct UncommittedWrite {
     pub base_offset: Offset,
@@ -42,7 +43,7 @@ pub(crate) struct UncommittedWrite {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum WriteContent {
     Records(WriteId),
-    /// The end of a transaction that may contain records of the coordinator.
+    /// A transaction marker. The transaction that it ends may include records written by this coordinator.
     Marker {
         producer: ProducerId,
         commit: bool,
@@ -53,9 +54,10 @@ pub(crate) enum WriteContent {
 pub(crate) struct CoordinatorPartition<C> {
     pub coordinator: C,
     pub loading: Loading,
-    /// When the loading began, in monotonic microseconds.
+    /// When the coordinator started loading, in monotonic microseconds.
     pub began_us: u64,
-    /// The next piece of the log is not read before this time.
+    /// The earliest time to continue replaying the log, in monotonic microseconds. Delays the retry after a read failed
+    /// for lack of file descriptors.
     pub next_piece_us: u64,
     /// The uncommitted writes, in the order of their offsets.
     pub writes: VecDeque<UncommittedWrite>,
@@ -101,7 +103,7 @@ impl<C: HostedCoordinator> CoordinatorSet<C> {
         Token(self.last_token)
     }
 
-    /// The coordinators that serve requests.
+    /// The coordinators that have finished loading and can serve requests.
     pub fn loaded(&self) -> impl Iterator<Item = &C> {
         self.partitions
             .values()
@@ -125,8 +127,8 @@ impl<C: HostedCoordinator> CoordinatorSet<C> {
         }
     }
 
-    /// The earliest time at which a coordinator must be called, in monotonic microseconds; 0 while a log is being
-    /// replayed.
+    /// The earliest time at which a coordinator must be called, in monotonic microseconds. Due immediately while a log
+    /// is being replayed, unless a failed read is waiting to be retried.
     pub fn next_deadline(&mut self) -> Option<u64> {
         if std::mem::take(&mut self.is_changed) {
             let deadlines = self.partitions.values().filter_map(|partition| match partition.loading {

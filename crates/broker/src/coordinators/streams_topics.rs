@@ -1,5 +1,6 @@
-//! Creates the internal topics of streams groups with the rights of the member that needs them. The heartbeat does not
-//! wait for the controller. If a creation fails, later heartbeats get the reason in their status.
+//! Creates the internal topics of streams groups, using the permissions of the member whose heartbeat needs them. That
+//! heartbeat does not wait for the controller. If creation fails, later heartbeat responses report the reason in their
+//! status.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,7 @@ use crate::authorizer::authorize;
 use crate::handlers::topic_creation;
 use crate::shard::{Shard, Turn};
 
-/// The most failures that a status lists.
+/// The maximum number of topic creation failures to list in the status of a heartbeat response.
 const LISTED_FAILURES_MAX: usize = 3;
 
 /// The recent attempts to create internal topics, by topic. A topic is not requested again while it is listed here.
@@ -21,13 +22,14 @@ const LISTED_FAILURES_MAX: usize = 3;
 pub(crate) struct CreationAttempts(BTreeMap<Str, Attempt>);
 
 struct Attempt {
-    /// In monotonic microseconds.
+    /// When the topic may be requested again, in monotonic microseconds.
     retry_at_us: u64,
     failure: Option<Str>,
 }
 
 impl CreationAttempts {
-    /// Called with the controller's answer for any topic that this shard has requested.
+    /// Records the controller's answer to a topic creation. Called for every topic that this shard asked to create, not
+    /// only those of streams groups.
     pub fn on_answer(&mut self, topic: &Str, failure: Option<Str>) {
         if failure.is_none() {
             self.0.remove(topic);
@@ -70,7 +72,7 @@ pub(super) fn create_missing(
         |name: &Str| attempts.0.contains_key(name) || shard.requests.creating_topics.contains(name);
     let wanted = topics.iter().filter(|topic| !is_requested(&topic.name));
     let topics: Vec<_> = wanted.take(shard.node.limits.auto_created_topics).cloned().collect();
-    // Within two heartbeat intervals, every member gets to see a failure.
+    // Wait two heartbeat intervals before retrying, so that every member is told if the creation fails.
     let retry_at_us = now_us + 2 * 1000 * u64::from(reply.response.heartbeat_interval_ms.unsigned_abs());
     attempts
         .0

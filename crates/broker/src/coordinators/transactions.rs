@@ -1,5 +1,5 @@
-//! What a shard does for transaction coordinators only: it translates requests and replies, and passes markers and their
-//! results between the coordinators and `transactions::markers`.
+//! The shard code that is specific to transaction coordinators. It translates requests and replies, and passes markers
+//! and their results between the coordinators and `transactions::markers`.
 
 use actor::config::Settings;
 use actor::message::RequestContext;
@@ -19,7 +19,7 @@ use crate::shard::{Origin, Shard, Turn};
 
 pub(super) fn config(settings: &Settings) -> TransactionConfig {
     TransactionConfig {
-        // Each metadata image sets the level.
+        // This is only an initial value. The feature level is updated from every metadata image.
         transaction_version: 0,
         max_timeout_ms: settings.transaction_max_timeout_ms,
         id_expiration_ms: settings.transactional_id_expiration_ms,
@@ -35,7 +35,8 @@ impl HostedCoordinator for TransactionCoordinator {
     type ReplyOptions = ();
 
     const SUBJECT: &'static str = "transactions";
-    // Markers for an uncommitted decision would commit a transaction that the next coordinator aborts.
+    // A transaction coordinator must wait until the loaded records are committed. Otherwise it could send commit
+    // markers for a decision that is later lost, and the next coordinator would abort the same transaction.
     const MAY_LOAD_UNCOMMITTED: bool = false;
 
     fn set(coordinators: &mut Coordinators) -> &mut CoordinatorSet<TransactionCoordinator> {
@@ -60,7 +61,7 @@ impl HostedCoordinator for TransactionCoordinator {
 }
 
 impl Shard {
-    /// Runs a request about transactional ids of one partition of this shard.
+    /// Runs a request on the transaction coordinator of one of this shard's partitions.
     pub(crate) fn run_transaction_request(
         &mut self,
         turn: &mut Turn,
@@ -74,7 +75,8 @@ impl Shard {
         self.run_command::<TransactionCoordinator>(turn, (origin, ()), partition, context, &command);
     }
 
-    /// Tells the coordinator of `partition` the results of its markers, if this shard still has that coordinator.
+    /// Reports the results of writing transaction markers to the coordinator of `partition`, if this shard still hosts
+    /// that coordinator.
     pub(crate) fn report_marker_results(
         &mut self,
         turn: &mut Turn,
@@ -89,13 +91,14 @@ impl Shard {
     }
 }
 
-/// The reply to a request about transactions that is refused with this error.
+/// Builds the response that rejects a transaction request with this error.
 pub(crate) fn refuse_transaction_request(request: Request, api_version: i16, error: ErrorCode) -> Response {
     let refusal = TransactionCoordinator::refuse(&command(request, |_| -1), api_version, error);
     TransactionCoordinator::response(refusal, ())
 }
 
-/// `offsets_partition` returns a group's partition of `__consumer_offsets`.
+/// Converts a request into a transaction coordinator command. `offsets_partition` maps a group id to its partition of
+/// `__consumer_offsets`.
 fn command(request: Request, offsets_partition: impl Fn(&str) -> i32) -> Command {
     match request {
         Request::InitProducerId(request) => Command::InitProducerId(request),

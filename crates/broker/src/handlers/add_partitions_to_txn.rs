@@ -14,7 +14,7 @@ use crate::coordinators::refuse_transaction_request;
 use crate::internal_topics::InternalTopic;
 use crate::shard::{Answer, Shard, Turn};
 
-/// The first version that brokers send. Clients send the versions before it.
+/// From this version on, the request is sent by brokers. Clients use the earlier versions.
 const FROM_BROKERS_SINCE: i16 = 4;
 
 pub(crate) fn handle(
@@ -72,7 +72,8 @@ fn are_all_valid(shard: &Shard, call: &Call, topics: &[AddPartitionsToTxnTopic])
     })
 }
 
-/// The response in which each invalid partition has its error, and all others have OPERATION_NOT_ATTEMPTED.
+/// Builds an error response in which each invalid partition gets its own error and all other partitions get
+/// OPERATION_NOT_ATTEMPTED.
 fn refuse_partitions(shard: &Shard, call: &Call, request: AddPartitionsToTxnRequest) -> Response {
     let mut refusal =
         refuse_transaction_request(request.into(), call.api_version, ErrorCode::OperationNotAttempted);

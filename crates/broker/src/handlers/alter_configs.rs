@@ -1,6 +1,6 @@
-//! AlterConfigs and IncrementalAlterConfigs: the controller decides. The broker first checks changes to its
-//! own configs, because only it knows its configuration file and the configs that it can change while it
-//! runs.
+//! AlterConfigs and IncrementalAlterConfigs, which are forwarded to the controller. The broker first validates any
+//! changes to its own configs, because the controller knows neither the broker's configuration file nor which configs
+//! the broker can change at runtime.
 
 use std::collections::BTreeSet;
 
@@ -84,8 +84,8 @@ pub(crate) fn handle(shard: &mut Shard, turn: &mut Turn, call: Call, mut request
     }
 }
 
-/// Removes the loggers that the client may not alter, and refuses them. The controller authorizes all other
-/// resources.
+/// Removes from the request the logger resources that the client is not authorized to alter, and returns errors for
+/// them. All other resources are authorized by the controller.
 fn take_unauthorized_loggers(
     shard: &Shard,
     call: &Call,
@@ -127,7 +127,7 @@ fn repeated(request: &Request) -> BTreeSet<Key> {
     }
 }
 
-/// Returns a message if this broker cannot accept the change.
+/// Validates a change to broker configs. Returns an error message if this broker cannot accept it.
 fn find_fault(
     shard: &Shard,
     resource_type: i8,
@@ -142,7 +142,8 @@ fn find_fault(
         _ if name.is_empty() => {}
         Ok(id) if id == node => {}
         Ok(_) => return Some(format!("Unexpected broker id, expected {node}, but received {name}")),
-        // The name is not a number. The controller refuses it with its own message.
+        // The resource name is not a numeric broker id. Leave it to the controller, which rejects it with its own
+        // message.
         Err(_) => return None,
     }
     let image = &shard.cluster.image;

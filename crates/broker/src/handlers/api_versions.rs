@@ -12,8 +12,9 @@ use protocol::{ApiKey, Response, Str};
 use crate::dispatch::served_with;
 use crate::shard::{Answer, Shard};
 
-/// The features whose APIs are all served (KIP-584). In a data directory of Kafka, other features may be finalized too.
-/// They are not listed, because clients would call APIs that this broker does not serve.
+/// The features that this broker advertises (KIP-584), because it serves all of their APIs. A data directory taken over
+/// from Kafka may have other features finalized as well. Advertising those features would make clients call APIs that
+/// this broker does not serve.
 const FEATURES: [&str; 6] = [
     ELIGIBLE_LEADER_REPLICAS_VERSION,
     GROUP_VERSION,
@@ -23,7 +24,7 @@ const FEATURES: [&str; 6] = [
     TRANSACTION_VERSION,
 ];
 
-/// A longer name or version of a client's library is not kept.
+/// The client's software name and version are not stored if either is longer than this.
 const SOFTWARE_BYTES_MAX: usize = 256;
 
 pub(crate) fn handle(shard: &mut Shard, call: &Call, request: &ApiVersionsRequest) -> Answer {
@@ -35,7 +36,7 @@ pub(crate) fn handle(shard: &mut Shard, call: &Call, request: &ApiVersionsReques
     }
     let mut response =
         served_with(&shard.node.settings).answer(request, call.api_version, || features(shard));
-    // As in Kafka, clients are asked for telemetry only if the operator collects metrics.
+    // Hide the telemetry APIs unless the operator collects client metrics, as Kafka does.
     if !shard.node.settings.offers_telemetry
         && let Response::ApiVersions(listed) = &mut response
     {

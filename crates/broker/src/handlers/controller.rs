@@ -1,5 +1,5 @@
-//! Requests that the controller decides. The shard forwards them to the quorum. The response comes back when
-//! the change is committed and every shard has applied it. The controller also authorizes these requests.
+//! Requests that the controller handles and authorizes. The shard forwards them to the quorum actor. The response comes
+//! back when the change is committed and every shard has applied it.
 
 use actor::call::Call;
 use actor::message::Message;
@@ -13,7 +13,8 @@ pub(crate) fn forward(shard: &mut Shard, turn: &mut Turn, call: Call, request: R
     forward_as(shard, turn, call, request, ControllerWait::Forwarded)
 }
 
-/// As `forward`, but `wait` decides how the response is handled.
+/// Forwards a request to the controller. `wait` builds the `ControllerWait` that determines what happens to the
+/// response.
 pub(crate) fn forward_as(
     shard: &mut Shard,
     turn: &mut Turn,
@@ -28,7 +29,7 @@ pub(crate) fn forward_as(
     Answer::Later
 }
 
-/// Handles the response of the quorum.
+/// Handles the controller's response to a request from this shard.
 pub(crate) fn on_reply(shard: &mut Shard, turn: &mut Turn, wait: ControllerWait, response: Response) {
     match wait {
         ControllerWait::Forwarded(call) => shard.answer(turn, call, Answer::Response(response)),

@@ -10,7 +10,8 @@ use crate::internal_topics::InternalTopic;
 use crate::routing::shard_of;
 use crate::shard::{Answer, Shard, Turn};
 
-/// The requests that one call is split into, and the response that their replies are merged into.
+/// A call that has been split into several coordinator requests, along with the response into which their replies are
+/// merged.
 pub(crate) struct CoordinatorRequests {
     topic: InternalTopic,
     pub response: Response,
@@ -22,7 +23,8 @@ impl CoordinatorRequests {
         CoordinatorRequests { topic, response, parts: Vec::new() }
     }
 
-    /// The partition of a group id or transactional id, if this node is its coordinator.
+    /// Returns the internal topic partition for a group id or transactional id. Fails if this node is not the
+    /// coordinator for that id.
     pub fn partition_of(&self, shard: &Shard, key: &str) -> Result<TopicIdPartition, ErrorCode> {
         let is_led_here = |id: &TopicIdPartition| {
             shard.cluster.leader_of(id).is_some_and(|(leader, _)| leader == shard.node.node_id)
@@ -34,14 +36,15 @@ impl CoordinatorRequests {
         self.parts.push((partition, request));
     }
 
-    /// Adds the request for every coordinator of this node.
+    /// Queues a copy of the request for each partition of the internal topic that this node leads, and thus for each of
+    /// its coordinators.
     pub fn push_for_all(&mut self, shard: &Shard, request: &Request) {
         let Some(topic) = shard.cluster.topic_by_name(self.topic.name()) else { return };
         let led = topic.partitions().filter(|(_, state)| state.leader == shard.node.node_id.0);
         self.parts.extend(led.map(|(index, _)| (topic.partition(index), request.clone())));
     }
 
-    /// Sends the requests. The call is answered when all of them have a reply.
+    /// Sends the queued requests to their coordinators. `call` is answered once all of them have replied.
     pub fn send(self, shard: &mut Shard, turn: &mut Turn, call: Call) -> Answer {
         let Some(context) = shard.context(&call) else { return Answer::Close };
         if self.parts.is_empty() {

@@ -88,8 +88,8 @@ pub(crate) fn run_part(shard: &mut Shard, turn: &mut Turn, origin: Origin, part:
     }
 }
 
-/// Deletes the records of this replica before `offset`, or before the high watermark if `offset` is -1. Returns this
-/// offset and the low watermark, which is the lowest log start offset of all live replicas.
+/// Deletes this replica's records before `offset`, or before the high watermark if `offset` is -1. Returns the offset
+/// that was used and the low watermark, which is the lowest log start offset among the live replicas.
 fn delete(shard: &mut Shard, id: &TopicIdPartition, offset: i64) -> Result<(Offset, Offset), ErrorCode> {
     let slot = shard.partitions.slot(id).ok_or_else(|| shard.cluster.missing_partition_error(id))?;
     let partition = shard.partitions.at_mut(slot).ok_or(ErrorCode::UnknownTopicOrPartition)?;

@@ -12,7 +12,8 @@ use quota::{CLIENT_ID, IP, StoredQuotas, USER};
 
 use crate::shard::{Answer, Shard};
 
-// A component of the filter matches one name, the default of its type, or both the default and all names.
+// The match types of a filter component: one exact name, the default entity of its type, or any entity of that type,
+// including the default.
 const EXACT: i8 = 0;
 const DEFAULT: i8 = 1;
 const ANY: i8 = 2;

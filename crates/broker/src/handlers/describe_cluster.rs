@@ -40,8 +40,8 @@ pub(crate) fn handle(shard: &Shard, call: &Call, request: &DescribeClusterReques
     Answer::Response(Response::DescribeCluster(response))
 }
 
-/// The operations on the cluster that the client may do. A client that may not describe the cluster sees
-/// none.
+/// Returns the operations that the client is authorized to perform on the cluster. The set is empty if the client lacks
+/// Describe permission on the cluster.
 pub(super) fn cluster_operations(shard: &Shard, call: &Call) -> i32 {
     match shard.authorize(call, Operation::Describe, Resource::Cluster) {
         Ok(()) => shard.authorized_operations(call, Resource::Cluster),

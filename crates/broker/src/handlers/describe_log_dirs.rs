@@ -54,7 +54,7 @@ pub(crate) fn describe(shard: &Shard, request: &DescribeLogDirsRequest) -> Descr
             topics.entry(partition.topic.clone()).or_default().push(DescribeLogDirsPartition {
                 partition_index: partition.id.partition,
                 partition_size: i64::try_from(partition.log.stored.size()).unwrap_or(i64::MAX),
-                // How far the log of this replica ends before the high watermark.
+                // The number of offsets by which this replica's log end lags behind the high watermark.
                 offset_lag: (partition.replica.high_watermark().0 - partition.log.log_end_offset().0).max(0),
                 is_future_key: false,
             });
@@ -99,7 +99,7 @@ fn text(path: &Path) -> Str {
     Str::from(path.to_string_lossy().into_owned())
 }
 
-/// Adds the partitions of one shard to those of the other shards, topic by topic.
+/// Merges one shard's partitions into the combined response, topic by topic.
 pub(crate) fn merge(all: &mut DescribeLogDirsResponse, part: DescribeLogDirsResponse) {
     for result in part.results {
         let Some(known) = all.results.iter_mut().find(|known| known.log_dir == result.log_dir) else {

@@ -51,7 +51,7 @@ pub(crate) fn describe(shard: &Shard, id: &TopicIdPartition) -> PartitionRespons
     match shard.partitions.get(id) {
         None => fail(&mut answer, shard.cluster.missing_partition_error(id)),
         Some(partition) if partition.offline => fail(&mut answer, ErrorCode::KafkaStorageError),
-        // A follower answers too, from the records that it has copied.
+        // Leadership is not required: a follower answers from the records that it has replicated.
         Some(partition) => answer.active_producers = partition.log.active_producers(),
     }
     answer

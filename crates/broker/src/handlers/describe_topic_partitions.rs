@@ -90,8 +90,8 @@ fn is_cursor_valid(request: &DescribeTopicPartitionsRequest) -> bool {
     })
 }
 
-/// The response to a request with an invalid cursor. Only the topics in a response have error codes, not the response
-/// itself. So a request for all topics gets an empty response, as in Kafka.
+/// Builds the response to a request with an invalid cursor. The response has no top-level error code, so the error is
+/// set on each requested topic. A request for all topics therefore gets an empty response, as in Kafka.
 fn refuse_all(request: DescribeTopicPartitionsRequest) -> DescribeTopicPartitionsResponse {
     let topics = request.topics.into_iter().map(|topic| refuse(topic.name, ErrorCode::InvalidRequest));
     DescribeTopicPartitionsResponse { topics: topics.collect(), ..Default::default() }

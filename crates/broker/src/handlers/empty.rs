@@ -1,5 +1,5 @@
-//! Responses that are always empty: this broker serves no ACLs. It ignores those that
-//! the data directory of a Kafka broker may contain.
+//! Responses that are always empty, because this broker does not support ACLs. It ignores any ACLs in a data directory
+//! written by Kafka.
 
 use actor::authorizer::{Operation, Resource};
 use actor::call::Call;

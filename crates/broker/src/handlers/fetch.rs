@@ -29,15 +29,15 @@ pub(crate) struct FetchWait {
     conditions: FetchConditions,
     min_bytes: u64,
     items: Vec<PartitionFetch>,
-    /// The partition and the shard of each item.
+    /// For each entry of `items`: the partition and the shard that owns it.
     locations: Vec<Location>,
-    /// The newest result for each item.
+    /// For each entry of `items`: the result of the most recent read.
     outcomes: Vec<PartitionFetchResult>,
     /// Other shards that own some of the requested partitions.
     elsewhere: Vec<ShardId>,
-    /// The number of parts without a reply.
+    /// The number of replies that this fetch still expects from other shards.
     missing: usize,
-    /// True if the response is sent even if it has fewer bytes than `min_bytes`.
+    /// True if the fetch must stop waiting and respond, even with fewer than `min_bytes`.
     expired: bool,
 }
 
@@ -103,7 +103,7 @@ fn begin_session(
     shard.requests.sessions.begin(turn.now, session, items_of(request).collect(), &forgotten(request))
 }
 
-/// Answers a consumer that is over its quota, without partitions. An existing session goes on.
+/// Returns a response with no partitions to a consumer that is over its quota. An existing fetch session stays valid.
 pub(crate) fn answer_empty(shard: &mut Shard, turn: &Turn, call: &Call, request: &FetchRequest) -> Answer {
     let session_id = match begin_session(shard, turn, call, request) {
         Ok((FetchKind::Incremental { session }, _)) => session,
@@ -151,7 +151,7 @@ fn locate(shard: &Shard, call: &Call, conditions: &FetchConditions, item: &Parti
     authorized.and_then(|()| shard.cluster.resolve(&item.topic, item.partition))
 }
 
-/// The outcome for a partition that is not read yet.
+/// Returns the initial result for a partition that has not been read yet.
 fn first_outcome(shard: &Shard, item: &PartitionFetch, location: &Location) -> PartitionFetchResult {
     let error = location.as_ref().err().copied().unwrap_or_default();
     let mut outcome = PartitionFetchResult::failed(error);
@@ -198,7 +198,7 @@ fn start(shard: &mut Shard, turn: &mut Turn, mut wait: FetchWait, max_wait_ms: i
     Answer::Later
 }
 
-/// Reads partitions of this shard for a fetch of another shard.
+/// Reads this shard's partitions for a fetch that another shard is handling.
 pub(crate) fn run_part(shard: &mut Shard, turn: &mut Turn, origin: Origin, part: FetchPart) {
     let mut outcomes = Vec::with_capacity(part.items.len());
     let mut budget = ReadBudget::new(part.conditions.max_bytes);
@@ -217,7 +217,7 @@ pub(crate) fn run_part(shard: &mut Shard, turn: &mut Turn, origin: Origin, part:
     shard.reply_part(turn, origin, PartReply::Fetch(outcomes));
 }
 
-/// Stores the outcomes that another shard has read.
+/// Stores another shard's read results in the waiting fetch.
 pub(crate) fn on_reply(
     shard: &mut Shard,
     turn: &mut Turn,
@@ -234,7 +234,8 @@ pub(crate) fn on_reply(
     complete_if_satisfied(shard, turn, id);
 }
 
-/// Reads this shard's partitions again for a waiting fetch, because one of them has changed.
+/// Called when a partition on this shard has changed while a fetch is waiting for it. Reads the fetch's local
+/// partitions again.
 pub(crate) fn on_wake_here(shard: &mut Shard, turn: &mut Turn, id: WorkId) {
     let Some((deadline, mut wait)) = shard.requests.fetches.take_with_deadline(id) else { return };
     wait.read_here(shard, turn);
@@ -246,7 +247,8 @@ pub(crate) fn on_wake_here(shard: &mut Shard, turn: &mut Turn, id: WorkId) {
     }
 }
 
-/// Asks another shard to read its partitions again for a waiting fetch, because one of them has changed.
+/// Called when a partition on another shard has changed while a fetch is waiting for it. Asks that shard to read its
+/// partitions again.
 pub(crate) fn on_wake_elsewhere(shard: &mut Shard, turn: &mut Turn, owner: ShardId, id: WorkId) {
     let Some(wait) = shard.requests.fetches.get_mut(id) else { return };
     wait.missing += 1;
@@ -257,7 +259,8 @@ pub(crate) fn on_wake_elsewhere(shard: &mut Shard, turn: &mut Turn, owner: Shard
 pub(crate) fn on_expired(shard: &mut Shard, turn: &mut Turn, id: WorkId, mut wait: FetchWait) {
     wait.expired = true;
     if wait.conditions.is_from_replica() {
-        // New high watermarks do not wake the fetch of a follower, so its response has to report them now.
+        // A follower's fetch is not woken when a high watermark advances, so read the partitions once more to report
+        // the current high watermarks.
         wait.read_here(shard, turn);
         wait.missing += wait.elsewhere.len();
         for &owner in &wait.elsewhere {
@@ -324,7 +327,8 @@ impl FetchWait {
         FetchPart { items, conditions: self.conditions.clone(), watch }
     }
 
-    /// Whether the response can be sent: it has enough bytes, or news that the client needs at once.
+    /// Whether the response can be sent, because it either has enough bytes or contains information that the client
+    /// needs immediately.
     fn is_satisfied(&self) -> bool {
         let bytes: u64 = self.outcomes.iter().map(|outcome| outcome.size).sum();
         self.items.is_empty()
@@ -332,9 +336,9 @@ impl FetchWait {
             || self.outcomes.iter().any(PartitionFetchResult::is_urgent)
     }
 
-    /// Drops the records that exceed the size limit of the response, because each shard may have read up to the whole
-    /// limit. The client gets them with its next fetch. The first partition with records keeps them even if they are
-    /// larger than the limit.
+    /// Trims the response to its size limit. This is necessary because each shard may have read up to the full limit.
+    /// The client gets the dropped records with its next fetch. The first partition that has records always keeps them,
+    /// even if they exceed the limit.
     fn keep_within_limit(&mut self) {
         let mut remaining = self.conditions.max_bytes.max(0) as u64;
         let mut is_first = true;
@@ -363,8 +367,8 @@ impl FetchWait {
             }
         };
         let mut response = FetchResponse { session_id, ..Default::default() };
-        // Before version 16, the response has no addresses of leaders. A client may fail if it gets a leader whose
-        // address it does not know, so these versions name no leader.
+        // Report the current leader only from version 16 on. Older responses cannot carry the leader's address, and a
+        // client may fail if it is told about a leader whose address it does not know.
         let names_leaders = self.call.api_version >= 16;
         let mut leaders = Vec::new();
         let locations = self.locations.into_iter();

@@ -1,5 +1,5 @@
-//! FindCoordinator: returns the broker that coordinates a group or a transactional id. The internal topic of the
-//! coordinators is created at the first request.
+//! FindCoordinator: returns the broker that coordinates a group or a transactional id. `__consumer_offsets` and
+//! `__transaction_state` are each created by the first request that needs them.
 
 use actor::authorizer::{Operation, Resource};
 use actor::call::Call;
@@ -13,7 +13,7 @@ use crate::shard::{Answer, Shard, Turn};
 
 /// The first version that can name several keys.
 const SEVERAL_KEYS_SINCE: i16 = 4;
-/// The first version with keys of share groups.
+/// The first FindCoordinator version that supports the key type for share groups.
 const SHARE_KEYS_SINCE: i16 = 6;
 
 pub(crate) fn handle(
@@ -38,7 +38,7 @@ pub(crate) fn handle(
     Answer::Response(Response::FindCoordinator(response(&call, coordinators)))
 }
 
-/// Whether the client may know the coordinator of the key.
+/// Checks that the client is authorized to look up the coordinator for `key`.
 fn authorize(shard: &Shard, call: &Call, key_type: i8, key: &str) -> Result<(), ErrorCode> {
     match key_type {
         0 => shard.authorize(call, Operation::Describe, Resource::Group(key)),
@@ -50,8 +50,8 @@ fn authorize(shard: &Shard, call: &Call, key_type: i8, key: &str) -> Result<(), 
     }
 }
 
-/// The internal topic that holds the state of keys of this type: 0 for group ids, 1 for transactional ids, 2 for keys
-/// of share groups. This broker has no share groups, and answers with an error after which clients do not retry.
+/// Returns the internal topic for a key type. The types are 0 for group ids, 1 for transactional ids and 2 for share
+/// group keys. Share groups are not supported, so type 2 gets a non-retriable error.
 fn topic_of_keys(key_type: i8) -> Result<InternalTopic, ErrorCode> {
     match key_type {
         0 => Ok(InternalTopic::ConsumerOffsets),
@@ -89,7 +89,8 @@ fn coordinator(key: &Str, found: Result<Endpoint, ErrorCode>) -> Coordinator {
     }
 }
 
-/// Before version 4, the response has no list of coordinators, and its own fields describe the only one.
+/// Builds the response. Versions before 4 have no list of coordinators, and describe a single coordinator in top-level
+/// fields instead.
 fn response(call: &Call, mut coordinators: Vec<Coordinator>) -> FindCoordinatorResponse {
     if call.api_version >= SEVERAL_KEYS_SINCE {
         return FindCoordinatorResponse { coordinators, ..Default::default() };

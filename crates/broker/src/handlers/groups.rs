@@ -24,7 +24,7 @@ use crate::shard::{Answer, Shard, Turn};
 
 /// The first SyncGroup version that must name the protocol (KIP-559).
 const SYNC_NAMES_PROTOCOL_SINCE: i16 = 5;
-/// From this version of JoinGroup on, the protocol name in a refusal is null. In earlier versions it is empty.
+/// From this version on, a JoinGroup error response has a null protocol name. Earlier versions use an empty string.
 const NULL_PROTOCOL_SINCE: i16 = 7;
 /// The first OffsetFetch version that can name several groups.
 const FETCHES_SEVERAL_GROUPS_SINCE: i16 = 8;
@@ -60,8 +60,9 @@ pub(crate) fn one(shard: &mut Shard, turn: &mut Turn, call: Call, request: Reque
     split(shard, turn, call, empty, vec![(group, request)])
 }
 
-/// Removes from the request the topics that the client may not read, and returns a response with their errors. Removes
-/// nothing if the client may not even use the group: the group's error then applies to all topics.
+/// Removes from the request the topics that the client may not read, and returns a response with errors for them. If
+/// the client is not authorized for the group itself, nothing is removed, because the group error then applies to all
+/// topics.
 fn refuse_topics(shard: &Shard, call: &Call, request: &mut OffsetCommitRequest) -> Option<Response> {
     if !is_configured() || shard.authorize(call, Operation::Read, Resource::Group(&request.group_id)).is_err()
     {
@@ -127,13 +128,13 @@ pub(crate) fn offset_delete(
         }
     }
     request.topics.retain(|topic| !topic.partitions.is_empty());
-    // The group's shard gets the request even if no partition is left in it, because an error of the group replaces the
-    // errors of the partitions.
+    // Send the request to the group's shard even if no partitions are left in it. The shard may return a group-level
+    // error, which takes precedence over the partition errors.
     let requests = vec![(request.group_id.clone(), Request::OffsetDelete(request))];
     split(shard, turn, call, Response::OffsetDelete(response), requests)
 }
 
-/// Adds the response of the group's shard. An error of the whole group replaces all results.
+/// Merges the response from the group's shard into `all`. A group-level error replaces all per-partition results.
 pub(crate) fn merge_offset_delete(all: &mut OffsetDeleteResponse, part: OffsetDeleteResponse) {
     if part.error_code != 0 {
         *all = part;
@@ -196,7 +197,7 @@ pub(crate) fn list(shard: &mut Shard, turn: &mut Turn, call: Call, request: List
     parts.send(shard, turn, call)
 }
 
-/// The operation that the client must be authorized for on the group.
+/// Returns the permission that the client needs on the group in order to make this request.
 const fn operation(request: &Request) -> Operation {
     match request {
         Request::OffsetFetch(_)

@@ -14,20 +14,21 @@ use types::ProducerId;
 
 use crate::shard::{Answer, Shard, Turn};
 
-/// The block of this shard, and the calls that wait for the next block.
+/// This shard's current block of producer ids, and the calls that are waiting for the next block.
 #[derive(Default)]
 pub(crate) struct ProducerIds {
     next: i64,
-    /// The number of ids that are left in the block.
+    /// The number of unused producer ids in this shard's current block.
     left: i64,
-    /// True if a block must be requested at the end of the turn.
+    /// True if a new block of producer ids must be requested from the controller at the end of the turn.
     is_block_needed: bool,
     is_block_requested: bool,
     waiting: VecDeque<Call>,
 }
 
 impl ProducerIds {
-    /// Makes the shard request a block if no id is left. A coordinator cannot wait for an id, so blocks are requested early.
+    /// Makes the shard request a new block if it has run out of ids. Blocks are requested in advance because a
+    /// coordinator cannot wait when it needs an id.
     pub fn prefetch(&mut self) {
         self.is_block_needed = self.left == 0;
     }
@@ -100,7 +101,8 @@ fn refuse(error: ErrorCode) -> Answer {
     }))
 }
 
-/// Called when the controller has answered the request for a block. `block` is `None` if it could not allocate one.
+/// Handles the controller's answer to a request for producer ids. `block` is `None` if the controller could not
+/// allocate any.
 pub(crate) fn on_block(shard: &mut Shard, turn: &mut Turn, block: Option<ProducerIdBlock>) {
     shard.producer_ids.is_block_requested = false;
     if let Some(block) = block {

@@ -59,7 +59,8 @@ pub(crate) fn handle(shard: &mut Shard, turn: &mut Turn, call: Call, request: Li
     shard.scatter(turn, call, Response::ListOffsets(response), parts)
 }
 
-/// Whether this version of the request may ask for the timestamp. Newer versions know more negative timestamps.
+/// Whether the timestamp is valid in this request version. Newer versions define additional special (negative)
+/// timestamps.
 fn is_known(timestamp: i64, version: i16) -> bool {
     match timestamp {
         0.. | LATEST | EARLIEST => true,
@@ -107,7 +108,7 @@ pub(crate) fn look_up(
     answer
 }
 
-/// The timestamp, offset and leader epoch of the answer. `None` if no record matches.
+/// The result of an offset lookup: timestamp, offset and leader epoch. `None` if no record matches.
 type Found = Option<(i64, Offset, i32)>;
 
 fn find(partition: &mut Partition, wanted: &OffsetLookup) -> Result<Found, ErrorCode> {
@@ -117,8 +118,9 @@ fn find(partition: &mut Partition, wanted: &OffsetLookup) -> Result<Found, Error
         (true, false) => partition.replica.high_watermark(),
         (false, _) => partition.log.log_end_offset(),
     };
-    // The high watermark of a new leader may be below records that its predecessor has acknowledged. Until it has
-    // reached the start of the leader's epoch, the end of the committed records is not known.
+    // A new leader's high watermark can lag behind records that the previous leader already acknowledged. The true end
+    // of the committed records is therefore unknown until the high watermark reaches the start offset of the new
+    // leader's epoch.
     let is_uncertain = wanted.is_client && !partition.replica.has_reached_epoch_start();
     let not_available = match wanted.api_version {
         5.. => ErrorCode::OffsetNotAvailable,
@@ -129,7 +131,7 @@ fn find(partition: &mut Partition, wanted: &OffsetLookup) -> Result<Found, Error
         EARLIEST | EARLIEST_LOCAL => Ok(Some((-1, start, partition.log.epoch_of(start)))),
         LATEST if is_uncertain => Err(not_available),
         LATEST => Ok(Some((-1, end, leader_epoch))),
-        // This broker has no tiered storage.
+        // This broker has no tiered storage, so these lookups always return -1.
         LATEST_TIERED => Ok(Some((-1, Offset(-1), -1))),
         EARLIEST_PENDING_UPLOAD => Ok(Some((-1, Offset(-1), -1))),
         timestamp => {

@@ -101,7 +101,8 @@ fn describe(shard: &Shard, call: &Call, request: &MetadataRequest) -> MetadataRe
 
 fn describe_topic(shard: &Shard, call: &Call, name: Option<&Str>, id: Uuid) -> MetadataResponseTopic {
     let by_name = name.filter(|_| id.is_zero());
-    // The topic is looked up only after this check: a client that may not describe it must not learn whether it exists.
+    // Authorize before looking up the topic, so that a client without Describe permission cannot find out whether the
+    // topic exists.
     let authorized =
         shard.authorize_topic(call, Operation::Describe, id, by_name.map_or("", |name| name.as_str()));
     if let Err(error) = authorized {

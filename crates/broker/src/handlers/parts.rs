@@ -34,7 +34,7 @@ pub(crate) fn operate(
     }
 }
 
-/// Merges the reply of a part into the response.
+/// Merges one shard's partial result into the response for the client.
 pub(crate) fn fill(response: &mut Response, reply: PartReply) {
     match (response, reply) {
         (Response::Produce(response), PartReply::Produce(results)) => {
@@ -100,7 +100,8 @@ pub(crate) fn merge(response: &mut Response, part: Response) {
         (Response::OffsetFetch(all), Response::OffsetFetch(part)) if !part.groups.is_empty() => {
             all.groups.extend(part.groups);
         }
-        // `all` already has the topics that the client may not read, so the topics of the part are added to them.
+        // `all` already contains error entries for the topics that the client may not read. Keep them, and append the
+        // part's topics.
         (Response::OffsetCommit(all), Response::OffsetCommit(part)) if !all.topics.is_empty() => {
             all.topics.extend(part.topics);
         }
@@ -131,7 +132,7 @@ fn keep_first_error(all: &mut i16, part: i16) {
     }
 }
 
-/// Completes a response that has the results of all parts.
+/// Finalizes a response once the results of all parts have been merged into it.
 pub(crate) fn finished(shard: &mut Shard, call: &Call, acks: i16, response: Response) -> Answer {
     match response {
         Response::Produce(response) => handlers::produce::finish(shard, call, acks, response),
@@ -160,7 +161,7 @@ pub(crate) fn finished(shard: &mut Shard, call: &Call, acks: i16, response: Resp
     }
 }
 
-/// Adds an operation to the part of the shard that owns the partition.
+/// Adds an operation to the list for `owner`, the shard that owns the partition.
 pub(crate) fn push_operation(
     parts: &mut Scattered,
     owner: ShardId,

@@ -45,8 +45,8 @@ struct ProduceState {
     /// The producer of the transactional batches, if the request has any.
     producer: Option<TransactionalProducer>,
     pending: Vec<Pending>,
-    /// The batches that are not appended at once, by the shard of their partition.
-    /// This shard gets its own part within the same call, so the order of requests is kept.
+    /// The batches that cannot be appended immediately, grouped by the shard that owns their partition. That can be
+    /// this shard too. Its own part is handled within the same call, which preserves the order of requests.
     elsewhere: Vec<(ShardId, Vec<ProduceItem>)>,
 }
 
@@ -98,8 +98,8 @@ pub(crate) fn handle(shard: &mut Shard, turn: &mut Turn, call: Call, mut request
 }
 
 impl ProduceState {
-    /// Appends to a partition of this shard. Returns `None` if another shard has to append, or if the batch must be
-    /// admitted to its transaction first.
+    /// Appends the batch if this shard owns its partition. Returns `None` if another shard has to append it, or if it
+    /// must first wait in `transactions::admission` for the transaction coordinator.
     fn append_or_pass_on(
         &mut self,
         shard: &mut Shard,
@@ -145,8 +145,8 @@ impl ProduceState {
         if elsewhere.is_empty() && pending.is_empty() {
             return finish(shard, &call, acks, response);
         }
-        // The response may wait for followers. Its topic names are copied, because as slices of the request they would
-        // keep the memory of the whole request.
+        // The response may have to wait for followers, so copy its topic names. They are slices of the request buffer,
+        // and would otherwise keep the whole request in memory.
         response.responses.iter_mut().for_each(|topic| topic.name = topic.name.detached());
         let parts = elsewhere.len() + usize::from(!pending.is_empty());
         let id = shard.begin_gather(call, Response::Produce(response), parts);
@@ -184,14 +184,16 @@ fn check_request(
     }
 }
 
-/// Takes the transactional id out of the request. All transactional batches must have the same producer.
+/// Returns the producer of the request's transactional batches, if there are any, and moves the transactional id out of
+/// the request. All such batches must have the same producer.
 fn transactional_producer(request: &mut ProduceRequest) -> Result<Option<TransactionalProducer>, ErrorCode> {
     let mut found = None;
     for data in request.topic_data.iter().flat_map(|topic| &topic.partition_data) {
         let Some(batch) = data.records.as_deref().and_then(header).filter(Header::is_transactional) else {
             continue;
         };
-        // No coordinator would end this transaction, and consumers of committed records would never get past it.
+        // Without a transactional id, no coordinator would ever end this transaction, and `read_committed` consumers
+        // would be stuck at it forever.
         if request.transactional_id.is_none() && !is_planted(Planted::UnknownTransactionAppended) {
             return Err(ErrorCode::TransactionalIdAuthorizationFailed);
         }
@@ -209,7 +211,8 @@ fn header(records: &[u8]) -> Option<Header<'_>> {
     Header::parse(records).ok()?
 }
 
-/// The header of a batch that belongs to a transaction. As in Kafka, a batch without a producer id belongs to none.
+/// Returns the batch header if the batch is transactional. As in Kafka, a batch without a producer id is never treated
+/// as transactional.
 pub(crate) fn transactional_header(records: &[u8]) -> Option<Header<'_>> {
     header(records).filter(|batch| batch.is_transactional() && batch.has_producer_id())
 }
@@ -231,7 +234,7 @@ pub(crate) fn run_part(shard: &mut Shard, turn: &mut Turn, origin: Origin, mut p
     }
 }
 
-/// Appends the batches of a part, except to partitions that have a `refusal`, and replies.
+/// Appends the batches of a part and sends the reply. Partitions that have a `refusal` are skipped.
 pub(crate) fn append_part(
     shard: &mut Shard,
     turn: &mut Turn,
@@ -299,7 +302,7 @@ fn append(
     answer
 }
 
-/// Counts and answers a batch that does not reach its log.
+/// Builds the error result for a batch that was rejected before it reached the log, and counts it in the metrics.
 fn refuse(shard: &mut Shard, index: i32, refusal: AppendRefused) -> PartitionProduceResponse {
     let all = &mut shard.metrics.all_topics;
     all.produce_requests += 1;
@@ -326,7 +329,7 @@ pub(crate) fn fail(answer: &mut PartitionProduceResponse, error: ErrorCode) {
     answer.log_start_offset = -1;
 }
 
-/// Merges the results of one part into the response.
+/// Copies one shard's per-partition results into the response.
 pub(crate) fn fill(response: &mut ProduceResponse, results: Vec<(PartitionPlace, PartitionProduceResponse)>) {
     for ((t, p), result) in results {
         let topic = response.responses.get_mut(t as usize);
@@ -349,8 +352,8 @@ pub(crate) fn finish(shard: &mut Shard, call: &Call, acks: i16, mut response: Pr
     Answer::Response(Response::Produce(response))
 }
 
-/// Adds to the response the current leaders of partitions that this broker does not lead. Clients read them from
-/// version 10 on (KIP-951).
+/// For each partition that this broker does not lead, adds the current leader to the response. Clients read this
+/// information from version 10 on (KIP-951).
 fn name_leaders(shard: &Shard, call: &Call, response: &mut ProduceResponse) {
     let mut leaders = Vec::new();
     for topic in &mut response.responses {

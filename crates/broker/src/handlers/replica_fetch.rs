@@ -1,7 +1,7 @@
-//! Fetches of followers that have a session and identify topics by id. The shard of the connection passes the
-//! changes of the session to the shards that own the partitions (`replica_sessions`), and they reply with the
-//! partitions that have news. `fetch` handles all other fetches of followers. A session ends with its
-//! connection.
+//! Handles follower fetches that use a fetch session and topic ids; all other follower fetches are handled by `fetch`.
+//! The shard that owns the connection forwards session changes to the shards that own the partitions (see
+//! `replica_sessions`). Those shards reply with the partitions that have something new to report. A session ends when
+//! its connection closes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,11 +20,11 @@ use crate::purgatory::NEVER;
 use crate::replica_sessions::SessionKey;
 use crate::shard::{Answer, Origin, Shard, Turn};
 
-/// The part of a session that the shard of its connection keeps.
+/// The session state that is kept on the shard that owns the follower's connection.
 #[derive(Debug)]
 pub(crate) struct ReplicaFetchSession {
     connection: ConnectionId,
-    /// The epoch that the next request must have.
+    /// The session epoch expected in the follower's next fetch.
     epoch: i32,
     partitions: BTreeSet<TopicIdPartition>,
     /// The shards that have been asked about partitions of this session.
@@ -47,15 +47,16 @@ pub(crate) struct ReplicaWait {
     session: i32,
     conditions: FetchConditions,
     min_bytes: u64,
-    /// The outcomes that have arrived.
+    /// The per-partition results received from the shards so far.
     outcomes: BTreeMap<TopicIdPartition, PartitionFetchResult>,
-    /// The number of parts without a reply.
+    /// The number of shard replies that this fetch still expects.
     missing: usize,
-    /// True if the response is sent even if it has fewer bytes than `min_bytes`.
+    /// True if the fetch must stop waiting and respond, even with fewer than `min_bytes`.
     expired: bool,
 }
 
-/// Returns `None` if `fetch` has to handle the request.
+/// Handles a follower's fetch that uses topic ids. Returns `None` to leave the request to the general handler,
+/// `handlers::fetch`.
 pub(crate) fn handle(
     shard: &mut Shard,
     turn: &mut Turn,
@@ -72,8 +73,8 @@ pub(crate) fn handle(
     }
     let (session, epoch) = (request.session_id, request.session_epoch);
     let is_new = epoch <= 0;
-    // A connection uses and ends only its own sessions. After a restart of the follower or of this node, an
-    // old id may belong to the session of another connection.
+    // A connection may only use or close sessions that it created. After the follower or this node restarts, a stale
+    // session id could otherwise match another connection's session.
     let is_own = |shard: &Shard| {
         shard
             .replication
@@ -127,12 +128,13 @@ pub(crate) fn handle(
     for (owner, part) in parts {
         shard.send_part(turn, owner, id, Part::ReplicaFetch(part));
     }
-    // If no shard was asked, the response is already complete.
+    // If no shard was asked to read anything, no reply will arrive, so try to complete the fetch now.
     complete(shard, turn, id);
     Some(Answer::Later)
 }
 
-/// Returns `None` if all slots for sessions are taken.
+/// Creates a follower's fetch session and returns its id. Returns `None` if the shard already has the maximum number of
+/// sessions.
 fn begin(shard: &mut Shard, connection: ConnectionId) -> Option<i32> {
     let sessions = shard.replication.replica_fetch_sessions.len() + shard.requests.sessions.len();
     if sessions >= shard.requests.sessions.slots() {
@@ -158,14 +160,14 @@ fn begin(shard: &mut Shard, connection: ConnectionId) -> Option<i32> {
     Some(id)
 }
 
-/// Updates the session and returns the part for each shard.
+/// Applies the request to its fetch session, and splits the work into one `ReplicaFetchPart` per shard.
 fn parts_of(
     shard: &mut Shard,
     wait: &mut ReplicaWait,
     request: &FetchRequest,
 ) -> Vec<(ShardId, ReplicaFetchPart)> {
-    // Shards that do not know this session yet. An existing session can have such shards too, if partitions are added
-    // to it.
+    // The shards that have not seen this session yet. Even an existing session can reach new shards when partitions are
+    // added to it.
     let mut new_owners = BTreeSet::new();
     let mut items: BTreeMap<ShardId, Vec<(TopicIdPartition, PartitionFetch)>> = BTreeMap::new();
     let mut gone: BTreeMap<ShardId, Vec<TopicIdPartition>> = BTreeMap::new();
@@ -223,7 +225,7 @@ fn id_of(item: &PartitionFetch) -> TopicIdPartition {
     TopicIdPartition { topic_id, partition: item.partition }
 }
 
-/// Runs a part on the shard that owns its partitions.
+/// Reads this shard's partitions for a follower's fetch.
 pub(crate) fn run_part(shard: &mut Shard, turn: &mut Turn, origin: Origin, part: ReplicaFetchPart) {
     let (at, id) = match origin {
         Origin::Gather(id) => (shard.id, id),
@@ -241,8 +243,8 @@ pub(crate) fn run_part(shard: &mut Shard, turn: &mut Turn, origin: Origin, part:
     }
 }
 
-/// Adds outcomes to a waiting fetch. `is_reply` is true if they are the reply to a part, which is then no longer
-/// missing. Returns whether the fetch has ended.
+/// Adds partition results to a waiting fetch. If `is_reply` is true, the results are a shard's reply to a part, so one
+/// reply fewer is outstanding. Returns whether the fetch has completed.
 pub(crate) fn on_outcomes(
     shard: &mut Shard,
     turn: &mut Turn,
@@ -258,7 +260,8 @@ pub(crate) fn on_outcomes(
     complete(shard, turn, id)
 }
 
-/// Asks another shard to read its partitions again for a waiting fetch, because one of them has changed.
+/// Called when a partition on another shard has changed while a fetch is waiting for it. Asks that shard to read its
+/// partitions again.
 pub(crate) fn on_wake_elsewhere(shard: &mut Shard, turn: &mut Turn, owner: ShardId, id: WorkId) {
     if let Some(wait) = shard.replication.replica_fetches.get_mut(id) {
         wait.missing += 1;
@@ -267,8 +270,8 @@ pub(crate) fn on_wake_elsewhere(shard: &mut Shard, turn: &mut Turn, owner: Shard
     }
 }
 
-/// Called when the fetch has waited for its maximum time. Asks all shards once more, because new high watermarks do not
-/// wake the fetch, and the response has to report them.
+/// Called when the fetch has reached its maximum wait time. The fetch is not woken when a high watermark advances, so
+/// all shards are asked once more to get the current high watermarks into the response.
 pub(crate) fn on_expired(shard: &mut Shard, turn: &mut Turn, id: WorkId, mut wait: ReplicaWait) {
     let session = shard.replication.replica_fetch_sessions.get(&wait.session);
     let owners: Vec<ShardId> =
@@ -315,7 +318,7 @@ fn complete(shard: &mut Shard, turn: &mut Turn, id: WorkId) -> bool {
     let ReplicaWait { call, session, outcomes, .. } = wait;
     let mut session_id = session;
     match shard.replication.replica_fetch_sessions.get_mut(&session) {
-        // A session without partitions ends.
+        // Close the session if it has no partitions left.
         Some(known) if known.partitions.is_empty() => {
             known.waiting = None;
             end(shard, turn, session);
@@ -350,7 +353,8 @@ impl ReplicaWait {
         bytes >= self.min_bytes || self.outcomes.values().any(PartitionFetchResult::is_urgent)
     }
 
-    /// A part that makes a shard read the partitions of the session again. It changes nothing in the session.
+    /// Builds a `ReplicaFetchPart` that makes a shard reread its partitions of the session, without changing the
+    /// session.
     fn next_part(&self, watch: bool) -> ReplicaFetchPart {
         ReplicaFetchPart {
             session: self.session,

@@ -18,7 +18,8 @@ use super::groups::split;
 use crate::cluster::is_internal;
 use crate::shard::{Answer, Shard, Turn};
 
-/// The names of all topics in some subtopologies. Requests and responses have different types with the same fields.
+/// Collects the names of all topics in the given subtopologies. This is a macro because requests and responses use
+/// different types with the same fields.
 macro_rules! topics_of {
     ($subtopologies:expr) => {
         BTreeSet::from_iter($subtopologies.flat_map(|one| {
@@ -70,7 +71,7 @@ fn check_names(topics: &BTreeSet<&str>) -> Result<(), String> {
         ));
     }
     if !invalid.is_empty() {
-        // The list is cut, because the message must fit into a string of the protocol.
+        // Truncate the list of names, because the message must fit into a protocol string.
         return Err(format!("Topic names {:.1000} are not valid topic names.", invalid.join(",")));
     }
     Ok(())

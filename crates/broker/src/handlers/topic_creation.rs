@@ -27,7 +27,7 @@ pub(crate) fn create(shard: &mut Shard, turn: &mut Turn, call: &Call, names: &[S
     ask_controller(shard, turn, context, topics);
 }
 
-/// Asks the controller to create these topics in the name of a client. `on_reply` gets the answer.
+/// Asks the controller to create these topics on behalf of a client. `on_reply` handles the response.
 pub(crate) fn ask_controller(
     shard: &mut Shard,
     turn: &mut Turn,
@@ -50,7 +50,8 @@ pub(crate) fn ask_controller(
     });
 }
 
-/// Called when the controller has answered. After an error, the next request that needs one of the topics tries again.
+/// Handles the controller's response to an automatic topic creation. If creation failed, the next request that needs
+/// the topic tries again.
 pub(crate) fn on_reply(shard: &mut Shard, turn: &mut Turn, names: &[Str], response: &Response) {
     for name in names {
         shard.requests.creating_topics.remove(name);
@@ -73,7 +74,8 @@ pub(crate) fn on_reply(shard: &mut Shard, turn: &mut Turn, names: &[Str], respon
     }
 }
 
-/// Internal topics are created only if this broker runs their coordinators.
+/// Whether a topic may be created automatically. Among internal topics, only those whose coordinator this broker
+/// implements qualify.
 fn may_be_created(name: &str) -> bool {
     InternalTopic::from_name(name).is_some() || (!cluster::is_internal(name) && name != "__cluster_metadata")
 }
@@ -83,7 +85,8 @@ fn creatable(shard: &Shard, name: &Str) -> CreatableTopic {
         Some(topic) => topic.creatable(&shard.node.settings),
         None => CreatableTopic {
             name: name.clone(),
-            // If this broker's own configuration file does not set the value, -1 asks for the controller's default.
+            // Use the value from this broker's configuration file. If it is not set there, send -1, which selects the
+            // controller's default.
             num_partitions: own_property(shard, "num.partitions").unwrap_or(-1),
             replication_factor: own_property(shard, "default.replication.factor").unwrap_or(-1),
             ..Default::default()
@@ -91,7 +94,7 @@ fn creatable(shard: &Shard, name: &Str) -> CreatableTopic {
     }
 }
 
-/// The value in this broker's own configuration file, if it is set there.
+/// Parses the property `name` from this broker's own configuration file, if it is set there.
 fn own_property<T: FromStr>(shard: &Shard, name: &str) -> Option<T> {
     shard.node.properties.get(name)?.trim().parse().ok()
 }

@@ -25,8 +25,8 @@ pub(super) fn authorized_id(
     shard.authorize(call, operation, Resource::TransactionalId(id)).map(|()| id.clone())
 }
 
-/// Adds a request for the coordinator of `id`. If `id` is an error, or if another node is the coordinator, the response
-/// gets the refusal instead.
+/// Queues a request for the coordinator of `id`. If `id` is an `Err` or another node is the coordinator, adds the error
+/// to the response instead.
 pub(super) fn route(
     requests: &mut CoordinatorRequests,
     shard: &Shard,
@@ -51,7 +51,7 @@ pub(super) fn one(
     id: Result<Str, ErrorCode>,
     request: Request,
 ) -> Answer {
-    // The only reply replaces this response.
+    // The type of this placeholder does not matter. There is exactly one reply, and it replaces the placeholder.
     let placeholder = Response::EndTxn(Default::default());
     let mut requests = CoordinatorRequests::new(InternalTopic::TransactionState, placeholder);
     route(&mut requests, shard, &call, id, request);
@@ -75,7 +75,8 @@ pub(crate) fn add_offsets(
         if shard.cluster.topic_by_name(offsets).is_some() {
             return Ok(id);
         }
-        // Only a partition that exists may join a transaction: an unknown one counts as deleted and gets no marker.
+        // Create `__consumer_offsets` first and make the client retry. A partition must exist before it joins a
+        // transaction, because an unknown partition is treated as deleted and gets no marker.
         super::topic_creation::create(shard, turn, &call, &[Str::from_static(offsets)]);
         Err(ErrorCode::CoordinatorLoadInProgress)
     });
@@ -128,7 +129,8 @@ pub(crate) fn list(
     requests.send(shard, turn, call)
 }
 
-/// Removes the ids that the client may not describe. If a coordinator has failed, the client gets only its error.
+/// Removes the transactional ids that the client may not describe. If any coordinator returned an error, the response
+/// contains only that error.
 pub(super) fn finish_list(shard: &Shard, call: &Call, mut response: ListTransactionsResponse) -> Response {
     let may_describe = |id| authorized_id(shard, call, Operation::Describe, &id).is_ok();
     response

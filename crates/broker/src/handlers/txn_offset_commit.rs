@@ -28,7 +28,7 @@ pub(crate) fn handle(
     if let Err(error) = authorized {
         return refuse(request.topics, error).into();
     }
-    // No marker could ever end offsets without a producer.
+    // Require a producer id. Without one, no transaction marker could ever commit or abort these offsets.
     if request.producer_id < 0 {
         return refuse(request.topics, ErrorCode::InvalidProducerIdMapping).into();
     }

@@ -18,7 +18,7 @@ use types::{ProducerEpoch, ProducerId};
 use crate::handlers::produce::Pending;
 use crate::shard::{Answer, Origin, Shard, Turn};
 
-/// The first level of `transaction.version` with which a coordinator raises the producer's epoch in each transaction.
+/// From this level of `transaction.version` on, the coordinator bumps the producer epoch with every transaction.
 const RAISES_EPOCH_SINCE: i8 = 2;
 
 pub(crate) fn handle(
@@ -102,8 +102,8 @@ pub(crate) fn run_part(shard: &mut Shard, turn: &mut Turn, origin: Origin, part:
     }
 }
 
-/// Copies the results of one part into the response. The first number of a `PartitionPlace` counts the topics of all
-/// markers, and the second one counts the partitions of that topic.
+/// Copies the results of one part into the response. Here, the first element of a `PartitionPlace` is the topic's
+/// index, counted across all markers in the request. The second element is the partition's index within that topic.
 pub(crate) fn fill(
     response: &mut WriteTxnMarkersResponse,
     results: Vec<(PartitionPlace, PartitionProduceResponse)>,

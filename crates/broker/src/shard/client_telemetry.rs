@@ -1,5 +1,5 @@
 //! GetTelemetrySubscriptions and PushTelemetry. Shard 0 answers them for all shards, so a client keeps its state when
-//! it reconnects, and one limit of memory holds for the broker.
+//! it reconnects, and a single memory limit covers the whole broker.
 
 use actor::call::Call;
 use actor::config::NodeConfig;
@@ -39,7 +39,7 @@ impl Shard {
         Answer::Later
     }
 
-    /// Answers a request of telemetry. Returns `None` if another shard has the receiver.
+    /// Answers a telemetry request. Returns `None` on every shard except shard 0, which alone stores telemetry.
     pub(super) fn receive_telemetry(
         &mut self,
         turn: &Turn,

@@ -1,11 +1,11 @@
-//! Hanging transactions: open transactions that no coordinator will ever end. Consumers that read committed
-//! records only do not get past the first offset of such a transaction. Logs may contain them because earlier
-//! releases accepted transactional batches without checking them.
+//! Handles hanging transactions, which are open transactions that no coordinator will ever end. A `read_committed`
+//! consumer cannot advance past the first offset of such a transaction. Logs may contain hanging transactions because
+//! earlier releases accepted transactional batches without verifying them.
 //!
-//! A coordinator keeps its transactions in `__transaction_state`. If the cluster has no such topic, there is
-//! no coordinator: the leader aborts the transaction itself, with the marker that a coordinator would have
-//! written. If the topic exists, a coordinator may still end the transaction, even with a commit: it is left
-//! alone and logged. See decision 0010.
+//! Coordinators store their transactions in `__transaction_state`. If that topic does not exist, there is no
+//! coordinator, so the partition leader aborts the transaction itself by writing the marker that a coordinator would
+//! have written. If the topic does exist, a coordinator may still abort or even commit the transaction, so the leader
+//! only logs it. See decision 0010.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +23,7 @@ type OpenTransaction = (TopicIdPartition, LeaderEpoch, ProducerId, Offset);
 
 #[derive(Default)]
 pub(crate) struct HangingTransactions {
-    /// The open transactions that the last check has found.
+    /// The transactions that were open at the previous check for hanging transactions.
     open: BTreeSet<OpenTransaction>,
     logged: BTreeSet<OpenTransaction>,
 }
@@ -36,9 +36,9 @@ impl HangingTransactions {
 }
 
 impl Shard {
-    /// Aborts or logs the transactions that are found a second time in the same leader epoch. By then this node has the
-    /// metadata of every topic that was created before the transaction began, so it knows whether `__transaction_state`
-    /// exists.
+    /// Aborts or logs each transaction that two checks have found open in the same leader epoch. Waiting for the second
+    /// check ensures that this node has the metadata of every topic created before the transaction began, so it knows
+    /// whether `__transaction_state` exists.
     pub(crate) fn check_hanging_transactions(&mut self, turn: &mut Turn) {
         if self.stopping || is_planted(Planted::HangingTransactionKept) {
             return;
@@ -71,7 +71,7 @@ impl Shard {
             commit: false,
             raises_epoch: false,
         };
-        // If the append fails, the next check tries again.
+        // If the abort marker cannot be appended, the next check for hanging transactions tries again.
         if let Ok(appended) = self.append_marker(turn, slot, marker) {
             let text = format!(
                 "{name}: the transaction of producer {producer_id} that began at offset {first} is aborted at \
@@ -82,7 +82,8 @@ impl Shard {
         }
     }
 
-    /// Logs each transaction once, when its producer has written nothing for longer than `transaction.max.timeout.ms`.
+    /// Warns about an open transaction whose producer has written nothing for longer than `transaction.max.timeout.ms`.
+    /// Each transaction is logged only once.
     fn warn_of_hanging_transaction(&mut self, turn: &mut Turn, transaction: OpenTransaction) {
         let (id, _, producer_id, first) = transaction;
         let Some(partition) = self.partitions.get(&id) else { return };

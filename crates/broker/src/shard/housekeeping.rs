@@ -12,7 +12,8 @@ impl Shard {
         }
     }
 
-    /// Skips a log that is being cleaned, because the pass would have to begin again.
+    /// Applies retention to one log. A log that is being cleaned is skipped, because deleting segments would force the
+    /// cleaning pass to start over.
     pub(crate) fn apply_retention_to(&mut self, turn: &mut Turn, slot: Slot) {
         let Some(partition) = self.partitions.at_mut(slot) else { return };
         if partition.offline || partition.log.stored.is_being_cleaned() {
@@ -25,7 +26,8 @@ impl Shard {
                     format!("{}: retention deleted {} segments", partition.name(), retained.deleted_segments);
                 turn.log(Level::Info, text);
                 if partition.log.stored.recovery_point() < partition.log.log_start_offset() {
-                    // Only an unsynced snapshot still knows the producers of the deleted records.
+                    // The producer state of the deleted records now exists only in a snapshot that is not synced yet,
+                    // so request a flush.
                     self.logs.disk.request_flush(partition.directory, slot);
                 }
                 self.partitions.mark_changed(slot);
@@ -35,7 +37,8 @@ impl Shard {
         }
     }
 
-    /// Removes deleted segments and deleted partitions after their delay, and closes idle files.
+    /// Removes the files of deleted segments and partitions once their deletion delay has passed, and closes idle
+    /// files.
     pub(crate) fn remove_files(&mut self, turn: &mut Turn) {
         let now_ms = turn.now.wall_ms;
         for slot in self.partitions.all_slots() {
@@ -48,7 +51,8 @@ impl Shard {
                 _ => Ok(()),
             };
             if log.is_flush_incomplete() {
-                // The disk was full. It may have room now.
+                // An earlier flush could not finish because the disk was full. Retry it, since space may have been
+                // freed.
                 self.logs.disk.request_flush(partition.directory, slot);
             }
             if let Err(error) = removed {

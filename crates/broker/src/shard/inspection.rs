@@ -13,7 +13,7 @@ pub struct ReplicaStatus<'a> {
     pub leader_epoch: LeaderEpoch,
     /// The newest version of the partition's metadata that this node knows.
     pub partition_epoch: i32,
-    /// On a leader, the end of its log when it began to lead in this epoch.
+    /// On a leader, the log end offset at the moment when it became leader in this epoch.
     pub epoch_start: Offset,
     pub high_watermark: Offset,
     pub log_start_offset: Offset,
@@ -21,11 +21,11 @@ pub struct ReplicaStatus<'a> {
     pub active_segment_base: Offset,
     /// Records before this offset survive a power failure.
     pub flushed_offset: Offset,
-    /// Recovery trusts the records before this offset.
+    /// Crash recovery does not check the records below this offset.
     pub recovery_point: Offset,
     /// True with `flush.messages=1`.
     pub flushes_before_ack: bool,
-    /// The log keeps records after a gap that a crash may have caused.
+    /// True if the log contains records beyond an offset gap that may have been caused by a crash.
     pub has_uncertain_offset: bool,
     /// The replica is being moved to another log directory.
     pub is_moving: bool,
@@ -36,8 +36,8 @@ pub struct ReplicaStatus<'a> {
 }
 
 impl Shard {
-    /// The state of all replicas. Offline replicas are included: other nodes may have learned their offsets
-    /// just before the log directory failed.
+    /// Returns the state of all replicas. Offline replicas are included, because other nodes may have learned their
+    /// offsets just before the log directory failed.
     pub fn replica_statuses(&self) -> impl Iterator<Item = ReplicaStatus<'_>> {
         self.partitions.iter().map(Partition::status)
     }

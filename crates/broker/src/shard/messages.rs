@@ -17,8 +17,9 @@ impl Shard {
         }
     }
 
-    /// A request from a shard with a newer image waits for that image, because it may concern a topic that
-    /// this shard does not know yet. Later messages from the same shard wait behind it.
+    /// Handles a message from another shard. If the sender has a newer metadata image, its request is held until this
+    /// shard has that image too, because it may refer to a topic that this shard does not know yet. Later messages from
+    /// the same sender are queued behind it.
     fn receive_from_shard(&mut self, turn: &mut Turn, from: ShardId, message: Message) {
         let is_ahead = matches!(&message, Message::Part { image, .. } if *image > self.cluster.offset());
         let waits = is_ahead || self.image.from_newer_images.iter().any(|(other, _)| *other == from);
@@ -61,7 +62,7 @@ impl Shard {
             }
             Message::CleanerPermit(message) => self.on_permit_message(turn, shard, message),
             Message::Checkpoint(part) => self.on_checkpoint_part(turn, shard, part),
-            // All other messages are exchanged with the quorum only.
+            // The remaining messages are meant for the quorum actor, so a shard ignores them.
             _ => {}
         }
     }

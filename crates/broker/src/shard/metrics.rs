@@ -54,7 +54,8 @@ impl Shard {
             self.partitions.iter().map(|at| at.log.stored.producers().entries().len() as u64).sum();
     }
 
-    /// Moves the counts of the group coordinators to the shard, where they outlast a change of leader.
+    /// Moves the group coordinators' counters into the shard's totals, so that they survive when a leader change drops
+    /// a coordinator.
     pub(crate) fn collect_group_counts(&mut self) {
         let (set, total) = (&mut self.coordinators.groups, &mut self.metrics.group_counts);
         for counts in set.partitions.values_mut().map(|partition| partition.coordinator.take_counts()) {

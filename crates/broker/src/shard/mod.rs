@@ -39,8 +39,8 @@ pub(crate) use requests::answer::Answer;
 pub(crate) use requests::controller::ControllerWait;
 pub(crate) use requests::gather::Scattered;
 
-/// Where the results for this shard's partitions go: to a `Gather`, which joins the results of all shards
-/// into one response.
+/// Identifies the `Gather` that receives this shard's results for a request. A `Gather` merges the results of all
+/// shards into one response.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Origin {
     /// The `Gather` is on this shard.
@@ -53,12 +53,12 @@ pub(crate) enum Origin {
 pub struct ShardOptions {
     pub id: ShardId,
     pub node: Arc<NodeConfig>,
-    /// Random numbers for this shard alone.
+    /// This shard's own random number generator.
     pub random: Random,
     pub logs: ShardLogs,
 }
 
-/// One thread's part of a broker. Each subject has its own module, which holds its fields.
+/// One thread's part of a broker. Its fields are grouped by area of responsibility, with one module for each area.
 pub struct Shard {
     pub(crate) id: ShardId,
     pub(crate) node: Arc<NodeConfig>,
@@ -73,12 +73,12 @@ pub struct Shard {
     pub(crate) transactions: crate::transactions::Transactions,
     cleaner: cleaner::Cleaner,
     quotas: quotas::Quotas,
-    /// Only shard 0 has the receiver.
+    /// Receives and stores client telemetry. `None` on every shard except shard 0.
     telemetry: Option<telemetry::Receiver>,
     image: image::ImageState,
     hanging_transactions: hanging_transactions::HangingTransactions,
     timers: timers::Timers,
-    /// Monotonic time of the earliest requested tick.
+    /// The earliest time for which this shard has requested an `Event::Tick`, in monotonic microseconds.
     wake_at: u64,
     pub(crate) metrics: Metrics,
     pub(crate) loggers: Loggers,
@@ -94,8 +94,8 @@ impl Shard {
             cluster: Cluster::new(node.clone()),
             partitions: Partitions::new(),
             requests: requests::Requests::new(&node),
-            // The copy of `random` returns the same numbers as the original. That is harmless, because they serve
-            // independent purposes.
+            // The clone of `random` yields the same sequence as the original. This is harmless, because the two
+            // generators are used for unrelated purposes.
             replication: replication::Replication::new(&node, random.clone()),
             logs: logs::Logs::new(&node, logs),
             coordinators: crate::coordinators::Coordinators::new(&node),
@@ -148,7 +148,8 @@ impl Shard {
         self.run_fetchers(&mut turn);
         self.complete_waiting_requests(&mut turn);
         self.pump(&mut turn);
-        // Completed requests may have started queued frames, which may have changed partitions again.
+        // Completing a request can start the next queued request on its connection, and that request may change
+        // partitions again. Check the waiting requests once more.
         self.complete_waiting_requests(&mut turn);
         self.pump(&mut turn);
         while self.run_transactions(&mut turn) {

@@ -1,5 +1,5 @@
-//! The shutdown of a shard: it closes its logs and connections. Shard 0 finishes last: it writes the
-//! checkpoint files for all shards, then the clean-shutdown files.
+//! Shuts down a shard by closing its logs and connections. Shard 0 finishes last, because it writes the checkpoint
+//! files for all shards and then the clean-shutdown files.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use super::logs::checkpoints::KINDS;
 use super::{Shard, Turn};
 
 impl Shard {
-    /// Directories with a log that was not closed cleanly before the start and has not been recovered since.
+    /// Returns the directories that contain a log which still needs recovery after the previous, unclean shutdown.
     fn unrecovered_directories(&self) -> Vec<DirectoryIndex> {
         let directories = self.logs.found.values().map(|found| found.directory);
         directories.filter(|index| !self.logs.directories.at(*index).clean).collect()
@@ -28,8 +28,8 @@ impl Shard {
         not_closed.extend(self.unrecovered_directories());
         not_closed.into_iter().for_each(|directory| self.stop_uncleanly(turn, directory));
         self.send_final_checkpoint_parts(turn);
-        // Requests may still arrive, also through other shards. They get an error, and the clients look for the new
-        // leader.
+        // Requests can still arrive during shutdown, including through other shards. Make them fail, so that clients
+        // look for the new leader.
         for slot in self.partitions.all_slots() {
             if let Some(partition) = self.partitions.at_mut(slot) {
                 partition.offline = true;
@@ -74,8 +74,8 @@ impl Shard {
         not_closed
     }
 
-    /// Called when a log of this directory could not be closed, for example because the disk is full. No clean-shutdown
-    /// file may be written, so that the next start recovers the logs.
+    /// Called when a log in this directory could not be closed, for example because the disk is full. Prevents the
+    /// clean-shutdown file from being written, so that the logs are recovered at the next startup.
     fn stop_uncleanly(&mut self, turn: &mut Turn, directory: DirectoryIndex) {
         self.take_directory_offline(directory);
         if self.id != ShardId(0) {
@@ -118,7 +118,8 @@ impl Shard {
         }
         let good = self.logs.directories.indexes().filter(|index| !self.logs.disk.failed.contains(index));
         for started in good.map(|index| self.logs.directories.at(index)) {
-            // A process that ends before its first metadata image keeps the epoch of the previous shutdown.
+            // If the node stops before it has received any metadata image, write back the broker epoch from the
+            // previous shutdown.
             let epoch =
                 if self.cluster.offset() < 0 { started.previous_broker_epoch } else { self.broker_epoch() };
             started.directory.write_clean_shutdown(epoch)?;

@@ -25,7 +25,7 @@ enum Kind {
     QuotaReport,
 }
 
-/// Interval at which files that are due for removal are removed.
+/// How often the shard checks for files that are due to be removed.
 const REMOVE_FILES_MS: i64 = 10_000;
 
 #[derive(Default)]
@@ -38,28 +38,28 @@ impl Timers {
         self.due.values().min().copied()
     }
 
-    /// Makes the timer look for due flushes at this time or earlier.
+    /// Schedules a check for due flushes no later than `due_us`.
     pub fn flush_by(&mut self, due_us: u64) {
         let due = self.due.entry(Kind::FlushByTime).or_insert(due_us);
         *due = due_us.min(*due);
     }
 
-    /// Requests recovery points to be written at this time, unless a time is already set.
+    /// Schedules a write of the recovery points for `due_us`, unless one is already scheduled.
     pub fn recovery_points_by(&mut self, due_us: u64) {
         self.due.entry(Kind::RecoveryPointsSoon).or_insert(due_us);
     }
 
-    /// Requests all checkpoint files to be written at this time, unless a time is already set.
+    /// Schedules a write of all checkpoint files for `due_us`, unless one is already scheduled.
     pub fn checkpoints_by(&mut self, due_us: u64) {
         self.due.entry(Kind::FailedCheckpoints).or_insert(due_us);
     }
 
-    /// Requests the cleaner's checkpoint to be written at this time, unless a time is already set.
+    /// Schedules a write of the cleaner's checkpoint for `due_us`, unless one is already scheduled.
     pub fn cleaner_offsets_by(&mut self, due_us: u64) {
         self.due.entry(Kind::CleanerOffsets).or_insert(due_us);
     }
 
-    /// Requests the usage of quotas to be reported at this time, unless a time is already set.
+    /// Schedules a quota usage report to the other shards for `due_us`, unless one is already scheduled.
     pub fn quota_report_by(&mut self, due_us: u64) {
         self.due.entry(Kind::QuotaReport).or_insert(due_us);
     }
@@ -101,7 +101,8 @@ impl Shard {
             Kind::HangingTransactions => {
                 i64::from(settings.transaction_abort_timed_out_transaction_cleanup_interval_ms)
             }
-            // These timers are set by appends, flushes, the cleaner, failed writes and quotas.
+            // These timers are not periodic. They are set on demand by appends, flushes, the cleaner, failed writes and
+            // quotas.
             Kind::FlushByTime
             | Kind::RecoveryPointsSoon
             | Kind::CleanerOffsets

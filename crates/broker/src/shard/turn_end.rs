@@ -1,5 +1,5 @@
-//! The end of a turn: completes the requests that wait for partitions, once for each partition that changed, and runs
-//! the timers that are due.
+//! The work done at the end of a turn. For each partition that changed during the turn, the waiting requests are
+//! checked once and completed if possible. Timers that are due are run as well.
 
 use actor::event::Effect;
 
@@ -7,7 +7,7 @@ use super::{Shard, Turn};
 use crate::handlers;
 
 impl Shard {
-    /// Completes requests that waited for partitions that changed.
+    /// Goes through the partitions that have changed and completes the requests that were waiting on them.
     pub(crate) fn complete_waiting_requests(&mut self, turn: &mut Turn) {
         for slot in self.partitions.take_changed() {
             self.complete_produces(turn, slot);
@@ -55,7 +55,7 @@ impl Shard {
             self.replication.replica_fetches.next_deadline(),
             self.coordinators.next_deadline(),
             self.transactions.next_deadline(),
-            // The last requests of a turn may have changed partitions again.
+            // Ask for an immediate wake-up if the last requests of this turn changed partitions again.
             self.partitions.has_changed().then_some(0),
             self.timers.next(),
             self.replication.following.next_deadline(turn.now),
@@ -65,8 +65,8 @@ impl Shard {
             self.cleaner.next_deadline(),
         ];
         let Some(next) = deadlines.into_iter().flatten().min() else { return };
-        // A wake-up that comes too early is harmless. So a new one is requested only if it is earlier than
-        // the one that is already requested.
+        // Request a new wake-up only if it is earlier than the pending one. Otherwise the pending wake-up simply fires
+        // too early, which is harmless.
         if next < self.wake_at || self.wake_at <= turn.now.monotonic_us {
             self.wake_at = next;
             turn.effects.push(Effect::WakeAt { monotonic_us: next });

@@ -1,6 +1,7 @@
-//! Decides whether a transactional write may be appended. Invariant: a transaction opens in a partition only if its
-//! coordinator knows the partition, so that a marker will end it. The first batch of a transaction in a partition
-//! therefore waits for the coordinator. Later writes of the same producer wait behind it, which keeps their order.
+//! Decides whether a transactional write may be appended. A transaction may only become open in a partition if the
+//! coordinator has that partition registered, because otherwise no marker would ever end it. The transaction's first
+//! batch in each partition therefore waits for the coordinator's confirmation. Later writes from the same producer are
+//! queued behind that batch to preserve their order.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -15,23 +16,26 @@ use super::verification::{Verdicts, Verification};
 use crate::partition::Partition;
 use crate::shard::{Shard, Turn};
 
-/// The limit for the waiting records of a node. They count against its memory for requests, and a coordinator that hangs
-/// must not use up that memory. Producers retry the batches that are refused above the limit.
+/// The maximum total size of the records on a node that are waiting for a coordinator. They count against the node's
+/// request memory, which an unresponsive coordinator must not be able to exhaust. Batches over the limit are rejected,
+/// and producers retry them.
 const WAITING_BYTES_MAX: usize = 64 << 20;
 
-/// The writes of one producer that wait. The coordinator is asked about the first one.
+/// The queued writes of one producer. Only the write at the front of the queue is being verified with the coordinator.
 #[derive(Default)]
 struct Queue {
     /// Each write with the time of its arrival, in monotonic microseconds.
     writes: VecDeque<(u64, TransactionalWrite)>,
-    /// The partitions of the unanswered question, each with its leader epoch at that time. A marker removes its
-    /// partition, because the answer may be about the transaction that the marker has ended.
+    /// The partitions in the outstanding verification request, each with its leader epoch when the request was sent. A
+    /// partition is removed when a marker is appended to it, because the coordinator's answer may then refer to the
+    /// transaction that has just ended.
     asked: BTreeMap<TopicIdPartition, LeaderEpoch>,
     asked_at_us: u64,
 }
 
-/// The first batch of a producer in a partition, until it is appended. The log accepts any sequence number from an unknown
-/// producer, so without this entry a later batch would overtake the retry of the first one.
+/// Remembers a producer's first batch for a partition until that batch has been appended. The log accepts any sequence
+/// number from an unknown producer, so without this entry a later batch could be appended while the first is still
+/// being retried.
 struct FirstBatch {
     epoch: ProducerEpoch,
     sequence: i32,
@@ -43,20 +47,23 @@ struct FirstBatch {
 pub(crate) struct Admission {
     queues: BTreeMap<ProducerId, Queue>,
     waiting_bytes: usize,
-    /// When to ask again after CONCURRENT_TRANSACTIONS, in monotonic microseconds.
+    /// When to retry each verification that failed with CONCURRENT_TRANSACTIONS, in monotonic microseconds.
     retries: BTreeSet<(u64, ProducerId)>,
     first_batches: BTreeMap<(ProducerId, TopicIdPartition), FirstBatch>,
 }
 
 impl Admission {
-    /// Whether a batch may be appended at once: its transaction is open in the partition, and no earlier write waits.
+    /// Whether a batch may be appended without asking the coordinator: its transaction is already open in the
+    /// partition, and no earlier write from this producer is waiting.
     pub fn continues_transaction(&self, producer: &TransactionalProducer, partition: &Partition) -> bool {
         has_open_transaction(partition, producer) && !self.queues.contains_key(&producer.id)
     }
 
     pub fn on_marker_appended(&mut self, partition: &TopicIdPartition, marker: &Marker) {
         let Some(queue) = self.queues.get_mut(&marker.producer_id) else { return };
-        // With `raises_epoch`, the marker of one transaction has the epoch of the next one.
+        // With `raises_epoch`, a transaction's marker carries the producer epoch of the next transaction. A marker with
+        // the same epoch as the waiting write therefore ends an earlier transaction, and does not invalidate the
+        // verification.
         let epoch = queue.writes.front().map(|(_, write)| write.producer.epoch);
         let ends_earlier_transaction = marker.raises_epoch && epoch == Some(marker.producer_epoch);
         if !ends_earlier_transaction {
@@ -85,7 +92,7 @@ fn has_open_transaction(partition: &Partition, producer: &TransactionalProducer)
 }
 
 impl Shard {
-    /// Appends or refuses the write, now or when its coordinator has answered.
+    /// Appends or rejects the write, either immediately or after the transaction coordinator has responded.
     pub(crate) fn admit(&mut self, turn: &mut Turn, write: TransactionalWrite) {
         if self.transactions.admission.waiting_bytes
             > WAITING_BYTES_MAX / usize::from(self.node.shards.max(1))
@@ -103,7 +110,7 @@ impl Shard {
         }
     }
 
-    /// Handles the coordinator's answer about the producer's first write.
+    /// Handles the coordinator's verification result for the write at the front of the producer's queue.
     pub(super) fn on_verdicts(&mut self, turn: &mut Turn, id: ProducerId, mut verdicts: Verdicts) {
         let (settings, admission) = (&self.node.settings, &mut self.transactions.admission);
         let queue = admission.queues.get(&id).expect("a queue waits for its answer");
@@ -112,7 +119,8 @@ impl Shard {
         counts.verifications += 1;
         counts.verification_us += turn.now.monotonic_us.saturating_sub(queue.asked_at_us);
         counts.verification_failures += verdicts.values().filter(|error| error.is_error()).count() as u64;
-        // The markers of the producer's previous transaction are still being written.
+        // CONCURRENT_TRANSACTIONS means that the markers of the producer's previous transaction are still being
+        // written.
         let is_busy = verdicts.values().any(|error| *error == ErrorCode::ConcurrentTransactions);
         let may_retry = !has_waited(turn, *arrived_us, settings.add_partitions_to_txn_retry_backoff_max_ms);
         if is_busy && may_retry && write.adds_partitions() {
@@ -120,7 +128,8 @@ impl Shard {
             admission.retries.insert((turn.after_ms(backoff_ms.into()), id));
             return;
         }
-        // If the leader epoch has changed, another leader may have appended a marker.
+        // Discard a successful verification if the leader epoch has changed since it was requested, because another
+        // leader may have appended a marker in the meantime.
         let is_current = |id: &TopicIdPartition| {
             self.partitions.get(id).is_some_and(|at| queue.asked.get(id) == Some(&at.replica.leader_epoch))
         };
@@ -136,7 +145,8 @@ impl Shard {
         }
     }
 
-    /// Runs the producer's writes until one needs the coordinator. `verdicts` is the answer about the first write.
+    /// Runs the producer's queued writes in order, stopping at the first write that needs verification. `verdicts` is
+    /// the coordinator's result for the write at the front of the queue.
     fn advance_queue(&mut self, turn: &mut Turn, id: ProducerId, mut verdicts: Verdicts) {
         let mut queue = self.transactions.admission.queues.remove(&id).expect("the producer has a queue");
         while let Some((arrived_us, write)) = queue.writes.pop_front() {
@@ -167,7 +177,8 @@ impl Shard {
         }
     }
 
-    /// Refuses batches of an old epoch. Returns the partitions that need the coordinator's confirmation.
+    /// Rejects batches with a stale producer epoch. Returns the partitions that the coordinator must confirm as part of
+    /// the transaction.
     fn check_batches(
         &self,
         write: &TransactionalWrite,
@@ -176,7 +187,7 @@ impl Shard {
         let verifies = self.cluster.verifies_transactions() && !is_planted(Planted::PartitionNotVerified);
         let mut unconfirmed = BTreeMap::new();
         for (id, _) in write.batches() {
-            // If this node does not lead the partition, the append fails with the right error.
+            // Skip partitions that this node does not lead. The append itself will fail with the appropriate error.
             let Some(partition) = self.partitions.get(&id).filter(|at| at.check_leader(-1).is_ok()) else {
                 continue;
             };
@@ -205,8 +216,8 @@ impl Shard {
         }
     }
 
-    /// Refuses batches that would overtake the first batch of their producer in a partition. The log itself checks the
-    /// sequence numbers only from the second batch on.
+    /// Rejects batches that would be appended ahead of their producer's first batch for a partition. The log cannot
+    /// catch this, because it only checks sequence numbers from a producer's second batch on.
     fn check_first_sequences(&mut self, turn: &Turn, write: &TransactionalWrite, verdicts: &mut Verdicts) {
         let TransactionalProducer { id: producer_id, epoch, .. } = write.producer;
         let first_batches = &mut self.transactions.admission.first_batches;

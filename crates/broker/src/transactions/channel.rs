@@ -13,10 +13,10 @@ use types::NodeId;
 use crate::cluster::Cluster;
 use crate::shard::Turn;
 
-/// The limit for the items of one request.
+/// The maximum number of items in one request.
 const ITEMS_MAX: usize = 1_000;
-/// The receiver waits up to `request.timeout.ms` for a slow item. The sender waits this much longer, so that it gets the
-/// results of the other items.
+/// Extra time added to the request timeout. The receiving broker may wait up to `request.timeout.ms` for one slow item,
+/// so the sender has to wait longer than that to receive the results of the other items.
 const EXTRA_WAIT_MS: u64 = 5_000;
 
 /// One entry of a request.
@@ -35,13 +35,14 @@ pub(super) struct Channel<T> {
     listener: String,
     timeout_ms: u64,
     queued: BTreeMap<NodeId, Vec<T>>,
-    /// The brokers that have an unanswered request.
+    /// The brokers to which a request is in flight.
     busy: BTreeSet<NodeId>,
     is_closed: bool,
 }
 
 impl<T: Item> Channel<T> {
-    /// `purpose` becomes a part of the client id. Each channel of a shard needs its own `lane`.
+    /// `purpose` becomes part of the client id. `lane` selects a range of connection ids, and must be different for
+    /// each channel of a shard.
     pub fn new(node: &NodeConfig, purpose: &str, lane: u8, random: Random) -> Channel<T> {
         let settings = PeerSettings::new(format!("broker-{}-{purpose}", node.node_id), lane);
         Channel {
@@ -62,8 +63,8 @@ impl<T: Item> Channel<T> {
         self.queued.is_empty() && self.busy.is_empty()
     }
 
-    /// Sends the queued items, and returns the requests that have ended. A request without a response may have been
-    /// carried out nevertheless. The caller repeats the call until it returns nothing.
+    /// Sends the queued items and returns the requests that have finished. A request that got no response may still
+    /// have been executed. Call this repeatedly until it returns nothing.
     pub fn poll(&mut self, turn: &mut Turn, cluster: &Cluster) -> Vec<(Vec<T>, Option<Response>)> {
         let free: Vec<NodeId> =
             self.queued.keys().copied().filter(|node| !self.busy.contains(node)).collect();
@@ -84,7 +85,7 @@ impl<T: Item> Channel<T> {
         if !later.is_empty() {
             self.queued.insert(node, later);
         }
-        // Without an address the request fails at once.
+        // If no address is set for the broker, the `send` below fails immediately.
         if let Some(at) = cluster.endpoints(&[node], &self.listener).pop().filter(|_| !self.is_closed) {
             self.peers.set_address(node, Address::new(&at.host, at.port), turn.effects);
         }
@@ -92,7 +93,7 @@ impl<T: Item> Channel<T> {
         self.peers.send(turn, node, T::request(&items), items, self.timeout_ms);
     }
 
-    /// Closes the connections to the chosen brokers. Their requests fail.
+    /// Closes the connections to the brokers for which `is_chosen` returns true. Pending requests to them fail.
     pub fn disconnect(&mut self, turn: &mut Turn, is_chosen: impl Fn(&NodeId) -> bool) {
         let chosen: Vec<NodeId> = self.peers.known().filter(is_chosen).collect();
         chosen.into_iter().for_each(|node| self.peers.forget(node, turn.effects));
@@ -112,7 +113,8 @@ impl<T: Item> Channel<T> {
         self.peers.on_tick(turn.now, turn.effects);
     }
 
-    /// When to call `on_tick`. Only requests have deadlines that matter.
+    /// When to call `on_tick`. Returns `None` while no request is in flight, because only request deadlines matter
+    /// here.
     pub fn deadline(&self) -> Option<u64> {
         if self.busy.is_empty() { None } else { self.peers.deadline() }
     }

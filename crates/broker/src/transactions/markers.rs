@@ -1,6 +1,6 @@
-//! Delivers the markers of this shard's coordinators to the leaders of their partitions: to other brokers with
-//! WriteTxnMarkers, and to shards of this node as messages. Each partition gets one attempt and one result. The
-//! coordinator decides about retries.
+//! Delivers transaction markers from this shard's coordinators to the partition leaders. Other brokers receive them in
+//! WriteTxnMarkers requests, and shards of this node receive them as messages. This module makes one attempt and
+//! reports one result per partition; retrying is up to the coordinator.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,8 @@ use super::channel::{Channel, Item};
 use crate::handlers::write_txn_markers::marker;
 use crate::shard::{Shard, Turn};
 
-/// Distinguishes the connections for markers from other connections that the shard opens.
+/// The lane (range of connection ids) for sending transaction markers. It distinguishes these connections from others
+/// that the shard opens.
 const LANE: u8 = 2;
 
 /// Where the marker of a partition goes.
@@ -27,12 +28,13 @@ const LANE: u8 = 2;
 enum Destination {
     Shard(ShardId),
     Broker(NodeId),
-    /// The partition is deleted. It cannot be merely unknown: the metadata had it when it joined the transaction, and
-    /// a later coordinator was elected by later metadata.
+    /// The partition is missing from the metadata, so it has been deleted. This node's metadata cannot simply be out of
+    /// date: the partition was in the metadata when it joined the transaction, and any later coordinator was elected by
+    /// even newer metadata.
     Deleted,
 }
 
-/// The marker of one transaction for the partitions of one destination.
+/// One transaction's marker, addressed to all of its partitions that share a destination.
 pub(super) struct Delivery {
     /// The coordinator's partition of `__transaction_state`.
     coordinator: TopicIdPartition,
@@ -69,7 +71,7 @@ impl Delivery {
     }
 }
 
-/// The markers that have no result yet, and the results that their coordinators do not know yet.
+/// Tracks the markers that are being delivered, and the results that have not been reported to their coordinators yet.
 pub(crate) struct MarkerSender {
     pub(super) channel: Channel<Delivery>,
     unsent: Vec<Delivery>,
@@ -84,7 +86,7 @@ impl MarkerSender {
         MarkerSender { channel, unsent: Vec::new(), local: BTreeMap::new(), results: Vec::new() }
     }
 
-    /// Takes the markers of a coordinator. They leave at the end of the turn.
+    /// Queues a coordinator's markers, to be sent at the end of the turn.
     pub fn push(
         &mut self,
         coordinator: TopicIdPartition,
@@ -97,7 +99,7 @@ impl MarkerSender {
         !self.unsent.is_empty() || !self.results.is_empty()
     }
 
-    /// `results` has the order of the delivery's partitions.
+    /// Handles the reply from a shard of this node. `results` is in the same order as the partitions of the delivery.
     pub fn on_local_reply(&mut self, id: WorkId, results: &[(PartitionPlace, PartitionProduceResponse)]) {
         let Some(delivery) = self.local.remove(&id) else { return };
         let mut codes = results.iter().map(|(_, result)| result.error_code);
@@ -176,7 +178,8 @@ impl Shard {
         };
         match self.cluster.leader_of(&id).map_or(NodeId::NONE, |(leader, _)| leader) {
             leader if leader == self.node.node_id => Destination::Shard(shard),
-            // A request to `NodeId::NONE` fails like a request to a broker that cannot be reached.
+            // A leaderless partition needs no special case, because a request to `NodeId::NONE` fails just like a
+            // request to an unreachable broker.
             leader => Destination::Broker(leader),
         }
     }

@@ -1,8 +1,9 @@
-//! What transactions need between coordinators and the leaders of partitions, which may be on any shard of any broker.
-//! A leader asks the coordinator before it appends the first batch of a transaction (`admission`, `verification`). A
-//! coordinator sends the markers that end a transaction to the leaders (`markers`).
+//! Communication between transaction coordinators and partition leaders, which may be on any shard of any broker. A
+//! leader checks with the coordinator before it appends the first batch of a transaction (`admission`, `verification`).
+//! When a transaction ends, the coordinator sends markers to the leaders (`markers`).
 //!
-//! Results are handled at the end of the turn, also those from this shard. So no coordinator is called while it runs.
+//! All results are handled at the end of the turn, even if they come from this same shard. This ensures that a
+//! coordinator is never called re-entrantly.
 
 mod admission;
 mod channel;
@@ -20,7 +21,8 @@ use platform::Random;
 use crate::cluster::Cluster;
 use crate::shard::{Shard, Turn};
 
-/// The requests of one shard to coordinators and leaders, and the writes that wait for them.
+/// A shard's outstanding requests to transaction coordinators and partition leaders, and the writes that are waiting
+/// for those requests.
 pub(crate) struct Transactions {
     pub admission: admission::Admission,
     pub markers: markers::MarkerSender,
@@ -36,13 +38,13 @@ impl Transactions {
         }
     }
 
-    /// Handles events of the connections to other brokers. Returns all other events.
+    /// Handles the event if it concerns a connection to another broker. Otherwise returns it to the caller.
     pub fn on_event(&mut self, turn: &mut Turn, event: Event) -> Option<Event> {
         let event = self.markers.channel.on_event(turn, event)?;
         self.verifier.channel.on_event(turn, event)
     }
 
-    /// Takes the reply of a shard of this node.
+    /// Handles a reply from one of this node's shards.
     pub fn on_part_reply(&mut self, id: WorkId, reply: PartReply) {
         match reply {
             PartReply::Produce(results) => self.markers.on_local_reply(id, &results),
@@ -51,7 +53,8 @@ impl Transactions {
         }
     }
 
-    /// Fails the requests to fenced brokers, so that they go to the new leaders without waiting for a timeout.
+    /// Fails outstanding requests to brokers that are now fenced, so that they can be retried with the new leaders
+    /// without waiting for a timeout.
     pub fn on_image(&mut self, turn: &mut Turn, cluster: &Cluster) {
         self.markers.channel.disconnect(turn, |node| !cluster.is_alive(node.0));
         self.verifier.channel.disconnect(turn, |node| !cluster.is_alive(node.0));
@@ -73,8 +76,8 @@ impl Transactions {
 }
 
 impl Shard {
-    /// Sends requests and handles results. Returns true if it has handled a result: partitions may have changed, and
-    /// further requests may be due.
+    /// Sends requests and handles results. Returns true if any result was handled, in which case partitions may have
+    /// changed and there may be more requests to send.
     pub(crate) fn run_transactions(&mut self, turn: &mut Turn) -> bool {
         self.run_markers(turn) | self.run_verifications(turn)
     }

@@ -1,6 +1,6 @@
-//! Asks a coordinator whether partitions belong to a producer's transaction, with the brokers' form of
-//! AddPartitionsToTxn (KIP-890). For clients that follow `transaction.version` 2, the same request adds the partitions.
-//! Each question gets exactly one result.
+//! Verifies with the coordinator that partitions belong to a producer's transaction, using the inter-broker versions of
+//! AddPartitionsToTxn (KIP-890). For clients that use `transaction.version` 2, the same request also adds the
+//! partitions to the transaction. Every verification gets exactly one result.
 
 use std::collections::BTreeMap;
 
@@ -20,20 +20,21 @@ use crate::internal_topics::InternalTopic;
 use crate::routing::shard_of;
 use crate::shard::{Shard, Turn};
 
-/// Verifications have their own connections. A coordinator may delay its answer until markers are written, so markers
-/// must not wait behind a verification.
+/// Verifications and markers use separate connections. A coordinator may hold a verification request until markers have
+/// been written, so those markers must not be queued behind it on the same connection.
 const LANE: u8 = 3;
 
-/// The coordinator's answer for each partition. `ErrorCode::None` means that the transaction has the partition.
-/// A partition without an entry has no valid answer: `admission` asks about it, unless it needs no confirmation.
+/// The coordinator's verification result for each partition. `ErrorCode::None` means that the partition belongs to the
+/// transaction. A partition with no entry has no valid result yet, so `admission` requests one if the partition needs
+/// verification.
 pub(super) type Verdicts = BTreeMap<TopicIdPartition, ErrorCode>;
 
-/// One question to a coordinator.
+/// A single verification request to a transaction coordinator.
 pub(super) struct Verification {
     pub producer: TransactionalProducer,
-    /// True if the coordinator adds the partitions that the transaction does not have yet.
+    /// True if the coordinator should add missing partitions to the transaction instead of only verifying them.
     pub adds_partitions: bool,
-    /// Each partition with the name of its topic. The partitions of a topic follow each other.
+    /// The partitions to verify, each with its topic name, grouped by topic.
     pub partitions: Vec<(Str, TopicIdPartition)>,
 }
 
@@ -66,10 +67,10 @@ impl Verification {
     }
 }
 
-/// The questions that have no answer yet, and the answers that are not handled yet.
+/// Tracks the verifications that are waiting for a response, and the responses that have not been handled yet.
 pub(super) struct Verifier {
     pub channel: Channel<Verification>,
-    /// The questions to coordinators on this node.
+    /// The pending verifications whose coordinator is on this node.
     local: BTreeMap<WorkId, Verification>,
     results: Vec<(ProducerId, Verdicts)>,
 }
@@ -100,7 +101,8 @@ impl Verifier {
         }
         let otherwise = match ErrorCode::from(response.error_code) {
             ErrorCode::None => ErrorCode::NetworkException,
-            // This broker lacks the authorization, and the client must not take the error for its own.
+            // It is this broker that lacks authorization, not the client, so passing the error on unchanged would
+            // mislead the client.
             ErrorCode::ClusterAuthorizationFailed => ErrorCode::InvalidTxnState,
             error => error,
         };
@@ -116,7 +118,8 @@ impl Verifier {
 }
 
 impl Shard {
-    /// Asks the producer's coordinator. `on_verdicts` follows at the end of this turn or of a later one.
+    /// Starts a verification with the producer's coordinator. The result is passed to `on_verdicts` at the end of this
+    /// turn or a later turn.
     pub(super) fn verify(&mut self, turn: &mut Turn, asked: Verification) {
         let partition = InternalTopic::TransactionState.partition_of(&self.cluster, &asked.key());
         let leader = partition.and_then(|id| self.cluster.leader_of(&id)).map(|(leader, _)| leader);
@@ -136,7 +139,7 @@ impl Shard {
         }
     }
 
-    /// Sends questions and handles answers. Returns true if there was an answer.
+    /// Sends verification requests and handles their responses. Returns true if any response was handled.
     pub(super) fn run_verifications(&mut self, turn: &mut Turn) -> bool {
         let verifier = &mut self.transactions.verifier;
         if !verifier.channel.is_idle() {

@@ -1,5 +1,6 @@
-//! The two kinds of writes that a transaction can contain: records and the offsets of a group. This module knows what
-//! differs between them: their partitions, the meaning of their versions, and the errors that their clients understand.
+//! A transaction can contain two kinds of write: produced records and a group's offset commits. This module hides the
+//! differences between them, namely which partitions they touch, what their request versions imply, and which errors
+//! their clients understand.
 
 use actor::message::{ProducePart, RequestContext, TransactionalProducer};
 use protocol::messages::TxnOffsetCommitRequest;
@@ -12,7 +13,7 @@ use crate::handlers::produce;
 use crate::log::AppendRefused;
 use crate::shard::{Origin, Shard, Turn};
 
-/// The first versions whose clients leave it to the broker to add partitions to the transaction.
+/// From these request versions on, clients rely on the broker to add partitions to the transaction.
 const PRODUCE_ADDS_SINCE: i16 = 12;
 const OFFSET_COMMIT_ADDS_SINCE: i16 = 5;
 /// The first versions whose clients know TRANSACTION_ABORTABLE.
@@ -49,7 +50,7 @@ impl TransactionalWrite {
         }
     }
 
-    /// The bytes of its records.
+    /// The size of the write's records in bytes.
     pub(super) fn size(&self) -> usize {
         match &self.content {
             Payload::Records(part) => part.items.iter().map(|item| item.records.len()).sum(),
@@ -57,7 +58,8 @@ impl TransactionalWrite {
         }
     }
 
-    /// Whether the client follows `transaction.version` 2, and so has not added the partitions to its transaction.
+    /// Whether the broker must add the partitions to the transaction. Clients that use `transaction.version` 2 do not
+    /// add them themselves.
     pub(super) fn adds_partitions(&self) -> bool {
         match &self.content {
             Payload::Records(part) => part.api_version >= PRODUCE_ADDS_SINCE,
@@ -65,7 +67,7 @@ impl TransactionalWrite {
         }
     }
 
-    /// Appends to all partitions except those whose verdict is an error, and answers the request.
+    /// Appends to every partition that has no error in `verdicts`, and answers the request.
     pub(super) fn run(self, shard: &mut Shard, turn: &mut Turn, verdicts: &Verdicts) {
         let error_of = |id: &TopicIdPartition| verdicts.get(id).copied().filter(|error| error.is_error());
         match self.content {
@@ -87,7 +89,8 @@ impl TransactionalWrite {
     }
 }
 
-/// Whether the error only means that the coordinator could not decide now. It may not know a new partition yet.
+/// Whether the error only means that the coordinator cannot give an answer right now. This includes
+/// UNKNOWN_TOPIC_OR_PARTITION, because the coordinator may not have learned about a new partition yet.
 fn is_undecided(error: ErrorCode) -> bool {
     matches!(
         error,
@@ -104,12 +107,13 @@ fn produce_refusal(error: ErrorCode, version: i16) -> AppendRefused {
     let with_text = |error: ErrorCode, text: String| AppendRefused { message: Some(text), ..error.into() };
     let is_unknown_to_client = error == ErrorCode::ConcurrentTransactions && version < PRODUCE_ADDS_SINCE;
     match error {
-        // PRODUCER_FENCED would end the producer, although its transaction may only have timed out.
+        // Avoid PRODUCER_FENCED, which is fatal to the producer, because its transaction may merely have timed out.
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch.into(),
         ErrorCode::TransactionAbortable if version < PRODUCE_ABORTABLE_SINCE => {
             with_text(ErrorCode::InvalidTxnState, "Partition was not added to the transaction".to_owned())
         }
-        // All producers retry after NOT_ENOUGH_REPLICAS, but not after the errors of coordinators.
+        // Report these errors as NOT_ENOUGH_REPLICAS. Every producer retries that error, whereas not all of them retry
+        // coordinator errors.
         _ if is_undecided(error) || is_unknown_to_client => {
             let text = "Unable to verify the partition has been added to the transaction. Underlying error";
             with_text(ErrorCode::NotEnoughReplicas, format!("{text}: {}", error.name()))

@@ -1,6 +1,6 @@
-//! A cluster in one thread for tests: the shards of several nodes over files in memory, the connections
-//! between them, and a fake controller that publishes metadata images and answers AlterPartition. Every event
-//! is handled immediately, in order. A stopped node neither runs nor can be reached.
+//! A single-threaded cluster for tests. It contains the shards of several nodes on in-memory file systems, the
+//! connections between them, and a fake controller that publishes metadata images and answers AlterPartition. Events
+//! are handled immediately and in order. A stopped node does not run and cannot be reached.
 #![allow(dead_code, reason = "each test file uses a part")]
 
 pub mod committed;
@@ -47,11 +47,11 @@ pub struct Cluster {
     pub nodes: BTreeMap<i32, Member>,
     pub now: Time,
     pub log: Vec<(i32, String)>,
-    /// AlterPartition requests to the controller, each with its node.
+    /// The AlterPartition requests sent to the controller, each with the id of the sending node.
     pub asked: Vec<(i32, AlterPartitionRequest)>,
     /// While this is set, the controller does not answer.
     pub hold_controller: bool,
-    /// The controller refuses the next partitions in AlterPartition requests with these errors.
+    /// Errors for the controller to return in upcoming AlterPartition responses, one error per partition.
     pub refusals: VecDeque<ErrorCode>,
     /// If set, only these nodes receive metadata images.
     pub image_receivers: Option<BTreeSet<i32>>,
@@ -413,8 +413,8 @@ impl Cluster {
         connection
     }
 
-    /// Sends a request. Returns a second handle of the frame, which shows whether the node still uses the
-    /// frame's memory.
+    /// Sends a request. Returns a clone of the frame's handle, with which a test can check whether the node still holds
+    /// on to the frame's memory.
     pub fn send(&mut self, connection: ConnectionId, version: i16, request: impl Into<Request>) -> Bytes {
         let request = request.into();
         self.correlation += 1;
@@ -482,7 +482,7 @@ impl Cluster {
         busy || self.nodes[&node].wake_at[shard] <= now.monotonic_us
     }
 
-    /// Lets time pass, from one wake-up to the next.
+    /// Advances the clock by `ms`, stopping at each wake-up time that a shard has requested.
     pub fn pass(&mut self, ms: u64) {
         let end = self.now.monotonic_us + ms * 1000;
         loop {
@@ -520,7 +520,8 @@ impl Cluster {
                         self.events.push_back((node, shard, Event::DialFailed { connection, reason }));
                         continue;
                     }
-                    // A follower's connection may arrive at another shard than the one that owns the partitions.
+                    // Connect to a different shard on purpose, because a follower's connection does not necessarily
+                    // reach the shard that owns its partitions.
                     let to_shard = (shard + 1) % usize::from(self.shards);
                     let accepted = self.accept(to, to_shard);
                     self.links.insert((node, shard, connection), (to, to_shard, accepted));

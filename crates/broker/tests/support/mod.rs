@@ -37,7 +37,7 @@ pub struct Node {
     pub replies: BTreeMap<ConnectionId, VecDeque<Bytes>>,
     pub closed: Vec<ConnectionId>,
     pub muted_until: BTreeMap<ConnectionId, u64>,
-    /// The number of waiting fetches in the last metrics of the shards.
+    /// The number of waiting fetches, according to the shards' most recent metrics.
     pub waiting_fetches: u64,
     pub silences: usize,
     pub log: Vec<String>,
@@ -54,7 +54,7 @@ pub struct Node {
     /// The last broker configuration that was passed to the server.
     pub reconfigured: Option<Arc<Properties>>,
     pub log_levels: Option<Arc<Levels>>,
-    /// Takes effect at the next start.
+    /// A change to this field takes effect when the node next starts.
     pub offsets_topic_compression_codec: i8,
     disk_worked: bool,
     limits: Limits,
@@ -70,7 +70,7 @@ pub struct Node {
     shard_of_connection: BTreeMap<ConnectionId, usize>,
 }
 
-/// A provider `env` whose only variable is MINUTE.
+/// Fakes a config provider `env` whose only variable is `MINUTE`.
 fn resolve_variables(values: &mut Properties) -> Result<Vec<String>, String> {
     match values.get("config.providers").map(String::as_str) {
         None => return Ok(Vec::new()),
@@ -412,7 +412,7 @@ impl Node {
         self.release_jobs(usize::MAX);
     }
 
-    /// Completes the first `count` held disk jobs. Jobs that follow from them may be held again.
+    /// Completes the first `count` disk jobs in `held`. Any new jobs that they trigger may be held in turn.
     pub fn release_jobs(&mut self, count: usize) {
         let holds = std::mem::take(&mut self.hold_disk);
         let count = count.min(self.held.len());

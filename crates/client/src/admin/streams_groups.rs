@@ -1,5 +1,5 @@
-//! Administration of streams groups (KIP-1071). They are listed and deleted, and their offsets are changed, with the
-//! requests for consumer groups.
+//! Administration of streams groups (KIP-1071). To list or delete them, or to change their offsets, use the same
+//! requests as for consumer groups.
 
 use protocol::ErrorCode;
 use protocol::messages::StreamsGroupDescribeRequest;

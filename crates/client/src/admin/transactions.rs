@@ -10,7 +10,8 @@ use crate::coordinator::Coordinator;
 use crate::{Admin, CoordinatorKind, Error, retry};
 
 impl Admin {
-    /// The transactional ids of all brokers that pass the filters, each with the id of its coordinator.
+    /// Asks all brokers for the transactional ids that match the filters. Returns each one with the node id of its
+    /// coordinator.
     pub async fn list_transactions(
         &self,
         filters: &ListTransactionsRequest,
@@ -21,7 +22,7 @@ impl Admin {
             brokers.sort_unstable();
             for broker in brokers {
                 let response = match self.call_node(broker, filters).await {
-                    // A broker of a release without transactions coordinates none.
+                    // Skip brokers whose release does not support transactions, since they have none to list.
                     Err(Error::Unsupported(_)) => continue,
                     response => response?,
                 };
@@ -34,8 +35,8 @@ impl Admin {
         retry::within(config, config.request_timeout, attempt).await
     }
 
-    /// The id of the coordinator of a transactional id, and the state that it has. The id is -1 if the coordinator has
-    /// left the cluster since it answered.
+    /// Returns the node id of the transactional id's coordinator, and the transaction state that the coordinator
+    /// reports. The node id is -1 if the coordinator left the cluster after responding.
     pub async fn describe_transaction(
         &self,
         transactional_id: &str,

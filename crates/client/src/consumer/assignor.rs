@@ -21,7 +21,8 @@ pub enum Assignor {
     Range,
     /// The partitions of all topics are given to the members in turn, one at a time.
     RoundRobin,
-    /// Members keep their partitions as far as that is fair. A partition that moves to another member is revoked first.
+    /// Members keep their partitions as long as the assignment stays balanced. A partition is revoked from its old
+    /// owner before it is assigned to a new one.
     CooperativeSticky,
 }
 
@@ -60,7 +61,7 @@ impl Assignor {
         ALL.into_iter().find(|assignor| assignor.name() == name)
     }
 
-    /// Whether members keep their partitions while they join.
+    /// Whether members keep their partitions while rejoining during a rebalance.
     pub fn is_cooperative(self) -> bool {
         self == Assignor::CooperativeSticky
     }
@@ -126,8 +127,8 @@ fn round_robin(members: &[Member], counts: &BTreeMap<String, i32>, assignments: 
     }
 }
 
-/// The version in which subscriptions and assignments are encoded. Subscriptions of this version contain the owned
-/// partitions and their generation, which cooperative members need, and the rack.
+/// The version used to encode subscriptions and assignments. In this version, a subscription includes the member's
+/// rack. It also includes the owned partitions and their generation, which cooperative rebalancing needs.
 const SUBSCRIPTION_VERSION: i16 = 3;
 
 /// The subscription that a member sends in JoinGroup.
@@ -140,7 +141,7 @@ pub struct Claim {
     pub generation: i32,
 }
 
-/// Encodes a claim for the JoinGroup request.
+/// Encodes a member's subscription for the JoinGroup request.
 pub fn subscription(claim: &Claim, rack: &str, is_cooperative: bool) -> Result<Bytes, Error> {
     let mut topics: Vec<Str> = claim.topics.iter().map(Str::from).collect();
     topics.sort();
@@ -149,7 +150,8 @@ pub fn subscription(claim: &Claim, rack: &str, is_cooperative: bool) -> Result<B
         ConsumerProtocolSubscription { topics, generation_id: -1, rack_id, ..Default::default() };
     if is_cooperative {
         message.generation_id = claim.generation;
-        // If an older client leads the group, it reads the generation from `user_data`.
+        // Also store the generation in `user_data`, which is where an older client looks for it when it leads the
+        // group.
         message.user_data = Some(Bytes::copy_from_slice(&claim.generation.to_be_bytes()));
         let owned = by_topic(&claim.owned).into_iter();
         message.owned_partitions =
@@ -179,7 +181,7 @@ fn by_topic(partitions: &[TopicPartition]) -> BTreeMap<&str, Vec<i32>> {
     by_topic
 }
 
-/// The partitions of several topics, sorted.
+/// Flattens per-topic lists of partitions into one sorted list.
 fn topic_partitions(topics: impl Iterator<Item = (Str, Vec<i32>)>) -> Vec<TopicPartition> {
     let mut found = Vec::new();
     for (topic, partitions) in topics {
@@ -216,8 +218,8 @@ fn versioned<M: Message>(message: &M, version: i16) -> Result<Bytes, Error> {
     Ok(out.freeze())
 }
 
-/// Decodes a message, which begins with its version. If the version is newer than the known ones, the latest known one
-/// is used, because newer versions only add fields.
+/// Decodes a message that is prefixed with its version. An unknown, newer version is decoded as the latest known
+/// version, which works because newer versions only add fields.
 fn parse<M: Message>(mut bytes: Bytes) -> Result<M, Error> {
     if bytes.len() < 2 {
         return Err(Error::Malformed("a consumer protocol message without version".to_owned()));
@@ -283,7 +285,8 @@ mod tests {
         let partitions = vec![TopicPartition { topic: "t".into(), partition: 4 }];
         let eager = Claim { topics: topics.clone(), owned: partitions.clone(), generation: 7 };
         let bytes = subscription(&eager, "", false).unwrap();
-        // version, one topic, null user data, no owned partitions, generation, null rack
+        // The expected fields, in order: version, one topic, null user data, no owned partitions, generation, null
+        // rack.
         let expected = b"\0\x03\0\0\0\x01\0\x01t\xff\xff\xff\xff\0\0\0\0\xff\xff\xff\xff\xff\xff";
         assert_eq!(&bytes[..], expected);
         assert_eq!(claim(bytes).unwrap(), Claim { topics, owned: Vec::new(), generation: -1 });

@@ -7,23 +7,23 @@ use crate::Error;
 use crate::keys::{ClientKind, check};
 use crate::properties::{Properties, PropertyReader, invalid, resolved_with_warnings};
 
-/// Where the consumer starts to read a partition without a committed offset, or if its offset is out of range.
+/// Where the consumer starts reading if a partition has no committed offset, or if its offset is out of range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OffsetReset {
     /// At the oldest record.
     Earliest,
     /// At the end, so that only new records are read.
     Latest,
-    /// At the first record that is not older than this duration.
+    /// Start at the first record that is no older than this duration.
     By(Duration),
-    /// Nowhere: `poll` returns an error.
+    /// Do not reset the offset. `poll` returns an error instead.
     None,
 }
 
 /// Which records of transactions a consumer reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IsolationLevel {
-    /// All records, also those of open and aborted transactions.
+    /// All records, including those of open and aborted transactions.
     ReadUncommitted = 0,
     /// Skips aborted transactions, and waits at the first record of an open one.
     ReadCommitted = 1,
@@ -32,7 +32,7 @@ pub enum IsolationLevel {
 /// How the members of a group get their partitions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GroupProtocol {
-    /// All members join again at each change, and one of them computes the assignment.
+    /// All members rejoin in every rebalance, and one of them computes the assignment.
     Classic,
     /// The broker computes the assignment, and only the partitions that move are interrupted (KIP-848). If the cluster
     /// does not have this protocol, the consumer warns and uses the classic one.
@@ -44,7 +44,7 @@ pub enum GroupProtocol {
 pub struct ConsumerConfig {
     /// `group.id`: required to subscribe and to commit.
     pub group_id: Option<String>,
-    /// `group.instance.id`: makes this a static member, which keeps its place in the group over a restart.
+    /// `group.instance.id`: makes this a static member, which keeps its membership across restarts.
     pub group_instance_id: Option<String>,
     /// `group.protocol`.
     pub group_protocol: GroupProtocol,
@@ -68,7 +68,7 @@ pub struct ConsumerConfig {
     pub isolation_level: IsolationLevel,
     /// `fetch.min.bytes`: the broker waits until it can answer with this many bytes.
     pub fetch_min_bytes: i32,
-    /// `fetch.max.bytes`: the limit of one response. A larger first batch is still returned.
+    /// `fetch.max.bytes`: the maximum size of one response. The first batch is returned even if it is larger.
     pub fetch_max_bytes: i32,
     /// `fetch.max.wait.ms`: how long the broker waits for `fetch_min_bytes`.
     pub fetch_max_wait: Duration,
@@ -78,13 +78,13 @@ pub struct ConsumerConfig {
     pub check_crcs: bool,
     /// `allow.auto.create.topics`: whether the broker may create a topic that the consumer asks for.
     pub allow_auto_create_topics: bool,
-    /// Whether patterns skip internal topics.
+    /// Whether pattern subscriptions exclude internal topics.
     pub exclude_internal_topics: bool,
     /// `partition.assignment.strategy`, for the classic protocol. The preferred assignor comes first.
     pub assignors: Vec<Assignor>,
     /// `client.rack`: lets the broker name a replica in this rack to read from. Empty for none.
     pub client_rack: String,
-    /// Warnings about properties without effect, from `from_properties`. `Consumer::new` passes them to
+    /// Warnings that `from_properties` collected about properties that have no effect. `Consumer::new` passes them to
     /// `ClientConfig::warn`.
     pub warnings: Vec<String>,
 }
@@ -143,7 +143,7 @@ impl ConsumerConfig {
         reader.duration("heartbeat.interval.ms", &mut config.heartbeat_interval)?;
         reader.duration("max.poll.interval.ms", &mut config.max_poll_interval)?;
         reader.size("max.poll.records", 1, &mut config.max_poll_records)?;
-        // Without a group, offsets cannot be committed.
+        // Auto-commit is on by default only if there is a group, because offsets cannot be committed without one.
         config.auto_commit = config.group_id.is_some();
         reader.flag("enable.auto.commit", &mut config.auto_commit)?;
         reader.duration("auto.commit.interval.ms", &mut config.auto_commit_interval)?;
@@ -209,7 +209,7 @@ fn assignors(text: &str) -> Result<Vec<Assignor>, Error> {
             Some("RangeAssignor") => found.push(Assignor::Range),
             Some("RoundRobinAssignor") => found.push(Assignor::RoundRobin),
             Some("CooperativeStickyAssignor") => found.push(Assignor::CooperativeSticky),
-            // The sticky assignor is not supported. It is ignored if the list has others.
+            // `StickyAssignor` is not supported. It is ignored as long as the list contains another assignor.
             Some("StickyAssignor") => {}
             _ => return Err(Error::Config(format!("{class} ClassNotFoundException exception occurred"))),
         }

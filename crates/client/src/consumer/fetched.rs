@@ -12,19 +12,19 @@ use crate::{ConsumerRecord, Error, Header};
 
 /// Maximum size of a decompressed batch.
 const BATCH_BYTES_MAX: usize = 1 << 30;
-/// Maximum number of records to allocate memory for, when only the header of the batch is known.
+/// The maximum number of records to preallocate space for, based only on the record count in the batch header.
 const RECORDS_AHEAD_MAX: usize = 4096;
 
 /// The data of one partition in one response.
 #[derive(Debug)]
 pub struct Fetched {
     pub partition: TopicPartition,
-    /// The offset at which the rest of the data begins. If the consumer's position is another one, the data is
-    /// dropped.
+    /// The offset at which the unread data begins. If the consumer's position no longer matches it, the data is
+    /// discarded.
     pub fetch_offset: i64,
     bytes: Bytes,
-    /// Aborted transactions, sorted by first offset. None with `IsolationLevel::ReadUncommitted`, which returns their
-    /// records too.
+    /// The aborted transactions, sorted by first offset. `None` with `IsolationLevel::ReadUncommitted`, because aborted
+    /// records are not filtered out at that level.
     aborted: Option<VecDeque<AbortedTransaction>>,
     aborted_producers: BTreeSet<i64>,
     check_crcs: bool,
@@ -46,8 +46,8 @@ impl Fetched {
         Fetched { partition, fetch_offset, bytes, aborted, aborted_producers, check_crcs }
     }
 
-    /// The records of the next batch from `position` on, and the position after it. None at the end. An
-    /// incomplete batch at the end is fetched again.
+    /// Decodes the next batch. Returns its records from `position` on, and the offset that follows the batch. Returns
+    /// `None` when no complete batch is left; a partial batch at the end is fetched again.
     pub fn next(&mut self, position: i64) -> Result<Option<(Vec<ConsumerRecord>, i64)>, Error> {
         let buffer = self.bytes.clone();
         let batch = Batch::first(&buffer).map_err(|error| self.corrupt(position, &error.to_string()))?;
@@ -57,7 +57,8 @@ impl Fetched {
             batch.verify_crc().map_err(|error| self.corrupt(position, &error.to_string()))?;
         }
         let next = batch.next_offset().0.max(position);
-        // Compaction leaves empty batches, which keep a producer's sequence. They have nothing to decompress.
+        // Compaction can leave an empty batch behind to preserve a producer's sequence number. Such a batch has nothing
+        // to decompress.
         if self.is_hidden(&batch) || batch.record_count() == 0 {
             return Ok(Some((Vec::new(), next)));
         }
@@ -65,7 +66,8 @@ impl Fetched {
         Ok(Some((records, next)))
     }
 
-    /// Whether the program must not see the batch: control records, and records of aborted transactions.
+    /// Whether the batch must be hidden from the application, because it is a control batch or belongs to an aborted
+    /// transaction.
     fn is_hidden(&mut self, batch: &Batch<'_>) -> bool {
         let Some(aborted) = &mut self.aborted else { return batch.is_control() };
         while aborted.front().is_some_and(|first| first.first_offset <= batch.last_offset().0)

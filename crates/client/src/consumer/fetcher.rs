@@ -37,7 +37,8 @@ pub struct Fetcher {
     sender: mpsc::UnboundedSender<Answer>,
     answers: mpsc::UnboundedReceiver<Answer>,
     pub buffered: VecDeque<Fetched>,
-    /// Partitions that are fetched from another replica than the leader: the replica, and until when it is used.
+    /// For each partition that is fetched from a preferred read replica instead of the leader, that replica and the
+    /// time at which the preference expires.
     preferred_replica: BTreeMap<TopicPartition, (NodeId, Instant)>,
 }
 
@@ -55,8 +56,8 @@ impl Fetcher {
         Fetcher { cluster, nodes, sender, answers, buffered, preferred_replica }
     }
 
-    /// Fetches the records after these positions, from every broker without a request in flight. Returns the
-    /// topics whose leaders are unknown.
+    /// Sends a fetch for these positions to every broker that has no request in flight. Returns the topics whose
+    /// leaders are unknown.
     pub fn send(
         &mut self,
         positions: impl Iterator<Item = (TopicPartition, i64)>,
@@ -101,7 +102,7 @@ impl Fetcher {
         None
     }
 
-    /// Fetches from the leader again, if `node` was used instead of it. Returns whether `node` was used.
+    /// If `node` is the partition's preferred read replica, switches back to fetching from the leader and returns true.
     fn return_to_leader(&mut self, partition: &TopicPartition, node: NodeId) -> bool {
         let was_used = self.preferred_replica.get(partition).is_some_and(|(named, _)| *named == node);
         was_used && self.preferred_replica.remove(partition).is_some()
@@ -196,8 +197,8 @@ impl Fetcher {
                 let code = ErrorCode::from(data.error_code);
                 if code.is_error() {
                     let was_replica = self.return_to_leader(&partition, answer.node);
-                    // A replica may lack records that the leader has. So its OFFSET_OUT_OF_RANGE is not reported, and
-                    // the leader is asked next.
+                    // A follower may not have all of the leader's records, so do not report OFFSET_OUT_OF_RANGE from a
+                    // follower. The next fetch goes to the leader instead.
                     if !(was_replica && code == ErrorCode::OffsetOutOfRange) {
                         errors.push(PartitionError { partition, fetch_offset, code });
                     }
@@ -267,8 +268,8 @@ mod tests {
             assert_eq!(fetcher.preferred_replica(&partition(), Instant::now()), None);
             assert!(fetcher.handle_response(answer(1, ErrorCode::None, 2), &config).is_empty());
             assert_eq!(fetcher.preferred_replica(&partition(), Instant::now()), Some(NodeId(2)));
-            // The replica stays in use after its own response, which names no other replica, and after a late error of
-            // the leader.
+            // The preferred replica must stay in use in two cases: when its own response names no preferred replica,
+            // and when a late error arrives from the leader.
             fetcher.handle_response(answer(2, ErrorCode::None, -1), &config);
             fetcher.handle_response(answer(1, ErrorCode::NotLeaderOrFollower, -1), &config);
             assert_eq!(fetcher.preferred_replica(&partition(), Instant::now()), Some(NodeId(2)), "{name}");

@@ -1,5 +1,6 @@
-//! A consumer's group: its coordinator and the member's identity in both protocols, and the requests of the classic
-//! protocol. There one task joins and synchronizes, and another one sends heartbeats:
+//! A consumer's view of its group. Tracks the coordinator and the member's identity for both group protocols, and sends
+//! the requests of the classic protocol. In the classic protocol, one task runs JoinGroup and SyncGroup, and another
+//! sends heartbeats:
 //!
 //! not a member -> joining (JoinGroup, SyncGroup) -> member -> joining again, if the response to a heartbeat or a
 //! commit requires it.
@@ -37,11 +38,11 @@ pub struct Identity {
 pub struct Joined {
     pub identity: Identity,
     pub partitions: Vec<TopicPartition>,
-    /// Only for the leader: the topics of all members with their partition counts.
+    /// If this member is the group leader, the partition count of every topic that any member subscribes to.
     pub leading: Option<BTreeMap<String, i32>>,
 }
 
-/// Shared by the consumer and the group's tasks.
+/// Group state shared by the consumer and its background tasks.
 #[derive(Debug)]
 pub struct Group {
     pub cluster: Cluster,
@@ -115,8 +116,8 @@ impl Group {
         Ok(found)
     }
 
-    /// Makes the next request to the coordinator use a new connection. On the old connection, the broker may hold back
-    /// a join, and with it all later requests.
+    /// Makes the next request to the coordinator use a new connection. The broker may still be holding a JoinGroup on
+    /// the old connection, which would block all requests behind it.
     pub fn abandon_join(&self) {
         if let Some(connection) = self.state().coordinator.take() {
             connection.retire();
@@ -127,19 +128,19 @@ impl Group {
         self.state().last_poll = Instant::now();
     }
 
-    /// None if the program has not polled for `max.poll.interval.ms`.
+    /// How long the application has until it must poll again. `None` if it has already exceeded `max.poll.interval.ms`.
     pub fn time_left_to_poll(&self) -> Option<Duration> {
         self.config.max_poll_interval.checked_sub(self.state().last_poll.elapsed())
     }
 
-    /// Takes over the identity that a heartbeat of the consumer protocol has confirmed.
+    /// Stores the member id and epoch confirmed by a ConsumerGroupHeartbeat response.
     pub fn on_member_epoch(&self, identity: Identity) {
         let mut state = self.state();
         (state.identity, state.must_join) = (identity, false);
     }
 
-    /// Ends a membership of the consumer protocol. The old identity stays, so that the coordinator refuses late
-    /// commits. It would accept a commit without an identity if the group is empty.
+    /// Marks the membership as lost (consumer protocol only). The old member id and epoch are kept so that the
+    /// coordinator rejects late commits. Without them, it would accept such a commit if the group is empty.
     pub fn on_membership_lost(&self) {
         let mut state = self.state();
         (state.lost, state.must_join) = (true, true);
@@ -170,7 +171,7 @@ impl Group {
         self.state().failure.take()
     }
 
-    /// Updates the membership after an error of the coordinator.
+    /// Updates the membership state after the coordinator has returned an error.
     pub fn on_error(&self, code: ErrorCode) {
         let mut state = self.state();
         match code {
@@ -259,7 +260,7 @@ impl Group {
             reason: None,
         };
         let version = connection.version(ApiKey::JoinGroup)?;
-        // The broker holds a join back until all other members have joined, so the response may take long.
+        // The broker delays the JoinGroup response until all other members have joined, so allow a longer timeout.
         let time_limit = self.config.max_poll_interval + Duration::from_secs(5);
         let answer = connection.call_within(&request, version, time_limit).await?;
         if answer.error_code == ErrorCode::MemberIdRequired.code() {
@@ -365,7 +366,7 @@ impl Group {
         }
     }
 
-    /// Leaves the group. A static member sends nothing, so that it keeps its place.
+    /// Leaves the group. A static member does not send LeaveGroup, so that it keeps its membership.
     pub async fn leave(&self, reason: &str) {
         let identity = self.identity();
         if identity.member_id.is_empty() || self.instance_id.is_some() {

@@ -1,6 +1,6 @@
-//! One membership in the consumer protocol (KIP-848), from the join until the member leaves or is removed. One task
-//! sends heartbeats, another one looks up topics. They never join again by themselves: the consumer must first give up
-//! its partitions, and then it starts a new membership.
+//! One group membership under the consumer protocol (KIP-848), from joining until the member leaves or is removed. One
+//! task sends heartbeats and another looks up topics. These tasks never rejoin by themselves: the consumer must first
+//! give up its partitions and then start a new membership.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -23,7 +23,7 @@ const LEAVE_EPOCH: i32 = -1;
 /// A static member leaves with this epoch. The group keeps its partitions for it until its session expires.
 const STATIC_LEAVE_EPOCH: i32 = -2;
 
-/// The subscription as the coordinator gets it.
+/// The subscription in the form in which it is sent to the coordinator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Topics {
     names: Vec<String>,
@@ -41,11 +41,11 @@ struct Report {
 #[derive(Debug, Default)]
 pub struct State {
     pub ownership: Ownership,
-    /// None until the topics were looked up.
+    /// The subscribed topics, or `None` until the first lookup has finished.
     topics: Option<Topics>,
 }
 
-/// Shared by the consumer and the two tasks.
+/// Membership state shared by the consumer, the heartbeat task and the topic lookup task.
 #[derive(Debug)]
 pub struct Membership {
     group: Arc<Group>,
@@ -112,11 +112,12 @@ impl Membership {
         if let Err(error) = outcome {
             self.group.fail(error);
         }
-        // The coordinator may still have the member. Its partitions would then wait for the session timeout.
+        // Leave explicitly, in case the coordinator still considers this consumer a member. Otherwise its partitions
+        // would not be reassigned until the session times out.
         let _ = self.leave().await;
     }
 
-    /// Returns without an error if the member can join again.
+    /// Sends heartbeats until the membership ends. Returns `Ok` if the consumer may rejoin.
     async fn send_heartbeats(&self) -> Result<(), Error> {
         let group = &self.group;
         let (mut epoch, mut tries) = (JOIN_EPOCH, 0u32);
@@ -141,9 +142,11 @@ impl Membership {
             };
             match error.code() {
                 Some(ErrorCode::FencedMemberEpoch | ErrorCode::UnknownMemberId) => return Ok(()),
-                // The group has removed the member. After that it was deleted, or it has become a classic group.
+                // This member was removed, and the group has since been deleted or converted to a classic group. Let
+                // the consumer rejoin.
                 Some(ErrorCode::GroupIdNotFound) if epoch != JOIN_EPOCH => return Ok(()),
-                // If the response to a join was lost, this member holds the instance id itself. Only then can it leave.
+                // The instance id may be held by this very member, if the response to an earlier join was lost. Leaving
+                // succeeds only in that case, and the join is then retried.
                 Some(ErrorCode::UnreleasedInstanceId) if self.leave().await.is_ok() => {}
                 _ if error.is_retriable() => {}
                 _ => return Err(error),
@@ -204,7 +207,8 @@ impl Membership {
             request.rebalance_timeout_ms = millis(config.max_poll_interval);
             request.server_assignor = config.remote_assignor.as_ref().map(Str::from);
             request.subscribed_topic_names = Some(topics.names.iter().map(Str::from).collect());
-            // An empty expression removes an earlier one. Version 0 has no such field, so it cannot encode any.
+            // Send the regex even if it is empty, because that clears an earlier one. The exception is version 0, which
+            // has no regex field and cannot encode even an empty one.
             let has_regex = version >= 1 || !topics.regex.is_empty();
             request.subscribed_topic_regex = has_regex.then(|| Str::from(&topics.regex));
             request.topic_partitions = Some(by_topic(owned));

@@ -1,5 +1,5 @@
-//! Offsets that brokers know: the start and the end of logs, offsets by timestamp, and committed offsets of
-//! groups.
+//! Requests for the offsets stored on brokers: log start and end offsets, offsets by timestamp, and the committed
+//! offsets of groups.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,9 +18,9 @@ use super::config::IsolationLevel;
 use super::group::Group;
 use crate::{ClientConfig, Cluster, Error};
 
-/// The timestamp that stands for the end of the log.
+/// The sentinel timestamp that requests the end of the log.
 pub const LATEST: i64 = -1;
-/// The timestamp that stands for the beginning of the log.
+/// The sentinel timestamp that requests the beginning of the log.
 pub const EARLIEST: i64 = -2;
 
 /// A result of ListOffsets.
@@ -28,7 +28,7 @@ pub const EARLIEST: i64 = -2;
 pub struct ListedOffset {
     /// -1 if no record matches.
     pub offset: i64,
-    /// The record's timestamp in milliseconds since 1970. -1 for the start and the end of a log.
+    /// The record's timestamp in milliseconds since 1970, or -1 for an `EARLIEST` or `LATEST` lookup.
     pub timestamp: i64,
     /// The leader epoch of the offset, or -1 if it is unknown.
     pub leader_epoch: i32,
@@ -48,8 +48,8 @@ pub struct Committed {
 /// The outcome of `list_offsets` for each partition.
 pub type Listed = BTreeMap<TopicPartition, Result<ListedOffset, Error>>;
 
-/// Offsets by timestamp, or by `LATEST`, `EARLIEST` and the other sentinels. The result contains each
-/// partition.
+/// Looks up offsets by timestamp, or by a sentinel such as `LATEST` or `EARLIEST`. The result has an entry for every
+/// requested partition.
 pub async fn list(cluster: &Cluster, isolation: IsolationLevel, wanted: &[(TopicPartition, i64)]) -> Listed {
     let mut listed = Listed::new();
     let mut by_node: BTreeMap<NodeId, Vec<&(TopicPartition, i64)>> = BTreeMap::new();
@@ -117,7 +117,7 @@ pub async fn committed(
     partitions: &[TopicPartition],
 ) -> Result<BTreeMap<TopicPartition, Committed>, Error> {
     let connection = group.coordinator().await?;
-    // From version 10 on, requests name topics by id. This request has their names, so it uses version 9 at most.
+    // Use at most version 9, because this request identifies topics by name, while later versions use topic ids.
     let version = connection.version(ApiKey::OffsetFetch)?.min(9);
     let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
     for partition in partitions {
@@ -230,8 +230,8 @@ pub async fn commit_with_retries(
     unreachable!("the loop ends by returning")
 }
 
-/// Whether a commit may succeed when it is sent again. A member epoch is stale if a heartbeat has overtaken the commit.
-/// The next attempt then has the new epoch.
+/// Whether a failed commit may succeed on retry. This includes STALE_MEMBER_EPOCH: a heartbeat raised the epoch while
+/// the commit was in flight, and the retry will use the new epoch.
 pub fn can_retry(error: &Error) -> bool {
     error.is_retriable() || error.code() == Some(ErrorCode::StaleMemberEpoch)
 }

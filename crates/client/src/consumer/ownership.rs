@@ -2,33 +2,36 @@
 //!
 //! assigned by the coordinator -> read by the consumer -> revoked, while its offset is committed -> released
 //!
-//! Heartbeats report it as owned until it is released. Only then does the coordinator give it to another member.
+//! Heartbeats report a partition as owned until it is released. Only then does the coordinator give it to another
+//! member.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use types::{TopicPartition, Uuid};
 
-/// A topic id and the number of a partition. The coordinator does not send the names of topics.
+/// A topic id and a partition index. The coordinator does not send topic names.
 pub type PartitionId = (Uuid, i32);
 
-/// The consumer's next step towards its assignment.
+/// What the consumer must do next to match the assignment from the coordinator.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Step {
     /// The consumer stops reading these partitions. No other step follows before `Ownership::release`.
     Revoke(Vec<TopicPartition>),
-    /// The consumer starts to read these partitions. This step ends each change, so the list can be empty.
+    /// The consumer starts reading these partitions. Every assignment change ends with this step, even if the list is
+    /// empty.
     Add(Vec<TopicPartition>),
 }
 
 #[derive(Debug, Default)]
 pub struct Ownership {
-    /// None until the member has joined.
+    /// The latest assignment from the coordinator, or `None` until the member has joined.
     assigned: Option<BTreeSet<PartitionId>>,
     read: BTreeMap<PartitionId, TopicPartition>,
     revoked: Vec<PartitionId>,
     names: BTreeMap<Uuid, Arc<str>>,
-    /// Whether `next_step` has anything to compare. Each poll calls it, so it must be cheap when nothing has changed.
+    /// Whether anything has changed that `next_step` needs to look at. Every poll calls `next_step`, so this flag lets
+    /// it return early.
     has_changed: bool,
 }
 
@@ -42,7 +45,8 @@ impl Ownership {
         self.has_changed = true;
     }
 
-    /// Takes the names of topics from new metadata. Assigned topics keep their names if the metadata lacks them.
+    /// Updates the topic names from new metadata. An assigned topic keeps its known name even if the new metadata omits
+    /// it.
     pub fn on_names(&mut self, mut names: BTreeMap<Uuid, Arc<str>>) {
         for (id, _) in self.assigned.iter().flatten() {
             match self.names.get(id) {
@@ -58,8 +62,8 @@ impl Ownership {
         self.assigned.iter().flatten().any(|(id, _)| !self.names.contains_key(id))
     }
 
-    /// The partitions that a heartbeat reports. They include assigned partitions that are not read yet, because the
-    /// consumer may start to read them while the heartbeat is on its way.
+    /// The partitions to report as owned in a heartbeat. This includes assigned partitions that the consumer is not
+    /// reading yet, because it may start while the heartbeat is in flight.
     pub fn owned(&self) -> BTreeSet<PartitionId> {
         self.assigned.iter().flatten().chain(self.read.keys()).chain(&self.revoked).copied().collect()
     }
@@ -72,8 +76,8 @@ impl Ownership {
         self.revoked.clear();
     }
 
-    /// Returns the next step, and counts it as done. A topic that is no longer subscribed is revoked at once, without
-    /// waiting for the coordinator.
+    /// Returns the next partitions to revoke or add, and updates the state as if the caller had already done so.
+    /// Partitions of a topic that is no longer subscribed are revoked immediately, without waiting for the coordinator.
     pub fn next_step(&mut self, is_subscribed: impl Fn(&str) -> bool) -> Option<Step> {
         if !self.has_changed || self.is_revoking() {
             return None;

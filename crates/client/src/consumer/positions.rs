@@ -1,6 +1,6 @@
-//! Finds where a consumer starts to read: at the committed offset of its group, or else where
-//! `auto.offset.reset` says. Each lookup is a task, so that it continues when `poll` returns. Other
-//! partitions are read meanwhile.
+//! Determines where a consumer starts reading: at its group's committed offset or, failing that, according to
+//! `auto.offset.reset`. Lookups run as background tasks, so they continue after `poll` returns and do not hold up other
+//! partitions.
 
 use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -15,7 +15,7 @@ use crate::Error;
 
 #[derive(Clone, Debug, Default)]
 pub struct Position {
-    /// None until it is looked up.
+    /// The offset of the next record to return, or `None` until it has been looked up.
     pub offset: Option<i64>,
     /// The leader epoch of the last record that was returned.
     pub leader_epoch: Option<i32>,
@@ -27,13 +27,13 @@ pub struct Position {
     leaderless: u32,
 }
 
-/// The state of the lookup of an unknown offset.
+/// The progress of looking up the offset at which to start reading a partition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Lookup {
     #[default]
     Due,
-    /// The lookup runs in this task. The results of all other tasks are outdated: since they started, the program has
-    /// moved the position, or another member had the partition.
+    /// The task with this id is performing the lookup. A result from any other task is stale, because the application
+    /// has since moved the position, or the partition has belonged to another member in between.
     Running(Id),
     /// The last lookup failed. The next one is due at this time.
     DueAt(Instant),
@@ -46,7 +46,7 @@ pub enum LookupResult {
 }
 
 impl Consumer {
-    /// Handles finished lookups, and starts those that are due.
+    /// Handles finished offset lookups, and starts those that are due.
     pub(super) fn find_positions(&mut self) -> Result<(), Error> {
         while let Some(ended) = self.lookups.try_join_next_with_id() {
             self.handle_lookup(ended)?;
@@ -69,8 +69,8 @@ impl Consumer {
         if !without_reset.is_empty() {
             self.look_up_committed(without_reset);
         }
-        // A partition without a leader can keep its task waiting for `request.timeout.ms`, so it has a task
-        // of its own.
+        // Look up leaderless partitions in a separate task, because they can block it for up to `request.timeout.ms`
+        // and would delay the other partitions.
         for wanted in [with_leader, leaderless].into_iter().filter(|wanted| !wanted.is_empty()) {
             self.look_up_listed(wanted);
         }
@@ -119,7 +119,7 @@ impl Consumer {
         }
     }
 
-    /// Handles the result of a finished task.
+    /// Handles the result of an offset lookup task.
     pub(super) fn handle_lookup(
         &mut self,
         ended: Result<(Id, LookupResult), JoinError>,
@@ -127,7 +127,7 @@ impl Consumer {
         match ended {
             Ok((task, LookupResult::Committed(committed))) => self.handle_committed(task, committed),
             Ok((task, LookupResult::Listed(listed))) => self.handle_listed(task, listed),
-            // The runtime of the task has ended, so there is no result and the lookup is due again.
+            // The task's runtime shut down before the task produced a result, so the lookup has to be repeated.
             Err(error) => self.handle_listed(error.id(), Listed::new()),
         }
     }
@@ -163,7 +163,7 @@ impl Consumer {
         }
     }
 
-    /// Schedules a failed lookup again. Returns the error if the program has to handle it.
+    /// Schedules a retry of a failed offset lookup. Returns the error if the application has to handle it.
     fn retry_later(&mut self, task: Id, error: Error) -> Result<(), Error> {
         let is_rejoining = self.group.as_ref().is_some_and(|group| group.needs_join());
         let due_again = self.due_again();
@@ -188,7 +188,7 @@ impl Consumer {
         for (partition, position) in awaiting(&mut self.positions, task) {
             position.lookup = Lookup::Due;
             match listed.remove(partition) {
-                // No record is recent enough, so the consumer starts at the end of the log.
+                // No record is at or after the requested timestamp, so start at the end of the log.
                 Some(Ok(listed)) if listed.offset < 0 => position.reset = Some(LATEST),
                 Some(Ok(listed)) => {
                     position.offset = Some(listed.offset);
@@ -202,7 +202,7 @@ impl Consumer {
     }
 }
 
-/// The positions that this task looks up.
+/// The positions that are waiting for the offset lookup in `task`.
 fn awaiting(
     positions: &mut BTreeMap<TopicPartition, Position>,
     task: Id,
@@ -210,8 +210,8 @@ fn awaiting(
     positions.iter_mut().filter(move |(_, position)| position.lookup == Lookup::Running(task))
 }
 
-/// The timestamp to start at without a committed offset, or `LATEST` or `EARLIEST`. None if a missing offset is an
-/// error.
+/// Returns where to start when there is no committed offset, as a timestamp, `LATEST` or `EARLIEST`. Returns `None` if
+/// a missing offset should be an error.
 pub fn reset_of(reset: OffsetReset) -> Option<i64> {
     match reset {
         OffsetReset::Earliest => Some(EARLIEST),

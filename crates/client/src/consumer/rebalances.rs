@@ -1,5 +1,5 @@
-//! Changes of the consumer's assignment, in order. They are kept until the program takes them, and the consumer does
-//! not wait for the program.
+//! A queue of changes to the consumer's assignment. Changes stay queued until the application takes them, but the
+//! consumer does not wait for that to happen.
 
 use std::collections::VecDeque;
 
@@ -8,7 +8,7 @@ use types::TopicPartition;
 /// A change of the consumer's assignment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Rebalance {
-    /// The consumer has got these partitions in addition to those that it kept. The list can be empty.
+    /// These partitions were added to the consumer's assignment. The list can be empty.
     Assigned(Vec<TopicPartition>),
     /// Other members get these partitions once the consumer is polled again. Until then their offsets can be committed.
     Revoked(Vec<TopicPartition>),
@@ -16,7 +16,7 @@ pub enum Rebalance {
     Lost(Vec<TopicPartition>),
 }
 
-/// Maximum number of events that are kept.
+/// The maximum number of rebalance events to buffer for the application.
 const KEPT_MAX: usize = 100;
 
 #[derive(Debug, Default)]
@@ -24,7 +24,7 @@ pub(super) struct Rebalances {
     events: VecDeque<Rebalance>,
     /// Events were added since the last `poll` returned.
     is_new: bool,
-    /// The program has taken events before.
+    /// True if the application has asked for rebalance events at least once.
     is_asked_for: bool,
 }
 
@@ -44,12 +44,13 @@ impl Rebalances {
         std::mem::take(&mut self.events).into()
     }
 
-    /// Whether `poll` has to return, so that the program gets the events at once.
+    /// Whether `poll` must return early, so that the application sees new rebalance events immediately.
     pub fn end_poll(&self) -> bool {
         self.is_new && self.is_asked_for
     }
 
-    /// Must be called when `poll` returns. The program can then take the events.
+    /// Must be called when `poll` returns. The application can now take the buffered events, so they no longer make
+    /// `poll` return early.
     pub fn on_poll_end(&mut self) {
         self.is_new = false;
     }

@@ -15,7 +15,7 @@ use super::subscription::Subscription;
 use super::{Consumer, GroupProtocol, Position, Rebalance, committable, offsets};
 use crate::Error;
 
-/// A membership with its tasks. They end when this is dropped.
+/// A group membership with its background tasks. Dropping this aborts the tasks.
 pub struct RunningMembership {
     pub shared: Arc<Membership>,
     heartbeats: AbortHandle,
@@ -45,7 +45,7 @@ impl Drop for RunningMembership {
 }
 
 impl Consumer {
-    /// Joins the group if that is due, and takes the next steps towards the assignment.
+    /// Joins the group if necessary, then revokes and adds partitions to match the coordinator's assignment.
     pub(super) fn reconcile(&mut self, group: &Arc<Group>) -> Result<(), Error> {
         self.membership.take_if(|running| running.heartbeats.is_finished());
         if group.take_lost() || self.membership.is_none() {
@@ -55,7 +55,8 @@ impl Consumer {
             return self.on_failure(group, failure);
         }
         if self.rebalances.end_poll() {
-            // The program hears of the last step first, so that it can commit its work or discard it.
+            // Let `poll` report the latest assignment change first, so that the application can commit or discard its
+            // work.
             return Ok(());
         }
         let membership = self.current_membership(group);
@@ -96,8 +97,8 @@ impl Consumer {
     }
 
     fn lose_partitions(&mut self) {
-        // A retry of this commit would use the epoch of the next membership. It could then overwrite the offsets of the
-        // member that had the partitions in between.
+        // Abort any commit in progress. A retry would use the epoch of the next membership, and could overwrite the
+        // offsets of a member that owned the partitions in between.
         if let Some(commit) = self.committing.take() {
             commit.abort();
         }
@@ -106,7 +107,8 @@ impl Consumer {
         self.revoked.clear();
     }
 
-    /// Changes to the classic protocol if the cluster has no other one. Returns all other errors.
+    /// Falls back to the classic protocol if the cluster does not support the consumer protocol, unless the
+    /// subscription is a broker-side regex. In all other cases, returns `failure`.
     fn on_failure(&mut self, group: &Group, failure: Error) -> Result<(), Error> {
         let is_unsupported = matches!(failure, Error::Unsupported(ApiKey::ConsumerGroupHeartbeat));
         if !is_unsupported || matches!(self.subscription, Subscription::Regex(_)) {

@@ -18,8 +18,8 @@ pub struct Wanted {
     pub bytes_max: i32,
 }
 
-/// A session. Each request contains its id and epoch: (0, 0) asks for a new session, (id, n) is request number n of
-/// this session.
+/// A fetch session. Every request carries a session id and an epoch. `(0, 0)` asks for a new session, and `(id, n)` is
+/// the n-th request of session `id`.
 #[derive(Debug, Default)]
 pub struct Session {
     id: i32,
@@ -65,7 +65,8 @@ impl Session {
         *self = Session::default();
     }
 
-    /// A partition of the topic with this id, for responses that name topics by id.
+    /// Returns any partition of the topic with this id. It provides the topic name for responses that identify topics
+    /// only by id.
     pub fn topic(&self, id: Uuid) -> Option<&TopicPartition> {
         self.partitions.iter().find(|(_, wanted)| wanted.topic_id == id).map(|(partition, _)| partition)
     }
@@ -75,7 +76,7 @@ fn next_epoch(epoch: i32) -> i32 {
     epoch.checked_add(1).unwrap_or(1)
 }
 
-/// Adds a partition to the request. This is called with sorted partitions, so those of a topic follow each other.
+/// Adds a partition to the request. Must be called in sorted order, so that the partitions of a topic are adjacent.
 fn add(request: &mut FetchRequest, partition: &TopicPartition, wanted: &Wanted) {
     let of_partition = FetchPartition {
         partition: partition.partition,

@@ -1,8 +1,7 @@
-//! The cooperative sticky assignment (KIP-429): members keep their partitions as far as that is fair. A
-//! partition that moves is first assigned to no member. Its owner revokes it and joins again, and then the
-//! next member gets it.
-//! Invariant: no owner of a partition has at least two partitions more than another member that reads the
-//! topic.
+//! The cooperative sticky assignor (KIP-429). Members keep their partitions as long as the assignment stays balanced.
+//! Moving a partition takes two rebalances: the first leaves it unassigned, which makes its owner revoke it and rejoin,
+//! and the second gives it to the new owner. Invariant: a partition's owner has at most one partition more than any
+//! other member that subscribes to the same topic.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,7 +10,7 @@ use types::TopicPartition;
 
 use super::assignor::{Assignments, Member};
 
-/// Assigns all partitions. Between members that are equal otherwise, the first one in `members` is preferred.
+/// Assigns all partitions. Ties are broken in favour of the member that comes first in `members`.
 pub fn assign(members: &[Member], counts: &BTreeMap<String, i32>) -> Assignments {
     let mut shares = Shares::new(members, counts);
     shares.keep_owned(members);
@@ -23,8 +22,8 @@ pub fn assign(members: &[Member], counts: &BTreeMap<String, i32>) -> Assignments
 }
 
 struct Shares {
-    /// All partitions, those with the fewest readers first. Readers are the members that subscribe to the
-    /// topic, by their index.
+    /// Every partition with its *readers*, which are the indexes of the members that subscribe to its topic. Partitions
+    /// with the fewest readers come first.
     readers: Vec<(TopicPartition, Arc<[usize]>)>,
     owner: BTreeMap<TopicPartition, usize>,
     load: Vec<usize>,
@@ -70,7 +69,8 @@ impl Shares {
         }
     }
 
-    /// The reader with the fewest partitions; the first one if there are several.
+    /// Of the members whose indexes are in `readers`, returns the one with the fewest partitions. On a tie, the first
+    /// one wins.
     fn least_loaded(&self, readers: &[usize]) -> Option<usize> {
         readers.iter().copied().min_by_key(|member_index| self.load[*member_index])
     }
@@ -86,8 +86,8 @@ impl Shares {
         }
     }
 
-    /// Moves partitions while that makes the shares more even. This ends, because the sum of the squares of the shares
-    /// falls with every move.
+    /// Moves partitions between members for as long as that improves the balance. The loop terminates because every
+    /// move reduces the sum of the squares of the members' partition counts.
     fn balance(&mut self) {
         loop {
             let mut moved = false;
@@ -122,7 +122,7 @@ impl Shares {
     }
 }
 
-/// Removes partitions from the assignments as long as their previous owner has not revoked them.
+/// Removes from the assignments every partition that its previous owner has not revoked yet.
 fn withhold(members: &[Member], assignments: &mut Assignments) {
     let mut revoked: BTreeSet<TopicPartition> = BTreeSet::new();
     for member in members {

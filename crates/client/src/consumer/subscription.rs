@@ -42,7 +42,7 @@ pub enum Subscription {
     Assigned,
     Topics(Vec<String>),
     Pattern(Pattern),
-    /// The coordinator finds the topics of this regular expression.
+    /// A regular expression that the coordinator matches against topic names.
     Regex(String),
 }
 
@@ -51,7 +51,8 @@ impl Subscription {
         matches!(self, Subscription::Topics(_) | Subscription::Pattern(_) | Subscription::Regex(_))
     }
 
-    /// False if the consumer knows, without the coordinator, that this topic is not subscribed.
+    /// Whether the subscription might include this topic. False only if the consumer can rule that out without asking
+    /// the coordinator.
     pub fn may_include(&self, topic: &str) -> bool {
         match self {
             Subscription::Topics(topics) => topics.iter().any(|name| name == topic),
@@ -88,7 +89,7 @@ impl Subscription {
 }
 
 impl Consumer {
-    /// Joins the group if that is due, and takes over the new assignment.
+    /// Joins or rejoins the group if necessary, and applies the new assignment.
     pub(super) async fn maintain_membership(&mut self) -> Result<(), Error> {
         let Some(group) = self.group.clone() else { return Ok(()) };
         if self.config.group_protocol == GroupProtocol::Consumer {
@@ -100,14 +101,15 @@ impl Consumer {
         if group.needs_join() && self.joining.is_none() {
             let topics = self.prepare_to_join(&group).await?;
             if self.rebalances.end_poll() {
-                // `poll` returns now, so that the program can first commit its work. The next poll joins.
+                // Let `poll` return first, so that the application can commit its offsets. The join happens in the next
+                // poll.
                 return Ok(());
             }
             self.start_join(&group, topics);
         }
         let Some(joining) = &mut self.joining else { return Ok(()) };
         if self.joined && !joining.is_finished() {
-            // A cooperative member continues to read during a join.
+            // Do not wait for the join to finish: a cooperative member keeps reading in the meantime.
             return Ok(());
         }
         let outcome = joining.await;
@@ -147,7 +149,8 @@ impl Consumer {
         Ok(topics)
     }
 
-    /// The slow part of `prepare_to_join`. It does not borrow the consumer, so it continues when `poll` returns.
+    /// The slow part of `prepare_to_join`. The future does not borrow the consumer, so it can keep running after `poll`
+    /// returns.
     fn preparation(
         &self,
         group: &Arc<Group>,
@@ -172,7 +175,7 @@ impl Consumer {
         let owned = self.positions.keys().cloned().collect();
         let joiner = Arc::clone(group);
         self.runtime = Some(Handle::current());
-        // From here on, other members may get the revoked partitions.
+        // Once the join starts, other members may get the revoked partitions, so stop committing their offsets.
         self.revoked.clear();
         self.joining = Some(tokio::spawn(async move {
             let joined = joiner.join(topics, owned).await;
@@ -181,14 +184,15 @@ impl Consumer {
         }));
     }
 
-    /// Applies the new assignment: first the partitions that were taken away, then the added ones.
+    /// Applies the new assignment by first revoking the partitions that were taken away and then adding the new
+    /// partitions.
     fn take_over(&mut self, group: &Arc<Group>, joined: Joined) {
         if !self.config.is_cooperative() {
             // The old partitions were already revoked before the join.
             self.positions.clear();
         }
         if group.take_lost() {
-            // The old partitions come from a membership that ended during the join.
+            // The previous membership expired during the join, so treat the partitions it owned as lost.
             self.revoke_all(true);
         }
         let Joined { identity, partitions, leading } = joined;
@@ -215,8 +219,8 @@ impl Consumer {
         }
     }
 
-    /// Revokes partitions that the group took away. The next member gets them once all members have joined
-    /// again. That join is requested after the offsets are committed.
+    /// Revokes the partitions that the group has taken away from this member. Their new owner only gets them after
+    /// another rebalance, which this member requests once the offsets are committed.
     fn hand_over(&mut self, group: &Arc<Group>, taken: Vec<TopicPartition>) {
         let mut offsets = committable(&self.positions);
         offsets.retain(|partition, _| taken.contains(partition));
@@ -266,7 +270,7 @@ impl Consumer {
     }
 }
 
-/// The subscribed topics and their partition counts. The group's leader watches them during its generation.
+/// The subscribed topics and their partition counts, which the group leader watches for changes during its generation.
 struct Watched {
     subscription: Subscription,
     cluster: Cluster,
@@ -276,9 +280,9 @@ struct Watched {
 }
 
 impl Watched {
-    /// Asks all members to join again when topics or partitions are added or removed, and then ends.
+    /// Waits until topics or partitions are added or removed, then triggers a rebalance and returns.
     async fn watch(self, group: Arc<Group>) {
-        // Kafka allows 0 for `metadata.max.age.ms`, which would leave no pause.
+        // Enforce a minimum interval, because Kafka allows `metadata.max.age.ms=0`, which would make this a busy loop.
         let age = self.cluster.config().metadata_max_age.max(PAUSE);
         let mut pause = age;
         loop {

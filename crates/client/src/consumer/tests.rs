@@ -1,5 +1,5 @@
-//! Tests of group members: records arrive whether or not the program takes rebalances, and offsets of revoked
-//! partitions can be committed before other members get the partitions.
+//! Tests of consumers in a group. Records must arrive whether or not the application calls `take_rebalances`, and the
+//! offsets of revoked partitions can be committed before other members take the partitions over.
 
 use protocol::ApiKey;
 
@@ -161,8 +161,8 @@ async fn dropped_consumer_leaves_and_commits_nothing() {
     assert_eq!(heartbeats(&broker), before);
 }
 
-/// The requests of a member while it loses its partition. The program polls briefly, and commits are slow in one
-/// generation.
+/// Returns the requests that a member sends while its partition is being revoked. The application polls with short
+/// timeouts, and the broker delays commits in `slow_generation`.
 async fn requests_with_short_polls(assignor: Assignor, slow_generation: i32, count: usize) -> Vec<String> {
     let broker = TestBroker::start();
     produce(&broker, "a").await;
@@ -196,7 +196,7 @@ async fn join_continues_after_a_poll_ends() {
     assert_eq!(requests, ["join", "commit 1", "join", "commit 1", "join"]);
 }
 
-/// Polls like programs that use Kafka's `poll(Duration.ZERO)`, until the condition holds.
+/// Polls with a zero timeout, like Kafka's `poll(Duration.ZERO)`, until the condition holds.
 async fn poll_without_waiting(
     consumer: &mut Consumer,
     values: &mut Vec<String>,
@@ -278,7 +278,8 @@ async fn partition_without_a_leader_does_not_delay_others() {
         (state.partitions_added, state.lacks_leaders) = (1, true);
     }
     let mut consumer = consumer(&broker, Assignor::Range);
-    // The poll gets less time than `request.timeout.ms`, for which a lookup waits if its partition has no leader.
+    // The offset lookup for the leaderless partition blocks for `request.timeout.ms`. Poll for less time than that, to
+    // show that the other partition is not held up.
     assert_eq!(consumer.poll(TIMEOUT / 4).await.unwrap().len(), 1);
     assert_eq!(consumer.assignment().count(), 2);
 }

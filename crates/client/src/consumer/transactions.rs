@@ -1,12 +1,12 @@
-//! What a consumer needs if a transactional producer commits its offsets.
+//! Consumer support for committing offsets through a transactional producer.
 
 use protocol::Str;
 
 use super::{Consumer, GroupProtocol, Position};
 use crate::Error;
 
-/// The membership under which a consumer has read its records. With it, the group's coordinator refuses the offsets of
-/// a member that has lost its partitions (KIP-447).
+/// Identifies the group membership under which a consumer read its records. The group coordinator uses it to reject
+/// offset commits from a member that has since lost its partitions (KIP-447).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupMetadata {
     pub(crate) group_id: Str,
@@ -16,8 +16,8 @@ pub struct GroupMetadata {
 }
 
 impl Consumer {
-    /// The membership for `Transaction::send_offsets`. It is valid for the records of the last `poll`. Returns an error
-    /// if auto-commit is on, because that would commit the offsets of aborted transactions.
+    /// Returns the group metadata to pass to `Transaction::send_offsets` for the records of the last `poll`. Fails if
+    /// auto-commit is enabled, because auto-commit would commit the offsets even if the transaction is aborted.
     pub fn group_metadata(&self) -> Result<GroupMetadata, Error> {
         let group = self.group()?;
         if self.config.auto_commit {
@@ -26,11 +26,12 @@ impl Consumer {
             return Err(Error::Config(text.to_owned()));
         }
         let member = match self.config.group_protocol {
-            // The group's current identity would be wrong. It is empty after the member was removed, and a coordinator
-            // accepts offsets with an empty identity without any check.
+            // Use the identity under which the partitions were assigned, not the current identity. The current identity
+            // becomes empty when the member is removed from the group, and the coordinator accepts offsets with an
+            // empty identity without any check.
             GroupProtocol::Classic => self.assigned_as.clone(),
-            // The epoch can rise between two polls. The member keeps its partitions then, because only a poll releases
-            // partitions or joins again.
+            // Use the latest member epoch, which may have increased since the last poll. The member still has the same
+            // partitions, because only a poll releases partitions or rejoins.
             GroupProtocol::Consumer => Some(group.identity()).filter(|member| member.generation >= 0),
         };
         let member = member.as_ref().filter(|_| self.subscription.is_group());

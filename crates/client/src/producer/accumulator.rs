@@ -1,10 +1,10 @@
-//! Batches that wait to be sent, in one queue for each partition. The queue decides which batch may be sent next, and
-//! takes back a failed one at its old place. Batches of a partition keep their order of creation, and a batch keeps
-//! its sequence until the epoch ends.
+//! Holds the batches that are waiting to be sent, in one queue per partition. The queue decides which batch may be sent
+//! next, and reinserts a failed batch at its original position. A partition's batches always stay in creation order,
+//! and a batch keeps its sequence number until the producer epoch changes.
 //!
-//! The sequences of a partition belong to an epoch of the producer. When a batch that had a sequence is given up, the
-//! epoch is broken, because the broker may refuse the following batches. The next epoch starts once it is known of each
-//! sent batch whether the broker has it.
+//! A partition's sequence numbers are only valid within one producer epoch. If the producer gives up on a batch that
+//! already has a sequence number, the broker may reject all later batches, and the epoch is considered *broken*. A new
+//! epoch starts once the producer knows, for every batch it has sent, whether the broker wrote it.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -21,10 +21,11 @@ use super::transactional::Ongoing;
 #[derive(Default)]
 pub struct Accumulator {
     pub topics: BTreeMap<Arc<str>, TopicQueues>,
-    /// Numbers of the batches that have no outcome yet.
+    /// The `number` of every batch that has neither succeeded nor failed yet.
     pub incomplete: BTreeSet<u64>,
     next_number: u64,
-    /// The latest producer id and epoch. A partition that starts an epoch uses them, or the epoch after them.
+    /// The latest producer id and epoch. A partition that needs a new epoch switches to this one, or bumps the epoch if
+    /// it is already using this one.
     pub identity: Option<Identity>,
     /// While this is not 0, no batch waits for `linger.ms`.
     pub skip_linger: usize,
@@ -42,13 +43,14 @@ pub struct TopicQueues {
 #[derive(Default)]
 pub struct Queue {
     pub batches: VecDeque<PendingBatch>,
-    /// Numbers of the batches in flight.
+    /// The `number` of every batch that is in flight.
     pub in_flight: BTreeSet<u64>,
-    /// Number of the youngest batch that the broker has acknowledged in this epoch.
+    /// The `PendingBatch::number` of the newest batch that the broker has acknowledged in this epoch.
     pub acknowledged: Option<u64>,
     identity: Option<Identity>,
     next_sequence: i32,
-    /// A batch that had a sequence was given up. A new epoch must start before new batches are sent.
+    /// True if the producer gave up on a batch that already had a sequence number. No new batches may be sent until a
+    /// new epoch starts.
     pub is_broken: bool,
     /// The producer has added the partition to its open transaction.
     pub is_in_transaction: bool,
@@ -69,8 +71,8 @@ pub struct Rules {
 }
 
 impl Accumulator {
-    /// The batch for a record of this size, and whether the batch is new. The sending task must be woken for a new
-    /// batch. None once the producer is closed.
+    /// Returns the batch to which a record of this size should be added, and whether that batch was just created. If it
+    /// was, the caller must wake the sending task. Returns `None` once the producer is closed.
     pub fn batch(
         &mut self,
         topic: &Arc<str>,
@@ -97,7 +99,7 @@ impl Accumulator {
         queue.batches.back_mut().map(|batch| (batch, !has_room))
     }
 
-    /// The number of the next batch. All existing batches have lower ones.
+    /// The `number` that the next new batch will get. All existing batches have lower numbers.
     pub fn next_number(&self) -> u64 {
         self.next_number
     }
@@ -130,17 +132,17 @@ impl Accumulator {
 }
 
 impl Queue {
-    /// Whether a new epoch must start now. No epoch may start while the broker may already have the first waiting
-    /// batch: with another sequence, that batch could be written twice. So it is first sent again unchanged. If the
-    /// broker refuses it, the broker has none of the batches after it either.
+    /// Whether a new epoch must start now. It must not start while the first queued batch may already have been
+    /// written, because resending that batch with a new sequence number could duplicate it. The batch is therefore
+    /// first resent unchanged. If the broker rejects it, none of the later batches has been written either.
     pub fn needs_epoch(&self) -> bool {
         let in_doubt = self.batches.front().is_some_and(|first| first.in_doubt);
         self.identity.is_none() || (self.is_broken && self.in_flight.is_empty() && !in_doubt)
     }
 
-    /// Starts an epoch. Waiting batches that had a sequence get new ones, from 0 on. The epoch is `latest` or, if the
-    /// partition already uses `latest`, the one after it. `latest` becomes None after the highest epoch, and the
-    /// producer then needs a new id.
+    /// Starts a new epoch for this partition, and renumbers from 0 the queued batches that already had sequence
+    /// numbers. The partition switches to `latest`, which is bumped first if the partition is already using it. If the
+    /// epochs are exhausted, `latest` becomes `None` and the producer needs a new producer id.
     pub fn start_epoch(&mut self, latest: &mut Option<Identity>, compression: Compression) {
         if self.identity.is_some() && self.identity == *latest {
             *latest = latest.and_then(|identity| {
@@ -162,15 +164,15 @@ impl Queue {
     /// Whether the first batch may be sent at `now`, or else when to check again.
     pub fn ready(&self, now: Instant, skip_linger: bool, rules: Rules, in_flight_max: usize) -> Ready {
         let Some(first) = self.batches.front() else { return Ready::Never };
-        // A broker that does not know the producer accepts any sequence. It would write the second batch after it has
-        // refused the first one, so only one batch is sent until the broker has acknowledged one.
+        // Keep only one batch in flight until the broker has acknowledged a batch. A broker accepts any sequence number
+        // from a producer it does not know, so it could otherwise reject the first batch and still write the second.
         let is_unknown = rules.idempotence && self.acknowledged.is_none();
         let in_flight_max = if is_unknown { 1 } else { in_flight_max };
         if self.in_flight.len() >= in_flight_max || (self.is_broken && !self.in_flight.is_empty()) {
             return Ready::Never;
         }
         if first.tries > 0 {
-            // A batch that is sent again waits until no older batch is in flight.
+            // With idempotence, a retried batch must wait until no older batch is in flight.
             let is_oldest = !rules.idempotence
                 || self.in_flight.first().is_none_or(|in_flight| *in_flight > first.number);
             return match first.not_before {
@@ -186,8 +188,8 @@ impl Queue {
         Ready::At(due)
     }
 
-    /// For a partition without a leader: whether to warn the user now. This happens once, until the partition
-    /// has had a leader again.
+    /// Whether to warn the user now that this partition has no leader. The warning is given only once for each period
+    /// without a leader.
     pub fn needs_leaderless_warning(&mut self, now: Instant) -> bool {
         let waits = self.batches.front().is_some_and(|first| now >= first.created + ELECTION_TIME_MAX);
         waits && !std::mem::replace(&mut self.has_warned, true)
@@ -207,7 +209,7 @@ impl Queue {
         Some(batch)
     }
 
-    /// Puts a batch back to its place in the queue. It is no longer in flight.
+    /// Returns an in-flight batch to its original position in the queue.
     pub fn put_back(&mut self, batch: PendingBatch) {
         self.in_flight.remove(&batch.number);
         let at = self.batches.partition_point(|other| other.number < batch.number);
@@ -231,11 +233,11 @@ impl Queue {
 pub enum Ready {
     Now,
     At(Instant),
-    /// The batch cannot be sent before another event, such as a response.
+    /// Waiting alone will not make a batch ready. Something else must happen first, such as a response arriving.
     Never,
 }
 
-/// The sequence after `count` records. Sequences continue with 0 after 2147483647.
+/// Returns the sequence number that follows after `count` records. Sequence numbers wrap around to 0 after 2147483647.
 pub fn sequence_after(sequence: i32, count: i32) -> i32 {
     ((i64::from(sequence) + i64::from(count)) & 0x7fff_ffff) as i32
 }
@@ -318,7 +320,7 @@ mod tests {
             let queue = queue_of(&mut accumulator);
             assert_eq!(queue.needs_epoch(), !in_doubt);
             if in_doubt {
-                // The broker refuses the batch, so it is no longer in doubt.
+                // Simulate a rejection by the broker, which proves that the batch was not written.
                 queue.batches[0].in_doubt = false;
             }
             queue.start_epoch(&mut latest, RULES.compression);

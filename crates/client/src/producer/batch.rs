@@ -1,4 +1,4 @@
-//! A batch of records: it is filled, built once, and sent until it has an outcome.
+//! A batch of records. It is filled, encoded once, and then sent repeatedly until it succeeds or fails for good.
 
 use bytes::Bytes;
 use records::{Batch, BatchBuilder, BatchOptions, Compression, RecordHeader, TimestampType};
@@ -18,27 +18,28 @@ pub struct Identity {
     pub epoch: ProducerEpoch,
 }
 
-/// How many values of `PendingBatch::number` a new batch reserves, for the batches that it may be split into. Each
-/// split halves the reserve, so a batch and its halves can be split 20 times in a row.
+/// The size of the range of `PendingBatch::number` values reserved for each new batch, so that its pieces can be
+/// numbered if it is split. Every split halves the range, which allows 20 levels of splitting.
 pub const NUMBERS: u64 = 1 << 20;
 
 pub struct PendingBatch {
-    /// Order of creation. A batch keeps it when it is sent again.
+    /// The batch's position in creation order. It does not change when the batch is retried.
     pub number: u64,
-    /// How many numbers, starting with its own, belong to this batch and to those that it is split into.
+    /// The size of the number range, starting at `number`, that is reserved for this batch and any pieces it is split
+    /// into.
     numbers: u64,
     pub created: Instant,
     pub tries: u32,
     pub not_before: Option<Instant>,
-    /// Identity and first sequence. The batch keeps both until the epoch of its partition ends.
+    /// The batch's producer id, epoch and base sequence number. They stay fixed until the partition starts a new epoch.
     pub numbering: Option<(Identity, i32)>,
-    /// The batch was sent, and the broker may have it.
+    /// True if the batch has been sent and may have been written by the broker.
     pub in_doubt: bool,
     filling: Option<BatchBuilder>,
     built: Bytes,
     count: i32,
     records: Vec<(i64, Completion)>,
-    /// Bytes of the producer's memory that are reserved for this batch.
+    /// The bytes of `buffer.memory` reserved for this batch.
     pub reserved: usize,
 }
 
@@ -63,8 +64,8 @@ impl PendingBatch {
     /// Whether a record fits. An empty batch accepts a record of any size.
     pub fn has_room(&self, size: usize, batch_bytes: usize) -> bool {
         let fits = |filling: &BatchBuilder| filling.is_empty() || filling.size() + size <= batch_bytes;
-        // The sequence of the next batch depends on the number of records in this one, so a batch with a sequence gets
-        // no more records.
+        // A batch accepts no more records once it has a sequence number, because the next batch's sequence number
+        // depends on this batch's record count.
         let open = self.numbering.is_none() && self.tries == 0;
         open && self.filling.as_ref().is_some_and(fits)
     }
@@ -110,8 +111,8 @@ impl PendingBatch {
         Ok(self.built.clone())
     }
 
-    /// Gives the batch the identity and the first sequence of a new epoch. If the batch is already built, its bytes
-    /// are replaced.
+    /// Assigns the batch its identity and base sequence number for a new epoch. If the batch has already been encoded,
+    /// its bytes are replaced.
     pub fn renumber(&mut self, identity: Identity, sequence: i32, compression: Compression) {
         self.numbering = Some((identity, sequence));
         if self.filling.is_none()
@@ -121,8 +122,8 @@ impl PendingBatch {
         }
     }
 
-    /// Splits a batch that is too large for the broker into two with half of the records each. The sequence
-    /// of the second one follows that of the first. None if a half would be empty, or if the bytes cannot be
+    /// Splits a batch that is too large for the broker into two batches with half of the records each. The second half
+    /// continues the sequence numbers of the first. Returns `None` if either half would be empty or the batch cannot be
     /// decoded.
     pub fn split(&mut self, compression: Compression) -> Option<PendingBatch> {
         let (first, second) = halves(&self.built, compression)?;
@@ -157,12 +158,13 @@ impl PendingBatch {
         }
     }
 
-    /// Fails all records. `of_record` returns the error of each one.
+    /// Fails all records in the batch. `of_record` maps a record's index to its error.
     pub fn fail(mut self, of_record: impl Fn(usize) -> Error) {
         self.report_failure(of_record);
     }
 
-    /// Like `fail`, for a batch that is still in flight. Its later outcome is not reported.
+    /// Like `fail`, but for a batch that is still in flight. When its actual outcome arrives later, it is not reported
+    /// again.
     pub fn report_failure(&mut self, of_record: impl Fn(usize) -> Error) {
         for (index, (_, completion)) in std::mem::take(&mut self.records).into_iter().enumerate() {
             completion(Err(of_record(index)));
@@ -175,7 +177,7 @@ impl PendingBatch {
     }
 }
 
-/// The halves of a batch, each built with the options of the whole.
+/// Splits an encoded batch into two halves, each encoded with the same options as the original.
 fn halves(built: &Bytes, compression: Compression) -> Option<(Bytes, Bytes)> {
     let batch = Batch::exact(built).ok()?;
     let data = batch.data(usize::MAX).ok()?;

@@ -19,7 +19,7 @@ pub enum Acks {
     All,
 }
 
-/// How the partition is chosen for a record that names none.
+/// How to choose the partition for a record that does not specify one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Partitioning {
     /// By the murmur2 hash of the key. Records without a key go to one partition until a batch is full.
@@ -37,19 +37,19 @@ pub struct ProducerConfig {
     pub batch_bytes: usize,
     /// `linger.ms`.
     pub linger: Duration,
-    /// `buffer.memory`: for records that wait or are in flight.
+    /// `buffer.memory`: the memory limit for records that are queued or in flight.
     pub buffer_bytes_max: usize,
     /// `max.block.ms`: how long `send` waits for metadata and memory.
     pub max_block: Duration,
     /// `max.request.size`: a larger record is refused.
     pub max_request_bytes: usize,
-    /// `max.in.flight.requests.per.connection`: the most requests that wait for one broker's answer.
+    /// `max.in.flight.requests.per.connection`: the maximum number of unanswered requests per broker.
     pub max_in_flight: usize,
-    /// `retries`: how often a batch is sent again after a retriable error.
+    /// `retries`: how many times a batch is resent after retriable errors.
     pub retries: u32,
     /// `delivery.timeout.ms`: a record fails if it is not acknowledged within this time.
     pub delivery_timeout: Duration,
-    /// `request.timeout.ms`, which requests pass to the broker.
+    /// `request.timeout.ms`: sent to the broker as the timeout of each Produce request.
     pub request_timeout: Duration,
     /// `compression.type`, with the level of the codec.
     pub compression: Compression,
@@ -59,7 +59,7 @@ pub struct ProducerConfig {
     pub partitioning: Partitioning,
     /// `partitioner.ignore.keys`.
     pub ignore_keys: bool,
-    /// Warnings about properties without effect, from `from_properties`. `Producer::new` passes them to
+    /// Warnings that `from_properties` collected about properties that have no effect. `Producer::new` passes them to
     /// `ClientConfig::warn`.
     pub warnings: Vec<String>,
 }
@@ -100,7 +100,7 @@ impl ProducerConfig {
         Ok(config)
     }
 
-    /// Reads the properties that producers with and without transactions share.
+    /// Reads the properties that are common to transactional and non-transactional producers.
     pub(super) fn read(properties: &Properties) -> Result<ProducerConfig, Error> {
         let (properties, mut warnings) = resolved_with_warnings(properties)?;
         let properties = &*properties;
@@ -136,8 +136,8 @@ impl ProducerConfig {
         Ok(config)
     }
 
-    /// Turns idempotence off if other settings exclude it. Returns an error instead if the user has set
-    /// `enable.idempotence`.
+    /// Disables idempotence if it conflicts with other settings. If the user explicitly set `enable.idempotence`,
+    /// returns an error instead.
     fn check_idempotence(&mut self, properties: &Properties) -> Result<(), Error> {
         let wanted = properties.contains_key("enable.idempotence") && self.idempotence;
         let obstacles = [

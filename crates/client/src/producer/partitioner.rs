@@ -26,7 +26,7 @@ pub fn partition_of_key(key: &[u8], partitions: i32) -> i32 {
     (murmur2(key) & 0x7fff_ffff).checked_rem(partitions).unwrap_or(0)
 }
 
-/// The current partition for the records of a topic that have no key.
+/// Tracks which partition of a topic currently receives the records that have no key.
 #[derive(Clone, Debug, Default)]
 pub struct Sticky {
     partition: Option<i32>,
@@ -35,8 +35,8 @@ pub struct Sticky {
 }
 
 impl Sticky {
-    /// Returns the same partition until it has got `batch_bytes`, so that batches fill up (KIP-794).
-    /// `available` are the partitions with a leader, or all partitions if none has one.
+    /// Keeps returning the same partition until `batch_bytes` have been assigned to it, so that batches fill up
+    /// (KIP-794). `available` lists the partitions that have a leader, or all partitions if none of them has a leader.
     pub fn next(&mut self, available: &[i32], batch_bytes: usize, size: usize, random: &Random) -> i32 {
         if self.bytes >= batch_bytes {
             self.partition = None;

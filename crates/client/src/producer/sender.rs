@@ -1,4 +1,4 @@
-//! The sending task: finds batches that are ready, sends those for one broker in one request, and handles the
+//! The sending task. It collects the batches that are ready, groups them into one request per broker, and handles the
 //! responses.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -89,8 +89,8 @@ impl Inner {
         next
     }
 
-    /// Removes the batches that are ready from their queues, if their brokers can get a request. Returns the brokers
-    /// for which batches are ready but which have no connection yet.
+    /// Takes the ready batches out of their queues, for each broker that can accept another request. Returns the
+    /// brokers that have batches ready but are not connected yet.
     fn collect(
         &self,
         now: Instant,
@@ -114,7 +114,8 @@ impl Inner {
                 if rules.idempotence && queue.needs_epoch() {
                     queue.start_epoch(identity, rules.compression);
                     if identity.is_none() {
-                        // The next check requests a new producer id.
+                        // The epochs of this producer id are exhausted. Wake the sending task again, so that its next
+                        // round requests a new producer id.
                         self.wake.notify_one();
                         return unconnected;
                     }
@@ -190,7 +191,8 @@ impl Inner {
         }
     }
 
-    /// Handles the response when it arrives. With acks=0 there is none.
+    /// Spawns a task that handles the Produce response when it arrives. With acks=0, `answer` yields `None` instead of
+    /// a response.
     fn handle_later(
         self: &Arc<Self>,
         id: NodeId,
@@ -294,12 +296,13 @@ impl Inner {
             return self.retry_or_fail(sent, &error, |_| error.clone());
         };
         for batch in [&mut sent.batch, &mut other] {
-            // A batch with `tries` above 0 is sent before all younger ones. That must hold for both halves.
+            // Mark both halves as retries, because a batch with `tries` above 0 is sent before all newer batches.
             batch.tries += 1;
         }
         self.state().incomplete.insert(other.number);
         let (topic, topic_id, partition) = (Arc::clone(&sent.topic), sent.topic_id, sent.partition);
-        // The first half counts as in flight until it is in the queue again, so no younger batch is sent before it.
+        // Requeue the second half first. The first half still counts as in flight until it is requeued, which stops
+        // newer batches from being sent ahead of it.
         self.requeue(Sent { topic, topic_id, partition, batch: other });
         self.requeue(sent);
     }
@@ -325,22 +328,24 @@ impl Inner {
     fn retry_or_fail(&self, mut sent: Sent, error: &Error, of_record: impl Fn(usize) -> Error) {
         let now = Instant::now();
         if error.is_retriable() && error.code() != Some(ErrorCode::ConcurrentTransactions) {
-            // The leader is looked up again before the next attempt, because it may have changed. The topic may also
-            // have been deleted.
+            // Drop the topic's cached metadata, so that the next attempt looks it up again. The leader may have
+            // changed, or the topic may have been deleted.
             self.cluster.forget(&sent.topic);
         }
-        // The lock is kept until the batch is back in its queue or given up. In between, no other task may send a
-        // younger batch or handle a response, because both depend on what happens to this batch.
+        // Hold the lock until the batch has been either requeued or failed. No other task may send a newer batch or
+        // handle a response in the meantime, because both depend on what happens to this batch.
         let mut state = self.state();
-        // A transaction cannot change its epoch. It fails instead.
+        // The producer epoch cannot change in the middle of a transaction, so a transaction that would need a new epoch
+        // fails instead.
         let can_start_epoch = state.transaction.is_none();
         let topic = state.topics.entry(Arc::clone(&sent.topic)).or_default();
         let queue = topic.queues.entry(sent.partition).or_default();
         let number = sent.batch.number;
         let is_numbered = sent.batch.numbering.is_some();
         let code = error.code();
-        // Whether the broker refused this batch because it lacks an older one, which is still to be sent, was given up
-        // or was lost by the broker. If the broker has acknowledged a younger batch, it had this one too.
+        // Whether the broker rejected this batch because an earlier batch is missing. The earlier batch may still be
+        // waiting to be sent, or the producer gave up on it, or the broker lost it. This does not apply if a newer
+        // batch has been acknowledged, because the broker must then have had this batch too.
         let lacks_older = is_numbered
             && code == Some(ErrorCode::OutOfOrderSequenceNumber)
             && queue.acknowledged < Some(number);
@@ -388,14 +393,14 @@ impl Inner {
         }
     }
 
-    /// When the first of these batches expires. Batches whose outcome was reported do not count.
+    /// Returns the earliest expiry time among these batches, ignoring batches whose outcome has already been reported.
     fn next_expiry_of(&self, sent: &[Sent]) -> Option<Instant> {
         let waiting = sent.iter().filter(|sent| !sent.batch.is_reported());
         waiting.map(|sent| sent.batch.created + self.config.delivery_timeout).min()
     }
 
-    /// Fails the records of expired batches in flight. The batches stay in flight until there is a response
-    /// or `request.timeout.ms` is over, because the sequences of later batches depend on their outcome.
+    /// Fails the records of in-flight batches that have expired. The batches themselves stay in flight until a response
+    /// arrives or `request.timeout.ms` elapses, because the sequence numbers of later batches depend on their outcome.
     fn expire_sent(&self, sent: &mut [Sent], now: Instant) {
         let expired = |sent: &&mut Sent| now >= sent.batch.created + self.config.delivery_timeout;
         for Sent { topic, partition, batch, .. } in sent.iter_mut().filter(expired) {
@@ -403,7 +408,7 @@ impl Inner {
             batch.report_failure(|_| error.clone());
             self.finish(batch.number);
         }
-        // The producer may be closed, and this may have been its last batch. Then the sending task has to end.
+        // Wake the sending task, so that it can exit if the producer is closed and this was the last batch.
         self.wake.notify_one();
     }
 
@@ -414,7 +419,7 @@ impl Inner {
         created.map(|created| (created + self.config.delivery_timeout).max(now))
     }
 
-    /// Whether batches can get sequences, which need a producer id. Requests a producer id if there is none.
+    /// Whether the producer id that is needed to assign sequence numbers is available. If it is not, requests one.
     fn has_identity(self: &Arc<Self>) -> bool {
         if !self.config.idempotence {
             return true;
@@ -457,8 +462,8 @@ impl Inner {
         }
     }
 
-    /// Fails all waiting batches if `reason` finds an error. Both happen under one lock, so that the error of one
-    /// transaction cannot hit the batches of the next.
+    /// Fails all queued batches if `reason` returns an error. The lock is held across both steps, so that an error from
+    /// one transaction cannot fail the batches of the next transaction.
     fn fail_all(&self, reason: impl FnOnce(&Accumulator) -> Option<Error>) {
         let mut state = self.state();
         let Some(error) = reason(&state) else { return };
@@ -493,8 +498,8 @@ impl Inner {
         });
     }
 
-    /// Forgets the topics with partitions that this broker leads. The broker may have moved, or another one
-    /// may lead them by now.
+    /// Drops the cached metadata of every topic that has a partition led by this broker, because the broker's address
+    /// or the leadership may have changed.
     fn forget_topics_of(&self, id: NodeId) {
         let names: Vec<Arc<str>> = self.state().topics.keys().cloned().collect();
         for name in names {
@@ -519,7 +524,7 @@ impl Inner {
                 topic.is_some_and(|topic| topic.partitions.iter().all(|partition| partition.leader.is_some()))
             };
             if outcome.is_err() || !names.iter().all(has_leaders) {
-                // The sending task is woken before the pause, because some of the partitions may have a leader now.
+                // Wake the sending task before backing off, because some of the partitions may have a leader now.
                 inner.wake.notify_one();
                 sleep(inner.cluster.config().retry_backoff).await;
             }
@@ -529,7 +534,7 @@ impl Inner {
     }
 }
 
-/// The error of Kafka's client for records whose `delivery.timeout.ms` is over.
+/// Builds the error that Kafka's client reports for records that have exceeded `delivery.timeout.ms`.
 fn expiry(topic: &str, partition: i32, batch: &PendingBatch, now: Instant) -> Error {
     Error::TimedOut(format!(
         "Expiring {} record(s) for {topic}-{partition}:{} ms has passed since batch creation",
@@ -538,7 +543,8 @@ fn expiry(topic: &str, partition: i32, batch: &PendingBatch, now: Instant) -> Er
     ))
 }
 
-/// The text of Kafka's client for records that were refused because of others in their batch.
+/// The message that Kafka's client reports for a record that was rejected because another record in its batch was
+/// invalid.
 const OTHER_RECORD_INVALID: &str =
     "Failed to append record because it was part of a batch which had one more more invalid records";
 

@@ -1,8 +1,9 @@
 //! The shutdown of a producer: records that `send` has accepted are sent, even if the program drops its
 //! handles or its runtime.
 //!
-//! last handle dropped -> the sending task continues until every record has an outcome, then ends; runtime
-//! dropped -> its tasks are gone: a thread sends the rest, and the drop of the runtime waits for it.
+//! When the last handle is dropped, the sending task keeps running until every record has an outcome, and then exits.
+//! When the runtime is dropped, its tasks are cancelled, so a separate thread sends the remaining records. Dropping the
+//! runtime blocks until that thread has finished.
 
 use std::sync::{Arc, PoisonError};
 use std::thread;
@@ -17,8 +18,7 @@ use super::sender::{self, Sent};
 use super::{Acks, Inner, ProducerConfig};
 use crate::{ClientConfig, Cluster, Error};
 
-/// Shared by the clones of a producer. When the last one is dropped, the sending task finishes its work and
-/// ends.
+/// Shared by all clones of a producer. When the last clone is dropped, the sending task finishes its work and exits.
 pub(super) struct Handle(pub Arc<Inner>);
 
 impl Drop for Handle {
@@ -27,8 +27,9 @@ impl Drop for Handle {
     }
 }
 
-/// The batches of one request in flight. A task that ends with its runtime gets no response. Its batches then
-/// return to their queues with their sequences, so that a broker that already has them recognizes them.
+/// Holds the batches of one in-flight request. If the runtime shuts down before the response arrives, the batches are
+/// returned to their queues. They keep their sequence numbers, so the broker recognizes them as duplicates if it has
+/// already written them.
 pub(super) struct InFlight {
     pub inner: Arc<Inner>,
     node: NodeId,
@@ -41,7 +42,7 @@ impl InFlight {
         InFlight { inner: Arc::clone(inner), node, sent }
     }
 
-    /// Returns the batches, because there is a response or an error.
+    /// Hands the batches back to the caller once the request has completed with a response or an error.
     pub fn finish(mut self) -> Vec<Sent> {
         std::mem::take(&mut self.sent)
     }
@@ -66,8 +67,8 @@ impl Inner {
 }
 
 impl Drop for Inner {
-    /// The sending task holds this value until nothing is left to send. If something is left, the runtime of
-    /// the task has ended.
+    /// The sending task keeps this value alive until everything has been sent. If batches remain when it is dropped,
+    /// the task's runtime must have shut down, so they are sent from a new thread.
     fn drop(&mut self) {
         let state = std::mem::take(self.state.get_mut().unwrap_or_else(PoisonError::into_inner));
         if state.incomplete.is_empty() {
@@ -85,8 +86,8 @@ impl Drop for Inner {
     }
 }
 
-/// Sends the batches that are left. This takes at most until `delivery.timeout.ms` is over for the youngest batch, and
-/// with acks=0 up to `request.timeout.ms` longer.
+/// Sends the remaining batches. Returns no later than when the newest batch reaches `delivery.timeout.ms`, plus up to
+/// `request.timeout.ms` with acks=0.
 fn send_the_rest(client: ClientConfig, config: ProducerConfig, state: Accumulator) -> std::io::Result<()> {
     let runtime = runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
@@ -102,8 +103,9 @@ fn send_the_rest(client: ClientConfig, config: ProducerConfig, state: Accumulato
     Ok(())
 }
 
-/// Waits until the brokers have read all requests that have no response. A broker works in order, so its response to
-/// another request proves this. If the connection were closed before that, requests could be lost.
+/// Waits until the brokers have read all acks=0 requests, which could be lost if the connection were closed earlier.
+/// These requests get no response, so another request is sent after them. A broker handles requests in order, so its
+/// response proves that it has read the earlier requests.
 async fn confirm_received(cluster: &Cluster) {
     let mut answers = JoinSet::new();
     for connection in cluster.metadata().brokers.into_keys().filter_map(|id| cluster.open_node(id)) {

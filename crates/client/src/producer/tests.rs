@@ -16,7 +16,7 @@ fn record(value: &str) -> ProducerRecord {
     ProducerRecord { topic: "t".into(), value: Some(value.to_owned().into()), ..Default::default() }
 }
 
-/// A configuration that sends nothing by itself for a minute.
+/// A configuration in which batches linger for a minute before they are sent.
 fn long_linger() -> ProducerConfig {
     ProducerConfig { linger: TIMEOUT, ..Default::default() }
 }
@@ -38,7 +38,7 @@ async fn dropped_producer_sends_its_records() {
     drop(clone);
     assert_eq!(timeout(TIMEOUT, delivery.wait()).await.unwrap().unwrap().offset, 0);
     assert_eq!(broker.state().values(), ["a", "b"]);
-    // Waits until nothing of the producer remains.
+    // Wait until the last reference to the producer's shared state is dropped.
     let dropped = async {
         while weak.strong_count() > 0 {
             tokio::task::yield_now().await;
@@ -119,7 +119,7 @@ async fn frozen_broker_does_not_block_a_flush_without_acks() {
     assert!(matches!(delivery.wait().await, Err(Error::TimedOut(_))));
 }
 
-/// The batch of the expired record stays in flight, and later records are written after it.
+/// A record times out after it was sent. Its batch stays in flight, and later records are written after it.
 #[tokio::test]
 async fn sent_record_expires_in_time() {
     let broker = TestBroker::start();
@@ -138,8 +138,8 @@ async fn sent_record_expires_in_time() {
     assert_eq!((broker.state().values(), in_flight()), (["a", "b", "c"].map(String::from).to_vec(), 0));
 }
 
-/// A connection closes with two records in flight, of which the first has expired. Whether or not the broker
-/// has them, the records after the expired one are written once.
+/// The connection closes while two records are in flight, and the first of them has expired. The records after the
+/// expired record must be written exactly once, whether or not the broker had already received them.
 #[tokio::test]
 async fn records_after_an_expired_one_are_written_once() {
     for (is_written, expected) in [(true, "0 a b c"), (false, "0 b c")] {
@@ -240,8 +240,8 @@ async fn second_record_does_not_overtake_the_first() {
     assert_eq!(broker.state().values(), ["a", "b"]);
 }
 
-/// Responses and connections are lost at random while several threads handle responses. Only records that the
-/// broker refuses fail.
+/// Responses and connections are dropped at random, while responses are handled on several threads. A record may only
+/// fail if the broker has rejected it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn records_are_written_once_and_in_order() {
     for (seed, max_in_flight) in [5, 5, 5, 5, 2, 1].into_iter().enumerate() {

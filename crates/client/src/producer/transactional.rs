@@ -46,9 +46,9 @@ pub struct TransactionalProducer {
     producer: Producer,
     registration: Registration,
     state: State,
-    /// The coordinator of the group whose offsets were sent last.
+    /// The coordinator of the consumer group whose offsets were most recently added to a transaction.
     group_coordinator: Option<Coordinator>,
-    /// The task of `Inner::add_partitions`.
+    /// The background task that adds partitions to the transaction (`Inner::add_partitions`).
     adding: JoinSet<()>,
 }
 
@@ -59,15 +59,17 @@ enum State {
     Failed(FatalError),
 }
 
-/// An open transaction. If it is dropped, its unsent records fail, and the producer's next `begin` or `close` aborts
-/// it. Without either, it holds up consumers of committed records until `transaction.timeout.ms` is over.
+/// An open transaction. If it is dropped, its unsent records fail, and the producer aborts it in the next call to
+/// `begin` or `close`. If neither is called, the transaction blocks `read_committed` consumers until
+/// `transaction.timeout.ms` expires.
 #[must_use = "a transaction takes effect only with `commit`"]
 pub struct Transaction<'a> {
     owner: &'a mut TransactionalProducer,
     ongoing: Arc<Ongoing>,
     /// Number of records that `send` has accepted.
     records: u64,
-    /// Number of calls of `send_offsets` whose future was dropped or still runs.
+    /// The number of `send_offsets` calls that have not completed, because their future is still running or was
+    /// dropped.
     offsets_in_doubt: u32,
 }
 
@@ -93,7 +95,8 @@ impl TransactionalProducer {
         })
     }
 
-    /// Begins a transaction. Sends no request, unless it first has to abort a transaction that was dropped.
+    /// Begins a transaction. Sends no request, unless the previous `Transaction` was dropped unfinished and must be
+    /// aborted first.
     pub async fn begin(&mut self) -> Result<Transaction<'_>, FatalError> {
         self.abort_started().await?;
         let Registration { coordinator, identity, protocol, .. } = &self.registration;
@@ -107,12 +110,12 @@ impl TransactionalProducer {
         Ok(Transaction { owner: self, ongoing, records: 0, offsets_in_doubt: 0 })
     }
 
-    /// Ends the producer. Aborts the last transaction if it was dropped.
+    /// Closes the producer. Aborts the last `Transaction` if it was dropped unfinished.
     pub async fn close(mut self) -> Result<(), FatalError> {
         self.abort_started().await
     }
 
-    /// Brings the producer to `State::Ready`.
+    /// Aborts the current transaction if one has started, returning the producer to `State::Ready`.
     async fn abort_started(&mut self) -> Result<(), FatalError> {
         self.adding.shutdown().await;
         match &self.state {
@@ -121,8 +124,9 @@ impl TransactionalProducer {
             State::Started => self.producer.inner().drain().await,
         }
         let outcome = match (self.registration.end(false).await, self.registration.protocol) {
-            // INVALID_TXN_STATE says that no partition was added. The new epoch closes the gaps that failed batches
-            // have left in the sequences, and keeps late requests out of the next transaction.
+            // INVALID_TXN_STATE only means that no partition had been added, so treat it as a successful abort. Then
+            // bump the epoch. This removes the gaps that failed batches left in the sequence numbers, and keeps delayed
+            // requests out of the next transaction.
             (Ok(()) | Err(Error::Broker(ErrorCode::InvalidTxnState, _)), Protocol::Explicit) => {
                 self.fail(interrupted("abort"));
                 self.registration.bump_epoch().await
@@ -147,7 +151,7 @@ impl Transaction<'_> {
         self.send_with(record, completion).await.map(|()| delivery)
     }
 
-    /// Like `send`, with a completion as in `Producer::send_with`.
+    /// Like `send`, but calls `completion` with the record's outcome, as `Producer::send_with` does.
     pub async fn send_with(
         &mut self,
         record: ProducerRecord,
@@ -161,8 +165,9 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    /// Adds offsets of a group to the transaction, usually `Consumer::positions` with `Consumer::group_metadata`. The
-    /// error is abortable if the group has rebalanced since the consumer got its partitions.
+    /// Adds a consumer group's offsets to the transaction. The arguments usually come from `Consumer::positions` and
+    /// `Consumer::group_metadata`. Fails with an abortable error if the group has rebalanced since the consumer got its
+    /// partitions.
     pub async fn send_offsets(
         &mut self,
         offsets: &BTreeMap<TopicPartition, Committed>,
@@ -193,8 +198,9 @@ impl Transaction<'_> {
         self.check()
     }
 
-    /// Flushes and commits. With an abortable error, the transaction is already aborted. If the coordinator does not
-    /// answer within `max.block.ms`, or this future is dropped meanwhile, the outcome is unknown, and that is fatal.
+    /// Flushes and commits the transaction. If this returns an abortable error, the transaction has already been
+    /// aborted. If the coordinator does not respond within `max.block.ms`, or this future is dropped while waiting for
+    /// it, the outcome is unknown, which is fatal for the producer.
     pub async fn commit(mut self) -> Result<(), TransactionError> {
         if let Err(error) = self.flush().await {
             self.abort().await?;
@@ -211,7 +217,8 @@ impl Transaction<'_> {
                 Ok(())
             }
             Err(error @ Error::Broker(ErrorCode::InvalidTxnState | ErrorCode::TransactionAbortable, _)) => {
-                // Only an accepted abort proves that no earlier attempt has committed.
+                // An earlier attempt of this commit may have succeeded. Abort before reporting an abortable error,
+                // because only a successful abort proves that the transaction was not committed.
                 owner.registration.end(false).await.map_err(|error| owner.fail(error))?;
                 owner.state = State::Ready;
                 Err(AbortableError(error).into())
@@ -220,7 +227,7 @@ impl Transaction<'_> {
         }
     }
 
-    /// Aborts. Records that were not sent yet fail.
+    /// Aborts the transaction. Records that have not been sent yet fail.
     pub async fn abort(self) -> Result<(), FatalError> {
         self.fail_unsent();
         self.owner.abort_started().await

@@ -30,7 +30,8 @@ pub(crate) fn list(groups: &BTreeMap<Str, Group>, request: &ListGroupsRequest) -
         .iter()
         .filter(|(_, group)| {
             let state = group.state_name();
-            // Kafka's brokers know this state of streams groups as `not_ready` in a filter. Its clients send `NotReady`.
+            // Accept both spellings of this streams group state in a filter: Kafka's brokers expect `not_ready`, while
+            // its clients send `NotReady`.
             let is_selected_by_alias =
                 state == "NotReady" && is_selected(&request.states_filter, "not_ready");
             (is_selected(&request.states_filter, state) || is_selected_by_alias)

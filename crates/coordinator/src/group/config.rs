@@ -17,7 +17,7 @@ pub struct GroupConfig {
     pub initial_rebalance_delay_ms: i32,
     /// `group.max.size`
     pub max_size: usize,
-    /// How long a new member may wait in its first join. Kafka has a fixed value too.
+    /// How long a new member's first JoinGroup may wait. Not configurable, as in Kafka.
     pub new_member_join_timeout_ms: i32,
     /// `offsets.commit.timeout.ms`: how long a request waits for the replication of its records.
     pub write_timeout_ms: i32,
@@ -35,7 +35,7 @@ pub struct GroupConfig {
     pub assignors: Vec<Assignor>,
     /// Whether `group.consumer.migration.policy` lets a classic group with members become a consumer group.
     pub may_upgrade: bool,
-    /// Whether that policy lets a consumer group with members become a classic group.
+    /// Whether `group.consumer.migration.policy` lets a consumer group with members become a classic group.
     pub may_downgrade: bool,
     /// `group.consumer.regex.refresh.interval.ms`
     pub regex_refresh_interval_ms: u64,
@@ -70,7 +70,7 @@ pub struct ProtocolConfig {
     pub is_enabled: bool,
     pub max_size: usize,
     pub defaults: GroupSettings,
-    /// The settings of the groups that have configs of their own.
+    /// The effective settings of groups that override `defaults`, by group id.
     pub by_group: BTreeMap<Str, GroupSettings>,
 }
 

@@ -22,7 +22,7 @@ use super::validation::validate;
 use super::{admin, consumer, streams};
 use crate::runtime::{Caller, Coordinator, ReplayError, ReplayRecord, WriteId};
 
-/// The most groups that one turn checks for expired offsets.
+/// The maximum number of groups that are checked for expired offsets in one turn.
 const SWEEP_GROUPS_MAX: usize = 1_000;
 
 /// The groups whose ids hash to one partition of `__consumer_offsets`.
@@ -32,13 +32,13 @@ pub struct GroupCoordinator {
     /// One entry for each group with a timer: the time in monotonic microseconds, and the group id.
     timers: BTreeSet<(u64, Str)>,
     writes: PendingWrites,
-    /// OffsetFetch requests for stable offsets, oldest first. They wait until the offsets of a transaction are
-    /// committed to the log.
+    /// Pending OffsetFetch requests with `require_stable`, oldest first. They are waiting for a write of transactional
+    /// offsets to be committed in the log.
     waiting_fetches: Vec<WaitingFetch>,
     sweep: Sweep,
     is_loaded: bool,
-    /// Names of topics that were deleted while the log was loaded. Their offsets are removed once the log is
-    /// loaded.
+    /// The names of topics that were deleted while the log was still loading. Their offsets are removed once loading
+    /// has finished.
     deleted_while_loading: BTreeSet<Str>,
 }
 
@@ -86,7 +86,7 @@ impl Coordinator for GroupCoordinator {
             }
             let Some(classic) = group.classic_mut() else { continue };
             let members: Vec<Str> = classic.members.keys().cloned().collect();
-            // The log does not contain sessions, so every member gets a new one.
+            // Sessions are not stored in the log, so start a fresh session for every member.
             for member in &members {
                 classic.restart_session(member, &turn);
                 if is_planted(Planted::LoadedSessionsOver) {
@@ -105,7 +105,8 @@ impl Coordinator for GroupCoordinator {
         loaded.iter().for_each(|id| self.update_timer(id));
         self.is_loaded = true;
         let deleted = std::mem::take(&mut self.deleted_while_loading);
-        // The previous coordinator may have gone before it could remove the offsets of topics that were deleted then.
+        // Check the offsets of all topics, because the previous coordinator may have stopped before it could remove the
+        // offsets of a deleted topic.
         let checks_all = !is_planted(Planted::DeletedTopicsLoaded);
         self.remove_offsets_of_deleted_topics(&deleted, checks_all, context, effects);
     }
@@ -290,8 +291,8 @@ impl GroupCoordinator {
         self.remove_offsets_of_deleted_topics(&names.collect(), false, context, effects);
     }
 
-    /// Removes the offsets of topics with these names that are deleted. With `checks_all`, the offsets of all other
-    /// topics that do not exist any more are removed too. Offsets without a topic id are removed only by name.
+    /// Removes the offsets of the deleted topics in `names`. With `checks_all`, also removes the offsets of any other
+    /// topic that no longer exists. An offset stored without a topic id is only removed if its topic is in `names`.
     fn remove_offsets_of_deleted_topics(
         &mut self,
         names: &BTreeSet<Str>,
@@ -319,7 +320,8 @@ impl GroupCoordinator {
     fn answer_overdue_writes(&mut self, context: &mut Context<'_>, effects: &mut Effects) {
         let now = context.now.monotonic_us;
         while let Some(completion) = self.writes.take_overdue(now) {
-            // A join that created a group gets no error, because it waits for other members and not for the record.
+            // Do not fail a JoinGroup because the record of the group that it created is overdue. The join waits for
+            // other members, not for that record.
             if !matches!(completion, Completion::NewGroup { .. }) {
                 self.finish(completion, Err(ErrorCode::RequestTimedOut), context, effects);
             }
@@ -328,7 +330,7 @@ impl GroupCoordinator {
         let mut turn = GroupTurn::new(context, effects, &mut self.writes);
         self.groups.journal.refuse_held(now, ErrorCode::RequestTimedOut, &mut turn);
         for fetch in self.waiting_fetches.drain(..late) {
-            // NOT_COORDINATOR is the only error after which consumers before 3.9 try again.
+            // Use NOT_COORDINATOR, because it is the only error that consumers older than 3.9 retry here.
             fetch.refuse(ErrorCode::NotCoordinator, &mut turn);
         }
     }
@@ -437,7 +439,8 @@ impl GroupCoordinator {
             Some(id) => std::ops::Bound::Excluded(id),
             None => std::ops::Bound::Unbounded,
         };
-        // A tombstone after an uncommitted offset would remove that offset.
+        // Skip groups that have an offset commit in flight. A tombstone would be appended after that commit, and would
+        // delete the new offset.
         let changes = turn.writes.iter().flat_map(|write| &write.changes);
         let committing: BTreeSet<Str> =
             changes.filter_map(|change| change.committing_group().cloned()).collect();
@@ -459,7 +462,7 @@ impl GroupCoordinator {
                 break;
             }
         }
-        // An unfinished sweep continues in the next turn, which follows at once.
+        // If the sweep has not checked all groups yet, schedule it to continue immediately, in the next turn.
         self.sweep.next_at = Some(if last_checked.is_some() { turn.now.monotonic_us } else { next_sweep });
         self.sweep.resume_after = last_checked;
         if !tombstones.is_empty() || !unused.is_empty() {
@@ -469,7 +472,7 @@ impl GroupCoordinator {
     }
 }
 
-/// Answers the commands that change nothing.
+/// Answers the read-only commands.
 fn read(groups: &Groups, caller: &Caller, command: &Command, turn: &GroupTurn) -> Response {
     match command {
         Command::ListGroups(request) => Response::ListGroups(admin::list(&groups.by_id, request)),

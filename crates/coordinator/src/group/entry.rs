@@ -1,4 +1,4 @@
-//! Everything stored under one group id: the members, in the form that their protocol needs, and the offsets.
+//! Everything stored under one group id: the protocol-specific membership state and the committed offsets.
 
 use std::collections::BTreeMap;
 
@@ -33,9 +33,9 @@ pub(crate) enum Membership {
 pub(crate) struct Group {
     pub membership: Membership,
     pub offsets: Offsets,
-    /// Offsets of open transactions. A fetch does not see them before the commit marker.
+    /// Offsets written by open transactions. OffsetFetch does not return them until the commit marker arrives.
     pub pending_transactional_offsets: BTreeMap<ProducerId, Offsets>,
-    /// The time under which the group stands in the coordinator's `timers`.
+    /// The time at which this group is currently scheduled in the coordinator's `timers`.
     pub scheduled_timer_us: Option<u64>,
     /// After a failed write, no timer of the group runs before this time.
     pub timers_paused_until_us: u64,
@@ -68,7 +68,7 @@ impl Group {
         }
     }
 
-    /// Changes the type of the group. The edit gets the tombstones of the old type, but no records of the new one.
+    /// Changes the type of the group. Adds the tombstones for the old type to `edit`, but no records for the new type.
     pub fn replace_membership(&mut self, id: &Str, new: Membership, edit: &mut Edit) {
         if let Some(modern) = self.modern() {
             modern.append_tombstones(&mut edit.records);
@@ -118,7 +118,8 @@ impl Group {
         self.classic().map_or_else(|| self.member_count() > 0, |classic| classic.state != State::Empty)
     }
 
-    /// Whether the group has no members, and no client is about to join with a member id that it was given.
+    /// Whether the group has neither members nor pending members, which are clients that have been given a member id
+    /// but have not joined yet.
     pub fn is_idle(&self) -> bool {
         !self.has_members() && self.classic().is_none_or(|classic| classic.pending_members.is_empty())
     }
@@ -148,13 +149,14 @@ impl Group {
         }
     }
 
-    /// The tombstone of a classic or simple group, without those of its offsets.
+    /// The tombstone for a classic group or an offsets-only group. Tombstones for the group's offsets are not included.
     pub fn classic_tombstone(&self, id: &Str) -> (WriteRecord, Change) {
         let generation = self.classic().map_or(0, |classic| classic.generation);
         (records::group_tombstone(id), Change::GroupRemoved { group: id.clone(), generation })
     }
 
-    /// Called when that tombstone is committed. The group is removed, unless members have joined since.
+    /// Called when the record from `classic_tombstone` is committed. Removes the group, unless members have joined in
+    /// the meantime.
     pub fn on_tombstone_committed(&mut self, generation: i32) {
         if self
             .classic()

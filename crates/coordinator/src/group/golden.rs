@@ -263,7 +263,7 @@ fn a_classic_join_converts_an_empty_consumer_group_if_its_tombstones_are_written
     assert_eq!(list(&mut coordinator, context), [preparing]);
 }
 
-/// Releases of Kafka before topic ids wrote offsets that have none.
+/// Offset records written by older Kafka releases have no topic id.
 #[test]
 fn offsets_without_a_topic_id_stay_valid() {
     for (name, expected) in [("offset-expiring", 42), ("offset", -1)] {

@@ -12,7 +12,7 @@ use super::journal::Journal;
 use super::pending::Change;
 use super::view::Counts;
 
-/// The groups by id, and for each open transaction the groups that it has committed offsets for.
+/// The groups by id, plus an index from each open transaction to the groups for which it has pending offsets.
 #[derive(Debug, Default)]
 pub(crate) struct Groups {
     pub by_id: BTreeMap<Str, Group>,
@@ -37,7 +37,8 @@ impl Groups {
         }
     }
 
-    /// Leaves the group with only its offsets, if the condition holds. A group without offsets is then removed.
+    /// If `condition` holds, drops the group's membership state and keeps only its offsets. A group without offsets is
+    /// then removed entirely.
     pub fn remove_membership_if(&mut self, id: &Str, condition: impl FnOnce(&mut Membership) -> bool) {
         if let Some(group) = self.by_id.get_mut(id)
             && condition(&mut group.membership)

@@ -8,8 +8,9 @@ use crate::runtime;
 pub(crate) type Context<'a> = runtime::Context<'a, GroupConfig>;
 pub(crate) type Effects = runtime::Effects<Response>;
 
-/// A request about groups of one partition. The caller has authorized it. The requests that can name several groups
-/// (`OffsetFetch` from version 8, `DescribeGroups`, `DeleteGroups`) must name only groups of this partition.
+/// A request about groups that belong to one partition of `__consumer_offsets`. The caller has already authorized it.
+/// Requests that can name several groups (`OffsetFetch` from version 8, `DescribeGroups`, `DeleteGroups`) must name
+/// only groups of that partition.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Command {
     JoinGroup(JoinGroupRequest),

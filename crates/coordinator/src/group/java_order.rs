@@ -16,17 +16,18 @@ pub(crate) fn uuid_hash(id: Uuid) -> i32 {
     (both >> 32) as i32 ^ both as i32
 }
 
-/// The number of buckets of a table to which `count` entries were added one by one.
+/// The number of buckets in a Java hash table after `count` entries were added one by one.
 pub(crate) fn table_size(count: usize) -> usize {
     (count * 4).div_ceil(3).next_power_of_two().max(TABLE_SIZE_MIN)
 }
 
-/// The number of buckets of a set that is a copy of `count` entries.
+/// The number of buckets in a Java `HashSet` that was created by copying a collection of `count` entries.
 pub(crate) fn copied_table_size(count: usize) -> usize {
     (count * 4 / 3 + 1).next_power_of_two().max(TABLE_SIZE_MIN)
 }
 
-/// The bucket of an entry. A table lists its buckets in ascending order, and each bucket in the order of insertion.
+/// The bucket that a Java hash table uses for `hash`. Java iterates over buckets in ascending order, and within a
+/// bucket in insertion order.
 pub(crate) fn bucket(hash: i32, table_size: usize) -> usize {
     let hash = hash as u32;
     (hash ^ (hash >> 16)) as usize & (table_size - 1)

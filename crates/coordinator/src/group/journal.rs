@@ -1,8 +1,9 @@
-//! Changes of modern groups that are in memory but not committed yet.
+//! Tracks changes to modern groups (consumer and streams groups) that are applied in memory but not yet committed.
 //!
-//! A modern group changes in memory at once, so that the next heartbeat builds on the change. No member learns of a
-//! change before it is committed: each reply waits for the last write of its group. If a write cannot be appended,
-//! its changes are undone. The driver reports such a failure before the next command, so nothing has built on them.
+//! A modern group changes in memory immediately, so that the next heartbeat builds on the change. No member learns of a
+//! change before it is committed: each reply waits for its group's latest write. If a write cannot be appended, its
+//! changes are undone. The broker reports such a failure before it runs the next command, so nothing can depend on the
+//! undone changes.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -25,9 +26,9 @@ const RETRY_MS: i32 = 500;
 #[derive(Debug, Default)]
 pub(crate) struct Edit {
     pub records: Vec<WriteRecord>,
-    /// The steps that take the changes back. They run from last to first.
+    /// The steps that undo the changes. They are applied in reverse order.
     pub undo: Vec<Undo>,
-    /// How often the group epoch was raised.
+    /// How many times this edit raised the group epoch.
     pub rebalances: u64,
     /// A group of another type that replaces the edited group, and the record of that group.
     pub successor: Option<(Membership, WriteRecord)>,
@@ -35,7 +36,7 @@ pub(crate) struct Edit {
 
 #[derive(Debug)]
 pub(crate) enum Undo {
-    /// Puts back the whole group.
+    /// Restores the group's entire previous membership state.
     Membership(Membership),
     Streams(streams::UndoStep),
     Consumer(consumer::Update),
@@ -94,12 +95,12 @@ impl Journal {
         }
     }
 
-    /// When the oldest held reply has waited too long, in monotonic microseconds.
+    /// When the oldest reply that is waiting for a write times out, in monotonic microseconds.
     pub fn next_deadline(&self) -> Option<u64> {
         self.held.front().map(|held| held.deadline_us)
     }
 
-    /// Refuses the held replies whose deadline is at or before `until_us`.
+    /// Sends `error` in place of each waiting reply whose deadline is at or before `until_us`.
     pub fn refuse_held(&mut self, until_us: u64, error: ErrorCode, turn: &mut GroupTurn) {
         while let Some(held) = self.held.pop_front_if(|held| held.deadline_us <= until_us) {
             turn.reply(held.token, refusal::fail(held.response, error));
@@ -149,8 +150,8 @@ impl Groups {
 
     /// Writes tombstones of offsets, and deletes the groups `ids`, which have no members.
     ///
-    /// A modern group is removed from memory at once. A member that joins before the commit then starts a new group,
-    /// and does not build on records that the tombstones remove.
+    /// A consumer or streams group is removed from memory immediately. A member that joins before the tombstones are
+    /// committed therefore starts a new group, instead of building on records that are being deleted.
     pub fn write_deletions(
         &mut self,
         mut tombstones: Vec<(WriteRecord, Change)>,
@@ -176,7 +177,7 @@ impl Groups {
         }
     }
 
-    /// Takes back an edit that is not written, because its request is refused.
+    /// Undoes an edit that will not be written because its request was rejected.
     pub fn revert(&mut self, id: &Str, edit: Edit) {
         self.undo(id, edit.undo);
     }
@@ -220,7 +221,8 @@ impl Groups {
             };
             let group = self.entry(&id);
             group.timers_paused_until_us = turn.after_ms(RETRY_MS);
-            // If the edit has created a classic group, a join may wait in it.
+            // If the failed edit created a classic group, fail any JoinGroup that is waiting in that group before
+            // undoing the edit.
             if let Some(classic) = group.classic_mut() {
                 classic.abandon(crate::runtime::append_error(error), turn);
             }
@@ -232,7 +234,7 @@ impl Groups {
     }
 }
 
-/// Marks records whose changes are in memory already.
+/// Pairs each record with `Change::Nothing`, because its change is already applied in memory.
 fn already_applied(records: Vec<WriteRecord>) -> impl Iterator<Item = (WriteRecord, Change)> {
     records.into_iter().map(|record| (record, Change::Nothing))
 }

@@ -11,7 +11,7 @@ const MEMBER_EPOCH_SINCE: i16 = 9;
 #[derive(Clone, Copy)]
 pub(crate) struct MemberEpoch {
     pub epoch: i32,
-    /// Whether the member uses the classic protocol, which has another error for a wrong epoch.
+    /// Whether the member uses the classic protocol, which reports a wrong epoch with a different error code.
     pub is_classic: bool,
 }
 
@@ -43,7 +43,8 @@ pub(crate) fn check_commit(
     committer: &Committer,
     version: i16,
 ) -> Result<(), ErrorCode> {
-    // Tools set the offsets of an empty group, and a producer need not name a member.
+    // Two kinds of commit need no member: an admin tool setting the offsets of an empty group, and a transactional
+    // commit that names no member.
     if (committer.generation < 0 && is_group_empty) || (committer.is_transactional && !committer.is_member())
     {
         return Ok(());
@@ -55,7 +56,8 @@ pub(crate) fn check_commit(
     member.require(committer.generation <= member.epoch)
 }
 
-/// A tool fetches without a member id and without an epoch. A member needs its current epoch.
+/// Checks the sender of an OffsetFetch. Admin tools send neither a member id nor an epoch, and are accepted. A member
+/// must send its current epoch.
 pub(crate) fn check_fetch(
     member_id: Option<&Str>,
     epoch: i32,

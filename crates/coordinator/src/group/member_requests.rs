@@ -1,5 +1,5 @@
-//! JoinGroup, SyncGroup, Heartbeat and LeaveGroup: finds the group of a request and passes the request to it. A join
-//! may create the group. Without a group, the request is refused.
+//! JoinGroup, SyncGroup, Heartbeat and LeaveGroup: passes each request to its group. JoinGroup may create the group.
+//! Otherwise a request for an unknown group is rejected.
 
 use protocol::messages::leave_group_request::MemberIdentity;
 
@@ -25,8 +25,8 @@ pub(crate) fn classic<'a>(groups: &'a mut Groups, id: &Str) -> Option<&'a mut Cl
     groups.by_id.get_mut(id)?.classic_mut()
 }
 
-/// Handles a JoinGroup. Only a join without a member id creates a group that does not exist, because clients get their
-/// member ids from existing groups.
+/// Handles a JoinGroup. An unknown group is only created if the request has no member id, because a client can only
+/// have obtained a member id from an existing group.
 pub(crate) fn join(groups: &mut Groups, caller: &Caller, request: &JoinGroupRequest, turn: &mut GroupTurn) {
     let id = &request.group_id;
     let refused = |error| Response::JoinGroup(join_refused(&request.member_id, error));
@@ -50,7 +50,8 @@ pub(crate) fn join(groups: &mut Groups, caller: &Caller, request: &JoinGroupRequ
     }
 }
 
-/// Creates a classic group if it accepts the join. It replaces an empty consumer group or streams group, as in Kafka.
+/// Creates a classic group for a JoinGroup request, and keeps it only if the join is accepted. The new group replaces
+/// an empty consumer or streams group with the same id, as in Kafka.
 fn join_new_group(groups: &mut Groups, caller: &Caller, request: &JoinGroupRequest, turn: &mut GroupTurn) {
     let id = request.group_id.detached();
     let mut classic = Box::new(ClassicGroup::new(id.clone(), turn.now));

@@ -1,7 +1,7 @@
 //! The group coordinator: one `GroupCoordinator` for each partition of `__consumer_offsets`.
 //!
-//! A command is answered at once, or its token waits inside a group, or it yields a `Write` and the reply waits for
-//! the commit of that write. Committed offsets change only at that commit, so a fetch never returns an offset that
+//! A command is answered immediately, waits inside its group, or produces a `Write` and is answered when that write is
+//! committed. A group's offsets change only once their write is committed, so OffsetFetch never returns an offset that
 //! could still be lost. `journal` explains how consumer groups and streams groups write their changes.
 
 mod admin;

@@ -1,5 +1,5 @@
-//! What the coordinator asks of groups whose assignment the broker computes: consumer groups (KIP-848) and streams
-//! groups (KIP-1071). Kafka calls them modern groups. Listing, deletion, offsets and timers use only this trait.
+//! The common trait of groups whose assignment the broker computes: consumer groups (KIP-848) and streams groups
+//! (KIP-1071). Kafka calls them modern groups. The code for listing, deletion, offsets and timers uses only this trait.
 
 use protocol::{ErrorCode, Str};
 use types::Uuid;
@@ -35,7 +35,7 @@ pub(crate) trait ModernGroup {
 
     fn validate_fetch(&self, member_id: Option<&Str>, member_epoch: i32) -> Result<(), ErrorCode>;
 
-    /// Starts the timeouts of all members, because the log does not contain them.
+    /// Called after the group is loaded from the log. Starts every member's timeouts, which the log does not store.
     fn on_loaded(&mut self, turn: &GroupTurn);
 
     /// When the coordinator calls `on_timer`, in monotonic microseconds.

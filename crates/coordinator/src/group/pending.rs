@@ -1,4 +1,5 @@
-//! The changes that a write makes when it is committed, and the step that follows its commit or its failure.
+//! Describes a pending write: the state changes to apply when it is committed, and the follow-up action to run when it
+//! is committed or fails.
 
 use std::collections::BTreeMap;
 
@@ -38,20 +39,20 @@ pub(crate) enum Change {
 }
 
 impl Change {
-    /// The group, if the change commits one of its offsets.
+    /// Returns the group id if this change is an offset commit.
     pub fn committing_group(&self) -> Option<&Str> {
         if let Change::Offset { group, .. } = self { Some(group) } else { None }
     }
 }
 
-/// The step that follows when the write is committed or has failed.
+/// What to do once a write is committed or has failed.
 #[derive(Debug, Default)]
 pub(crate) enum Completion {
     #[default]
     Nothing,
     Reply(Token, Response),
-    /// The record has the leader's assignment. The members get their partitions if the group is still in this
-    /// generation.
+    /// The write stores the group leader's assignment. The members get their partitions if the group is still in
+    /// `generation`.
     Assign {
         group: Str,
         generation: i32,
@@ -65,7 +66,7 @@ pub(crate) enum Completion {
     StaticMember(Box<StaticReplacement>),
 }
 
-/// A static member's new id, and its old state in case the record cannot be written.
+/// A static member's new id, together with its old state, which is restored if the record cannot be written.
 #[derive(Debug)]
 pub(crate) struct StaticReplacement {
     pub group: Str,

@@ -11,11 +11,12 @@ use crate::runtime::WriteRecord;
 
 const OFFSET_COMMIT: i16 = 1;
 const GROUP_METADATA: i16 = 2;
-/// The only version of the record that has a field for the expiry time.
+/// The only version of the offset commit record that has a field for the expiry time.
 const OFFSET_COMMIT_EXPIRING_VERSION: i16 = 1;
 const OFFSET_COMMIT_VERSION: i16 = 4;
 const GROUP_METADATA_VERSION: i16 = 3;
-/// The longest string that the non-flexible versions can hold. Requests and loaded records are checked against it.
+/// The longest string that non-flexible record versions can hold. Strings in requests and loaded records are checked
+/// against this limit.
 pub(crate) const STRING_MAX: usize = i16::MAX as usize;
 
 pub(crate) fn offset_commit(
@@ -98,7 +99,7 @@ fn group_key(group: &Str) -> Bytes {
     prefixed(GROUP_METADATA, &GroupMetadataKey { group: group.clone() }, 0)
 }
 
-/// Encodes a message behind a prefix: the record type of a key, or the version of a value.
+/// Encodes a message with a 16-bit prefix. The prefix is the record type for a key, and the version for a value.
 pub(crate) fn prefixed(prefix: i16, message: &impl Message, version: i16) -> Bytes {
     let mut writer = Writer::with_capacity(64);
     writer.i16(prefix);

@@ -23,8 +23,8 @@ pub(crate) fn refuse(command: &Command, version: i16, error: ErrorCode) -> Respo
         Command::JoinGroup(request) => Response::JoinGroup(classic::join_refused(&request.member_id, error)),
         Command::SyncGroup(_) => Response::SyncGroup(SyncGroupResponse { error_code, ..Default::default() }),
         Command::Heartbeat(_) => {
-            // While groups are loaded, Kafka answers heartbeats without an error, because some clients leave the group
-            // after any error.
+            // While groups are still loading, heartbeats succeed, as they do in Kafka, because some clients leave the
+            // group on any error.
             let error = if error == ErrorCode::CoordinatorLoadInProgress { ErrorCode::None } else { error };
             Response::Heartbeat(HeartbeatResponse { error_code: error.code(), ..Default::default() })
         }
@@ -160,7 +160,8 @@ pub(crate) fn fail(response: Response, error: ErrorCode) -> Response {
             response.results.iter_mut().for_each(|result| set(&mut result.error_code, metadata_code));
         }
         Response::LeaveGroup(response) => set(&mut response.error_code, metadata_code),
-        // These replies are replaced as a whole, because they show changes that are not committed.
+        // Replace these replies entirely, instead of only setting the error code, because they contain uncommitted
+        // changes.
         Response::ConsumerGroupHeartbeat(response) => *response = refused_heartbeat(append_error(error)),
         Response::ConsumerGroupDescribe(response) => {
             for group in &mut response.groups {

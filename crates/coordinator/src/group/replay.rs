@@ -1,5 +1,5 @@
-//! Replays the records of a partition's log into groups. Any release of Apache Kafka may have written them. Unknown
-//! record types are skipped: a later release may have written them, and its log must load too.
+//! Rebuilds the groups by replaying a partition's log, which may have been written by any release of Apache Kafka.
+//! Unknown record types are skipped, so that logs from newer releases can be loaded too.
 
 use bytes::Bytes;
 use protocol::records::group::group_metadata_value::MemberMetadata;
@@ -39,7 +39,7 @@ impl Groups {
                 streams::replay(self, other, &mut reader, record.value.as_ref())
             }
             other if SHARE_RECORD_TYPES.contains(&other) => {
-                // All these keys begin with the group id.
+                // The key of every share group record begins with the group id.
                 let id = reader.string();
                 reader.check()?;
                 self.replay_unserved(&id, other == SHARE_MEMBER, record);
@@ -159,7 +159,7 @@ fn loaded_member(member: &MemberMetadata, protocol: &Str) -> Result<Member, Repl
     })
 }
 
-/// Copies a string, if the record version that we write can hold it.
+/// Copies a string. Fails if it is too long for the record version that this coordinator writes.
 pub(crate) fn bounded(text: &Str) -> Result<Str, ReplayError> {
     check_length(text).map(|()| text.detached())
 }

@@ -14,7 +14,7 @@ pub(crate) fn topics(bytes: &[u8]) -> Option<Vec<Str>> {
     }
     let (count, after) = int32(rest)?;
     rest = after;
-    // Each topic takes at least the two bytes of its length.
+    // Reject a count that cannot fit in the remaining bytes. Each topic needs at least two bytes for its length prefix.
     let count =
         usize::try_from(count).ok().filter(|count| count.checked_mul(2).is_some_and(|n| n <= rest.len()))?;
     let mut topics = Vec::with_capacity(count);

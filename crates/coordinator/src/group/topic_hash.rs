@@ -1,5 +1,5 @@
-//! The hash of the topics that a modern group uses (KIP-1101). A new hash means that the group needs a new assignment.
-//! The bytes are the same as Kafka's, so a group keeps its epoch when it moves between Kafka and Barnabas.
+//! The hash of the topics that a consumer or streams group uses (KIP-1101). When it changes, the group needs a new
+//! assignment. It is computed exactly as in Kafka, so a group keeps its epoch when it moves between Kafka and Barnabas.
 
 use protocol::Str;
 use xxhash_rust::xxh3::xxh3_64;

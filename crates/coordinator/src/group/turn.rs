@@ -10,7 +10,7 @@ use super::io::{Context, Effects, Response};
 use super::pending::{Change, Completion, PendingWrite, PendingWrites};
 use crate::runtime::{Token, Topics, Write, WriteId, WriteRecord, append_error};
 
-/// The most tombstones in one write. A batch with this many is far below the smallest usual `max.message.bytes`.
+/// The maximum number of tombstones in one write. It keeps the batch far below any commonly used `max.message.bytes`.
 pub(crate) const TOMBSTONES_MAX: usize = 1_000;
 /// The most bytes of group ids and member ids whose tombstones a timer puts into one batch. Each id stands in about
 /// three tombstones. A batch above `max.message.bytes` would fail each time, and nothing would expire.
@@ -45,7 +45,8 @@ impl<'a> GroupTurn<'a> {
         self.effects.replies.push((token, response));
     }
 
-    /// Yields a write. When it is committed, the changes are applied and `completion` runs.
+    /// Queues records for the broker to append. When they are committed, their changes are applied and `completion`
+    /// runs.
     pub fn write(&mut self, records: Vec<(WriteRecord, Change)>, completion: Completion) {
         self.write_as(None, records, completion);
     }
@@ -67,10 +68,10 @@ impl<'a> GroupTurn<'a> {
         self.effects.writes.push(Write { id, records, timestamp_ms: self.now.wall_ms, producer });
     }
 
-    /// Writes tombstones, in several batches if there are many. `completion` runs after the last batch. A batch that
-    /// cannot be appended is not written again, so its offsets and groups stay. The next sweep removes them if they have
-    /// expired, and the next load of the log removes offsets of deleted topics. Until then OffsetFetch leaves those out.
-    /// The records in `together` all go into the last batch.
+    /// Writes tombstones, in several batches if there are many. The records in `together` all go into the last batch,
+    /// and `completion` runs after that batch. A batch that cannot be appended is not retried, so its offsets and
+    /// groups remain. Expired ones are removed by the next expiry sweep. Offsets of deleted topics are removed when the
+    /// log is next loaded, and OffsetFetch hides them until then.
     pub fn write_tombstones(
         &mut self,
         mut records: Vec<(WriteRecord, Change)>,
@@ -88,12 +89,12 @@ impl<'a> GroupTurn<'a> {
         }
     }
 
-    /// The id of the write that this turn has just yielded.
+    /// The id of the write that was most recently queued in this turn.
     pub fn last_write(&self) -> WriteId {
         self.effects.writes.last().expect("the caller has written").id
     }
 
-    /// The member id of a request to a modern group. If the request has none, this is a new one.
+    /// Returns the member id that a request to a consumer or streams group has sent, or generates one if it is empty.
     pub fn member_id_or_new(&mut self, sent: &Str) -> Str {
         if sent.is_empty() { Str::from(self.random.uuid().to_string()) } else { sent.clone() }
     }

@@ -15,12 +15,12 @@ use super::turn::GroupTurn;
 use crate::runtime::WriteRecord;
 
 pub(crate) const SHARE_RECORD_TYPES: RangeInclusive<i16> = 10..=15;
-/// The record type that stands for a member.
+/// The record type for a member of a share group.
 pub(crate) const SHARE_MEMBER: i16 = 10;
 
 #[derive(Debug, Default)]
 pub(crate) struct UnservedGroup {
-    /// The keys of all records that no tombstone has removed, and whether each record stands for a member.
+    /// The keys of the group's live records. Each is mapped to true if the record describes a member.
     keys: BTreeMap<Bytes, bool>,
     members: usize,
 }
@@ -57,7 +57,8 @@ impl ModernGroup for UnservedGroup {
         self.members
     }
 
-    /// The subscriptions are not known, so every topic counts as subscribed.
+    /// A share group's subscriptions are not known, so every topic counts as subscribed as long as the group has
+    /// members.
     fn is_subscribed_to(&self, _topic: &str) -> bool {
         self.members > 0
     }

@@ -1,4 +1,4 @@
-//! Checks of a request that need no group: the length of its strings and the limits of its session timeout.
+//! Request checks that do not depend on group state: string lengths and the allowed range of the session timeout.
 
 use protocol::messages::JoinGroupRequest;
 use protocol::{ErrorCode, Str};
@@ -8,12 +8,12 @@ use super::records::STRING_MAX;
 use super::turn::GroupTurn;
 use crate::runtime::Caller;
 
-/// The coordinator makes a member id by appending a dash and a UUID to a client id or instance id. This many bytes
-/// are kept free for them.
+/// The number of bytes reserved for the suffix of a member id. The coordinator forms a member id by appending a dash
+/// and a UUID to the client id or instance id.
 const MEMBER_ID_SUFFIX_MAX: usize = 64;
 
-/// Refuses invalid group ids and joins. Only an offset commit may have an empty group id, because old clients that use
-/// no groups commit without one.
+/// Rejects invalid group ids and invalid JoinGroup requests. An empty group id is only allowed for offset commits,
+/// because old clients that do not use groups commit offsets that way.
 pub(crate) fn validate(caller: &Caller, command: &Command, turn: &GroupTurn) -> Result<(), ErrorCode> {
     let (group_id, may_be_empty) = match command {
         Command::JoinGroup(request) => (&request.group_id, false),

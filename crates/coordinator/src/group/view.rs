@@ -9,7 +9,7 @@ use super::entry::Group;
 #[derive(Clone, Copy, Debug)]
 pub struct GroupView<'a> {
     pub id: &'a Str,
-    /// The name that `DescribeGroups` uses.
+    /// The group's state, as `DescribeGroups` reports it.
     pub state: &'static str,
     /// The group type: `classic`, `consumer`, `streams` or `share`.
     pub protocol: &'static str,
@@ -24,7 +24,7 @@ impl<'a> GroupView<'a> {
     }
 }
 
-/// How often some things have happened, for metrics.
+/// Counters of group coordinator events, for metrics.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Counts {
     pub classic_rebalances: u64,

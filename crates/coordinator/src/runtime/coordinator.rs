@@ -1,8 +1,8 @@
 //! The `Coordinator` trait and the types of its calls.
 //!
-//! A driver creates a coordinator when it begins to lead a partition, and replays the partition's log. After
-//! `on_loaded` it passes commands, timers and the outcomes of writes. When the broker does not lead the partition
-//! any more, it calls `abandon`.
+//! The driver creates a coordinator when the broker becomes the leader of a partition, and replays the partition's log
+//! into it. After `on_loaded`, the driver feeds it commands, timer events and write results. When the broker loses the
+//! leadership, the driver calls `abandon`.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -43,7 +43,7 @@ pub trait Topics {
     /// A number that grows whenever a topic or a rack changes. It is an offset of the metadata log.
     fn version(&self) -> i64;
 
-    /// A version after which no topic was created.
+    /// A value of `version` since which no topic has been created. Defaults to the current version.
     fn last_creation_version(&self) -> i64 {
         self.version()
     }
@@ -88,7 +88,7 @@ pub trait ProducerIds {
     fn take(&mut self) -> Option<ProducerId>;
 }
 
-/// A source without ids.
+/// A `ProducerIds` source that never has an id to give out.
 pub struct NoProducerIds;
 
 impl ProducerIds for NoProducerIds {
@@ -104,8 +104,7 @@ pub struct Context<'a, Config> {
     pub random: &'a mut Random,
     pub topics: &'a dyn Topics,
     pub producer_ids: &'a mut dyn ProducerIds,
-    /// The epoch of this broker's leadership of the coordinator's partition. It does not change while a coordinator
-    /// exists.
+    /// The leader epoch of the coordinator's partition. It stays the same for the lifetime of a coordinator.
     pub leader_epoch: LeaderEpoch,
 }
 
@@ -132,18 +131,18 @@ pub trait Coordinator: Default {
     /// A message from the coordinator to other brokers. `Infallible` for a coordinator that sends nothing.
     type Message;
 
-    /// The reply that refuses the whole command with `error`, for example while the log is being loaded.
+    /// Builds a reply that rejects the whole command with `error`, for example while the log is being loaded.
     fn refuse(command: &Self::Command, version: i16, error: ErrorCode) -> Self::Response;
 
     /// Replays one record of the log. Records come in log order and before `on_loaded`. A record that cannot be
     /// decoded changes nothing.
     fn replay(&mut self, record: &ReplayRecord) -> Result<(), ReplayError>;
 
-    /// Ends a transaction whose records are in the log. The driver calls this when the transaction's marker is
-    /// committed. While the log is loaded, the driver calls it where the marker stands among the records.
+    /// Commits or aborts a transaction that has records in this log. The driver calls this when the transaction's
+    /// marker is committed. During loading, it calls this when the replay reaches the marker.
     fn on_marker(&mut self, producer: ProducerId, commit: bool);
 
-    /// Called when the whole log is replayed. Commands and timers follow.
+    /// Called once the whole log has been replayed, before any commands or timers run.
     fn on_loaded(
         &mut self,
         context: &mut Context<'_, Self::Config>,

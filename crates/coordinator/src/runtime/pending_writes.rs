@@ -1,6 +1,6 @@
-//! Writes that are not committed yet: the changes that they will make and the requests that wait for them. A write
-//! that fails changes nothing. If a write is not replicated in time, the requests that wait for it get an error. The
-//! write stays in the log, so its changes still apply if it is committed later.
+//! Tracks uncommitted writes, with the changes that they will make and the requests that are waiting for them. A failed
+//! write changes nothing. If a write is not replicated in time, its requests get an error, but the write remains in the
+//! log and still takes effect if it is committed later.
 
 use std::collections::VecDeque;
 
@@ -8,13 +8,14 @@ use types::ProducerId;
 
 use super::log::WriteId;
 
-/// A write with one change for each of its records, and the step that follows when it is committed or fails.
+/// An uncommitted write. It holds one state change per record, and the action to run when the write is committed or
+/// fails.
 #[derive(Debug)]
 pub(crate) struct PendingWrite<Change, Completion> {
     pub changes: Vec<Change>,
     pub producer: Option<ProducerId>,
     pub completion: Completion,
-    /// When the request that waits for the write gets an error, in monotonic microseconds.
+    /// When the request that is waiting for this write times out, in monotonic microseconds.
     pub deadline_us: u64,
 }
 
@@ -24,7 +25,7 @@ pub(crate) struct PendingWrite<Change, Completion> {
 pub(crate) struct PendingWrites<Change, Completion> {
     next_id: u64,
     pending: VecDeque<(WriteId, PendingWrite<Change, Completion>)>,
-    /// How many of the oldest writes were not replicated in time. No request waits for them any more.
+    /// The number of writes at the front of the queue that have timed out. Their requests have already been answered.
     overdue: usize,
 }
 
@@ -65,7 +66,7 @@ impl<Change, Completion: Default> PendingWrites<Change, Completion> {
         std::mem::take(&mut self.pending).into_iter().map(|(_, write)| write).collect()
     }
 
-    /// Takes out the oldest write, because it is committed. Its id must be `id`.
+    /// Removes and returns the oldest write, which has just been committed. Its id must be `id`.
     pub fn take_committed(&mut self, id: WriteId) -> PendingWrite<Change, Completion> {
         let (first, write) = self.pending.pop_front().expect("a write is finished once");
         assert_eq!(first, id, "writes are committed in order");
@@ -80,13 +81,13 @@ impl<Change, Completion: Default> PendingWrites<Change, Completion> {
         self.pending.remove(at).expect("it was found").1
     }
 
-    /// When the next write has waited too long for its replication.
+    /// The time at which the next pending write times out.
     pub fn next_deadline(&self) -> Option<u64> {
         self.pending.get(self.overdue).map(|(_, write)| write.deadline_us)
     }
 
-    /// Takes the completion of the next write that is overdue, if there is one. The write itself stays, because it
-    /// may still be committed.
+    /// Takes the `Completion` of the next write that has timed out, if any. The write itself stays in the queue,
+    /// because it may still be committed.
     pub fn take_overdue(&mut self, now_us: u64) -> Option<Completion> {
         let (_, write) =
             self.pending.get_mut(self.overdue).filter(|(_, write)| write.deadline_us <= now_us)?;

@@ -1,6 +1,6 @@
-//! AddPartitionsToTxn and AddOffsetsToTxn: a transaction learns of a partition before it gets its first record, so that
-//! every partition with records also gets a marker. Brokers can ask whether a partition belongs to a transaction
-//! without adding it (KIP-890).
+//! AddPartitionsToTxn and AddOffsetsToTxn. A partition is added to a transaction before the first record is written to
+//! it, which guarantees that every partition with records also gets a marker. Brokers can also verify that a partition
+//! belongs to a transaction without adding it (KIP-890).
 
 use protocol::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
@@ -20,11 +20,11 @@ use super::records::STRING_MAX;
 use super::state::State;
 use super::transactional_id::{RAISES_EPOCH_SINCE, Transaction, TransactionalId};
 
-/// The first version that brokers send. Clients send the versions before it.
+/// From this version on, the request is sent by brokers. Clients use the earlier versions.
 const FROM_BROKERS_SINCE: i16 = 4;
 const CONSUMER_OFFSETS: &str = "__consumer_offsets";
 
-/// The transaction of a request. Versions up to 3 have it in fields of their own.
+/// Extracts the transaction from a request. Versions 0 to 3 describe it in separate top-level fields.
 pub(crate) fn transaction(
     request: &AddPartitionsToTxnRequest,
     version: i16,
@@ -59,7 +59,8 @@ pub(crate) fn decide(
         })));
     }
     let added = partitions(&wanted.topics)?;
-    // Only clients with the rules of `transaction.version` 2 leave it to the brokers to add partitions.
+    // A request from a broker implies that the client uses `transaction.version` 2, because only such clients rely on
+    // the broker to add partitions.
     let client_version = if version >= FROM_BROKERS_SINCE { RAISES_EPOCH_SINCE } else { 0 };
     let next = add(found, &wanted.transactional_id, producer, &added)?;
     let reply = results(wanted, version, |_, _| ErrorCode::None);
@@ -69,8 +70,8 @@ pub(crate) fn decide(
     })
 }
 
-/// A group's offsets are records of `__consumer_offsets`, so the group's partition there joins the transaction.
-/// Clients with the rules of `transaction.version` 2 do not send this request.
+/// Handles AddOffsetsToTxn. A group's offsets are stored in `__consumer_offsets`, so this adds the group's partition of
+/// that topic to the transaction. Clients that use `transaction.version` 2 do not send this request.
 pub(crate) fn decide_offsets(
     found: Option<&TransactionalId>,
     request: &AddOffsetsToTxnRequest,
@@ -88,8 +89,8 @@ pub(crate) fn decide_offsets(
     })
 }
 
-/// Checks whether `added` may join the transaction of this producer. Returns the current state if it changes, and
-/// `None` if the transaction has all the partitions.
+/// Checks whether the partitions in `added` may join this producer's transaction. Returns the current state if it needs
+/// to be updated, or `None` if the transaction already contains all of the partitions.
 fn add<'a>(
     found: Option<&'a TransactionalId>,
     id: &str,
@@ -100,7 +101,8 @@ fn add<'a>(
         return Err(ErrorCode::InvalidRequest);
     }
     let found = found.ok_or(ErrorCode::InvalidProducerIdMapping)?;
-    // This check comes first: the client may already use the producer id that the coming record brings.
+    // Check this before comparing producer ids, because the client may already be using a new producer id that only
+    // takes effect with the next record.
     if found.is_busy() {
         return Err(ErrorCode::ConcurrentTransactions);
     }
@@ -110,8 +112,8 @@ fn add<'a>(
     Ok((!has_all).then_some(current))
 }
 
-/// The transaction that a broker asks about. A record that is being written does not matter, because the broker checks
-/// the producer again when it appends the batch.
+/// Looks up the transaction that a broker wants to verify. A state change that is still being written can be ignored,
+/// because the broker checks the producer again when it appends the batch.
 fn verifiable<'a>(
     found: Option<&'a TransactionalId>,
     id: &str,

@@ -1,11 +1,12 @@
 //! The configuration of the transaction coordinator, with Kafka's defaults.
 
-/// Kafka's `transaction.*` configs, and the finalized level of the feature `transaction.version`. The driver changes
-/// them between two calls when they change in the cluster. Durations are in milliseconds.
+/// Kafka's `transaction.*` configs and the finalized level of the `transaction.version` feature. When they change in
+/// the cluster, the driver updates them between calls to the coordinator. Durations are in milliseconds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransactionConfig {
-    /// The finalized level of `transaction.version`: 0, 1 or 2. It decides the format of records, and the rules for
-    /// transactions that the coordinator aborts itself. For requests of clients their version decides.
+    /// The finalized level of `transaction.version`: 0, 1 or 2. It determines the record format, and the protocol used
+    /// when the coordinator aborts a transaction itself. For client requests, the protocol is determined by the request
+    /// version instead.
     pub transaction_version: i16,
     /// `transaction.max.timeout.ms`
     pub max_timeout_ms: i32,
@@ -17,8 +18,8 @@ pub struct TransactionConfig {
     pub expiry_check_interval_ms: i32,
     /// `transaction.two.phase.commit.enable`
     pub allows_two_phase_commit: bool,
-    /// How long a request waits for the replication of its record: `request.timeout.ms`. Kafka waits for the timeout of
-    /// the transaction, but by then clients have long sent the request again.
+    /// How long a request waits for its record to be replicated, taken from `request.timeout.ms`. Kafka waits for the
+    /// whole transaction timeout instead, but clients will have retried the request long before then.
     pub write_timeout_ms: i32,
     /// How long a command waits for a busy transactional id before it gets CONCURRENT_TRANSACTIONS. Kafka does not wait.
     pub busy_wait_ms: i32,

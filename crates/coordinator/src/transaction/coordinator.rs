@@ -23,10 +23,10 @@ use crate::runtime::{
     WriteRecord,
 };
 
-/// The most transactions that one turn aborts because of their timeout.
+/// The maximum number of timed-out transactions that are aborted in one turn.
 const ABORTED_MAX: usize = 1_000;
 
-/// The state that a record gives to a transactional id when it is committed. `None` removes the id.
+/// The new state that a transactional id takes on once the record is committed. `None` removes the id.
 #[derive(Debug)]
 struct Change {
     id: Str,
@@ -38,9 +38,10 @@ type WaitingReply = Option<(Token, Response)>;
 
 /// The transactional ids that hash to one partition of `__transaction_state`.
 ///
-/// The driver follows the contract of the trait `Coordinator`. It also sends the markers of ended transactions, which
-/// are the coordinator's messages, to the leaders of their partitions, and reports the results with
-/// `on_marker_results`. No client waits for the markers themselves, but the next transaction of the same id does.
+/// In addition to following the contract of the `Coordinator` trait, the driver has to deliver transaction markers. The
+/// coordinator emits them as messages; the driver sends them to the partition leaders and reports the results through
+/// `on_marker_results`. No client request waits for the markers directly, but the id's next transaction cannot start
+/// until they are written.
 #[derive(Debug, Default)]
 pub struct TransactionCoordinator {
     ids: BTreeMap<Str, TransactionalId>,
@@ -77,7 +78,7 @@ impl Coordinator for TransactionCoordinator {
         Ok(())
     }
 
-    /// The records of this topic belong to no transaction themselves.
+    /// There is nothing to do, because records in `__transaction_state` are never part of a transaction themselves.
     fn on_marker(&mut self, _producer: ProducerId, _commit: bool) {}
 
     fn on_loaded(&mut self, context: &mut Context<'_>, effects: &mut Effects) {
@@ -92,7 +93,8 @@ impl Coordinator for TransactionCoordinator {
                 prepared.push(id.clone());
             }
         }
-        // The log does not say which partitions have their marker, so all of them get one.
+        // The log does not record which partitions have already received their marker, so send markers to all of them
+        // again.
         for id in &prepared {
             match is_planted(Planted::MarkersNotResent) {
                 true => self.complete(id, context, effects),
@@ -145,10 +147,11 @@ impl Coordinator for TransactionCoordinator {
         for Change { id, .. } in changes {
             let Some(found) = self.ids.get_mut(&id) else { continue };
             if found.latest.state.is_prepared() {
-                // All markers are written, so only this record can follow.
+                // The failed write was the record that completes the transaction. All markers are already written and
+                // no other transition is possible, so retry it.
                 self.markers.retry(Retry::Completion { id: id.clone() }, context.now.monotonic_us);
             } else if found.latest.epoch == ProducerEpoch::NONE {
-                // The log has no record of this id.
+                // The failed write was this id's first record, so the id does not exist in the log. Forget it.
                 self.ids.remove(&id);
             } else {
                 found.is_changing = false;
@@ -178,7 +181,8 @@ impl Coordinator for TransactionCoordinator {
                 Retry::Completion { id } => self.complete(&id, context, effects),
             }
         }
-        // The record is in the log. It takes effect if it is committed later, and until then the id stays busy.
+        // Only the request times out. Its record remains in the log and takes effect if it is committed later, so the
+        // id stays busy until then.
         while let Some(completion) = self.writes.take_overdue(now_us) {
             let fail = |(token, response)| (token, refusal::fail(response, ErrorCode::RequestTimedOut));
             effects.replies.extend(completion.map(fail));
@@ -211,9 +215,9 @@ impl Coordinator for TransactionCoordinator {
 }
 
 impl TransactionCoordinator {
-    /// Called with the results of markers that an earlier call has yielded as a message. The driver reports every
-    /// partition of a message, in one or several calls, also if it could not deliver the marker: the coordinator then
-    /// sends it again after a short time. Results that come twice or too late change nothing.
+    /// Reports the results for markers that the coordinator emitted earlier. The driver must report every partition of
+    /// a message, in one or more calls, even if the marker could not be delivered. The coordinator resends undelivered
+    /// markers after a short backoff. Duplicate and late results are ignored.
     pub fn on_marker_results(
         &mut self,
         id: MarkersId,
@@ -241,7 +245,8 @@ impl TransactionCoordinator {
         inspect::Sizes { ids: self.ids.len(), marker_retries, completion_retries }
     }
 
-    /// Runs a command. If its id is busy, the command waits until `deadline_us`.
+    /// Runs a command. If its transactional id is busy, the command is deferred until the id is free or `deadline_us`
+    /// has passed.
     fn run(
         &mut self,
         caller: &Caller,
@@ -268,7 +273,7 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Runs the commands that wait for an id, in the order of their arrival.
+    /// Runs the commands that were deferred while this transactional id was busy, in order of arrival.
     fn run_deferred(&mut self, id: &Str, context: &mut Context<'_>, effects: &mut Effects) {
         for DeferredCommand { caller, command, deadline_us } in self.deferred.take(id) {
             self.run(&caller, &command, deadline_us, (context, effects));
@@ -316,7 +321,8 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Writes the next state of an id. Until the record is committed or has failed, the id accepts no other change.
+    /// Writes the next state of a transactional id. The id accepts no other change until this write is committed or has
+    /// failed.
     fn write_state(
         &mut self,
         id: &Str,
@@ -364,7 +370,8 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Sends the markers of an ended transaction to some of its partitions, or to all.
+    /// Sends the commit or abort markers of a transaction to `partitions`, or to all of its partitions if that is
+    /// `None`.
     fn send_markers(
         &mut self,
         id: &Str,
@@ -380,15 +387,16 @@ impl TransactionCoordinator {
         effects.messages.push(self.markers.send(id, &found.latest, partitions, context.leader_epoch));
     }
 
-    /// Writes the last record of a transaction, whose partitions have their markers.
+    /// Writes the record that completes a transaction, once all of its partitions have received their markers.
     fn complete(&mut self, id: &Str, context: &Context<'_>, effects: &mut Effects) {
         let Some(found) = self.ids.get(id) else { return };
         let next = found.latest.completed(context.now.wall_ms);
         self.write_state(id, next, None, context, effects);
     }
 
-    /// Lets open transactions begin now if their start is in the future. The clock was set back, or the clock of the previous
-    /// coordinator was ahead. Their consumers would otherwise wait for that time too.
+    /// Resets to the current time any open transaction's start time that lies in the future. This can happen if the
+    /// clock was set back or the previous coordinator's clock was ahead. Without the correction, the transaction would
+    /// time out that much later, and would block consumers for longer.
     fn correct_start_times(&mut self, now_ms: i64) {
         let starts_later = |id: &&Str| self.ids.get(*id).is_some_and(|found| found.latest.start_ms > now_ms);
         let ids: Vec<Str> = self.timeouts.expired(i64::MAX).filter(starts_later).cloned().collect();
@@ -407,7 +415,8 @@ impl TransactionCoordinator {
             self.timeouts.expired(context.now.wall_ms).filter(is_free).take(ABORTED_MAX).cloned().collect();
         for id in &expired {
             let Some(found) = self.ids.get(id) else { continue };
-            // Without a new producer id the abort must wait for the next check.
+            // Fencing fails if it needs a new producer id and none is available. The abort is then retried at the next
+            // check.
             let Ok(next) = end_transaction::fence(&found.latest, context) else { return };
             self.write_state(id, next, None, context, effects);
         }
@@ -416,7 +425,7 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Removes ids that no producer uses any more.
+    /// Removes transactional ids that have been unused for `transactional.id.expiration.ms`.
     fn remove_unused(&mut self, context: &Context<'_>, effects: &mut Effects) {
         let used_until_ms = context.now.wall_ms.saturating_sub(i64::from(context.config.id_expiration_ms));
         let next_check_us = after_ms(context, context.config.expiry_check_interval_ms);
@@ -435,7 +444,7 @@ impl TransactionCoordinator {
         self.write(tombstones, changes, None, (context, effects));
     }
 
-    /// Sets the times of the next checks. Without ids no timer runs.
+    /// Schedules the next periodic checks. No timer is set while the coordinator has no transactional ids.
     fn schedule_checks(&mut self, context: &Context<'_>) {
         self.timeouts.schedule(after_ms(context, context.config.timeout_check_interval_ms));
         if self.ids.is_empty() {
@@ -446,7 +455,7 @@ impl TransactionCoordinator {
     }
 }
 
-/// The time `ms` from now, in monotonic microseconds. An interval is at least a millisecond.
+/// The time `ms` from now, in monotonic microseconds. Values below 1 ms are treated as 1 ms.
 fn after_ms(context: &Context<'_>, ms: i32) -> u64 {
     let ms = u64::try_from(ms).unwrap_or(0).max(1);
     context.now.monotonic_us.saturating_add(ms * 1000)

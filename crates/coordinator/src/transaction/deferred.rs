@@ -13,15 +13,15 @@ use crate::runtime::Caller;
 pub(crate) struct DeferredCommand {
     pub caller: Caller,
     pub command: Command,
-    /// When the command is refused, in monotonic microseconds.
+    /// When the command stops waiting and is rejected, in monotonic microseconds.
     pub deadline_us: u64,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Deferred {
-    /// The commands of each id, oldest first.
+    /// The deferred commands of each transactional id, oldest first.
     by_id: BTreeMap<Str, Vec<DeferredCommand>>,
-    /// The deadline of the oldest command of each id.
+    /// For each transactional id, the deadline of its oldest deferred command.
     deadlines: BTreeSet<(u64, Str)>,
 }
 
@@ -42,7 +42,7 @@ impl Deferred {
         commands
     }
 
-    /// The earliest deadline, and the id of its command.
+    /// The earliest deadline of any deferred command, and that command's transactional id.
     pub fn next(&self) -> Option<&(u64, Str)> {
         self.deadlines.first()
     }

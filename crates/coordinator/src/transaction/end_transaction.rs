@@ -1,9 +1,9 @@
-//! EndTxn, and the abort of transactions whose producer is gone. The result of a transaction is decided when its
-//! first record, PrepareCommit or PrepareAbort, is committed.
+//! Handles EndTxn, and aborts transactions whose producer has gone away. A transaction's outcome is final once its
+//! PrepareCommit or PrepareAbort record is committed.
 //!
-//! The version of the request chooses between two sets of rules. By the older ones the producer keeps its epoch. By
-//! those of `transaction.version` 2 (KIP-890) every end raises it, which also tells a repeated request from a new
-//! one.
+//! The request version selects one of two protocols. In the older protocol, the producer keeps its epoch. With
+//! `transaction.version` 2 (KIP-890), the epoch is bumped at the end of every transaction, which also makes it possible
+//! to distinguish a retry from a new request.
 
 use platform::{Planted, is_planted};
 use protocol::ErrorCode;
@@ -15,7 +15,7 @@ use super::io::{Context, Decision, Response};
 use super::state::State;
 use super::transactional_id::{RAISES_EPOCH_SINCE, Transaction, TransactionalId};
 
-/// The first version of EndTxn whose senders expect a new epoch.
+/// From this EndTxn version on, clients expect the producer epoch to be bumped.
 const RAISES_EPOCH_SINCE_REQUEST: i16 = 5;
 
 pub(crate) fn decide(
@@ -34,7 +34,7 @@ pub(crate) fn decide(
     }
 }
 
-/// The rules of `transaction.version` 0 and 1.
+/// Ends a transaction under `transaction.version` 0 or 1.
 fn end(found: &TransactionalId, request: &EndTxnRequest, now_ms: i64) -> Result<Decision, ErrorCode> {
     let current = &found.latest;
     if current.producer_id.0 != request.producer_id {
@@ -49,19 +49,20 @@ fn end(found: &TransactionalId, request: &EndTxnRequest, now_ms: i64) -> Result<
     let reply = ended((ProducerId::NONE, ProducerEpoch::NONE));
     match (current.state, request.committed) {
         (State::Ongoing, commit) => Ok(Decision::Write(current.prepared(commit, now_ms), reply)),
-        // The client has lost the answer to its first request.
+        // The transaction has already ended with the requested outcome, so this is a retry after a lost response.
         (State::CompleteCommit, true) | (State::CompleteAbort, false) => Ok(Decision::Reply(reply)),
         _ => Err(ErrorCode::InvalidTxnState),
     }
 }
 
-/// The rules of `transaction.version` 2.
+/// Ends a transaction under `transaction.version` 2.
 fn end_with_new_epoch(
     found: &TransactionalId,
     request: &EndTxnRequest,
     context: &mut Context<'_>,
 ) -> Result<Decision, ErrorCode> {
-    // This check comes first: the client may already use the producer id that the coming record brings.
+    // Check this before comparing producer ids, because the client may already be using a new producer id that only
+    // takes effect with the next record.
     if found.is_busy() {
         return Err(ErrorCode::ConcurrentTransactions);
     }
@@ -77,7 +78,8 @@ fn end_with_new_epoch(
         (State::CompleteCommit, true) | (State::CompleteAbort, false) if is_repeated => {
             Ok(Decision::Reply(ended((current.producer_id, current.epoch))))
         }
-        // A client may abort without knowing whether its transaction has begun.
+        // An abort is also accepted when no transaction is open, because a client may not know whether its transaction
+        // has started.
         (State::Ongoing, _) | (State::Empty | State::CompleteCommit | State::CompleteAbort, false)
             if !is_repeated =>
         {
@@ -89,9 +91,9 @@ fn end_with_new_epoch(
     }
 }
 
-/// Whether the producer has lost the answer to its last EndTxn: it still has the epoch before that. This can only be
-/// true if the last end has raised the epoch. Kafka does not check that, and so gives the epoch of a newer producer
-/// to an older one, if the newer one ends its transactions by the older rules.
+/// Whether this EndTxn is a retry after a lost response, which shows in the request still carrying the previous epoch.
+/// It only counts as a retry if the last transaction ended with an epoch bump. Kafka omits that check, so if a newer
+/// producer uses the old protocol, Kafka can hand that producer's epoch to the older producer that it replaced.
 fn is_repeated(current: &Transaction, request: &EndTxnRequest) -> bool {
     let sent = ProducerEpoch(request.producer_epoch);
     let has_new_producer_id = current.epoch == ProducerEpoch(0)
@@ -115,8 +117,8 @@ fn prepare_with_new_epoch(
     Ok(current.prepared_with_new_epoch(commit, next_producer_id, context.now.wall_ms))
 }
 
-/// Aborts an open transaction and shuts out its producer with a higher epoch, which no producer gets. If the record
-/// cannot be written nothing has changed, and the next attempt uses the same epoch.
+/// Aborts an open transaction and fences its producer by bumping the epoch. The new epoch is not given to any producer.
+/// If the record cannot be written, nothing changes, and the next attempt uses the same epoch.
 pub(crate) fn fence(current: &Transaction, context: &mut Context<'_>) -> Result<Transaction, ErrorCode> {
     if context.config.transaction_version >= RAISES_EPOCH_SINCE {
         return prepare_with_new_epoch(current, is_planted(Planted::FencedTransactionCommitted), context);

@@ -8,22 +8,24 @@ use protocol::Str;
 
 use super::transactional_id::TransactionalId;
 
-/// The most ids that one turn checks.
+/// The maximum number of transactional ids that are checked in one turn.
 const CHECKED_MAX: usize = 1_000;
-/// The most bytes of ids in one write. It keeps the batch far below the smallest usual `max.message.bytes`.
+/// The maximum total size of the transactional ids in one write. It keeps the batch far below any commonly used
+/// `max.message.bytes`.
 const WRITE_BYTES_MAX: usize = 64 * 1024;
 
-/// The progress of the check.
+/// The progress of the periodic scan for expired transactional ids.
 #[derive(Debug, Default)]
 pub(crate) struct Expiry {
-    /// When the check begins or continues, in monotonic microseconds.
+    /// When the next scan starts or an unfinished one resumes, in monotonic microseconds.
     pub next_at: Option<u64>,
     resume_after: Option<Str>,
 }
 
 impl Expiry {
-    /// Returns the next ids that were not used since `used_until_ms`. The check continues at `now_us` if it is not
-    /// finished, otherwise the next one begins at `next_check_us`.
+    /// Checks the next chunk of ids and returns those that have not been used since `used_until_ms`. If more ids
+    /// remain, the scan is scheduled to continue at `now_us`. Otherwise, the next scan is scheduled for
+    /// `next_check_us`.
     pub fn check(
         &mut self,
         ids: &BTreeMap<Str, TransactionalId>,

@@ -36,7 +36,7 @@ impl ProducerIds for OneProducerId {
     }
 }
 
-/// Runs commands for the id of the golden records. All writes are committed, and all markers are written, at once.
+/// Runs commands for the transactional id used in the golden records. All writes and markers succeed immediately.
 struct Harness {
     coordinator: TransactionCoordinator,
     config: TransactionConfig,
@@ -121,7 +121,7 @@ fn init(timeout_ms: i32, producer: Option<(i64, i16)>) -> Command {
     })
 }
 
-/// AddPartitionsToTxn, of a client or of a broker.
+/// Builds an AddPartitionsToTxn command as a client or a broker would send it, depending on `version`.
 fn add(version: i16, (producer_id, producer_epoch): (i64, i16), partition: i32) -> Command {
     let topics = vec![AddPartitionsToTxnTopic { name: Str::from("foo"), partitions: vec![partition] }];
     let transactional_id = Str::from("id");

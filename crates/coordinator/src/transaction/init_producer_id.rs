@@ -1,5 +1,6 @@
-//! InitProducerId: gives a transactional id to a new producer, and shuts out the one before it. A producer that sends
-//! its own id and epoch continues after an error instead (KIP-360), unless another one has taken over.
+//! InitProducerId: assigns a transactional id to a new producer and fences the previous producer. A producer can also
+//! send its current id and epoch to recover from an error (KIP-360), which succeeds unless another producer has taken
+//! over.
 
 use protocol::ErrorCode;
 use protocol::messages::{InitProducerIdRequest, InitProducerIdResponse};
@@ -35,7 +36,8 @@ pub(crate) fn decide(
         return Err(ErrorCode::ProducerFenced);
     }
     if current.state == State::Ongoing {
-        // The client asks again when the transaction is aborted, and gets a further epoch then.
+        // Abort the open transaction first and make the client retry. Once the abort has completed, the retry bumps the
+        // epoch once more.
         let reply = init_refused(ErrorCode::ConcurrentTransactions);
         return Ok(Decision::Write(fence(current, context)?, reply));
     }
@@ -49,7 +51,7 @@ pub(crate) fn decide(
     Ok(Decision::Write(next, Response::InitProducerId(response)))
 }
 
-/// Makes the checks that need no state, and returns the timeout of the producer's transactions.
+/// Runs the checks that do not depend on coordinator state, and returns the producer's transaction timeout.
 fn validate(request: &InitProducerIdRequest, context: &Context<'_>) -> Result<i32, ErrorCode> {
     let id = request.transactional_id.as_deref().unwrap_or_default();
     let has_half_a_producer = (request.producer_id == -1) != (request.producer_epoch == -1);
@@ -71,15 +73,17 @@ fn validate(request: &InitProducerIdRequest, context: &Context<'_>) -> Result<i3
     }
 }
 
-/// Whether the sender can be the current producer. The epoch is compared later. A sender with the previous producer id
-/// may have lost the answer with its new one, but only if its epochs were used up.
+/// Whether the sender could be the current producer, judging by its producer id; the epoch is checked later. The
+/// previous producer id is accepted too if its epochs were exhausted, because the sender may have missed the response
+/// that gave it the new id.
 fn is_known(current: &Transaction, (id, epoch): (ProducerId, ProducerEpoch)) -> bool {
     current.epoch == ProducerEpoch::NONE
         || id == current.producer_id
         || id == current.previous_producer_id && Transaction::is_last_usable(epoch)
 }
 
-/// The producer id and epoch for a producer that has sent `sent`, and the last epoch to remember.
+/// Returns the producer id and epoch to hand out, and the value to store as `last_epoch`. `sent` is the epoch in the
+/// request, if there is one.
 fn next_producer(
     current: &Transaction,
     sent: Option<ProducerEpoch>,
@@ -87,13 +91,15 @@ fn next_producer(
 ) -> Result<((ProducerId, ProducerEpoch), ProducerEpoch), ErrorCode> {
     let continues = sent.is_some_and(|sent| current.epoch == ProducerEpoch::NONE || sent == current.epoch);
     if sent.is_some() && !continues {
-        // If it is not an old producer, it has lost the answer to the same request.
+        // The sender's epoch is not the current epoch. Either it is retrying this request after a lost response, or it
+        // is an old producer and must be fenced.
         return match sent == Some(current.last_epoch) {
             true => Ok(((current.producer_id, current.epoch), current.last_epoch)),
             false => Err(ErrorCode::ProducerFenced),
         };
     }
-    // Forgetting the last epoch shuts out the producer before this one.
+    // When a new producer takes over, clear `last_epoch`, so that a request from the previous producer is fenced
+    // instead of being mistaken for a retry.
     let last_epoch = if continues { current.epoch } else { ProducerEpoch::NONE };
     let producer = match current.is_epoch_exhausted() {
         true => (take_producer_id(context)?, ProducerEpoch(0)),
@@ -102,7 +108,7 @@ fn next_producer(
     Ok((producer, last_epoch))
 }
 
-/// Takes a new producer id. If there is none, the client gets an error after which also old clients try again.
+/// Takes a new producer id. If none is available, returns an error that even old clients retry.
 pub(crate) fn take_producer_id(context: &mut Context<'_>) -> Result<ProducerId, ErrorCode> {
     context.producer_ids.take().ok_or(ErrorCode::CoordinatorLoadInProgress)
 }

@@ -11,13 +11,13 @@ use regex::Regex;
 use super::state::State;
 use super::transactional_id::TransactionalId;
 
-/// What a coordinator holds, for metrics.
+/// The sizes of a coordinator's state, for metrics.
 #[derive(Clone, Copy, Debug)]
 pub struct Sizes {
     pub ids: usize,
-    /// Messages with markers that will be sent again.
+    /// The number of `TransactionMarkers` messages that are waiting to be retried.
     pub marker_retries: usize,
-    /// Transactions whose last record will be written again.
+    /// The number of transactions whose completion record is waiting for a retry.
     pub completion_retries: usize,
 }
 
@@ -73,7 +73,8 @@ pub(crate) fn list(
         (request.producer_id_filters.is_empty()
             || request.producer_id_filters.contains(&transaction.producer_id.0))
             && (request.state_filters.is_empty() || request.state_filters.iter().any(is_named))
-            // An id without a transaction has the start time -1, so it always counts as old enough, as in Kafka.
+            // A transactional id without a transaction has the start time -1, so it always passes the duration filter,
+            // as in Kafka.
             && (request.duration_filter < 0
                 || now_ms.saturating_sub(transaction.start_ms) > request.duration_filter)
             && pattern.as_ref().is_none_or(|pattern| pattern.is_match(id))
@@ -91,13 +92,15 @@ pub(crate) fn list(
     })
 }
 
-/// The pattern that the whole transactional id must match. Kafka compiles it with RE2, whose syntax is nearly the same.
+/// Compiles the request's filter pattern, which must match the whole transactional id. Kafka uses RE2, whose syntax is
+/// nearly the same as that of crate `regex`.
 fn pattern(request: &ListTransactionsRequest) -> Result<Option<Regex>, ErrorCode> {
     let text = request.transactional_id_pattern.as_deref().unwrap_or_default();
     if text.is_empty() {
         return Ok(None);
     }
-    // The pattern is compiled alone first, so that `a)(b` is an error.
+    // Compile the pattern on its own first. An invalid pattern such as `a)(b` would otherwise become valid when it is
+    // wrapped in a group.
     let whole = Regex::new(text).and_then(|_| Regex::new(&format!(r"\A(?:{text})\z")));
     whole.map(Some).map_err(|_| ErrorCode::InvalidRegularExpression)
 }

@@ -11,30 +11,33 @@ use crate::runtime;
 pub(crate) type Context<'a> = runtime::Context<'a, TransactionConfig>;
 pub(crate) type Effects = runtime::Effects<Response, TransactionMarkers>;
 
-/// A request about transactional ids of one partition of `__transaction_state`. The coordinator checks neither
-/// authorization nor topics: each variant says what the caller has done before.
+/// A request for transactional ids that belong to one partition of `__transaction_state`. The coordinator does not
+/// check authorization or whether topics exist. Each variant documents the checks that the caller must already have
+/// made.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Command {
     /// The caller has authorized WRITE on the transactional id, and TWO_PHASE_COMMIT if `enable2_pc` is set. It has
     /// answered requests without a transactional id itself.
     InitProducerId(InitProducerIdRequest),
-    /// The request of a client (versions 0 to 3), or one transaction of the request of a broker (from version 4 on):
-    /// those can contain several, each a command of its own, perhaps of another coordinator.
+    /// Either a client's request (versions 0 to 3) or a single transaction from a broker's request (version 4 and
+    /// later). A broker's request can contain several transactions, possibly for different coordinators, so each of
+    /// them becomes a separate command.
     ///
-    /// The caller has authorized WRITE on the transactional id and the topics, without internal topics, for a client,
-    /// and CLUSTER_ACTION for a broker. All partitions exist. If one of them fails these checks, the caller answers
-    /// the transaction itself, and the other partitions get OPERATION_NOT_ATTEMPTED.
+    /// For a client, the caller has checked WRITE permission on the transactional id and the topics, and that none of
+    /// the topics is internal. For a broker, it has checked CLUSTER_ACTION. It has also checked that all partitions
+    /// exist. If any partition fails these checks, the caller responds itself, with OPERATION_NOT_ATTEMPTED for the
+    /// transaction's other partitions.
     AddPartitionsToTxn(AddPartitionsToTxnRequest),
     /// The caller has authorized WRITE on the transactional id and READ on the group. `offsets_partition` is the
     /// partition of `__consumer_offsets` that the group belongs to.
     AddOffsetsToTxn { request: AddOffsetsToTxnRequest, offsets_partition: i32 },
     /// The caller has authorized WRITE on the transactional id.
     EndTxn(EndTxnRequest),
-    /// All ids belong to this partition, and the caller has authorized DESCRIBE on them. It removes topics from the
-    /// reply that the client may not describe.
+    /// All ids belong to this partition, and the caller has checked DESCRIBE permission on them. The caller also
+    /// filters the reply, removing topics that the client may not describe.
     DescribeTransactions(DescribeTransactionsRequest),
-    /// The caller joins the replies of all partitions. If one of them is an error, the client gets only that error. It
-    /// removes ids from the reply that the client may not describe.
+    /// The caller merges the replies from all partitions and removes the ids that the client may not describe. If any
+    /// reply is an error, the client gets only that error.
     ListTransactions(ListTransactionsRequest),
 }
 
@@ -70,8 +73,8 @@ pub enum Response {
 /// The result of an accepted command.
 #[derive(Debug)]
 pub(crate) enum Decision {
-    /// Nothing changes.
+    /// Send this reply without changing any state.
     Reply(Response),
-    /// The transactional id gets this state. The reply leaves when its record is committed.
+    /// Write this new state for the transactional id, and send the reply once the record is committed.
     Write(Transaction, Response),
 }

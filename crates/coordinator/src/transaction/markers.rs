@@ -1,6 +1,6 @@
-//! The markers that end a transaction in its partitions. The driver sends them to the partitions' leaders, and
-//! reports one result for each partition of a message. Each message has its own number: a second report of the same
-//! marker, or one that comes after the end of the transaction, finds nothing to change.
+//! Tracks the markers that end a transaction in its partitions. The driver sends each marker message to the partition
+//! leaders and reports one result per partition. Every message has a unique id, so a duplicate result, or a result that
+//! arrives after the transaction has completed, has no effect.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -13,14 +13,14 @@ use super::partitions::Partitions;
 use super::state::State;
 use super::transactional_id::Transaction;
 
-/// How long the coordinator waits before it sends a marker again, or a record that could not be written.
+/// The backoff before the coordinator resends a marker or retries a failed write.
 const RETRY_BACKOFF_US: u64 = 100_000;
-/// How much longer it waits for each retry that waits already, and the limit of that. While a broker is down,
-/// thousands of transactions may wait for it.
+/// The extra backoff added for each retry that is already queued, and the cap on that extra time. The backoff grows
+/// with the queue because thousands of transactions may be retrying while a broker is down.
 const RETRY_BACKOFF_PER_WAITING_US: u64 = 100;
 const RETRY_BACKOFF_ADDED_MAX_US: u64 = 900_000;
 
-/// Identifies one message with markers.
+/// Identifies one `TransactionMarkers` message, so that its results can be matched to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct MarkersId {
     /// The epoch of the coordinator. Results for a coordinator of an earlier epoch are ignored.
@@ -32,7 +32,7 @@ pub struct MarkersId {
 #[derive(Clone, Debug, PartialEq)]
 pub struct TransactionMarkers {
     pub id: MarkersId,
-    /// The marker as WriteTxnMarkers contains it. Its partitions can have different leaders.
+    /// The marker in the format of a WriteTxnMarkers request. Its partitions can have different leaders.
     pub marker: WritableTxnMarker,
 }
 
@@ -50,8 +50,8 @@ pub enum MarkerOutcome {
     Answered(ErrorCode),
     /// The partition has no leader that can be reached, or the connection was lost before the answer.
     Undelivered,
-    /// The partition does not exist any more. If the driver may only not know it yet, the outcome is `Undelivered`: a
-    /// partition without its marker would hold up its consumers for ever.
+    /// The partition has been deleted. If the driver might simply not have learned about the partition yet, it must
+    /// report `Undelivered` instead, because a partition that never gets its marker would block its consumers forever.
     PartitionDeleted,
 }
 
@@ -61,7 +61,8 @@ enum NextStep {
     /// The partition needs no marker any more.
     Done,
     Retry,
-    /// Another coordinator has taken over. The transaction stays in its state until this one has gone.
+    /// Another coordinator has taken over, so stop sending markers. The transaction keeps its current state until this
+    /// coordinator is unloaded.
     Stop,
 }
 
@@ -72,24 +73,26 @@ impl MarkerOutcome {
             MarkerOutcome::Undelivered if is_planted(Planted::UndeliveredMarkerDropped) => NextStep::Done,
             MarkerOutcome::Undelivered => NextStep::Retry,
             MarkerOutcome::Answered(error) => match error {
-                // A partition whose format has no markers has no records of the transaction either.
+                // The two "unsupported" errors count as success. A partition whose message format does not support
+                // markers cannot contain transactional records either.
                 ErrorCode::None | ErrorCode::UnsupportedForMessageFormat | ErrorCode::UnsupportedVersion => {
                     NextStep::Done
                 }
-                // The partition has already seen a later transaction of the producer. If another coordinator has taken over,
-                // this one cannot commit a record any more. Otherwise a power failure has removed records of this coordinator,
-                // and stopping, as Kafka does, would block the transactional id forever.
+                // The partition has already seen a later transaction from this producer, so treat the marker as done.
+                // There are two possible causes. If another coordinator has taken over, continuing is harmless, because
+                // this coordinator can no longer commit records. Otherwise, this coordinator lost records in a power
+                // failure, and stopping, as Kafka does, would block the transactional id forever.
                 ErrorCode::InvalidProducerEpoch => NextStep::Done,
                 ErrorCode::TransactionCoordinatorFenced => NextStep::Stop,
-                // Kafka stops the broker after errors that it does not expect. A missing authorization, for example,
-                // can be granted later.
+                // Retry after any other error, because its cause may be fixed later; for example, a missing permission
+                // can be granted. Kafka instead stops the broker on unexpected errors.
                 _ => NextStep::Retry,
             },
         }
     }
 }
 
-/// Markers without a result.
+/// Markers that have been sent and are waiting for a result.
 #[derive(Debug)]
 struct InFlight {
     transactional_id: Str,
@@ -103,24 +106,24 @@ pub(crate) enum Retry {
         id: Str,
         partitions: Partitions,
     },
-    /// The last record of a transaction, whose markers are all written.
+    /// Write the record that completes a transaction. All of its markers have been written.
     Completion {
         id: Str,
     },
 }
 
-/// The markers of all transactions. A partition without a marker is either in one message that is in flight, or in one
-/// retry, or its transaction is stopped.
+/// Tracks marker delivery for all transactions. Unless delivery for a transaction has been stopped, each partition that
+/// still needs its marker is in exactly one in-flight message or one queued retry.
 #[derive(Debug, Default)]
 pub(crate) struct Markers {
     last_number: u64,
     in_flight: BTreeMap<u64, InFlight>,
-    /// In the order of their times in monotonic microseconds.
+    /// The queued retries, ordered by due time in monotonic microseconds.
     retries: VecDeque<(u64, Retry)>,
 }
 
 impl Markers {
-    /// Creates the message for some partitions of an ended transaction.
+    /// Builds the message that asks the leaders of `partitions` to write the transaction's commit or abort marker.
     pub fn send(
         &mut self,
         id: &Str,
@@ -145,7 +148,8 @@ impl Markers {
         TransactionMarkers { id: MarkersId { coordinator_epoch, number: self.last_number }, marker }
     }
 
-    /// Takes the results of a message. Returns the transactional id, and its partitions that need no marker any more.
+    /// Handles the results for one marker message. Returns the transactional id and the partitions that no longer need
+    /// a marker.
     pub fn on_results(
         &mut self,
         number: u64,
@@ -182,7 +186,7 @@ impl Markers {
         self.retries.push_back((at.max(last), retry));
     }
 
-    /// The number of waiting retries: of markers, and of completions.
+    /// The number of pending retries: those that resend markers, and those that complete a transaction.
     pub fn retry_counts(&self) -> (usize, usize) {
         let markers = self.retries.iter().filter(|(_, retry)| matches!(retry, Retry::Markers { .. })).count();
         (markers, self.retries.len() - markers)

@@ -1,8 +1,9 @@
 //! The transaction coordinator: one `TransactionCoordinator` for each partition of `__transaction_state`.
 //!
-//! A command becomes the next state of one transactional id. The state is written, and takes effect when the record
-//! is committed; then the reply leaves. Until then the id accepts no other change. A transaction ends in two steps: the
-//! first record decides the result, and when all its partitions have their marker, a second record completes it.
+//! Each command computes the next state of one transactional id and writes it to the log. Once the record is committed,
+//! the state takes effect and the reply is sent. The id accepts no other change in the meantime. Ending a transaction
+//! takes two records: the first fixes the outcome, and the second completes the transaction after all of its partitions
+//! have received their markers.
 
 mod add_partitions;
 mod config;

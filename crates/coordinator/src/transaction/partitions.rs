@@ -1,5 +1,5 @@
-//! The partitions of one transaction. Most transactions have few, and most ids have no open transaction at all, so an
-//! empty set needs no memory beyond its own fields.
+//! The set of partitions in one transaction. Most transactions have few partitions and most transactional ids have no
+//! open transaction, so the set is designed to allocate nothing when it is empty.
 
 use protocol::Str;
 
@@ -25,8 +25,8 @@ impl Partitions {
         other.topics().all(|(topic, partitions)| partitions.iter().all(|index| self.contains(topic, *index)))
     }
 
-    /// Adds partitions of one topic. The name is copied when it is new, so that the set does not keep a frame in
-    /// memory.
+    /// Adds partitions of one topic. A new topic name is copied, so that the set does not keep the request's buffer
+    /// alive.
     pub fn insert(&mut self, topic: &Str, partitions: &[i32]) {
         if partitions.is_empty() {
             return;

@@ -11,12 +11,14 @@ use super::state::State;
 use super::transactional_id::Transaction;
 use crate::runtime::{ReplayError, ReplayRecord, WriteRecord};
 
-/// The only type of record.
+/// The only record type in `__transaction_state`.
 const TRANSACTION_LOG: i16 = 0;
-/// The longest string that version 0 can hold. Requests and loaded records are checked against it.
+/// The longest string that record version 0 can hold. Strings in requests and loaded records are checked against this
+/// limit.
 pub(crate) const STRING_MAX: usize = i16::MAX as usize;
 
-/// The record of a transactional id. `transaction_version` is the finalized level of the feature.
+/// Encodes the state of a transactional id as a record. `transaction_version` is the finalized level of
+/// `transaction.version`.
 pub(crate) fn state(id: &Str, transaction: &Transaction, transaction_version: i16) -> WriteRecord {
     let version = i16::from(transaction_version >= 1);
     let mut value = TransactionLogValue {
@@ -50,7 +52,7 @@ fn key(id: &Str) -> Bytes {
     prefixed(TRANSACTION_LOG, &TransactionLogKey { transactional_id: id.clone() }, 0)
 }
 
-/// Encodes a message behind a prefix: the record type of a key, or the version of a value.
+/// Encodes a message with a 16-bit prefix. The prefix is the record type for a key, and the version for a value.
 fn prefixed(prefix: i16, message: &impl Message, version: i16) -> Bytes {
     let mut writer = Writer::with_capacity(128);
     writer.i16(prefix);
@@ -60,8 +62,8 @@ fn prefixed(prefix: i16, message: &impl Message, version: i16) -> Bytes {
     writer.into_bytes().expect("a record has no file slices")
 }
 
-/// Reads a record: a transactional id with its state, or with `None` if it was removed. The result is `None` for types
-/// and versions that a later release has written.
+/// Decodes a record into a transactional id and its state. The state is `None` for a tombstone. Returns `Ok(None)` if
+/// the record has an unknown type or version, written by a newer release.
 pub(crate) fn read(record: &ReplayRecord) -> Result<Option<(Str, Option<Transaction>)>, ReplayError> {
     let mut reader = Reader::new(record.key.clone());
     let record_type = reader.i16();

@@ -49,7 +49,8 @@ pub(crate) fn refuse(command: &Command, version: i16, error: ErrorCode) -> Respo
     }
 }
 
-/// PRODUCER_FENCED for versions that know it, and INVALID_PRODUCER_EPOCH for those before `known_since`.
+/// Replaces PRODUCER_FENCED with INVALID_PRODUCER_EPOCH for request versions before `known_since`, whose clients do not
+/// know the newer error.
 fn known_error(error: ErrorCode, version: i16, known_since: i16) -> ErrorCode {
     match error {
         ErrorCode::ProducerFenced if version < known_since => ErrorCode::InvalidProducerEpoch,
@@ -89,7 +90,7 @@ pub(crate) fn fail(response: Response, error: ErrorCode) -> Response {
             Response::AddOffsetsToTxn(AddOffsetsToTxnResponse { error_code, ..Default::default() })
         }
         Response::EndTxn(_) => Response::EndTxn(EndTxnResponse { error_code, ..Default::default() }),
-        // These replies never wait for a record.
+        // These replies never wait for a write, so they cannot fail this way.
         Response::DescribeTransactions(_) | Response::ListTransactions(_) => response,
     }
 }

@@ -26,7 +26,8 @@ impl State {
         State::CompleteAbort,
     ];
 
-    /// The state of a record. Kafka's numbers 6 (Dead) and 7 (PrepareEpochFence) are never written.
+    /// Decodes the state id stored in a record. Kafka's ids 6 (Dead) and 7 (PrepareEpochFence) are never written to the
+    /// log.
     pub fn from_id(id: i8) -> Option<State> {
         State::ALL.into_iter().find(|state| *state as i8 == id)
     }
@@ -43,12 +44,13 @@ impl State {
         }
     }
 
-    /// Whether Kafka has a state of this name. It also has two that no client can see.
+    /// Whether this is the name of one of Kafka's transaction states, including the two internal states that clients
+    /// never see.
     pub fn is_name(name: &str) -> bool {
         State::ALL.iter().any(|state| state.name() == name) || ["Dead", "PrepareEpochFence"].contains(&name)
     }
 
-    /// The first state of a transaction's end.
+    /// Returns the state in which a transaction starts to end: PrepareCommit or PrepareAbort.
     pub fn prepare(commit: bool) -> State {
         if commit { State::PrepareCommit } else { State::PrepareAbort }
     }
@@ -58,7 +60,7 @@ impl State {
         matches!(self, State::PrepareCommit | State::PrepareAbort)
     }
 
-    /// Whether the id has no open transaction and none that waits for its markers.
+    /// Whether there is neither an open transaction nor one whose markers are still being written.
     pub fn is_idle(self) -> bool {
         self == State::Empty || self.is_complete()
     }

@@ -1,4 +1,5 @@
-//! The deadlines of open transactions. They are times of the wall clock, because the log contains the start times.
+//! The deadlines of open transactions. They use wall-clock time, because they are computed from start times stored in
+//! the log.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +14,7 @@ pub(crate) struct Timeouts {
 }
 
 impl Timeouts {
-    /// Called when the deadline of an id changes.
+    /// Called when the transaction deadline of a transactional id changes from `old` to `new`.
     pub fn update(&mut self, id: &Str, old: Option<i64>, new: Option<i64>) {
         if old == new {
             return;
@@ -31,7 +32,8 @@ impl Timeouts {
         self.by_deadline.iter().take_while(move |(deadline, _)| *deadline < now_ms).map(|(_, id)| id)
     }
 
-    /// Sets the time of the next check. Without open transactions there is none.
+    /// Schedules the next timeout check, unless one is already scheduled. Cancels it if no open transaction can time
+    /// out.
     pub fn schedule(&mut self, next_check_us: u64) {
         if self.by_deadline.is_empty() {
             self.next_check_us = None;
@@ -40,7 +42,8 @@ impl Timeouts {
         }
     }
 
-    /// Called when a write has failed. A check that follows at once would only fail again.
+    /// Cancels a check that is due immediately. Called after a failed write, because an immediate retry would only fail
+    /// again.
     pub fn cancel_immediate_check(&mut self, now_us: u64) {
         self.next_check_us.take_if(|at| *at == now_us);
     }
@@ -49,7 +52,7 @@ impl Timeouts {
         self.next_check_us
     }
 
-    /// Begins a check if it is due.
+    /// Returns true if a timeout check is due, and clears its scheduled time.
     pub fn begin_check(&mut self, now_us: u64) -> bool {
         self.next_check_us.take_if(|at| *at <= now_us).is_some()
     }

@@ -1,14 +1,16 @@
-//! The state of a transactional id: its producer and its latest transaction. Each function that changes the state
-//! returns a new value, which the coordinator writes before it takes effect.
+//! The state of a transactional id, consisting of its producer and its latest transaction. State transitions return a
+//! new value instead of modifying the old one, because the coordinator has to write the new state to the log before it
+//! takes effect.
 
 use types::{ProducerEpoch, ProducerId};
 
 use super::partitions::Partitions;
 use super::state::State;
 
-/// The level of `transaction.version` from which on every end of a transaction raises the producer's epoch (KIP-890).
+/// From this level of `transaction.version` on, the producer epoch is bumped at the end of every transaction (KIP-890).
 pub(crate) const RAISES_EPOCH_SINCE: i16 = 2;
-/// From this epoch on a producer needs a new producer id. One more epoch is left to fence it.
+/// A producer that reaches this epoch needs a new producer id. The one remaining epoch is reserved for fencing the
+/// producer.
 const LAST_USABLE_EPOCH: i16 = i16::MAX - 1;
 
 /// One transactional id in memory.
@@ -20,39 +22,42 @@ pub(crate) struct TransactionalId {
 }
 
 impl TransactionalId {
-    /// Whether the id accepts no request that changes it. While the markers of a transaction are written, too, the
-    /// next record is already decided.
+    /// Whether the id currently cannot accept changes. This is the case while a state change is being written. It is
+    /// also the case while markers are being written, because the next record must then be the one that completes the
+    /// transaction.
     pub fn is_busy(&self) -> bool {
         self.is_changing || self.latest.state.is_prepared()
     }
 }
 
-/// The content of a record of `__transaction_state`, and the epoch before the current one, which is not stored.
+/// The content of a `__transaction_state` record, plus `last_epoch`, which is only kept in memory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Transaction {
     pub state: State,
     pub producer_id: ProducerId,
     pub epoch: ProducerEpoch,
-    /// The producer id before the last change of state. It differs from `producer_id` only when the epochs of the
-    /// previous one were used up.
+    /// The producer id before the last state change. It only differs from `producer_id` if the producer was given a new
+    /// id because its epochs were exhausted.
     pub previous_producer_id: ProducerId,
-    /// The producer id from the end of the transaction on, if the epochs of the current one are used up.
+    /// The producer id to switch to when this transaction ends. Only set if the epochs of the current id are exhausted.
     pub next_producer_id: ProducerId,
-    /// The epoch with which the producer asked for its current one. If the answer is lost it asks again with this
-    /// epoch. `NONE` after another producer has taken over, and after the log was loaded.
+    /// The epoch that the producer had when it requested its current epoch. It identifies a retry of that request after
+    /// a lost response. `NONE` after another producer has taken over, and after loading from the log.
     pub last_epoch: ProducerEpoch,
     pub timeout_ms: i32,
-    /// The partitions of an open transaction, or those of an ended one that have no marker yet.
+    /// For an open transaction, all of its partitions. For a transaction that is ending, the partitions that have not
+    /// received their marker yet.
     pub partitions: Partitions,
     /// When the transaction began; -1 if there was none since the producer was initialized.
     pub start_ms: i64,
     pub updated_ms: i64,
-    /// 2 if the client ends transactions by the rules of `transaction.version` 2, otherwise 0. The markers contain it.
+    /// 2 if the client uses the `transaction.version` 2 protocol to end transactions, and 0 otherwise. The value is
+    /// sent along with the markers.
     pub client_version: i16,
 }
 
 impl Transaction {
-    /// The state before the first producer of a new id.
+    /// The state of a new transactional id, before its first producer has been initialized.
     pub fn new(producer_id: ProducerId) -> Transaction {
         Transaction {
             state: State::Empty,
@@ -69,7 +74,7 @@ impl Transaction {
         }
     }
 
-    /// The next state with the same producer.
+    /// Builds the state that follows this one, keeping the same producer.
     fn next(&self, state: State, partitions: Partitions, now_ms: i64) -> Transaction {
         Transaction {
             state,
@@ -86,7 +91,7 @@ impl Transaction {
         self.epoch.0 >= LAST_USABLE_EPOCH
     }
 
-    /// Whether `epoch` is the last one of a producer id that its producer can have seen.
+    /// Whether `epoch` has reached the highest value that can be given to a producer under one producer id.
     pub fn is_last_usable(epoch: ProducerEpoch) -> bool {
         epoch.0 >= LAST_USABLE_EPOCH
     }
@@ -97,7 +102,7 @@ impl Transaction {
         can_time_out.then(|| self.start_ms.saturating_add(i64::from(self.timeout_ms)))
     }
 
-    /// A producer was initialized and has no transaction yet.
+    /// Returns the state after InitProducerId, in which the producer has no transaction yet.
     pub fn initialized(
         &self,
         (producer_id, epoch): (ProducerId, ProducerEpoch),
@@ -122,7 +127,8 @@ impl Transaction {
         Transaction { start_ms, client_version, ..self.next(State::Ongoing, partitions, now_ms) }
     }
 
-    /// The result is decided by the rules of `transaction.version` 0 and 1: the producer keeps its epoch.
+    /// Returns the PrepareCommit or PrepareAbort state under `transaction.version` 0 and 1, where the producer keeps
+    /// its epoch.
     pub fn prepared(&self, commit: bool, now_ms: i64) -> Transaction {
         Transaction {
             next_producer_id: ProducerId::NONE,
@@ -131,16 +137,16 @@ impl Transaction {
         }
     }
 
-    /// The result is decided by the rules of `transaction.version` 2: the markers have a higher epoch than the
-    /// producer's records, so a late record cannot become part of the next transaction. `next_producer_id` is set if
-    /// the epochs are used up.
+    /// Returns the PrepareCommit or PrepareAbort state under `transaction.version` 2. The epoch is bumped, so the
+    /// markers have a higher epoch than the transaction's records, and a delayed record cannot slip into the next
+    /// transaction. `next_producer_id` is set if the epochs are exhausted.
     pub fn prepared_with_new_epoch(
         &self,
         commit: bool,
         next_producer_id: Option<ProducerId>,
         now_ms: i64,
     ) -> Transaction {
-        // Without partitions no transaction has begun, but the record needs a start time.
+        // If no partition was added, the transaction never started, but the record still needs a start time.
         let start_ms = if self.state == State::Ongoing { self.start_ms } else { now_ms };
         Transaction {
             epoch: ProducerEpoch(self.epoch.0.saturating_add(1)),
@@ -152,7 +158,7 @@ impl Transaction {
         }
     }
 
-    /// All partitions have their marker.
+    /// Returns the completed state, which is reached once all partitions have received their markers.
     pub fn completed(&self, now_ms: i64) -> Transaction {
         let state =
             if self.state == State::PrepareCommit { State::CompleteCommit } else { State::CompleteAbort };
@@ -165,7 +171,8 @@ impl Transaction {
         }
     }
 
-    /// The producer id and epoch of the transaction after this one, once the result of this one is decided.
+    /// Returns the producer id and epoch for the next transaction. Only meaningful once the outcome of the current
+    /// transaction has been decided.
     pub fn next_producer(&self) -> (ProducerId, ProducerEpoch) {
         let moves_on = self.client_version >= RAISES_EPOCH_SINCE && self.next_producer_id != ProducerId::NONE;
         if moves_on { (self.next_producer_id, ProducerEpoch(0)) } else { (self.producer_id, self.epoch) }

@@ -16,7 +16,7 @@ fn partitions(text: &str) -> impl Iterator<Item = (Str, Vec<i32>)> {
     pairs.map(|(topic, index)| (Str::from(topic), vec![index.parse().expect("a partition")]))
 }
 
-/// A heartbeat with epoch 0 gets the fields that a join needs.
+/// Builds a heartbeat from a scenario command. For epoch 0, fills in the fields that a join requires.
 pub fn heartbeat(words: &Words, group_id: Str, member_id: Str) -> ConsumerGroupHeartbeatRequest {
     let member_epoch = words.number("epoch", 0);
     let owned = |text| {
@@ -111,7 +111,7 @@ pub fn describe_text(g: &consumer_group_describe_response::DescribedGroup) -> St
     )
 }
 
-/// `None` if the record is not one of a consumer group.
+/// Formats a consumer group record as text. Returns `None` for any other record.
 pub fn record(key: &GroupKey, value: Option<&GroupValue>) -> Option<String> {
     let key = match key {
         GroupKey::ConsumerGroupMetadata(_) => "epoch".to_owned(),

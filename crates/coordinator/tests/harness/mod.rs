@@ -184,7 +184,7 @@ impl Driver {
         self.coordinator.on_marker(ProducerId(producer), commit);
     }
 
-    /// Creates one of the usual topics again after it was deleted. It gets a new id.
+    /// Recreates one of the predefined test topics after it was deleted. It gets a new id.
     pub fn create_topic(&mut self, name: &str) {
         let (name, _) = topics().ids.into_iter().find(|(known, _)| *known == name).expect("a usual topic");
         self.topics.version += 1;

@@ -11,7 +11,8 @@ use protocol::{ErrorCode, Str};
 
 use crate::scenario::Words;
 
-/// A heartbeat lists its tasks if it is a join or has `active=`.
+/// Builds a heartbeat from a scenario command. It includes task lists only if it is a join or the command has
+/// `active=`.
 pub fn heartbeat(words: &Words) -> StreamsGroupHeartbeatRequest {
     let (member, member_epoch) = (words.get("member").unwrap_or(""), words.number("epoch", 0));
     let is_join = member_epoch == 0;
@@ -44,8 +45,9 @@ fn task(text: &str) -> TaskIds {
     TaskIds { subtopology_id: id.into(), partitions: vec![partition.parse().expect("a partition")] }
 }
 
-/// The parts of a subtopology are joined by `+`. `source:t` reads a topic, `to:t` and `from:t` write and read a
-/// repartition topic, and `store:t` has a changelog. `from:t:4` fixes the partitions. `join` copartitions all inputs.
+/// Parses a subtopology whose parts are separated by `+`. `source:t` reads a topic, `to:t` and `from:t` write and read
+/// a repartition topic, and `store:t` adds a changelog. `from:t:4` fixes the partition count at 4. `join` copartitions
+/// all inputs.
 fn subtopology((index, text): (usize, &str)) -> Subtopology {
     let mut one = Subtopology { subtopology_id: index.to_string().into(), ..Default::default() };
     for part in text.split('+') {
@@ -132,7 +134,7 @@ pub fn description(group: &DescribedGroup) -> String {
     text
 }
 
-/// What a record is about. `None` if it does not belong to a streams group.
+/// Formats a short label for a streams group record. Returns `None` for any other record.
 pub fn record(key: &GroupKey, has_value: bool) -> Option<String> {
     let subject = match key {
         GroupKey::StreamsGroupMetadata(_) => "group epoch".to_owned(),

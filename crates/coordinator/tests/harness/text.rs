@@ -19,8 +19,8 @@ pub struct Aliases(Vec<(String, String)>);
 
 impl Aliases {
     pub fn add(&mut self, id: &str) {
-        // A generated id is a prefix, a dash and the 36 characters of a UUID.
-        // A consumer group generates ids of 22 characters.
+        // Only generated member ids get an alias, and they are recognised by their length: a prefix, a dash and a
+        // 36-character UUID in classic groups, or 22 characters in consumer groups.
         if id.len() >= 22 && !self.0.iter().any(|(known, _)| known == id) {
             let alias = ((b'A' + self.0.len() as u8) as char).to_string();
             self.0.push((id.to_owned(), alias));
@@ -46,7 +46,8 @@ fn metadata(text: &str) -> Bytes {
     consumer_text::subscription(topics)
 }
 
-/// Parses the places of `at=`: `foo/0@17` is topic, partition and offset. The offset may be missing.
+/// Parses the value of `at=`. For example, `foo/0@17` means topic `foo`, partition 0, offset 17. The offset is
+/// optional.
 fn places<'a>(words: &'a Words) -> Vec<(&'a str, i32, i64)> {
     let parse = |word: &'a str| {
         let (topic, rest) = word.split_once('/').expect("topic/partition");

@@ -27,7 +27,7 @@ impl ProducerIds for Ids {
     }
 }
 
-/// What the coordinator has yielded, in order.
+/// An output of the coordinator. Outputs are recorded in the order in which they were produced.
 #[derive(Clone, Debug)]
 pub enum Event {
     Reply(Token, Response),
@@ -51,7 +51,7 @@ pub struct Driver {
     /// Whether markers wait in `markers` instead of being written at once.
     pub holds_markers: bool,
     pub next_token: u64,
-    /// What the test has not taken yet.
+    /// The events that the test has not consumed yet.
     pub events: Vec<Event>,
     /// How many replies each token has received.
     pub answered: BTreeMap<u64, usize>,
@@ -110,7 +110,8 @@ impl Driver {
         }
     }
 
-    /// Commits writes and writes markers until nothing is left, except what is held back.
+    /// Keeps committing writes and delivering markers until none are left, apart from those that the test is holding
+    /// back.
     pub fn settle(&mut self) {
         loop {
             if !self.holds_writes && !self.held.is_empty() {
@@ -159,7 +160,7 @@ impl Driver {
         self.turn(|coordinator, context, effects| coordinator.on_failed(write.id, error, context, effects));
     }
 
-    /// Reports the results of the oldest markers.
+    /// Takes the oldest entry of `markers` and reports `outcome` to the coordinator for each of its partitions.
     pub fn answer_markers(&mut self, outcome: impl FnMut(&str, i32) -> MarkerOutcome) {
         let Some(markers) = self.markers.pop_front() else { return };
         self.report(&markers, outcome);

@@ -114,7 +114,7 @@ fn add(name: &str, words: &Words, transactional_id: Str) -> (i16, Command) {
     (5, Command::AddPartitionsToTxn(request))
 }
 
-/// The value of `given`, which puts a record into the log.
+/// Parses the record value for the `given` command, which inserts a record into the log.
 pub fn value(words: &Words) -> TransactionLogValue {
     let (producer_id, producer_epoch) = producer(words);
     let state = words.get("state").unwrap_or("Empty");

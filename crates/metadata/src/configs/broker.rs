@@ -1,5 +1,5 @@
-//! Parses the names of broker resources, and validates changes of brokers' dynamic configs. The broker that receives
-//! the request does this, not the controller.
+//! Parses broker resource names and validates changes to dynamic broker configs. This runs on the broker that receives
+//! the request, not on the controller.
 
 use super::definition::{Definition, UpdateMode};
 use super::entry::Properties;

@@ -37,8 +37,8 @@ fn topic_entry(row: &'static Definition, overrides: &Properties, layers: ConfigL
     }
 }
 
-/// All configs of one broker: those in the tables, and all others that are set. The value of an unknown config is
-/// not shown, because it may be secret.
+/// Describes all configs of one broker: every known config, plus any unknown config that is set. The values of unknown
+/// configs are hidden, because they may be secrets.
 pub fn broker(layers: ConfigLayers<'_>) -> Vec<Entry> {
     let known = registry::all(Scope::Broker)
         .filter(|row| !row.internal || layers.file.contains_key(row.name) || is_set(row.name, layers))

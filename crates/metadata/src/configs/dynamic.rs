@@ -47,7 +47,7 @@ pub fn validate_resize(name: &str, new: i64, current: i64) -> Result<(), ConfigE
     Err(invalid_dynamic(name, &why))
 }
 
-/// Checks a change of listeners. A current listener that is advertised to clients must stay, and no listener may
+/// Validates a change to the listeners. A listener that is advertised to clients cannot be removed, and no listener may
 /// change its security protocol.
 fn validate_listeners(
     advertised: &[Listener],
@@ -102,13 +102,14 @@ pub fn validate_broker_change(
     let after = ConfigLayers { broker, cluster, file: layers.file };
     let new = StaticConfig::parse(&after.merged())?;
     if let Ok(old) = StaticConfig::parse(&layers.merged()) {
-        // Only the listeners in the file are advertised, because a node registers its addresses when it starts. `old`
-        // may have more listeners, and without `advertised.listeners` these would count as advertised too.
+        // Take the advertised listeners from the file alone, because a node registers its addresses only at startup.
+        // `old` may include listeners that were added at runtime, which would wrongly count as advertised if
+        // `advertised.listeners` is not set.
         let started = StaticConfig::parse(layers.file);
         let advertised = started.map(|config| config.advertised_listeners).unwrap_or_default();
         validate_listeners(&advertised, &old, &new)?;
-        // If the current configs already have an unsupported setting, perhaps from a Kafka broker, other changes are
-        // allowed anyway.
+        // Skip this check if the current configs already contain an unsupported setting, perhaps left by a Kafka
+        // broker, so that the setting does not block other changes.
         if unsupported::refuse(&old).is_ok() {
             unsupported::refuse(&new)?;
         }
@@ -189,8 +190,8 @@ mod tests {
         }
     }
 
-    /// Without `advertised.listeners`, only the listeners in the file are advertised to clients. Others can be
-    /// removed.
+    /// Without `advertised.listeners`, only the listeners in the configuration file are advertised to clients, so a
+    /// listener that was added dynamically can be removed again.
     #[test]
     fn a_listener_that_was_added_at_run_time_can_be_removed() {
         let text = |pairs: &[(&str, &str)]| -> Properties {
@@ -210,7 +211,7 @@ mod tests {
             ("listeners", one),
         ]);
         let (none, added) = (Properties::new(), text(&[("listeners", &two)]));
-        // This dynamic value was set before INNER was added to the file.
+        // A dynamic `listeners` value that dates from before INNER was added to the configuration file.
         let fewer = text(&[("listeners", "PLAINTEXT://:9092,CONTROLLER://:9093")]);
         let mut fewer_and_retention = fewer.clone();
         fewer_and_retention.insert("log.retention.ms".to_owned(), "5000".to_owned());

@@ -38,15 +38,17 @@ pub struct Entry {
     pub source: ConfigSource,
     pub read_only: bool,
     pub sensitive: bool,
-    /// The values under all names, in order of precedence, the defaults last. Can be empty if the config is not set.
+    /// The values of the config and all its synonyms, in order of precedence with the defaults last. May be empty if
+    /// the config is not set.
     pub synonyms: Vec<Synonym>,
-    /// `None` if the tables have no config of this name.
+    /// The config's definition, or `None` if its name is unknown.
     pub definition: Option<&'static Definition>,
 }
 
 pub type Properties = BTreeMap<String, String>;
 
-/// The layers of a broker's configs: its own dynamic configs, those of the cluster, and its file.
+/// The sources of a broker's configs: its own dynamic configs, the cluster-wide dynamic defaults, and its configuration
+/// file.
 #[derive(Clone, Copy, Debug)]
 pub struct ConfigLayers<'a> {
     pub broker: &'a Properties,
@@ -79,13 +81,13 @@ impl<'a> ConfigLayers<'a> {
                 all.push(Synonym { name: name.clone(), value, source: ConfigSource::Default });
             }
         }
-        // As in Kafka, values before that of the requested name are dropped. If the requested name has no value, all
-        // are dropped.
+        // As in Kafka, the list starts at the first entry for the requested name, and synonyms that rank above that
+        // entry are omitted. If the requested name has no entry, the list is empty.
         all.into_iter().skip_while(|synonym| synonym.name != name).collect()
     }
 
-    /// The effective configs of a broker, as if one file contained them all. A value in a higher layer removes the
-    /// values of its synonyms in lower layers.
+    /// Flattens the layers into the broker's effective configs. A value in a higher layer also hides the values that
+    /// lower layers set under any of its synonyms.
     pub fn merged(&self) -> Properties {
         let mut merged = self.file.clone();
         for (name, value) in self.cluster.iter().chain(self.broker) {
@@ -105,9 +107,9 @@ impl<'a> ConfigLayers<'a> {
             .or_else(|| registry::lookup(Scope::Broker, name).and_then(Definition::default_text))
     }
 
-    /// The effective value of a topic config that the topic does not set itself, and the layer that it comes from. A
-    /// higher layer wins even with another unit: a dynamic `log.retention.ms` overrides `log.retention.hours` in the
-    /// file.
+    /// Returns the value that a topic inherits for a config that it does not set, and the layer that provides it. A
+    /// higher layer wins even if it uses a different unit. For example, a dynamic `log.retention.ms` overrides
+    /// `log.retention.hours` in the file.
     pub fn topic_default(&self, definition: &Definition) -> (Option<String>, ConfigSource) {
         let synonyms = synonyms::of_topic_config(definition.name);
         let layers = [

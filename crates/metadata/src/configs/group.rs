@@ -5,13 +5,14 @@ use super::error::ConfigError;
 use super::registry::{Scope, lookup};
 use super::value::split_list;
 
-/// The broker config that contains the default of a group config, if there is one.
+/// The broker config that supplies the default for a group config, if there is one.
 pub fn broker_synonym(name: &str) -> Option<String> {
     let broker_name = format!("group.{name}");
     lookup(Scope::Broker, &broker_name).map(|_| broker_name)
 }
 
-/// Validates all configs that a group has after a change. `broker_value` returns the limits, which are broker configs.
+/// Validates the complete set of configs that a group would have after a change. `broker_value` looks up the broker
+/// configs that define the allowed ranges.
 pub fn validate(
     properties: &Properties,
     broker_value: impl Fn(&str) -> Option<i64>,
@@ -108,8 +109,8 @@ pub fn validate_client_metrics(
     Ok(())
 }
 
-/// Whether the brackets of a regular expression are balanced. The node that matches clients compiles the expression and
-/// finds all other errors.
+/// Whether the brackets in a regular expression are balanced. Other syntax errors are only found later, when a node
+/// compiles the expression to match clients against it.
 fn has_balanced_brackets(regex: &str) -> bool {
     let (mut round, mut square, mut escaped) = (0i32, false, false);
     for c in regex.chars() {

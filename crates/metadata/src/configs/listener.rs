@@ -36,15 +36,15 @@ impl SecurityProtocol {
         }
     }
 
-    /// The protocol with this id in registration requests.
+    /// The security protocol that has this numeric id in registration requests.
     pub fn from_id(id: i16) -> Option<SecurityProtocol> {
         use SecurityProtocol::*;
         [Plaintext, Ssl, SaslPlaintext, SaslSsl].into_iter().find(|protocol| *protocol as i16 == id)
     }
 }
 
-/// The address of a listener. An empty host means all interfaces, or the name of this host if the address is
-/// advertised.
+/// The address of a listener. An empty host means all interfaces when binding, and this machine's host name when
+/// advertising.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Listener {
     /// Always in upper case.
@@ -76,8 +76,9 @@ pub(crate) fn parse_security_map(text: &str) -> Result<ListenerSecurity, ConfigE
     Ok(map)
 }
 
-/// Parses the value of `listeners` or `advertised.listeners` (`key`), and checks names and ports. In `listeners`, only
-/// an IPv4 and an IPv6 address may share a port. Advertised listeners may always share one.
+/// Parses and validates the value of `key`, which is `listeners` or `advertised.listeners`. Two entries in `listeners`
+/// may share a port only if one has an IPv4 address and the other an IPv6 address. Advertised listeners may always
+/// share a port.
 pub(crate) fn parse_listeners(
     key: &str,
     items: &[String],

@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 use super::definition::Definition;
 use super::tables;
 
-/// The type of resource that a config belongs to, with its number in the protocol. The type of broker loggers is not
+/// The type of resource that a config belongs to. The discriminants are the protocol's codes. BROKER_LOGGER is not
 /// included.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(i8)]
@@ -93,8 +93,8 @@ mod tests {
         }
     }
 
-    /// The table has the results of Kafka 4.3.1's ConfigDef for each scope, name and value: `ok` with the parsed
-    /// text, or the error.
+    /// The test data records what Kafka 4.3.1's ConfigDef returns for each scope, name and value: either `ok` with the
+    /// parsed value, or an error.
     #[test]
     fn values_are_validated_as_by_kafka() {
         let mut rows = 0;

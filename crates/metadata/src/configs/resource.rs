@@ -1,5 +1,5 @@
-//! Validates all configs that a resource has after a change. The controller does this. A broker also validates its own
-//! configs when it receives the request (see `broker`).
+//! The controller's validation of the complete set of configs that a resource would have after a change. In addition, a
+//! broker validates its own configs when it receives the request (see `broker`).
 
 use super::broker::parse_resource_name;
 use super::entry::Properties;
@@ -29,8 +29,8 @@ pub fn null_values(kind: &str, names: &[&str]) -> Refusal {
     Refusal::InvalidConfig(format!("Null value not supported for {kind} configs: {}", names.join(",")))
 }
 
-/// Validates all configs that a resource has after a change. `file` is the configuration of this node, which contains
-/// the limits and the enabled features.
+/// Validates the full set of configs that a resource would have after a change. `file` is this node's static
+/// configuration, which supplies the limits and the enabled features.
 pub fn validate(
     scope: Scope,
     name: &str,

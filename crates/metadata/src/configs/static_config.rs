@@ -1,5 +1,5 @@
-//! The parsed configuration file of a node. All values are typed, each listener has its security protocol, and the
-//! rules between settings are checked.
+//! A node's parsed configuration file. All values are typed, each listener's security protocol is resolved, and the
+//! constraints between settings have been checked.
 
 use std::collections::BTreeMap;
 
@@ -161,8 +161,9 @@ impl StaticConfig {
         i32::try_from(self.i64(name)).unwrap_or_else(|_| panic!("{name} is not an INT config"))
     }
 
-    /// The interval between heartbeats to the controller. If only the session timeout is set, to less than its default,
-    /// the interval shrinks in proportion. Otherwise a session could end between two heartbeats.
+    /// The interval between heartbeats to the controller. If the session timeout is set below its default and the
+    /// interval is not set, the default interval is scaled down by the same factor. Otherwise the session could expire
+    /// between two heartbeats.
     pub fn heartbeat_interval_ms(&self) -> i64 {
         let interval = self.i64(HEARTBEAT_INTERVAL);
         if self.is_given(HEARTBEAT_INTERVAL) {
@@ -171,7 +172,8 @@ impl StaticConfig {
         interval.min(self.i64(SESSION_TIMEOUT) * 2 / 9).max(1)
     }
 
-    /// Returns a warning if heartbeats are too rare for the session timeout. Kafka logs the same warning.
+    /// Returns a warning if the broker's heartbeat interval is more than half of its session timeout. Kafka logs the
+    /// same warning.
     pub fn heartbeat_warning(&self) -> Option<String> {
         let (interval, session) = (self.heartbeat_interval_ms(), self.i64(SESSION_TIMEOUT));
         (interval * 2 > session).then(|| {
@@ -213,7 +215,7 @@ impl StaticConfig {
     }
 }
 
-/// Copies the value of `node.id` to `broker.id`, its old name, and the other way round.
+/// Makes `node.id` and its old name `broker.id` agree, by copying whichever is set to the other.
 fn with_id_synonyms(given: &BTreeMap<String, String>) -> Result<BTreeMap<String, String>, ConfigError> {
     let mut all = given.clone();
     match (given.get("node.id"), given.get("broker.id")) {

@@ -1,4 +1,4 @@
-//! The rules between settings of a configuration file. The error messages are Kafka's.
+//! Checks the constraints that involve more than one setting of a configuration file. The error messages match Kafka's.
 
 use super::error::ConfigError;
 use super::static_config::{StaticConfig, parse_overrides};

@@ -1,15 +1,17 @@
-//! Synonyms of configs: the broker configs that contain a topic config's default (`log.retention.ms`, `.minutes` and
-//! `.hours` for `retention.ms`), and the names of a broker config in other units.
+//! Config synonyms, of which there are two kinds. A topic config has broker configs that supply its default, such as
+//! `log.retention.ms`, `.minutes` and `.hours` for `retention.ms`. A broker config can also have alternative names that
+//! use other units.
 
 use super::static_config::StaticConfig;
 
 const MINUTE: i64 = 60_000;
 const HOUR: i64 = 60 * MINUTE;
 
-/// A broker config, and the factor that converts its value to the unit of the topic config.
+/// A broker config that supplies a topic config's default, and the factor that converts its value to the topic config's
+/// unit.
 pub type BrokerSynonym = (&'static str, i64);
 
-/// The broker configs that contain the default of a topic config, in order of precedence.
+/// The broker configs that supply the default for a topic config, in order of precedence.
 pub fn of_topic_config(name: &str) -> &'static [BrokerSynonym] {
     match name {
         "cleanup.policy" => &[("log.cleanup.policy", 1)],
@@ -63,8 +65,8 @@ const PER_MECHANISM: &[&str] = &[
     "sasl.server.callback.handler.class",
 ];
 
-/// All names that can set the broker config `name`, in order of precedence. A name with a listener prefix is followed
-/// by the name without the prefix.
+/// Returns all names under which the broker config `name` can be set, in order of precedence. A listener-prefixed name
+/// falls back to the same name without the prefix.
 pub fn of_broker_config(name: &str) -> Vec<String> {
     if let Some(group) = UNIT_SYNONYMS.iter().find(|group| group.contains(&name)) {
         return group.iter().map(|name| (*name).to_owned()).collect();
@@ -86,8 +88,8 @@ pub(crate) fn is_per_listener(base: &str) -> bool {
     PER_LISTENER.contains(&base)
 }
 
-/// The value of an integer topic config, as the broker configs in the file set it. Any negative retention time becomes
-/// -1.
+/// Returns the default of an integer topic config according to the broker's configuration file. Any negative retention
+/// time is normalized to -1.
 pub(crate) fn static_i64(config: &StaticConfig, topic_config: &str) -> i64 {
     let given = of_topic_config(topic_config)
         .iter()

@@ -60,7 +60,7 @@ pub struct TopicConfig {
     pub remote_storage_enable: bool,
     pub retention_bytes: i64,
     pub retention_ms: i64,
-    /// The value of `internal.segment.bytes` if that is set. Tests use it for very small segments.
+    /// The segment size. `internal.segment.bytes` overrides it if set, which tests use to get very small segments.
     pub segment_bytes: i32,
     pub segment_index_bytes: i32,
     pub segment_jitter_ms: i64,

@@ -1,6 +1,7 @@
-//! The operator's rules for topics: allowed names, numbers of partitions and replicas, and config values. The settings
-//! `barnabas.policy.topic.*` of a controller define them. They replace Kafka's `create.topic.policy.class.name` and
-//! `alter.config.policy.class.name`. An error tells the topic, its value and the violated rule.
+//! The operator's topic policy, which restricts topic names, partition and replica counts, and config values. It is
+//! defined by the controller's `barnabas.policy.topic.*` settings, which replace Kafka's
+//! `create.topic.policy.class.name` and `alter.config.policy.class.name`. Error messages name the topic, the offending
+//! value and the violated rule.
 
 use super::definition::{Definition, Kind};
 use super::error::ConfigError;
@@ -17,7 +18,8 @@ const CONFIGS: &str = "barnabas.policy.topic.configs";
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TopicPolicy {
-    /// Patterns for names, in which `*` stands for any characters. If there are none, all names are allowed.
+    /// Patterns for the allowed topic names, in which `*` matches any characters. If the list is empty, all names are
+    /// allowed.
     names: Vec<String>,
     partitions: Bounds,
     replicas: Bounds,
@@ -30,12 +32,13 @@ struct Bounds {
     max: i64,
 }
 
-/// A rule in the form `name=FIRST..LAST`, in which one bound may be missing, or `name=ONE|ANOTHER`.
+/// A rule that restricts the values of one topic config: either a range `name=FIRST..LAST`, in which one bound may be
+/// omitted, or a list `name=ONE|ANOTHER`.
 #[derive(Clone, Debug, PartialEq)]
 struct ConfigRule {
     config: &'static Definition,
     allowed: Allowed,
-    /// The rule as it is written in the file.
+    /// The rule as written in the configuration file.
     text: String,
 }
 
@@ -80,8 +83,8 @@ impl TopicPolicy {
         self.configs.iter().map(|rule| rule.config.name)
     }
 
-    /// Checks the effective value `text` of the config `name` against the rules. An invalid value is accepted here,
-    /// because other code refuses it.
+    /// Checks `text`, the effective value of the config `name`, against the policy. A malformed value passes this
+    /// check, because config validation rejects it elsewhere.
     pub fn check_config(&self, topic: &str, name: &str, text: &str) -> Result<(), String> {
         for rule in self.configs.iter().filter(|rule| rule.config.name == name) {
             let Ok(value) = rule.config.parse(text) else { continue };
@@ -154,7 +157,7 @@ fn parse_rule(text: &str) -> Result<ConfigRule, ConfigError> {
                 "" => Ok(open),
                 text => Ok(magnitude(config, &parse(text)?).unwrap_or(open)),
             };
-            // An unlimited value is larger than any other, so `..LAST` excludes it and `FIRST..` includes it.
+            // Unlimited retention (-1) counts as infinity, so `..LAST` excludes it and `FIRST..` includes it.
             let last = if last.trim().is_empty() { f64::INFINITY } else { bound(last, f64::INFINITY)? };
             let first = bound(first, f64::NEG_INFINITY)?;
             if first > last {
@@ -180,7 +183,8 @@ fn is_match(pattern: &str, name: &str) -> bool {
         if literals.peek().is_none() {
             return name.ends_with(literal);
         }
-        // The literal is taken at its first occurrence, which leaves the longest rest for the other literals.
+        // Match the literal at its first occurrence, which leaves as much of the name as possible for the remaining
+        // literals.
         let Some(at) = name.find(literal) else { return false };
         name = name.get(at + literal.len()..).unwrap_or_default();
     }

@@ -1,6 +1,6 @@
-//! Configs that Barnabas does not support. Most are ignored, with a warning if they are set. Some are refused,
-//! because a node without them would be less secure than its file says. All other configs take effect:
-//! `tests/every_config.rs` finds the code that reads them.
+//! Lists the configs that Barnabas does not support. Most are ignored, with a warning if they are set. Some are
+//! rejected, because ignoring them would make the node less secure than its configuration suggests. Every config that
+//! is not listed here takes effect; `tests/every_config.rs` verifies that some code reads it.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use super::synonyms::{of_broker_config, without_listener_prefix};
 const NO_SHARE_GROUPS: &str = "share groups are not supported yet";
 const NO_TIERED_STORAGE: &str = "tiered storage is not supported";
 
-/// The reasons for a warning, each with its broker configs. A name that ends with `*` matches all names with this
+/// The ignored broker configs, grouped by the reason given in the warning. A trailing `*` matches every name with that
 /// prefix.
 const BROKER: &[(&str, &[&str])] = &[
     (
@@ -104,7 +104,7 @@ const TOPIC: &[(&str, &[&str])] = &[
 ];
 const GROUP: &[(&str, &[&str])] = &[(NO_SHARE_GROUPS, &["share.*"])];
 
-/// Prefixes of plugin settings, which are not in the tables. Kafka passes them to its plugins.
+/// Name prefixes of the settings that Kafka passes to its plugins. These settings have no entry in the config tables.
 const PLUGINS: &[&str] = &["authorizer.", "log4j", "metrics.", "rlmm.config.", "rsm.config."];
 
 pub(super) fn is_of_plugin(name: &str) -> bool {
@@ -134,8 +134,8 @@ pub fn reason_without_effect(scope: Scope, name: &str) -> Option<&'static str> {
     rows.iter().find(|(_, patterns)| patterns.iter().any(matches_name)).map(|(why, _)| *why)
 }
 
-/// Dynamic configs in which variables (`config.providers`) are not replaced, and the consequence if a variable is used.
-/// DescribeConfigs shows the value of the variable anyway.
+/// The dynamic configs that do not support variables (`config.providers`), each with a description of what happens if a
+/// variable is used. DescribeConfigs still shows the resolved value for them.
 pub const WITHOUT_VARIABLES: &[(&str, &str)] = &[
     ("follower.replication.throttled.rate", "no limit is applied"),
     ("leader.replication.throttled.rate", "no limit is applied"),
@@ -144,7 +144,7 @@ pub const WITHOUT_VARIABLES: &[(&str, &str)] = &[
     ("unclean.leader.election.enable", "the controller uses false"),
 ];
 
-/// Whether the value may contain a variable of `config.providers`.
+/// Whether the value might contain a `${...}` variable for `config.providers` to resolve.
 pub fn has_variable(text: &str) -> bool {
     text.contains("${")
 }
@@ -158,7 +158,7 @@ fn is_default(scope: Scope, name: &str, text: &str) -> bool {
     }
 }
 
-/// Returns the configs that are set but have no effect, by reason.
+/// Returns the configs that are set but have no effect, grouped by the reason why.
 pub fn ignored(scope: Scope, given: &Properties) -> BTreeMap<&'static str, Vec<&str>> {
     let mut found: BTreeMap<&'static str, Vec<&str>> = BTreeMap::new();
     for (name, _) in given.iter().filter(|(name, text)| !is_default(scope, name, text)) {
@@ -175,8 +175,8 @@ pub fn no_effect_warning(names: &[&str], why: &str) -> String {
     format!("{} {verb} no effect: {why}", names.join(", "))
 }
 
-/// Refuses settings that protect the cluster but are not supported. A node that ignored them would be less secure than
-/// its operator expects. The error says what to do.
+/// Rejects security settings that Barnabas does not support. A node that ignored them would be less secure than its
+/// operator expects. The error says what to do.
 pub fn refuse(config: &StaticConfig) -> Result<(), ConfigError> {
     refuse_protocols(config)?;
     for (name, class) in &config.given {
@@ -200,13 +200,14 @@ pub fn refuse(config: &StaticConfig) -> Result<(), ConfigError> {
     Ok(())
 }
 
-/// Whether this setting is in `CLASSES`. For such a setting, [`refuse`] accepts only the default and the built-in
-/// classes.
+/// Whether this is one of the settings in `CLASSES`, which name Java classes. For these, [`refuse`] accepts only the
+/// default and the built-in classes.
 pub fn is_refused(name: &str) -> bool {
     CLASSES.iter().any(|(refused, ..)| *refused == name)
 }
 
-/// Settings that contain the name of a class. Each has the classes that are built in, and advice for all others.
+/// The settings whose value is a class name. Each entry lists the built-in classes, and the advice to give if any other
+/// class is configured.
 const CLASSES: &[(&str, &[&str], &str)] = &[
     ("authorizer.class.name", &[], "authorizers are not supported yet: remove this setting"),
     (
@@ -237,7 +238,7 @@ const CLASSES: &[(&str, &[&str], &str)] = &[
     ),
 ];
 
-/// The built-in value of `replica.selector.class`.
+/// The class name for `replica.selector.class` that Barnabas implements natively.
 pub const RACK_AWARE_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 
 /// Refuses TLS and SASL, which are not supported yet, on listeners of this node and for connections to other nodes.

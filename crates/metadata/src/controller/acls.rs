@@ -12,7 +12,7 @@ use types::Uuid;
 use super::{ApiError, Context, Controller, Outcome};
 
 const ANY: i8 = 1;
-/// The pattern type of a filter that finds all rules for a name: literal, wildcard and prefixed ones.
+/// The filter pattern type that matches every ACL that applies to a name, whether it is literal, wildcard or prefixed.
 const MATCH: i8 = 2;
 const LITERAL: i8 = 3;
 const PREFIXED: i8 = 4;
@@ -79,7 +79,7 @@ impl Controller {
 
 fn check_creation(creation: &AclCreation) -> Result<(), ApiError> {
     let refuse = |message: &str| Err(ApiError::new(ErrorCode::InvalidRequest, message));
-    // In each of these fields, 0 means unknown and 1 means any.
+    // In every enum field of an ACL, 0 means UNKNOWN and 1 means ANY. Neither is valid when creating an ACL.
     let word = |value: i8| if value == ANY { "ANY" } else { "UNKNOWN" };
     if creation.resource_type <= ANY {
         return refuse(&format!("Invalid resourceType {}", word(creation.resource_type)));

@@ -1,5 +1,5 @@
-//! The first records that a new leader writes: those of a new cluster, and the end of a transaction that the
-//! previous leader has left open.
+//! The records that a newly elected controller writes first. They bootstrap a new cluster, and end any metadata
+//! transaction that the previous leader left open.
 
 use protocol::Str;
 use protocol::records::metadata::*;
@@ -72,8 +72,8 @@ impl Controller {
         records
     }
 
-    /// Returns a record that sets the cluster's `min.insync.replicas` to the value in the file. With eligible leader
-    /// replicas (KIP-966), this value must be in the log.
+    /// Returns a record that sets the cluster-wide `min.insync.replicas` to the value from the configuration file.
+    /// Eligible leader replicas (KIP-966) require this value to be stored in the metadata log.
     pub(super) fn static_min_in_sync_replicas(&self) -> MetadataRecord {
         MetadataRecord::Config(ConfigRecord {
             resource_type: ConfigResource::BROKER,

@@ -64,7 +64,8 @@ pub(super) fn check_length(value: &str) -> Result<(), ApiError> {
 }
 
 impl Controller {
-    /// Changes single configs. `forwarded` means that a broker has received the request and has already validated it.
+    /// Handles IncrementalAlterConfigs, which changes individual configs. `forwarded` means that the request came
+    /// through a broker, which has already validated it.
     pub fn incremental_alter_configs(
         &self,
         request: &IncrementalAlterConfigsRequest,
@@ -181,8 +182,8 @@ impl Controller {
         let mut clear_elr = false;
         let mut changed = BTreeSet::new();
         for (name, value) in changes {
-            // A broker config is written even if its text is the same. The record makes brokers read the files of
-            // variables again, which may have changed.
+            // Write a broker config even if its text is unchanged. The record makes brokers resolve config variables
+            // again, and the files that those variables refer to may have changed.
             let same = current.get(name.as_str()).map(String::as_str) == value.as_deref();
             match &value {
                 Some(text) => drop(merged.insert(name.to_string(), text.to_string())),
@@ -261,8 +262,8 @@ impl Controller {
         if forwarded {
             return Ok(());
         }
-        // Only the broker knows its log directories. Requests that go directly to a controller can therefore only
-        // remove directories from the list.
+        // A request sent directly to a controller may only remove entries from `cordoned.log.dirs`. New entries cannot
+        // be validated here, because only the broker knows its log directories.
         let current = self.image().properties(resource).get(CORDONED).map_or("", String::as_str);
         let current: BTreeSet<&str> = items(current).collect();
         if items(value.unwrap_or_default()).all(|item| current.contains(item)) {
@@ -317,7 +318,7 @@ fn apply_list_operation(
     current: Option<String>,
     given: &str,
 ) -> Result<String, ApiError> {
-    // Kafka supports list operations for topics, brokers and groups only.
+    // Kafka supports APPEND and SUBTRACT only for topic, broker and group configs.
     let scope = Scope::from_wire(resource.resource_type).filter(|scope| *scope != Scope::ClientMetrics);
     let row = scope.and_then(|scope| lookup(scope, name)).filter(|row| row.kind == Kind::List);
     let Some(row) = row else {

@@ -81,7 +81,8 @@ impl Controller {
         proposal: &Proposal,
     ) -> Result<(), ErrorCode> {
         if data.leader_epoch > partition.leader_epoch || data.partition_epoch > partition.partition_epoch {
-            // The sender has newer metadata, so this controller is no longer the active one.
+            // The sender has newer metadata than this controller, which means that this controller can no longer be the
+            // active one.
             return Err(ErrorCode::NotController);
         }
         if data.leader_epoch < partition.leader_epoch {
@@ -125,7 +126,8 @@ fn accept(
     let Some(MetadataRecord::PartitionChange(change)) = record else { return Ok(partition.clone()) };
     let next = partition.merge(&change).map_err(|_| ErrorCode::UnknownServerError)?;
     records.push(MetadataRecord::PartitionChange(change));
-    // The change may have completed a reassignment in which the sender, the old leader, was removed.
+    // The ISR change may have completed a reassignment that removes the sender. In that case, tell the sender that it
+    // is no longer the leader.
     if next.leader == sender { Ok(next) } else { Err(ErrorCode::NewLeaderElected) }
 }
 

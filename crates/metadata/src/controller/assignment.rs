@@ -51,12 +51,13 @@ impl Controller {
         }
     }
 
-    /// Those of the replicas whose brokers are active, and which can therefore be in sync.
+    /// Returns the replicas that are on active brokers. Only these replicas can be in the ISR.
     pub(super) fn active_of(&self, replicas: &[i32]) -> Vec<i32> {
         replicas.iter().copied().filter(|id| self.image().cluster.is_active(*id)).collect()
     }
 
-    /// The brokers that can get replicas automatically. They include fenced brokers, which `place` uses last.
+    /// Returns the brokers that are candidates for automatic replica placement. Fenced brokers are included, but
+    /// `place` picks them last.
     pub(super) fn usable_brokers(&self) -> Vec<UsableBroker> {
         let brokers = self.image().cluster.brokers.values();
         brokers

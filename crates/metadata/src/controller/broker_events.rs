@@ -1,4 +1,4 @@
-//! Changes of partitions when a broker joins, leaves or fails.
+//! Computes the partition changes that are needed when a broker joins, leaves or fails.
 
 use platform::{Planted, is_planted};
 use protocol::records::metadata::{BrokerRegistrationChangeRecord, MetadataRecord};
@@ -19,9 +19,9 @@ pub(super) enum RemovalReason {
 }
 
 impl Controller {
-    /// Removes `broker` from the in-sync replicas of all partitions. With `including_eligible`, also changes partitions
-    /// in which the broker is only an eligible leader replica. `reason` says whether it can stay eligible. Returns the
-    /// records, sorted by topic id.
+    /// Returns the records that remove `broker` from every ISR, sorted by topic id. With `including_eligible`,
+    /// partitions in which the broker is only an eligible leader replica are updated too. `reason` determines whether
+    /// the broker may remain eligible.
     pub(super) fn remove_from_isrs(
         &self,
         broker: i32,
@@ -43,8 +43,8 @@ impl Controller {
         })
     }
 
-    /// Removes `broker` from the in-sync replicas of partitions that have a leader. It stays in sync in partitions
-    /// without a leader, because it still has all their committed records.
+    /// Removes `broker` from the ISR of every partition that has a leader. The broker stays in the ISR of leaderless
+    /// partitions, because it still has all of their committed records.
     fn remove_from_isrs_with_leader(&self, broker: i32) -> Vec<MetadataRecord> {
         self.partition_changes(|topic, index, partition| {
             let is_unchanged = partition.leader == NO_LEADER || !partition.in_sync_replicas.contains(&broker);
@@ -83,8 +83,8 @@ impl Controller {
         self.remove_from_isr(topic, index, partition, broker, RemovalReason::Fenced)
     }
 
-    /// Elects `broker` in partitions without a leader, now that it is active again. The new leader decides which
-    /// other replicas are in sync.
+    /// Called when `broker` becomes active again, to elect it as the leader of leaderless partitions. As the new
+    /// leader, it then decides which other replicas are in sync.
     pub(super) fn elect_returning_broker(&self, broker: i32) -> Vec<MetadataRecord> {
         self.partition_changes(|topic, index, partition| {
             if partition.leader != NO_LEADER || !partition.replicas.contains(&broker) {
@@ -117,8 +117,8 @@ impl Controller {
         partitions.filter_map(|(topic, index, partition)| change(topic, index, partition)).collect()
     }
 
-    /// Called when a new process of a broker registers. Returns the records that remove the broker from in-sync
-    /// replicas. `is_clean` means that its previous process was shut down cleanly.
+    /// Called when a broker registers after a restart. Returns the records that remove it from the in-sync sets.
+    /// `is_clean` means that its previous process shut down cleanly.
     pub(super) fn end_incarnation(&self, broker: i32, is_clean: bool) -> Vec<MetadataRecord> {
         match (is_clean, self.image().eligible_leader_replicas_enabled()) {
             (true, _) => self.remove_from_isrs_with_leader(broker),

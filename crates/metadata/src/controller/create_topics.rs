@@ -92,7 +92,8 @@ impl Controller {
             self.check_manual_assignments(topic)?
         };
         self.check_new_topic_policy(&topic.name, &placed, &configs)?;
-        // A broker creates the topics of its coordinators for all clients, so no client pays for them.
+        // The coordinators' internal topics are created on behalf of all clients, so they do not count against any
+        // client's `controller_mutation_rate`.
         if !matches!(topic.name.as_str(), "__consumer_offsets" | "__transaction_state") {
             context.mutations.admit(placed.len())?;
         }
@@ -122,8 +123,8 @@ impl Controller {
         }
         let invalid = |message: String| ApiError::new(ErrorCode::InvalidTopicException, message);
         topic::validate_name(name).map_err(invalid)?;
-        // Metrics write '_' instead of '.', so the metrics of two topics whose names differ only in these characters
-        // would collide.
+        // Metric names replace '.' with '_', so two topics whose names differ only in these characters would have
+        // colliding metrics.
         if name.contains(['.', '_']) {
             let metric_name = name.replace('.', "_");
             if let Some(other) = topics.iter().find(|topic| topic.name.replace('.', "_") == metric_name) {

@@ -10,14 +10,13 @@ use types::Uuid;
 
 use super::{ApiError, Controller, Mutations, Outcome};
 
-/// One entry of the request, which has the name or the id of a topic. Older versions of the request have a list of
-/// names.
+/// One topic to delete, identified by name or by id. Older request versions only support names.
 struct Wanted {
     name: Option<Str>,
     id: Uuid,
 }
 
-/// The permissions of the client, which the authorizer decides on.
+/// Tells whether the authorizer allows the client to describe or delete a given topic.
 pub struct TopicPermissions<'a> {
     pub describe: &'a dyn Fn(&str) -> bool,
     pub delete: &'a dyn Fn(&str) -> bool,
@@ -60,7 +59,7 @@ impl Controller {
         Outcome::atomic(records, response)
     }
 
-    /// The positions of entries whose topic also occurs in another entry.
+    /// The indexes of the entries in `wanted` that refer to the same topic as another entry.
     fn find_duplicates(&self, wanted: &[Wanted]) -> BTreeSet<usize> {
         let topics = &self.image().topics;
         let key = |one: &Wanted| -> (Option<Uuid>, Option<Str>) {
@@ -110,7 +109,8 @@ impl Controller {
         if let Some(name) = &name {
             let visible = (permissions.describe)(name);
             if !visible || !(permissions.delete)(name) {
-                // A client that may not see a topic must not learn its name from its id.
+                // If the topic was requested by id, do not reveal its name to a client that is not allowed to see the
+                // topic.
                 let shown = if one.name.is_some() || visible { Some(name.clone()) } else { None };
                 let code = ErrorCode::TopicAuthorizationFailed;
                 return refuse(shown, code, code.message());

@@ -1,7 +1,7 @@
-//! Changes of `eligible.leader.replicas.version` or `min.insync.replicas` (KIP-966), and their effect on partitions
-//! without in-sync replicas. Kafka 4.3.1 leaves such partitions without a leader until an unclean election: at level
-//! 0 it only elects in-sync replicas, and after a change of `min.insync.replicas` it forgets which replicas are
-//! eligible.
+//! Keeps partitions with an empty ISR electable when `eligible.leader.replicas.version` or `min.insync.replicas`
+//! changes (KIP-966). Kafka 4.3.1 leaves such partitions leaderless until an unclean election. That is because at
+//! feature level 0 it only elects ISR members, and after a change of `min.insync.replicas` it forgets which replicas
+//! were eligible.
 
 use protocol::Str;
 use protocol::records::metadata::{ClearElrRecord, MetadataRecord, PartitionChangeRecord};
@@ -15,9 +15,10 @@ fn has_eligible_replicas(partition: &Partition) -> bool {
 }
 
 impl Controller {
-    /// Returns the records to write before a change to level 0. At level 0 a partition always has an in-sync replica,
-    /// so partitions without one get some back. The eligible replicas of all other partitions are cleared, because
-    /// after a return to level 1 nothing would show whether they are still eligible.
+    /// Returns the records to write before eligible leader replicas are disabled (level 0). At level 0 the ISR must
+    /// never be empty, so empty ISRs are repopulated. All other partitions have their eligible replicas cleared,
+    /// because if the feature were enabled again, there would be no way to tell whether those replicas were still
+    /// eligible.
     pub(super) fn records_before_disabling_elr(&self) -> Vec<MetadataRecord> {
         let mut records = self.restore_in_sync_replicas("");
         if self.image().topics.partitions().any(|(_, _, partition)| has_eligible_replicas(partition)) {
@@ -26,9 +27,9 @@ impl Controller {
         records
     }
 
-    /// Restores the in-sync replicas of partitions that have none, before their eligible replicas are cleared. Eligible
-    /// replicas have all committed records, so they become in-sync replicas. Without eligible replicas, the last known
-    /// leader becomes the only in-sync replica, as at level 0. An empty `topic_name` means all topics.
+    /// Repopulates empty ISRs before the eligible leader replicas are cleared. The eligible replicas have all committed
+    /// records, so they become the ISR. If there are none, the last known leader becomes the only ISR member, as it
+    /// would be at level 0. An empty `topic_name` means all topics.
     pub(super) fn restore_in_sync_replicas(&self, topic_name: &str) -> Vec<MetadataRecord> {
         self.partition_changes(|topic, index, partition| {
             let is_affected = topic_name.is_empty() || *topic.name == *topic_name;
@@ -59,9 +60,9 @@ impl Controller {
         change.build()
     }
 
-    /// Returns the records to write before a change from level 0 to level 1. A Kafka controller may have left eligible
-    /// replicas in the log. They stay eligible if the partition has had no leader since. Otherwise they may lack
-    /// records and are cleared.
+    /// Returns the records to write before eligible leader replicas are enabled (level 0 to 1). A Kafka controller may
+    /// have left old eligible replicas in the metadata. They are kept if the partition has had no leader since then.
+    /// Otherwise they are cleared, because they may be missing records.
     pub(super) fn records_before_enabling_elr(&self) -> Vec<MetadataRecord> {
         self.partition_changes(|topic, index, partition| {
             if !has_eligible_replicas(partition) {

@@ -61,8 +61,8 @@ impl Controller {
         response.is_fenced = matches!(next, State::Fenced | State::ShutdownNow);
         response.should_shut_down = next == State::ShutdownNow;
         if response.should_shut_down {
-            // The session ends now, so that the broker's next process can register at once. With Kafka it has to wait
-            // until the session has timed out.
+            // End the session now, so that the broker can register again immediately after a restart. With Kafka, the
+            // broker would have to wait for the old session to time out.
             self.sessions.remove(key);
         }
         Outcome::atomic(records, response)
@@ -89,7 +89,7 @@ impl Controller {
         }
     }
 
-    /// Whether every active broker has read the records that gave the partitions of this broker other leaders.
+    /// Whether every active broker has read the metadata records that moved leadership away from the `leaving` broker.
     fn has_informed_peers(&self, leaving: &Broker) -> bool {
         let Some(offset) = self.sessions.shutdown_offset((leaving.id, leaving.epoch)) else { return true };
         let mut active = self.image().cluster.brokers.values().filter(|broker| broker.is_active());
@@ -147,8 +147,8 @@ impl Controller {
         records
     }
 
-    /// Fences at most one broker whose session has expired. Returns true if there are more, which the next call
-    /// fences.
+    /// Fences at most one broker whose session has expired. Returns true if more sessions have expired and the function
+    /// should be called again.
     pub fn fence_stale_broker(&mut self, now_ms: i64) -> Outcome<bool> {
         let mut records = Vec::new();
         let mut more = false;
@@ -192,8 +192,8 @@ impl Controller {
         }
     }
 
-    /// Extends all sessions after this controller was blocked for `ms`, for example by a slow disk. It may not have
-    /// read the heartbeats that arrived meanwhile.
+    /// Extends all sessions after this controller has been stalled for `ms`, for example by a slow disk. This avoids
+    /// fencing brokers whose heartbeats arrived during the stall but have not been read yet.
     pub fn extend_sessions(&mut self, ms: i64, now_ms: i64) {
         self.sessions.extend(ms, now_ms);
     }

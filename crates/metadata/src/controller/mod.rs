@@ -1,7 +1,7 @@
-//! The decisions of the active controller. An operation gets the current state, a request and a context, and returns
-//! records and a response; it does not change the state. The caller assigns offsets to the records, applies them
-//! immediately with `replay`, appends them to the log, and sends the response when they are committed. A controller
-//! that loses the leadership is dropped, and the next one starts from the committed records.
+//! The decision logic of the active controller. Each operation takes the current state, a request and a context, and
+//! returns records and a response without changing the state. The caller assigns offsets to the records, applies them
+//! immediately with `replay`, appends them to the log, and sends the response once they are committed. A controller
+//! that loses leadership is discarded, and its successor starts from the committed records.
 
 mod acls;
 mod activation;
@@ -54,12 +54,12 @@ pub use placement::{UsableBroker, place};
 pub use scram::{ScramKeys, ScramMechanism};
 pub use update_features::FeaturesReply;
 
-/// The largest number of records for one CreateTopics or CreatePartitions request, and for a batch that is not
-/// `atomic`.
+/// The maximum number of records that one CreateTopics or CreatePartitions request may generate. It is also the batch
+/// size for outcomes that are not `atomic`.
 pub const RECORDS_MAX: usize = 10_000;
 
-/// The result of an operation. With `atomic`, all records must be in one batch. Otherwise they are split into batches
-/// of [`RECORDS_MAX`] records.
+/// The result of a controller operation: the records to write and the reply. If `atomic` is set, all records must go
+/// into one batch. Otherwise they are split into batches of [`RECORDS_MAX`] records.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Outcome<R> {
     pub records: Vec<MetadataRecord>,
@@ -83,9 +83,9 @@ impl<R> Outcome<R> {
 
 /// The inputs of an operation besides the request.
 pub struct Context<'a> {
-    /// The time of a monotonic clock.
+    /// The current time on a monotonic clock.
     pub now_ms: i64,
-    /// The offset of the first record that the operation returns.
+    /// The log offset that the first record returned by the operation will get.
     pub next_offset: i64,
     pub random: &'a mut Random,
     pub mutations: Mutations,
@@ -97,7 +97,7 @@ pub struct ControllerConfig {
     pub node_id: i32,
     pub cluster_id: Arc<str>,
     pub file: Arc<StaticConfig>,
-    /// The quorum's `kraft.version`. It is not stored in the records.
+    /// The quorum's `kraft.version`. No metadata record contains it.
     pub kraft_version: i16,
     /// The ids of the quorum's voters.
     pub voters: Vec<i32>,
@@ -117,8 +117,8 @@ impl Controller {
         Controller { config, state: committed, sessions: Sessions::new(timeout_ms) }
     }
 
-    /// Applies a record of this controller at its offset, as soon as the record is created. The records of earlier
-    /// controllers are already in the state that `new` gets.
+    /// Applies a record that this controller has just generated, at the given offset. Records from earlier controllers
+    /// are not replayed here, because they are part of the state passed to `new`.
     pub fn replay(&mut self, record: &MetadataRecord, offset: i64) -> Result<(), ApplyError> {
         self.state.apply(record, offset)
     }
@@ -143,8 +143,8 @@ impl Controller {
         if let Some(value) = image.properties(&ConfigResource::topic(topic)).get(name) {
             return Some(value.clone());
         }
-        // The topic does not set the config. The value then comes from the controller's own file, even if the file of
-        // the partition's leader differs.
+        // The topic does not override this config, so use the default as this controller sees it. That means the
+        // controller's own configuration file, even if the partition leader's file has a different value.
         let layers = image.layers(self.config.node_id, &self.config.file.given);
         crate::configs::lookup(crate::configs::Scope::Topic, name).and_then(|row| layers.topic_default(row).0)
     }
@@ -163,7 +163,7 @@ impl Controller {
         value.and_then(|text| text.trim().parse().ok()).unwrap_or(1)
     }
 
-    /// The state that a change of one of this topic's partitions depends on.
+    /// Collects the cluster and topic state that is needed to change a partition of this topic.
     fn partition_context(&self, topic: &Topic) -> PartitionContext<'_> {
         let image = self.image();
         let version = self.metadata_version();

@@ -1,5 +1,6 @@
-//! Creates the records that change partitions. The caller sets the target state, and `build` returns one record, or
-//! none if nothing changes. The steps and their order are Kafka's, so that a mixed quorum makes the same decisions.
+//! Builds partition change records. The caller sets the target state, and `build` returns one record, or none if
+//! nothing changes. It follows the same steps in the same order as Kafka, so that Barnabas and Kafka controllers in a
+//! mixed quorum make the same decisions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +23,7 @@ pub enum Election {
     Unclean,
 }
 
-/// The state of the cluster and the topic that a change depends on.
+/// The cluster and topic state needed to compute a change to a partition.
 pub(super) struct PartitionContext<'a> {
     pub cluster: &'a Cluster,
     pub elr_enabled: bool,
@@ -90,8 +91,8 @@ impl<'a> PartitionChange<'a> {
         }
     }
 
-    /// Removes unavailable replicas from the in-sync replicas, unless all are unavailable. Kafka needs no such step:
-    /// there, a partition without a leader has only one in-sync replica. Here it can have more after a change of
+    /// Removes unavailable replicas from the ISR, unless that would leave it empty. Kafka does not need this step,
+    /// because its leaderless partitions have only one ISR member. Here they can have several after a change of
     /// `eligible.leader.replicas.version`.
     pub fn keep_available_in_sync_replicas(&mut self) {
         let available: Vec<i32> = self.isr.iter().copied().filter(|id| self.is_available(*id)).collect();
@@ -155,10 +156,11 @@ impl<'a> PartitionChange<'a> {
         self.adding.clear();
     }
 
-    /// Updates the eligible leader replicas (KIP-966). A replica that leaves the in-sync replicas while there are fewer
-    /// than `min.insync.replicas` stays eligible, because it still has all committed records. A broker that no longer
-    /// has a replica is not eligible. Kafka 4.3.1 keeps such a broker. The partition may then have no leader after its
-    /// last replica has crashed, or a leader without records if the broker gets a replica again.
+    /// Updates the eligible leader replicas (KIP-966). When the ISR is smaller than `min.insync.replicas`, a replica
+    /// that leaves it stays eligible, because it still has all committed records. A broker that no longer hosts a
+    /// replica loses its eligibility. Kafka 4.3.1 keeps such a broker eligible, which can cause two problems: the
+    /// partition may stay leaderless after its last replica crashes, or the broker may be assigned a new, empty replica
+    /// and be elected with it.
     fn update_eligible_replicas(&mut self) {
         if !self.context.elr_enabled {
             return;
@@ -243,8 +245,8 @@ impl<'a> PartitionChange<'a> {
         elected.unclean
     }
 
-    /// Increases the leader epoch when replicas are removed, so that requests of those replicas are refused. For this
-    /// the record must contain a leader, even if the leader stays the same.
+    /// Bumps the leader epoch when replicas are removed, so that requests from those replicas are rejected. The epoch
+    /// is only bumped if the record names a leader, so the leader field is set even when the leader does not change.
     fn bump_leader_epoch(&self, record: &mut PartitionChangeRecord) {
         let has_removed_replicas = !contains_all(&self.replicas, &self.partition.replicas);
         if record.leader == NO_LEADER_CHANGE && has_removed_replicas {
@@ -252,8 +254,8 @@ impl<'a> PartitionChange<'a> {
         }
     }
 
-    /// Updates the last known leader. A replica that a reassignment has removed is forgotten. Kafka keeps it, and may
-    /// elect it later.
+    /// Updates the last known leader, dropping it if a reassignment has removed that replica. Kafka keeps the removed
+    /// replica and may elect it later.
     fn update_last_known_leader(&self, record: &mut PartitionChangeRecord) {
         let known = &self.partition.last_known_elr;
         if !self.context.elr_enabled || (record.leader == NO_LEADER_CHANGE && self.partition.leader >= 0) {
@@ -275,9 +277,9 @@ impl<'a> PartitionChange<'a> {
         }
     }
 
-    /// Whether this change removes the last in-sync and eligible replica of a partition without a leader. This
-    /// happens if the leader has left while eligible leader replicas were disabled. Kafka does not store a last
-    /// known leader then, and the partition never gets a leader again.
+    /// Whether this change leaves a leaderless partition with no in-sync or eligible replica, when it had one before.
+    /// This can happen if the leader left while eligible leader replicas were disabled. Kafka does not record a last
+    /// known leader in this case, so the partition would never get a leader again.
     fn loses_last_candidate(&self) -> bool {
         let has_no_candidate = self.isr.is_empty() && self.elr.is_empty();
         let partition = self.partition;
@@ -360,7 +362,7 @@ mod tests {
                 rack: None,
                 fenced: !active.contains(&id),
                 in_controlled_shutdown: false,
-                // Two directories, so that the default is UNASSIGNED.
+                // Give the broker two directories, so that the directory of a new replica defaults to UNASSIGNED.
                 log_dirs: vec![Uuid([1; 16]), Uuid([2; 16])],
                 cordoned_log_dirs: None,
                 registered_at: 0,
@@ -435,9 +437,9 @@ mod tests {
         .join("\t")
     }
 
-    /// Whether Kafka's result has one of two faults that are corrected here. Kafka keeps brokers without a replica
-    /// as eligible or last known leaders. In a partition without a leader, it forgets the last in-sync or eligible
-    /// replica.
+    /// Whether Kafka's result for this row is affected by one of two bugs that Barnabas fixes. First, Kafka keeps a
+    /// broker as an eligible replica or last known leader even when it no longer hosts a replica. Second, Kafka forgets
+    /// the last in-sync or eligible replica of a leaderless partition.
     fn is_corrected(given: &[&str], expected: &str) -> bool {
         let expected: Vec<&str> = expected.split('\t').filter(|text| *text != "none").collect();
         let field = |at: usize| expected.get(at).and_then(|text| optional(text));
@@ -463,7 +465,7 @@ mod tests {
             let after = build_text(&fields);
             assert_eq!(after.split('\t').nth(1).unwrap_or("-2"), leader, "{after}");
         }
-        // A replica that is removed while there is no leader is not stored either.
+        // Likewise, a replica that is removed from a leaderless partition is not stored as the last known leader.
         let row = "30 elr 1 1 ONLINE 2,1,3 2 [] [] [] 1 -1 0 - 2,1,3 1,3 - - -";
         let after = build_text(&row.split(' ').collect::<Vec<_>>());
         assert_eq!(after.split('\t').nth(7), Some("2"), "{after}");
@@ -477,12 +479,12 @@ mod tests {
 
     #[test]
     fn a_removed_replica_is_not_eligible() {
-        // The replicas, the in-sync and the eligible ones; then the remaining and the removed replicas; then the
-        // expected eligible replicas.
+        // The columns are: replicas, ISR, eligible replicas, remaining replicas, removed replicas, and expected
+        // eligible replicas.
         for (replicas, in_sync, eligible, left, gone, expected) in [
             ("2,1", "2,1", "[]", "1,2", "2", "-"),
             ("3,1", "1", "3", "1,3", "3", "[]"),
-            // The replica is not removed until the others are in sync.
+            // Replica 2 is not removed until the others are in sync, so the eligible replicas do not change.
             ("3,2,1", "1", "2,3", "1,3,2", "2", "-"),
         ] {
             let given = [

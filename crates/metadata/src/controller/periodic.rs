@@ -14,7 +14,7 @@ const AFTER_FAILURE_MS: i64 = 5 * 60_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Task {
-    /// Writes a no-op record, so that all nodes can see how far behind they are.
+    /// Writes a no-op record to the metadata log, so that every node can tell how far it lags behind.
     WriteNoOp,
     FenceStaleBroker,
     BalanceLeaders,
@@ -41,7 +41,8 @@ impl Schedule {
             .collect()
     }
 
-    /// For how long the controller was blocked: the delay of the task if it is longer than the task's interval, else 0.
+    /// Estimates how long the controller was stalled, from how late this task is. Returns 0 unless the task is late by
+    /// more than its own interval.
     pub fn blocked_ms(&self, task: Task, now_ms: i64) -> i64 {
         let Some((deadline, interval)) = self.deadlines.get(&task) else { return 0 };
         let late = now_ms.saturating_sub(*deadline);
@@ -118,7 +119,7 @@ impl Controller {
                 if records.len() >= RECORDS_PER_RUN {
                     return Outcome::splittable(records, true);
                 }
-                // The error says that no election is needed or that no replica can lead, so it is ignored.
+                // Ignore errors. They only mean that no election is needed or that no replica can become the leader.
                 records.extend(self.elect(topic, *index, partition, election).ok());
             }
         }

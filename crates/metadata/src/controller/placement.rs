@@ -14,11 +14,11 @@ pub struct UsableBroker {
     pub fenced: bool,
 }
 
-/// Returns brokers in turn, from a position that moves on with each partition.
+/// Hands out brokers in round-robin order. The starting position advances with each partition.
 struct Ring {
     ids: Vec<i32>,
-    /// The number of the partition that gets replicas now. `index` counts the brokers that were returned for this
-    /// partition.
+    /// A counter that identifies the partition currently being placed. `index` is the number of brokers handed out for
+    /// that partition so far.
     epoch: u64,
     index: usize,
     offset: usize,
@@ -126,7 +126,7 @@ impl Racks {
         replicas
     }
 
-    /// Shuffles the brokers once each unfenced broker has been chosen as a leader.
+    /// Reshuffles the racks and brokers after every unfenced broker has had a turn as leader.
     fn begin_epoch(&mut self, random: &mut Random) {
         if self.epoch == self.unfenced_count as u64 && self.unfenced_count > 1 {
             shuffle(&mut self.racks, random);

@@ -33,7 +33,7 @@ impl Controller {
         Outcome::atomic(vec![MetadataRecord::ProducerIds(record)], response)
     }
 
-    /// Checks that the epoch of the sender is the one of its current registration.
+    /// Checks that the sender's broker epoch matches its current registration.
     pub(super) fn check_broker_epoch(&self, id: i32, epoch: i64) -> Result<(), ErrorCode> {
         match self.image().cluster.broker(id) {
             Some(broker) if broker.epoch == epoch => Ok(()),

@@ -63,7 +63,8 @@ impl Controller {
         Outcome::atomic(records, reply)
     }
 
-    /// `seen` has the entities of the earlier entries of the request.
+    /// Validates one entry of an AlterClientQuotas request and returns its records. `seen` holds the entities of the
+    /// earlier entries, to detect duplicates.
     fn alter_quotas(
         &self,
         entry: &EntryData,
@@ -154,8 +155,8 @@ fn allowed_keys(entity: &[RequestEntity]) -> Result<&'static [(&'static str, boo
     }
 }
 
-/// Whether the text is an IP address or a valid host name. Each broker resolves the names, because the controller
-/// does no I/O. A name under `.invalid` never resolves (RFC 6761).
+/// Whether the text is an IP address or a syntactically valid host name. The controller does no I/O, so resolving names
+/// is left to each broker. Names under `.invalid` are rejected because they never resolve (RFC 6761).
 fn is_host(host: &str) -> bool {
     let legal = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'-');
     host.parse::<std::net::IpAddr>().is_ok() || host.bytes().all(legal) && !host.ends_with(".invalid")

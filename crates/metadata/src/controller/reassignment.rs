@@ -85,14 +85,15 @@ impl Controller {
             selected
         };
         let removing = sorted(current, &|id| !target.contains(id));
-        // Replicas that the previous reassignment was adding are still being added.
+        // A target replica that the previous reassignment was still adding stays in the `adding` list.
         let adding = sorted(target, &|id| !current.contains(id) || partition.adding_replicas.contains(id));
         let partition_context = self.partition_context(topic);
         let election = self.automatic_election(&topic.name);
         let mut change = PartitionChange::new(topic.id, index, partition, &partition_context, election);
         change.replicas = target.iter().chain(&removing).copied().collect();
-        // Both lists are replaced, even by empty ones. If a new list is empty, Kafka keeps the list of the previous
-        // reassignment. A broker can then be in both lists and never leave, or a replica of the target is removed.
+        // Always replace both `adding` and `removing`, even with empty lists. Kafka instead keeps the previous
+        // reassignment's list if the new list is empty. As a result, a broker can end up in both lists and never leave,
+        // or a replica can be removed although it is in the target.
         change.removing = removing;
         change.adding = adding;
         Ok(change.build())

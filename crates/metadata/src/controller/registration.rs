@@ -81,7 +81,8 @@ impl Controller {
         Ok(())
     }
 
-    /// A broker must support the finalized level of every feature. A feature that it does not list is not supported.
+    /// Checks that the broker supports the finalized level of every feature. A feature that is missing from its
+    /// registration counts as unsupported.
     fn check_features(&self, request: &BrokerRegistrationRequest) -> Result<(), ErrorCode> {
         let finalized = |name: &str| match name {
             KRAFT_VERSION => self.config.kraft_version,

@@ -1,5 +1,5 @@
-//! AlterUserScramCredentials. The client sends a salted password. The caller's hash function derives the stored keys
-//! from it.
+//! AlterUserScramCredentials. The client sends a salted password, and the keys to store are derived from it with a hash
+//! function that the calling code supplies.
 
 use std::collections::{BTreeMap, BTreeSet};
 

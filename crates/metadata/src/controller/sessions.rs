@@ -1,5 +1,5 @@
-//! The sessions of brokers, which heartbeats extend. They are not part of the log: a new active controller starts a
-//! full session for each unfenced broker.
+//! Broker sessions, which are kept alive by heartbeats. Sessions are not stored in the log, so a newly active
+//! controller gives every unfenced broker a fresh session with the full timeout.
 
 use std::collections::BTreeMap;
 
@@ -41,8 +41,8 @@ impl Sessions {
         session.last_contact_ms = now_ms;
     }
 
-    /// Extends all sessions by `ms`, because the controller has read no heartbeats for this time. No session gets
-    /// longer than a full timeout from now.
+    /// Extends all sessions by `ms`, the time for which the controller was unable to read heartbeats. No session is
+    /// extended beyond one full timeout from now.
     pub fn extend(&mut self, ms: i64, now_ms: i64) {
         for session in self.by_broker.values_mut() {
             session.last_contact_ms = session.last_contact_ms.saturating_add(ms).min(now_ms);
@@ -61,7 +61,8 @@ impl Sessions {
         }
     }
 
-    /// Sets the shutdown offset, unless it is already set.
+    /// Records the metadata offset that the other brokers must reach before this broker may stop, unless one is already
+    /// recorded.
     pub fn begin_shutdown(&mut self, key: Key, offset: i64) {
         if let Some(session) = self.by_broker.get_mut(&key) {
             session.shutdown_offset.get_or_insert(offset);

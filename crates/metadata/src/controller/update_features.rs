@@ -16,11 +16,13 @@ const UPGRADE: i8 = 1;
 const UNSAFE_DOWNGRADE: i8 = 3;
 const MIN_IN_SYNC_REPLICAS: &str = "min.insync.replicas";
 
-/// The response to the client, and a change that the quorum has to make.
+/// The result of UpdateFeatures: the response for the client, and any `kraft.version` change that the quorum has to
+/// make.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FeaturesReply {
     pub response: UpdateFeaturesResponse,
-    /// The new `kraft.version`. The quorum writes it in its own records.
+    /// The new `kraft.version`, if the request changes it. The quorum stores it in raft's own records, not in a
+    /// metadata record.
     pub kraft_version: Option<i16>,
 }
 
@@ -61,8 +63,8 @@ impl Controller {
                     return Outcome::without_records(reply);
                 }
                 if kraft_version.is_some() {
-                    // Raft writes the new kraft.version itself. The response waits for the last record of this batch,
-                    // so the batch needs at least one record.
+                    // Raft writes the new `kraft.version` itself, so this batch could be empty. Add a no-op record,
+                    // because the response waits for the last record of the batch.
                     records.push(MetadataRecord::NoOp(NoOpRecord::default()));
                 }
                 reply.kraft_version = kraft_version;
@@ -228,7 +230,7 @@ impl Controller {
         }
     }
 
-    /// Returns the records that set `min.insync.replicas` for the whole cluster, and remove it from single brokers.
+    /// Returns the records that set `min.insync.replicas` cluster-wide and remove its per-broker overrides.
     fn move_min_in_sync_replicas_to_cluster(&self) -> Vec<MetadataRecord> {
         let mut records = Vec::new();
         if !self.image().properties(&ConfigResource::cluster()).contains_key(MIN_IN_SYNC_REPLICAS) {

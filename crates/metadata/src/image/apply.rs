@@ -14,8 +14,8 @@ use crate::configs::Properties;
 use crate::features::{KRAFT_VERSION, METADATA_VERSION, MetadataVersion};
 
 impl MetadataImage {
-    /// Applies a record. `offset` is the offset of the record, or the last offset in the snapshot that contains it.
-    /// `Loader` handles the records that begin and end transactions.
+    /// Applies a record. `offset` is the record's log offset or, for a record from a snapshot, the last offset that the
+    /// snapshot covers. Records that begin or end a metadata transaction are handled by `Loader` instead.
     pub fn apply(
         &mut self,
         record: &MetadataRecord,
@@ -157,7 +157,7 @@ impl MetadataImage {
         Ok(())
     }
 
-    /// The id of the broker that has this log directory, if it is not `except`.
+    /// Returns the id of a broker other than `except` that has registered this log directory.
     pub(crate) fn directory_owner(&self, directory: Uuid, except: i32) -> Option<i32> {
         let others = self.cluster.brokers.values().filter(|broker| broker.id != except);
         others.filter(|broker| broker.log_dirs.contains(&directory)).map(|broker| broker.id).next()
@@ -227,7 +227,7 @@ impl MetadataImage {
 
     fn remove_topic(&mut self, topic_id: Uuid, delta: &mut Delta) -> Result<(), ApplyError> {
         let topic = self.topics.remove(topic_id).ok_or(ApplyError::UnknownTopicId { topic_id })?;
-        // No other record removes the topic's configs, so they are removed here.
+        // Deleting a topic writes no separate records for its configs, so remove them here.
         let resource = ConfigResource { resource_type: ConfigResource::TOPIC, name: topic.name.clone() };
         if self.configs.contains_key(&resource) {
             Arc::make_mut(&mut self.configs).remove(&resource);
@@ -237,8 +237,8 @@ impl MetadataImage {
         Ok(())
     }
 
-    /// Clears the eligible leader replicas of a topic, or of all topics if the name is empty. The partition epoch of
-    /// each changed partition increases, although there is no record for the partition.
+    /// Clears the eligible leader replicas of a topic, or of all topics if the name is empty. This bumps the partition
+    /// epoch of every affected partition, even though no record is written for the individual partitions.
     fn clear_elr(&mut self, name: &str, delta: &mut Delta) -> Result<(), ApplyError> {
         let ids: Vec<Uuid> = match name {
             "" => self.topics.iter().map(|topic| topic.id).collect(),
@@ -248,7 +248,7 @@ impl MetadataImage {
             let has_elr = |partition: &Arc<Partition>| {
                 !partition.eligible_leader_replicas.is_empty() || !partition.last_known_elr.is_empty()
             };
-            // An unchanged topic must not be copied, so `topic_mut` is only called if there is a change.
+            // Skip topics that have nothing to clear, because calling `topic_mut` would copy them needlessly.
             if !self.topics.by_id(id).is_some_and(|topic| topic.partitions.values().any(has_elr)) {
                 continue;
             }

@@ -28,12 +28,13 @@ pub struct Broker {
     pub rack: Option<Str>,
     pub fenced: bool,
     pub in_controlled_shutdown: bool,
-    /// Sorted as Java sorts ids. Empty if the broker has not reported its directories.
+    /// The ids of the broker's log directories, in the sort order of Kafka's Java `Uuid`. Empty if the broker has not
+    /// reported them.
     pub log_dirs: Vec<Uuid>,
     /// `None` if the broker has not reported its cordoned directories.
     pub cordoned_log_dirs: Option<Vec<Uuid>>,
-    /// The offset of the registration record, or of the snapshot that contains it. The broker is unfenced only after it
-    /// has read up to this offset, which can differ from the broker epoch.
+    /// The offset of the registration record, or of the snapshot that contains it. This is not always the same as the
+    /// broker epoch. The broker is only unfenced once it has read the metadata log up to this offset.
     pub registered_at: i64,
 }
 
@@ -116,15 +117,14 @@ impl Broker {
         !self.log_dirs.is_empty() && self.log_dirs.iter().all(|directory| cordoned.contains(directory))
     }
 
-    /// Whether the broker can get new replicas. A broker that is shutting down gets none. After it has stopped it is
-    /// fenced and counts like any other fenced broker, although its shutdown flag stays set until its next
-    /// registration.
+    /// Whether new replicas may be placed on this broker. They may not while it is shutting down. Once it has stopped,
+    /// it is treated like any other fenced broker, even though its shutdown flag stays set until it registers again.
     pub fn takes_new_replicas(&self) -> bool {
         (self.fenced || !self.in_controlled_shutdown) && !self.is_wholly_cordoned()
     }
 
-    /// The directory of a new replica, if the broker has only one. Otherwise the broker chooses the directory and
-    /// reports it.
+    /// The log directory to record for a new replica: the broker's only directory if it has exactly one. Otherwise this
+    /// is a placeholder, and the broker chooses a directory and reports it.
     pub fn default_directory(&self) -> Uuid {
         match self.log_dirs.as_slice() {
             [] => MIGRATING,
@@ -134,7 +134,7 @@ impl Broker {
     }
 }
 
-/// Sorts ids as Java does, which compares their halves as signed numbers.
+/// Sorts directory ids in Java's order, which compares the two halves of each UUID as signed numbers.
 pub(crate) fn sorted_directories(directories: &[Uuid]) -> Vec<Uuid> {
     let mut sorted = directories.to_vec();
     sorted.sort_by_key(|directory| directory.halves());

@@ -1,4 +1,4 @@
-//! The differences between two images. Shards only process what has changed.
+//! The differences between two metadata images, so that shards need to process only what has changed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use super::{ConfigResource, MetadataImage};
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Delta {
-    /// New topics. `partitions` contains their partitions too.
+    /// Newly created topics. Their partitions are also listed in `partitions`.
     pub topics_created: BTreeSet<Uuid>,
     pub topics_deleted: BTreeSet<Uuid>,
     /// New and changed partitions of topics that still exist.
@@ -36,13 +36,14 @@ impl Delta {
 
     pub(super) fn topic_deleted(&mut self, topic: Uuid) {
         self.partitions.remove(&topic);
-        // A topic that was created and deleted since the last delta is in neither list.
+        // A topic that was both created and deleted since the last delta is reported neither as created nor as deleted.
         if !self.topics_created.remove(&topic) {
             self.topics_deleted.insert(topic);
         }
     }
 
-    /// All differences between two images. This is needed for a snapshot, which contains only the new state.
+    /// Computes the delta by comparing two whole images. This is needed after loading a snapshot, which contains only
+    /// the new state and not the changes that led to it.
     pub fn between(old: &MetadataImage, new: &MetadataImage) -> Delta {
         let mut delta = Delta {
             controllers: old.cluster.controllers != new.cluster.controllers,

@@ -9,7 +9,8 @@ use super::{ApplyError, Delta, MetadataImage};
 pub struct Loader {
     /// The state after all records, including those of an open metadata transaction.
     image: MetadataImage,
-    /// The state before the open metadata transaction, and the changes from the last `publish` until then.
+    /// While a metadata transaction is open, this holds the image from just before it began, and the changes that were
+    /// still unpublished at that point.
     before: Option<Box<(MetadataImage, Delta)>>,
     delta: Delta,
 }

@@ -89,7 +89,7 @@ impl MetadataImage {
         self.features.get(METADATA_VERSION).map(|level| MetadataVersion(*level))
     }
 
-    /// The finalized `metadata.version`, or the lowest supported one.
+    /// The finalized `metadata.version`, or the lowest supported level if none is finalized yet.
     pub fn metadata_version(&self) -> MetadataVersion {
         self.finalized_metadata_version().unwrap_or(MetadataVersion::MINIMUM)
     }

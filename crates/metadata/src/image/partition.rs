@@ -6,11 +6,11 @@ use types::Uuid;
 
 use super::error::ApplyError;
 
-/// The broker has not reported the directory yet.
+/// The placeholder directory id for a replica whose broker has not reported its log directory yet.
 pub const UNASSIGNED: Uuid = directory(1);
-/// The replica was created before directories were recorded.
+/// The placeholder directory id for a replica that was created before the metadata recorded log directories.
 pub const MIGRATING: Uuid = directory(0);
-/// The directory has failed.
+/// The placeholder directory id for a replica whose log directory has failed.
 pub const LOST: Uuid = directory(2);
 
 const fn directory(id: u8) -> Uuid {
@@ -46,7 +46,7 @@ impl LeaderRecoveryState {
 
 /// The partition has no leader.
 pub const NO_LEADER: i32 = -1;
-/// In a record: the leader and its epoch do not change.
+/// In a partition change record, this value means that the leader and the leader epoch stay the same.
 pub const NO_LEADER_CHANGE: i32 = -2;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

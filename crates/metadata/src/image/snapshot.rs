@@ -8,8 +8,9 @@ use super::{ApplyError, Delta, MetadataImage};
 use crate::features::METADATA_VERSION;
 
 impl MetadataImage {
-    /// All records of a snapshot except its header and footer. `metadata.version` comes first, and no record changes an
-    /// earlier one. [`crate::features::record_version`] returns the version of each record.
+    /// Returns all records of a snapshot except its header and footer. `metadata.version` comes first, and no record
+    /// modifies the state set by an earlier record. Use [`crate::features::record_version`] to get the version in which
+    /// to encode each record.
     pub fn snapshot_records(&self) -> Vec<MetadataRecord> {
         let mut records = Vec::new();
         self.feature_records(&mut records);

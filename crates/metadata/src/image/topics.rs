@@ -1,5 +1,5 @@
-//! Topics by name and by id. A clone shares all topics with the original. A changed topic shares its unchanged
-//! partitions.
+//! Topics, indexed by name and by id. The structure is copy-on-write: a clone shares all topics with the original, and
+//! a modified topic still shares its unchanged partitions.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! A controller with its own log. The records of each decision are applied immediately, as in a node.
+//! A test harness that runs a controller with its own log. The records that the controller generates are applied
+//! immediately, as in a real node.
 #![allow(dead_code)]
 
 use std::sync::Arc;

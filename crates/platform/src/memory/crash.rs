@@ -1,20 +1,20 @@
-//! Changes the files and directories as a crash does. An unsynced write is kept, lost, or kept in some of its 512-byte
-//! blocks; the other blocks have their previous bytes, or zeros. Of a directory's unsynced changes of names, the first
-//! few are kept. Their number is random.
+//! Simulates the effect of a crash on files and directories. Each unsynced write is kept, lost or torn. In a torn
+//! write, only some 512-byte blocks survive, and the rest contain their previous bytes or zeros. For each directory, a
+//! random-length prefix of its unsynced entry changes survives.
 
 use super::tree::{DirectoryNode, FileNode, NameChange, Node, Tree, Unsynced};
 use crate::Random;
 
 const BLOCK: usize = 512;
 
-/// How much of a file's unsynced writes is left after the crash.
+/// How much of a file's unsynced data survives a simulated crash.
 #[derive(Clone, Copy)]
 enum Kept {
     Nothing,
     All,
-    /// The first writes. The last of them may be incomplete.
+    /// The writes up to some point survive. The last surviving write may be incomplete.
     Prefix,
-    /// Any blocks of any writes.
+    /// An arbitrary subset of the written blocks survives.
     Blocks,
 }
 
@@ -27,7 +27,7 @@ pub(super) fn crash(tree: &mut Tree, random: &mut Random) {
     }
 }
 
-/// Loses everything that is not synced: the least that a file system may keep.
+/// Discards everything that has not been synced. This is the most that a file system is allowed to lose.
 pub(super) fn crash_keeping_nothing(tree: &mut Tree) {
     for node in &mut tree.nodes {
         match node {
@@ -76,7 +76,7 @@ fn crash_file(file: &mut FileNode, random: &mut Random) {
     }
 }
 
-/// Restores the content of the last sync. Returns the writes after that sync, with their bytes.
+/// Rolls the file back to its content at the last sync. Returns the writes made since that sync, with their data.
 fn take_unsynced(file: &mut FileNode) -> Vec<(Unsynced, Option<Vec<u8>>)> {
     let mut writes = Vec::new();
     for write in std::mem::take(&mut file.unsynced).into_iter().rev() {
@@ -107,7 +107,8 @@ fn redo(file: &mut FileNode, position: usize, bytes: &[u8]) {
 fn redo_blocks(file: &mut FileNode, position: usize, bytes: &[u8], random: &mut Random) {
     let mut at = 0;
     while at < bytes.len() {
-        // The blocks are those of the disk, so a write may begin and end in the middle of a block.
+        // Block boundaries are aligned to the disk, not to the write, so a write may begin and end in the middle of a
+        // block.
         let size = (BLOCK - (position + at) % BLOCK).min(bytes.len() - at);
         if random.one_in(2) {
             redo(file, position + at, &bytes[at..at + size]);
@@ -116,7 +117,7 @@ fn redo_blocks(file: &mut FileNode, position: usize, bytes: &[u8], random: &mut 
     }
 }
 
-/// Replaces the bytes that a failed sync has lost with those on the disk.
+/// Reverts the ranges that a failed sync never wrote to the bytes that are actually on disk.
 fn restore_lost_bytes(file: &mut FileNode) {
     for lost in std::mem::take(&mut file.lost).into_iter().rev() {
         let start = usize::try_from(lost.position).unwrap_or(usize::MAX).min(file.content.len());

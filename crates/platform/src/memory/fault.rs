@@ -1,5 +1,5 @@
-//! Injected faults: a planned one at the n-th changing call, random ones at given rates, a broken path, a full
-//! volume.
+//! Fault injection. A fault can be scheduled for the n-th mutating call, occur randomly at a given rate, affect
+//! everything under a path, or result from a full volume.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -11,15 +11,16 @@ use crate::Random;
 /// A fault that is injected into a file system call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// EIO. A write leaves nothing behind. A sync loses what it should have made durable.
+    /// The call fails with EIO. A write has no effect, and a sync loses the data that it should have made durable.
     Error,
-    /// EIO. A write leaves a part behind.
+    /// The call fails with EIO. A write is partially applied.
     Torn,
-    /// ENOSPC. A write leaves a part behind.
+    /// The call fails with ENOSPC. A write is partially applied.
     Full,
-    /// The call succeeds, but the bytes of a write are at another position of the same file.
+    /// The call succeeds, but a write puts its data at the wrong position in the file.
     Misdirected,
-    /// The machine stops during this call. The call and all later ones fail until `crash` or `kill`.
+    /// The simulated machine halts during this call. This call and all later ones fail until `MemoryFileSystem::crash`
+    /// or `kill` is called.
     Halt,
 }
 
@@ -38,7 +39,7 @@ pub(super) struct Faults {
     rates: FaultRates,
     broken: Vec<PathBuf>,
     pub(super) halted: bool,
-    /// Number of changing calls so far.
+    /// The number of mutating calls so far.
     pub(super) changes: u64,
 }
 
@@ -75,8 +76,8 @@ impl Faults {
         self.rates = FaultRates::default();
     }
 
-    /// The fault that is planned or drawn for this call, if any. `Fault::Error` is returned as an error at once, except
-    /// for a sync, which has to lose its writes first.
+    /// Returns the scheduled or randomly chosen fault for this call, if any. `Fault::Error` is normally returned
+    /// directly as an `Err`. A sync is the exception, because it has to lose its pending writes before it fails.
     pub(super) fn next(
         &mut self,
         operation: Operation,

@@ -1,4 +1,5 @@
-//! An open file in memory: reads, writes, size changes and syncs, each with its faults.
+//! An open file of the in-memory file system. It implements reads, writes, resizing and syncs, with fault injection for
+//! each.
 
 use std::io::{self, IoSlice};
 use std::os::fd::RawFd;
@@ -40,7 +41,7 @@ impl MemoryFile {
 impl Drop for MemoryFile {
     fn drop(&mut self) {
         let state = &mut *self.system.state();
-        // Files that were opened before a restart no longer count as open.
+        // A file opened before a simulated restart is no longer counted in `open_files`, so do not subtract it.
         if state.generation == self.generation {
             state.open_files = state.open_files.saturating_sub(1);
         }

@@ -1,4 +1,5 @@
-//! The file system in memory: paths, locks, faults and the trace. It has one mutex and no threads.
+//! The in-memory file system: paths, locks, injected faults and call tracing. One mutex guards all its state, and it
+//! starts no threads.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -13,7 +14,7 @@ use super::tree::{DirectoryNode, FileNode, Node, Tree};
 use crate::file_system::sync_below;
 use crate::{DirEntry, File, FileSystem, Lock, OpenMode, Random};
 
-/// Clones share the same file system.
+/// A handle to an in-memory file system. Clones share the same file system.
 #[derive(Clone, Debug)]
 pub struct MemoryFileSystem(pub(super) Arc<Mutex<State>>);
 
@@ -23,13 +24,13 @@ pub(super) struct State {
     pub(super) random: Random,
     pub(super) faults: Faults,
     trace: Option<Vec<Call>>,
-    /// Largest size of all files together.
+    /// The maximum total size of all files.
     pub(super) capacity: u64,
-    /// Every write needs new space, see `MemoryFileSystem::set_copy_on_write`.
+    /// Whether overwrites need free space too, as on btrfs and ZFS. Set by `MemoryFileSystem::set_copy_on_write`.
     pub(super) is_copy_on_write: bool,
     /// Number of restarts. Files that were opened before a restart cannot be used after it.
     pub(super) generation: u64,
-    /// The modification time of files that are changed from now on.
+    /// The simulated wall-clock time. A file that is changed gets this as its modification time.
     pub(super) now_ms: i64,
     locks: BTreeSet<PathBuf>,
     /// Number of `sync_everything` calls so far.
@@ -41,7 +42,7 @@ pub(super) struct State {
 }
 
 impl State {
-    /// Adds the call to the trace and returns its fault.
+    /// Records the call in the trace and returns the fault to inject into it, if any.
     pub(super) fn begin_call(&mut self, call: Call) -> io::Result<Option<Fault>> {
         let fault = self.faults.next(call.operation, &call.path, &mut self.random);
         if let Some(trace) = &mut self.trace {
@@ -50,8 +51,8 @@ impl State {
         fault
     }
 
-    /// For calls that happen completely or not at all. Returns true if the call happens. If the machine stops during
-    /// the call, the result is random.
+    /// Begins a call that takes effect either completely or not at all. Returns true if it takes effect. If the machine
+    /// halts during the call, this is decided at random.
     fn begin_atomic_call(&mut self, operation: Operation, path: &Path) -> io::Result<bool> {
         match self.begin_call(Call { operation, path: path.to_owned(), position: 0, size: 0 })? {
             Some(Fault::Halt) => Ok(self.random.one_in(2)),
@@ -92,8 +93,8 @@ impl MemoryFileSystem {
         self.0.lock().expect("no panic while it is held")
     }
 
-    /// Stops the machine and starts it again. Unsynced content and names are lost, kept, or kept in part. Locks are
-    /// released, files that were open can no longer be used, and planned faults are removed.
+    /// Simulates a machine crash and reboot. Unsynced data and directory entries are lost, kept, or partially kept.
+    /// Locks are released, open file handles become unusable, and scheduled faults are cleared.
     pub fn crash(&self) {
         let state = &mut *self.state();
         crash::crash(&mut state.tree, &mut state.random);
@@ -107,12 +108,12 @@ impl MemoryFileSystem {
         restart(state);
     }
 
-    /// Ends the process but not the machine: everything written is kept.
+    /// Simulates killing the process while the machine keeps running: all written data survives, synced or not.
     pub fn kill(&self) {
         restart(&mut self.state());
     }
 
-    /// Plans a fault for a later changing call; 0 is the next one.
+    /// Schedules a fault for a future mutating call. A `calls_from_now` of 0 means the next such call.
     pub fn plan_fault(&self, calls_from_now: u64, fault: Fault) {
         self.state().faults.plan(calls_from_now, fault);
     }
@@ -130,7 +131,7 @@ impl MemoryFileSystem {
         self.state().faults.break_path(path);
     }
 
-    /// Removes planned faults, fault rates and broken paths.
+    /// Stops injecting faults: clears the scheduled faults, the fault rates and the paths broken by `break_path`.
     pub fn heal(&self) {
         self.state().faults.heal();
     }
@@ -140,7 +141,8 @@ impl MemoryFileSystem {
         self.state().capacity = bytes;
     }
 
-    /// Makes writes that replace bytes need new space too, as on btrfs and ZFS. On a full volume they fail with ENOSPC.
+    /// Makes overwrites need free space too, as they do on btrfs and ZFS, so that they fail with ENOSPC on a full
+    /// volume.
     pub fn set_copy_on_write(&self, is_copy_on_write: bool) {
         self.state().is_copy_on_write = is_copy_on_write;
     }
@@ -166,12 +168,13 @@ impl MemoryFileSystem {
         Ok(())
     }
 
-    /// Sets the modification time of files that are changed from now on.
+    /// Sets the simulated wall-clock time. Files changed from now on get it as their modification time.
     pub fn set_time(&self, wall_ms: i64) {
         self.state().now_ms = wall_ms;
     }
 
-    /// True after a planned halt. All calls fail until `crash` or `kill`.
+    /// Whether an injected `Fault::Halt` has stopped the simulated machine. If so, all file system calls fail until
+    /// `crash` or `kill` is called.
     pub fn is_halted(&self) -> bool {
         self.state().faults.halted
     }
@@ -181,14 +184,15 @@ impl MemoryFileSystem {
         self.state().tree.used(0)
     }
 
-    /// Size of the part at a file's beginning that every crash keeps. `None` if a crash may lose the file's name.
-    /// A durable name that a `.swap` file has taken over stays durable, because a crash leaves one of the two files.
+    /// Returns the length of the file's prefix that is guaranteed to survive a crash, or `None` if a crash could lose
+    /// the file's directory entry. An entry still counts as durable after a `.swap` file has been renamed into its
+    /// place, because one of the two files survives any crash.
     pub fn durable_size(&self, path: &Path) -> Option<u64> {
         self.state().tree.durable_size(path)
     }
 
-    /// The content of a file that a crash may change, and the position from which on it may. `None` if there is no such
-    /// file, or if every crash keeps it as it is. Works on a halted machine too.
+    /// If a crash could change this file, returns the first position that could change and the file's current content.
+    /// Returns `None` if the file does not exist or is fully durable. Also works while the machine is halted.
     pub fn unsynced_content(&self, path: &Path) -> Option<(u64, Vec<u8>)> {
         let state = &*self.state();
         let content = &state.tree.file(state.tree.find(path).ok()?).ok()?.content;
@@ -196,14 +200,14 @@ impl MemoryFileSystem {
         (from < content.len() as u64).then(|| (from, content.clone()))
     }
 
-    /// The names in a directory. Works on a halted machine too.
+    /// Lists the entry names of a directory. Works even after an injected `Fault::Halt`.
     pub fn names(&self, path: &Path) -> Vec<String> {
         let tree = &self.state().tree;
         let directory = tree.find(path).and_then(|found| tree.directory(found));
         directory.map(|directory| directory.names.keys().cloned().collect()).unwrap_or_default()
     }
 
-    /// Number of changing calls so far. A scenario can crash at each of them.
+    /// The number of mutating calls so far. Each of them is a point at which a test scenario can inject a crash.
     pub fn changes(&self) -> u64 {
         self.state().faults.changes
     }
@@ -222,7 +226,7 @@ impl MemoryFileSystem {
         self.state().trace = Some(Vec::new());
     }
 
-    /// The calls since `start_trace` or the last `take_trace`.
+    /// Returns the file system calls recorded since `start_trace` or the last `take_trace`.
     pub fn take_trace(&self) -> Vec<Call> {
         self.state().trace.as_mut().map(std::mem::take).unwrap_or_default()
     }
@@ -407,7 +411,8 @@ impl Lock for MemoryLock {}
 impl Drop for MemoryLock {
     fn drop(&mut self) {
         let state = &mut *self.system.state();
-        // After a crash the lock may have another owner.
+        // Only release the lock if there has been no restart since it was taken, because it may have a new owner after
+        // a crash.
         if state.generation == self.generation {
             state.locks.remove(&self.path);
         }

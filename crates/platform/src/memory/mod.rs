@@ -1,5 +1,6 @@
-//! A file system in memory that behaves like the worst real one. A crash loses unsynced content completely or in
-//! part, and loses or keeps unsynced names. Calls fail on request. The same seed gives the same losses.
+//! An in-memory file system that gives only the weakest guarantees of a real one. A crash may lose all or part of the
+//! unsynced data, and may lose unsynced directory entries. Calls can be made to fail on demand. The same seed always
+//! produces the same losses.
 
 mod crash;
 mod fault;

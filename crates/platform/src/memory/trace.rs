@@ -1,4 +1,5 @@
-//! The calls to the file system, in order. Each is a possible crash point of a scenario, and tests can compare them.
+//! An ordered trace of file system calls. Each call is a possible crash point for a test scenario, and tests can also
+//! compare traces.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -18,13 +19,14 @@ pub enum Operation {
 }
 
 impl Operation {
-    /// True if a crash before the call and one after it can leave different states.
+    /// Whether this is a mutating call, meaning that crashing just before it and just after it can leave different
+    /// states.
     pub fn changes(self) -> bool {
         !matches!(self, Operation::Open | Operation::Read)
     }
 }
 
-/// One call. `position` and `size` are 0 if the operation has none.
+/// One recorded file system call. `position` and `size` are 0 if they do not apply to the operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Call {
     pub operation: Operation,

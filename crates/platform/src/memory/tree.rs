@@ -1,4 +1,5 @@
-//! Directories and files as nodes. Each node stores what is needed to restore its last synced state.
+//! The directory tree of the in-memory file system. Each tree node is a directory or a file, and stores what is needed
+//! to restore its last synced state.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -17,12 +18,13 @@ pub(super) enum Node {
 #[derive(Debug)]
 pub(super) struct Unsynced {
     pub(super) position: u64,
-    /// Number of bytes written; `None` if the size was set to `position`.
+    /// The number of bytes written, or `None` if this change resized the file to `position`.
     pub(super) written: Option<u64>,
     pub(super) size_before: u64,
-    /// The previous bytes from `position` on.
+    /// The bytes that this change overwrote or truncated, starting at `position`.
     pub(super) replaced: Vec<u8>,
-    /// The write has changed no byte, as when recovery writes back what it has read.
+    /// True if the write stored the same bytes that were already there, as happens when recovery writes back the data
+    /// it has read.
     pub(super) is_repeated: bool,
 }
 
@@ -30,12 +32,14 @@ pub(super) struct Unsynced {
 pub(super) struct FileNode {
     pub(super) content: Vec<u8>,
     pub(super) unsynced: Vec<Unsynced>,
-    /// The bytes that failed syncs have lost, in order. Until a crash, reads still return them from memory.
+    /// The ranges that never reached the disk because a sync failed, in order. Reads still return the data from memory
+    /// until the next crash.
     pub(super) lost: Vec<Lost>,
     pub(super) modified_ms: i64,
 }
 
-/// Bytes that are only in memory and that no later sync writes. `on_disk` holds the disk's bytes at the same position.
+/// A range whose data exists only in memory and will not be written by any later sync. `on_disk` is what the disk
+/// actually contains in that range.
 #[derive(Debug)]
 pub(super) struct Lost {
     pub(super) position: u64,
@@ -43,7 +47,8 @@ pub(super) struct Lost {
 }
 
 impl FileNode {
-    /// Makes the content durable. Bytes that an earlier sync has lost stay lost, unless a later write replaced them.
+    /// Makes the content durable. Data that was dropped by an earlier failed sync is still not made durable, unless it
+    /// has been written again since.
     pub(super) fn sync(&mut self) {
         for write in std::mem::take(&mut self.unsynced) {
             match write.written {
@@ -56,7 +61,8 @@ impl FileNode {
     /// Fails a sync as Linux does: the pages are marked as clean although the disk never got them, and the next sync
     /// succeeds.
     pub(super) fn fail_sync(&mut self) {
-        // a repeated write loses nothing: the bytes are on the disk, or an earlier write has lost them
+        // Skip writes that changed no bytes, because they have nothing to lose. Their data is either already on disk or
+        // recorded as lost through an earlier write.
         let unsynced = std::mem::take(&mut self.unsynced);
         for write in unsynced.into_iter().filter(|write| !write.is_repeated) {
             let mut on_disk = write.replaced;
@@ -67,7 +73,7 @@ impl FileNode {
         }
     }
 
-    /// Removes a range from the lost bytes, because it was written again or cut off.
+    /// Stops tracking `start..end` as lost by a failed sync, because that range has been rewritten or truncated.
     fn remove_lost(&mut self, start: u64, end: u64) {
         for lost in std::mem::take(&mut self.lost) {
             let (from, to) = (lost.position, lost.position.saturating_add(lost.on_disk.len() as u64));
@@ -81,7 +87,7 @@ impl FileNode {
     }
 }
 
-/// One change of a directory's names since its last sync, with what it replaced.
+/// An unsynced change to a directory's entries, with the previous state needed to undo it.
 #[derive(Debug)]
 pub(super) enum NameChange {
     Link { name: String, replaced: Option<NodeId> },
@@ -123,7 +129,7 @@ impl Tree {
         Ok(at)
     }
 
-    /// The directory that holds the path, and its last name.
+    /// Returns the path's parent directory and its last component.
     pub(super) fn parent<'a>(&self, path: &'a Path) -> io::Result<(NodeId, &'a str)> {
         let name = path.file_name().and_then(|name| name.to_str()).ok_or(io::ErrorKind::InvalidInput)?;
         let parent = self.find(path.parent().unwrap_or(Path::new("/")))?;
@@ -197,7 +203,8 @@ impl Tree {
         Ok(())
     }
 
-    /// See `MemoryFileSystem::durable_size`.
+    /// The length of the file's prefix that is guaranteed to survive a crash, or `None` if a crash could lose its
+    /// directory entry. `MemoryFileSystem::durable_size` has the details.
     pub(super) fn durable_size(&self, path: &Path) -> Option<u64> {
         let mut at = 0;
         for name in names(path) {
@@ -221,7 +228,7 @@ impl Tree {
         Some(unsynced.chain(lost).min().unwrap_or(u64::MAX).min(file.content.len() as u64))
     }
 
-    /// Size of all files that have a name.
+    /// The total size of all files that are still linked into a directory.
     pub(super) fn used(&self, from: NodeId) -> u64 {
         match self.nodes.get(from) {
             Some(Node::File(file)) => file.content.len() as u64,
@@ -231,7 +238,7 @@ impl Tree {
     }
 }
 
-/// The names in a path, from the root. The root itself and `.` have none.
+/// The components of a path, starting from the root. The root itself and `.` are skipped.
 fn names(path: &Path) -> impl Iterator<Item = &str> {
     path.components().filter_map(|component| match component {
         Component::Normal(name) => name.to_str(),

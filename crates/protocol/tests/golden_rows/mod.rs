@@ -1,11 +1,11 @@
-//! The rows of `testdata/golden`, and random changes of their messages.
+//! Loads the encoded messages in `testdata/golden`, and mutates them randomly.
 
 use std::io::Read;
 
 use bytes::Bytes;
 use platform::Random;
 
-/// A message in one version, with the bytes that Kafka's classes wrote.
+/// One version of a message, as encoded by Kafka's Java classes.
 #[derive(Clone, Debug)]
 pub struct Golden {
     pub name: String,

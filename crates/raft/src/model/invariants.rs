@@ -1,4 +1,5 @@
-//! The properties that every state must have, and those that at least one state must have.
+//! The properties that the model checker verifies. Some must hold in every state, and others must hold in at least one
+//! reachable state.
 
 use stateright::Property;
 use types::Offset;
@@ -12,8 +13,8 @@ use crate::machine::Raft;
 use crate::message::{Answer, Body, Request};
 use crate::role::RoleName;
 
-/// The invariants that are checked while a node takes a step. The others need only the state after the step, and
-/// `properties` checks them there.
+/// The invariants that have to be checked during a node's step. All other invariants depend only on the resulting
+/// state, and are checked by `properties`.
 #[derive(Clone, Copy, Debug)]
 pub enum Invariant {
     OneLeader,
@@ -26,7 +27,7 @@ pub enum Invariant {
     Voters,
 }
 
-/// A set of invariants, as bits.
+/// The set of violated invariants, as a bit mask.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct BrokenInvariants(u16);
 
@@ -41,7 +42,7 @@ impl BrokenInvariants {
 }
 
 impl World {
-    /// A candidate must have persisted the vote for itself before it asks for votes.
+    /// Checks that a candidate has persisted its vote for itself before it requests votes.
     pub fn check_request(&mut self, index: u8, request: &Request) {
         let durable = self.nodes[usize::from(index)].durable;
         if let Request::Vote(vote) = request
@@ -52,7 +53,7 @@ impl World {
         }
     }
 
-    /// A node must have persisted a vote before it grants it.
+    /// Checks that a node has persisted its vote before it sends the response that grants it.
     pub fn check_answer(&mut self, index: u8, answer: &Answer, handled: Option<&Message>) {
         let durable = self.nodes[usize::from(index)].durable;
         if let Some(Content::Request(Request::Vote(vote))) = handled.map(|message| &message.body)
@@ -85,7 +86,8 @@ impl World {
         }
     }
 
-    /// A node reports that the records below `end` are committed. From then on they must be the same on all nodes.
+    /// Called when node `index` reports that the records below `end` are committed. From then on, those records must be
+    /// identical on all nodes.
     pub fn commit(&mut self, index: u8, end: i64) {
         let node = self.nodes[usize::from(index)].clone();
         if end < node.reported_high_watermark || end > node.log.end() {
@@ -112,7 +114,7 @@ impl World {
         self.committed.get(offset as usize).is_some_and(|(known, _)| *known == entry)
     }
 
-    /// Whether a majority of the leader's voters has the record before `end` on disk.
+    /// Whether a majority of the leader's voter set has the record at `end - 1` on disk.
     fn majority_holds(&self, leader: u8, end: i64) -> bool {
         let raft = &self.nodes[usize::from(leader)].raft;
         let epoch = self.nodes[usize::from(leader)].log.epoch_before(end);
@@ -172,7 +174,7 @@ fn leaders_are_complete(world: &World) -> bool {
     })
 }
 
-/// At most one voters record of a leader may be uncommitted.
+/// A leader may have at most one uncommitted voter set change in its log.
 fn one_change_at_a_time(world: &World) -> bool {
     world.nodes.iter().filter(|node| node.raft.role() == RoleName::Leader).all(|node| {
         let committed = world.committed.len() as i64;

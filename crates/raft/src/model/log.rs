@@ -1,5 +1,6 @@
-//! The model's log: a few small entries that can be compared and hashed as a whole, and the part of them that
-//! survives a crash. Fetched bytes hold the entries themselves, so an answer may arrive late or twice.
+//! The log used by the model. It consists of a few small entries, so that it can be compared and hashed as a whole, and
+//! it tracks which of them would survive a crash. Fetch responses contain copies of the entries, so they stay valid
+//! even if they arrive late or twice.
 
 use std::io;
 
@@ -18,7 +19,7 @@ pub struct Entry {
     pub payload: Payload,
 }
 
-/// The content of an entry. Voters are a bit mask of the nodes.
+/// The content of a log entry. `Voters` holds a bit mask of node indexes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Payload {
     Data(u8),
@@ -30,11 +31,11 @@ pub enum Payload {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ModelLog {
     pub start: i64,
-    /// The newest snapshot, at whose end the log starts, and its voters.
+    /// The newest snapshot and its voter set. The log starts where this snapshot ends.
     pub snapshot: (SnapshotId, u8),
     pub entries: Vec<Entry>,
     pub durable_end: i64,
-    /// The epoch given to `assign_epoch_start`, until the log has a record of this epoch.
+    /// The epoch passed to `assign_epoch_start`. It is only kept until the log contains a record from that epoch.
     assigned: Option<i32>,
     download: Option<SnapshotId>,
     downloaded: Vec<u8>,
@@ -82,7 +83,7 @@ impl Payload {
 }
 
 impl ModelLog {
-    /// A log on disk, with a checkpoint of the first voters.
+    /// Creates a log whose `entries` are all durable, with a bootstrap snapshot that holds the initial `voters`.
     pub fn new(entries: Vec<Entry>, voters: u8) -> ModelLog {
         let durable_end = entries.len() as i64;
         ModelLog {
@@ -126,7 +127,7 @@ impl ModelLog {
         quorum
     }
 
-    /// Removes the entries that were not flushed, or keeps them all: a crash may do either.
+    /// Simulates a crash. Unflushed entries all survive if `keeps_unflushed` is set, and are lost otherwise.
     pub fn crash(&mut self, keeps_unflushed: bool) {
         if !keeps_unflushed {
             self.cut(self.durable_end);
@@ -136,7 +137,7 @@ impl ModelLog {
         self.downloaded.clear();
     }
 
-    /// Takes a snapshot at `end` and starts the log there.
+    /// Takes a snapshot at `end` and advances the log start offset to it.
     pub fn take_snapshot(&mut self, end: i64, voters: u8) {
         let id = SnapshotId { end_offset: Offset(end), epoch: LeaderEpoch(self.epoch_before(end)) };
         self.entries.drain(..(end - self.start) as usize);
@@ -235,7 +236,7 @@ impl RaftLog for ModelLog {
         Ok(())
     }
 
-    /// `bytes_max` counts entries.
+    /// In the model, `bytes_max` is a number of entries, not bytes.
     fn read(&mut self, offset: Offset, bytes_max: usize) -> io::Result<Bytes> {
         let mut bytes = BytesMut::new();
         bytes.put_i64(offset.0);

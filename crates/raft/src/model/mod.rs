@@ -1,7 +1,7 @@
-//! Model checking of `Raft`: it explores every order of events in a small quorum, within bounds. Messages arrive
-//! late or are lost, timeouts expire, nodes restart, records are appended, and voters change. The nodes run the
-//! crate's own code; the network, the log, the clock and the disk belong to the model. `cargo xtask model` explores
-//! further than the tests.
+//! Model checking of `Raft`: explores every order of events in a small quorum, within bounds. Messages arrive late or
+//! are lost, timeouts expire, nodes restart, records are appended, and voters change. The nodes run this crate's real
+//! code, while the network, log, clock and disk are simulated. `cargo xtask model` explores more states than the tests
+//! do.
 
 mod invariants;
 mod log;
@@ -26,12 +26,12 @@ use crate::machine::Input;
 use crate::message::{AddVoterRequest, RemoveVoterRequest, Request};
 use crate::role::Role;
 
-/// Bugs that the tests add to the model, which must find them.
+/// Bugs that the tests inject on purpose, to check that the model checker finds them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum PlantedBug {
-    /// The quorum-state file lacks the vote for another node.
+    /// A vote for another node is not written to the quorum-state file.
     VoteNotPersisted,
-    /// A majority commits a record of an earlier epoch.
+    /// A record from an earlier epoch is treated as committed as soon as a majority has it.
     EarlierEpochCommitted,
     /// A flush reports success but writes nothing.
     FlushNotDurable,
@@ -47,11 +47,11 @@ struct Quorums {
 #[derive(Clone, Debug, PartialEq)]
 enum Action {
     Deliver(Arc<Message>),
-    /// Loses a request whose sender no longer waits for its answer.
+    /// The network drops a request whose sender is no longer waiting for the response.
     Lose(Arc<Message>),
-    /// The timer of the node's role expires.
+    /// The node's election, fetch or check-quorum timer expires, depending on its role.
     ElapseRoleTimer(u8),
-    /// The node stops waiting for an answer.
+    /// The node's in-flight request to the given peer times out.
     TimeOutRequest(u8, NodeId),
     BeginEpoch(u8),
     ExpireWaitingFetches(u8),
@@ -177,7 +177,7 @@ impl Quorums {
         }
     }
 
-    /// Applies an action. False if it changes nothing.
+    /// Applies `action` to `world`. Returns false if nothing changed.
     fn act(&self, world: &mut World, action: Action) -> bool {
         let bounds = &self.bounds;
         match action {

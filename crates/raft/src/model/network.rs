@@ -1,5 +1,6 @@
-//! The messages between the model's nodes. Any of them may arrive next, or never. Each correlation id is replaced
-//! by a number for its connection, so that states which differ only in the number of past requests are equal.
+//! The messages in flight between the model's nodes. Any message may be delivered next, or never. Correlation ids are
+//! *renamed* to a number that identifies the connection, so that two states compare as equal if they only differ in how
+//! many requests were sent in the past.
 
 use std::fmt;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -15,7 +16,7 @@ use crate::message::{Answer, Body, Request};
 pub const STALE: u64 = 0;
 /// The token of requests to add or remove a voter. They come from a client, not from a node.
 pub const CLIENT: Token = Token(u64::MAX);
-/// The correlation ids of new requests are above this number until they are renamed.
+/// New requests get correlation ids above this value, until `rename` replaces them with connection numbers.
 pub const FRESH: u64 = 1000;
 
 #[derive(Clone, PartialEq, Eq)]
@@ -34,7 +35,7 @@ pub enum Content {
     Answer(Answer),
 }
 
-/// The text in a counterexample: sender, receiver and content.
+/// Formats a message for counterexample traces, showing its sender, receiver and content.
 impl fmt::Debug for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let late = if self.is_stale() { " late" } else { "" };
@@ -74,7 +75,8 @@ impl Message {
         }
     }
 
-    /// Whether a stale message can have an effect that no other message has. The model drops all other stale messages.
+    /// Whether this message is worth keeping after its sender has stopped waiting for the response, because it can
+    /// still have an effect that no other message has. The model drops all other stale messages.
     pub fn has_effect(&self) -> bool {
         match &self.body {
             Content::Request(Request::Vote(vote)) => !vote.pre_vote,
@@ -83,7 +85,7 @@ impl Message {
         }
     }
 
-    /// Whether the message is an answer that only confirms the request.
+    /// Whether this is a successful BeginQuorumEpoch or EndQuorumEpoch response, which merely acknowledges the request.
     pub fn is_receipt(&self) -> bool {
         let Content::Answer(answer) = &self.body else { return false };
         let is_good = !answer.top.is_error() && !answer.code.is_error();
@@ -108,7 +110,7 @@ pub fn fingerprint(value: &impl Hash) -> u64 {
     hasher.finish()
 }
 
-/// The token of a request consists of the node that sent it and the request's correlation id.
+/// Packs the sender's node index and the request's correlation id into a token.
 pub fn token(requester: u8, correlation: u64) -> Token {
     Token(u64::from(requester) << 32 | correlation)
 }
@@ -121,12 +123,13 @@ fn connection_number(to: NodeId) -> u64 {
     if to.0 >= 0 { to.0 as u64 } else { 100 + to.0.unsigned_abs() as u64 }
 }
 
-/// The requests that a node waits for: their correlation ids and the numbers of their connections.
+/// A node's outstanding requests, as pairs of correlation id and connection number.
 #[derive(Default)]
 pub struct InFlight(Vec<(u64, u64)>);
 
 impl InFlight {
-    /// Replaces the correlation ids in the node by the numbers of their connections. Returns both.
+    /// Replaces the correlation id of each of the node's outstanding requests with its connection number. Returns the
+    /// mapping from old to new ids.
     pub fn rename(raft: &mut Raft) -> InFlight {
         let mut in_flight = Vec::new();
         for (to, connection) in &mut raft.connections.by_node {
@@ -143,8 +146,8 @@ impl InFlight {
         self.0.iter().find(|(known, _)| *known == correlation).map_or(STALE, |(_, name)| *name)
     }
 
-    /// Replaces the correlation ids of the node's requests in all messages, and drops the answers that the node no
-    /// longer waits for.
+    /// Rewrites the correlation ids in all messages that belong to `requester`'s requests, and drops the responses that
+    /// it is no longer waiting for.
     pub fn rename_messages(&self, requester: u8, network: &mut Vec<Arc<Message>>) {
         network.retain_mut(|message| {
             if message.requester() != requester {
@@ -158,7 +161,8 @@ impl InFlight {
         });
     }
 
-    /// The new token of a request that waits at another node, if this node's correlation id for it has changed.
+    /// Translates the token under which another node is holding a request from `requester`. Returns the new token if
+    /// the request's correlation id was renamed, and `None` otherwise.
     pub fn renamed(&self, requester: u8, old: Token) -> Option<Token> {
         let (of, correlation) = requester_of(old);
         let name = self.name(correlation);

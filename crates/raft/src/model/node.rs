@@ -1,5 +1,5 @@
-//! A node of the model: `Raft` with its log and its quorum-state file. After each step, all times are removed from the
-//! node. The model decides which timers expire, so a deadline is either now or far away.
+//! A node in the model, consisting of `Raft`, its log and its quorum-state file. All times in the node are normalized
+//! after each step. The model checker chooses which timers fire, so every deadline is either now or in the far future.
 
 use std::hash::{Hash, Hasher};
 
@@ -14,7 +14,7 @@ use crate::quorum_state::QuorumState;
 use crate::role::Role;
 use crate::voter_changes::VoterChange;
 
-/// The time of every step, in milliseconds.
+/// The model's fixed clock value, in milliseconds. Every step runs at this time.
 pub const NOW: u64 = 1 << 30;
 const NEVER: u64 = 1 << 40;
 
@@ -58,7 +58,8 @@ impl Hash for Node {
 }
 
 impl Node {
-    /// Resets times, random numbers and counters, so that equal states compare as equal.
+    /// Resets times, the random number generator and counters, so that states that differ only in these compare as
+    /// equal.
     pub fn normalise(&mut self) {
         let raft = &mut self.raft;
         raft.random = Random::new(0);
@@ -74,12 +75,12 @@ impl Node {
         self.fingerprint = fingerprint(self);
     }
 
-    /// Makes the timer of the role expire: election, fetch or check-quorum.
+    /// Expires the node's election, fetch or check-quorum timer, depending on its role.
     pub fn elapse_role_timer(&mut self) {
         set_role_deadlines(&mut self.raft.role, NOW);
     }
 
-    /// Makes the leader send BeginQuorumEpoch, as if no voter had fetched for a period.
+    /// Makes the leader send BeginQuorumEpoch, as if no voter had fetched recently.
     pub fn begin_epoch_is_due(&mut self) {
         if let Role::Leader(leader) = &mut self.raft.role {
             leader.begin_epoch_deadline = NOW;
@@ -97,7 +98,7 @@ impl Node {
         matches!(&self.raft.role, Role::Leader(leader) if !leader.waiting_fetches.is_empty())
     }
 
-    /// Ends every back-off. False if there was none.
+    /// Ends the back-off on each of this node's connections. Returns false if none was backing off.
     pub fn end_back_offs(&mut self) -> bool {
         let mut any = false;
         for connection in self.raft.connections.by_node.values_mut() {
@@ -109,7 +110,7 @@ impl Node {
         any
     }
 
-    /// Makes the request in flight to a node time out.
+    /// Times out this node's in-flight request to `to`.
     pub fn time_out_request(&mut self, to: types::NodeId) {
         if let Some(ConnectionState::InFlight { deadline, .. }) = self.raft.connections.by_node.get_mut(&to) {
             *deadline = NOW;
@@ -134,8 +135,8 @@ fn normalise_leader(role: &mut Role) {
     }
     let Role::Leader(leader) = role else { return };
     leader.begin_epoch_deadline = NEVER;
-    // `fetched_voters` is only needed to restart the check-quorum timer, and the model itself decides when that timer
-    // expires.
+    // Clear `fetched_voters`, so that it does not make states differ. It only serves to restart the check-quorum timer,
+    // and the model decides by itself when that timer fires.
     leader.fetched_voters.clear();
     leader.waiting_fetches.iter_mut().for_each(|fetch| fetch.deadline = NEVER);
     remove_duplicate_fetches(&mut leader.waiting_fetches);
@@ -150,8 +151,8 @@ fn normalise_leader(role: &mut Role) {
     }
 }
 
-/// Removes each waiting fetch that is stale and asks for the same records as another one, because it has no further
-/// effect.
+/// Removes stale waiting fetches that ask for the same records as another waiting fetch, because such duplicates have
+/// no additional effect.
 fn remove_duplicate_fetches(waiting_fetches: &mut Vec<WaitingFetch>) {
     let position = |fetch: &WaitingFetch| {
         let request = &fetch.request;
@@ -174,7 +175,8 @@ fn normalise_progress(progress: &mut ReplicaProgress) {
     progress.last_fetch_wall_ms = progress.last_fetch_wall_ms.min(1);
     progress.last_caught_up_wall_ms = progress.last_caught_up_wall_ms.min(1);
     if progress.last_caught_up_wall_ms >= 0 {
-        // `leader_end_at_last_fetch` is only needed to find out whether the replica was ever caught up, and it was.
+        // `leader_end_at_last_fetch` is only used to determine whether the replica has ever caught up. This replica
+        // already has, so the field can be cleared.
         progress.leader_end_at_last_fetch = None;
     }
 }

@@ -1,4 +1,4 @@
-//! The nodes of the model by index, and the bounds of the exploration.
+//! The identity and settings of each model node, derived from its index, and the bounds of the state exploration.
 
 use types::{NodeId, Uuid};
 
@@ -12,21 +12,22 @@ use crate::voters::{Endpoint, ReplicaKey, VersionRange, Voter, VoterSet};
 #[derive(Clone, Copy, Debug)]
 pub struct Bounds {
     pub nodes: u8,
-    /// A bit mask of the nodes.
+    /// The nodes that are initially voters, as a bit mask.
     pub voters: u8,
     /// The voters that may start elections, as a bit mask. The others only vote.
     pub electable: u8,
-    /// The highest epoch. The first one is 1.
+    /// The highest epoch to explore. Epochs start at 1.
     pub epochs: i32,
     pub appends: u8,
     pub crashes: u8,
-    /// How many leaders may resign because no majority sends them requests.
+    /// How many leaders may resign because they have not heard from a majority of voters.
     pub resignations: u8,
-    /// How many requests may time out while they or their answers are on the way.
+    /// How many requests may time out while the request or its response is still in flight.
     pub timeouts: u8,
-    /// How many requests and answers may be on the way.
+    /// The maximum number of requests and responses in flight.
     pub messages: usize,
-    /// How many of the requests on the way may be stale: their senders no longer wait for the answers.
+    /// The maximum number of stale requests in flight. A request is stale if its sender is no longer waiting for the
+    /// response.
     pub stale_requests: usize,
     pub voter_changes: u8,
     pub snapshots: u8,
@@ -94,7 +95,7 @@ fn endpoints(node: u8) -> Vec<Endpoint> {
     vec![Endpoint { listener: "C".into(), host: String::new(), port: id(node).0 as u16 }]
 }
 
-/// The node at an address. Each node has its own port.
+/// Returns the index of the node that `to` addresses. The port identifies the node.
 pub fn node_at(to: &Destination) -> u8 {
     node_of(NodeId(to.port.into()))
 }
@@ -111,7 +112,8 @@ pub fn voter_mask(voters: &VoterSet) -> u8 {
     voters.ids().fold(0, |mask, id| mask | 1 << node_of(id))
 }
 
-/// The settings of a node. Observers ask the first node for the leader. Voters learn it from BeginQuorumEpoch.
+/// Builds a node's settings. Observers discover the leader by using the first node as their bootstrap server. Voters
+/// learn of the leader from BeginQuorumEpoch.
 pub fn settings(node: u8, bounds: &Bounds) -> Settings {
     let mut settings = Settings::new(key(node), endpoints(node));
     if !is_in(bounds.voters, node) {

@@ -1,4 +1,5 @@
-//! The small quorums that the tests explore completely, and the planted bugs that they find.
+//! Tests that explore small quorums exhaustively, and check that the model checker finds the deliberately injected
+//! bugs.
 
 use std::collections::BTreeSet;
 use std::env;
@@ -14,7 +15,7 @@ const THREADS: usize = 2;
 
 const COMPLETE: &str = "a leader has all committed records";
 
-/// Quorums that a debug build explores in seconds.
+/// Model bounds that are small enough for a debug build to explore in seconds.
 fn small_worlds() -> Vec<(&'static str, Bounds)> {
     let world = Bounds::default();
     let two = Bounds { nodes: 2, voters: 0b11, electable: 0b11, epochs: 3, ..world };
@@ -34,8 +35,8 @@ fn small_worlds() -> Vec<(&'static str, Bounds)> {
     ]
 }
 
-/// The same quorums with larger bounds. An optimised build needs minutes for a small `depth`, and hours for a large
-/// one.
+/// The quorums of `small_worlds` with larger bounds. An optimised build needs minutes for a small `depth`, and hours
+/// for a large one.
 fn large_worlds(depth: u8) -> Vec<(&'static str, Bounds)> {
     let more = |bounds: Bounds| Bounds {
         epochs: bounds.epochs + i32::from(depth.div_ceil(2)),
@@ -51,7 +52,8 @@ fn large_worlds(depth: u8) -> Vec<(&'static str, Bounds)> {
     small_worlds().into_iter().map(|(name, bounds)| (name, more(bounds))).collect()
 }
 
-/// Explores a quorum and checks all properties. False if it stopped at `steps_max`.
+/// Explores the states within `bounds` and checks all properties. Returns false if the search was cut short at
+/// `steps_max`.
 fn explore(name: &str, bounds: Bounds, steps_max: usize) -> bool {
     let model = Quorums { bounds, initial: World::new };
     let checker = model.checker().threads(THREADS).target_state_count(steps_max).spawn_bfs().join();
@@ -77,7 +79,7 @@ fn small_worlds_are_sound() {
     }
 }
 
-/// `cargo xtask model` sets the depth. Without a depth, this test does nothing.
+/// Does nothing unless `BARNABAS_MODEL_DEPTH` is set, as it is by `cargo xtask model`.
 #[test]
 fn large_worlds_are_sound() {
     let number = |name| env::var(name).ok().and_then(|text| text.parse().ok());
@@ -88,8 +90,8 @@ fn large_worlds_are_sound() {
     }
 }
 
-/// Two nodes have different uncommitted records of earlier leaders at the same offset, and the third node has
-/// neither.
+/// Creates a state in which two nodes have conflicting uncommitted records from earlier leaders at the same offset. The
+/// third node has neither record.
 fn diverged_logs(bounds: &Bounds) -> World {
     let entry = |epoch, payload| Entry { epoch, payload };
     let base = vec![entry(1, Payload::KraftVersion), entry(1, Payload::Voters(bounds.voters))];

@@ -1,6 +1,5 @@
-//! One state of the model: all nodes, the messages between them, and what has happened so far: the leaders, the
-//! committed records and the broken invariants. Each step of a node changes this state, and all outputs of the step are
-//! checked.
+//! One state of the model. It contains all nodes, the messages in flight, and a history of leaders, committed records
+//! and violated invariants. Every step of a node updates this state, and all outputs of the step are checked.
 
 use std::hash::{Hash, Hasher};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -22,7 +21,7 @@ use crate::quorum_state::QuorumState;
 use crate::role::{Role, RoleName};
 use crate::voters::VersionRange;
 
-/// How often each bounded event has happened.
+/// How often each kind of event that `Bounds` limits has happened so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Spent {
     pub appends: u8,
@@ -36,7 +35,7 @@ pub struct Spent {
 #[derive(Clone, Debug)]
 pub struct World {
     pub nodes: Vec<Arc<Node>>,
-    /// The messages on the way, as a set in the order of their fingerprints.
+    /// The set of messages in flight, sorted by fingerprint.
     pub network: Vec<Arc<Message>>,
     /// The leader of each epoch.
     pub leaders: Vec<(i32, u8)>,
@@ -70,7 +69,7 @@ impl PartialEq for World {
 type Outcome = Result<(), Fatal>;
 
 impl World {
-    /// A quorum that ran before: its voters are committed, and there is no leader.
+    /// Creates a quorum that has run before, so its voter set is already committed. It has no leader yet.
     pub fn new(bounds: &Bounds) -> World {
         let entry = |payload| Entry { epoch: 1, payload };
         let entries = vec![entry(Payload::KraftVersion), entry(Payload::Voters(bounds.voters))];
@@ -107,7 +106,7 @@ impl World {
         Arc::make_mut(&mut self.nodes[usize::from(index)])
     }
 
-    /// Restarts a node with the content of its disk.
+    /// Crashes a node and restarts it from what is left on its disk.
     pub fn reboot(&mut self, index: u8, keeps_unflushed: bool, bounds: &Bounds) {
         self.rename(index, &InFlight::default());
         let node = self.node_mut(index);
@@ -177,8 +176,8 @@ impl World {
         }
     }
 
-    /// Checks and applies the outputs of a step. Flushes follow at once, unless the model treats them as separate
-    /// events, and so do the ends of back-offs. Then all times are removed from the node.
+    /// Checks and applies the outputs of a step. Back-offs end immediately. Flushes also complete immediately, unless
+    /// the model treats them as separate events. Finally, all times in the node are normalized.
     fn finish(&mut self, index: u8, out: Vec<Output>, handled: Option<&Message>, bounds: &Bounds) {
         self.apply(index, out, handled, bounds);
         loop {
@@ -251,7 +250,7 @@ impl World {
         node.normalise();
         self.rename(index, &in_flight);
         let nodes = &self.nodes;
-        // A stale request with an old epoch has no effect on its receiver.
+        // Drop stale requests from older epochs, because they can have no effect on their receiver.
         self.network.retain(|message| {
             let receiver = &nodes[usize::from(message.to)].raft;
             !message.is_stale() || message.has_effect() && message.epoch() >= Some(receiver.epoch())
@@ -260,7 +259,8 @@ impl World {
         self.network.dedup_by_key(|message| message.fingerprint);
     }
 
-    /// Renames the node's correlation ids in all messages and waiting fetches.
+    /// Rewrites the correlation ids of node `index`'s requests, both in the network's messages and in fetches waiting
+    /// at a leader.
     fn rename(&mut self, index: u8, in_flight: &InFlight) {
         in_flight.rename_messages(index, &mut self.network);
         for other in 0..self.nodes.len() {
@@ -275,8 +275,8 @@ impl World {
         }
     }
 
-    /// Delivers the answers that only free a connection. They arrive at once, so that the model need not explore when
-    /// they arrive.
+    /// Immediately delivers the responses whose only effect is to free a connection, so that the model does not have to
+    /// explore their timing.
     fn deliver_receipts(&mut self, bounds: &Bounds) {
         while let Some(receipt) = self.network.iter().find(|message| message.is_receipt()).cloned() {
             self.deliver(&receipt, bounds);
@@ -309,7 +309,8 @@ impl World {
         leading.max_by_key(|node| self.nodes[usize::from(*node)].raft.epoch())
     }
 
-    /// Whether a voter does not follow this leader although the leader could send it a request now.
+    /// Whether there is a voter that is not following this leader yet and to which the leader could send
+    /// BeginQuorumEpoch right now.
     pub fn needs_begin_epoch(&self, leader: u8) -> bool {
         let raft = &self.nodes[usize::from(leader)].raft;
         self.nodes.iter().zip(0..).any(|(node, index)| {
@@ -322,7 +323,8 @@ impl World {
     }
 }
 
-/// Makes all appended records durable and tells the node so. With the planted bug, it only tells the node.
+/// Makes all appended records durable and reports the completed flush to the node. If `is_planted` is set, the flush is
+/// reported without making anything durable.
 pub fn flush(node: &mut Node, is_planted: bool, out: &mut Vec<Output>) -> Outcome {
     let end = node.log.end();
     if !is_planted {

@@ -1,5 +1,5 @@
-//! A cluster of `Raft` nodes in one thread. The network loses, delays, repeats and blocks messages, and nodes
-//! crash. One seed determines everything. The invariants are checked at every output.
+//! A cluster of `Raft` nodes in one thread. The network drops, delays, duplicates and blocks messages, and nodes crash.
+//! A run is fully determined by its seed. Invariants are checked whenever a node emits an output.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,7 +29,7 @@ pub struct Node {
     ticks_at: Option<u64>,
 }
 
-/// How often each fault happens: once in this many messages, or never if 0.
+/// The rate of each fault. A value of n affects one in n messages, and 0 disables the fault.
 #[derive(Clone, Copy, Default)]
 pub struct Faults {
     pub drop: u64,
@@ -165,7 +165,7 @@ impl Cluster {
         }
     }
 
-    /// Runs all scheduled events up to a time.
+    /// Runs all events scheduled up to `end_ms`.
     pub fn run_until(&mut self, end_ms: u64) {
         let mut events = 0;
         while let Some((&(at, sequence), _)) = self.queue.first_key_value() {
@@ -338,7 +338,8 @@ impl Cluster {
         }
     }
 
-    /// Committed entries must be the same on all nodes and never change.
+    /// Records a node's new high watermark, and checks that committed entries are identical on all nodes and never
+    /// change.
     fn commit(&mut self, index: usize, high_watermark: Offset) {
         let node = &mut self.nodes[index];
         assert!(node.high_watermark <= high_watermark, "the high watermark went back");
@@ -378,7 +379,7 @@ impl Cluster {
         offset
     }
 
-    /// Takes a snapshot at a node's high watermark and starts the log there.
+    /// Takes a snapshot at a node's high watermark and advances its log start offset to that point.
     pub fn snapshot(&mut self, index: usize) {
         let node = &mut self.nodes[index];
         let Some(raft) = &node.raft else { return };

@@ -1,5 +1,5 @@
-//! A log in memory that loses unflushed records in a crash. Fetched bytes are indexes into an arena of entries that
-//! all nodes of a test share, so the tests need no record format.
+//! An in-memory log that loses unflushed records in a crash. Instead of encoded records, fetches return indexes into an
+//! arena of entries shared by all nodes in the test, so the tests do not need a record format.
 
 use std::cell::RefCell;
 use std::io;
@@ -41,7 +41,7 @@ pub struct MemoryLog {
     pub epochs: Vec<(LeaderEpoch, Offset)>,
     pub snapshots: Vec<(SnapshotId, Vec<ControlRecord>)>,
     download: Option<(SnapshotId, Vec<u8>)>,
-    /// The end of the flushed records, which a crash does not remove.
+    /// The end offset of the flushed records. Records below it survive a crash.
     pub durable_end: Offset,
 }
 
@@ -67,13 +67,13 @@ impl MemoryLog {
         self.durable_end = self.durable_end.max(end);
     }
 
-    /// Removes the unflushed entries except the first `more`, which the crash happens to keep.
+    /// Simulates a crash in which only the first `more` unflushed entries survive.
     pub fn crash(&mut self, more: i64) {
         let end = self.durable_end.plus(more).min(self.end_offset());
         self.cut(end);
         self.download = None;
         self.durable_end = end;
-        // A crash may lose the checkpoint of the epochs, so they are read again from the snapshot and the entries.
+        // A crash may lose the epoch checkpoint, so rebuild the epochs from the snapshot and the entries.
         self.epochs.clear();
         if let Some((id, _)) = self.snapshots.last().filter(|(id, _)| id.end_offset > Offset(0)) {
             self.epochs.push((id.epoch, id.end_offset));
@@ -208,7 +208,7 @@ impl RaftLog for MemoryLog {
 
     fn read(&mut self, offset: Offset, bytes_max: usize) -> io::Result<Bytes> {
         let mut bytes = Vec::new();
-        // One entry for each 100,000 bytes, so that a follower needs several fetches.
+        // Pretend that each entry takes 100,000 bytes, so that a follower needs several fetches to catch up.
         let count = (bytes_max / 100_000).max(1);
         for entry in self.entries.iter().filter(|entry| entry.offset >= offset).take(count) {
             let mut arena = self.arena.borrow_mut();
@@ -275,7 +275,7 @@ impl RaftLog for MemoryLog {
 }
 
 impl MemoryLog {
-    /// The offset of the first record in bytes that `read` returned.
+    /// The offset of the first record in `records`, which must have been returned by `read`.
     pub fn first_offset(&self, records: &Bytes) -> Offset {
         let index = u64::from_be_bytes(records[..8].try_into().unwrap()) as usize;
         self.arena.borrow().entries[index].offset

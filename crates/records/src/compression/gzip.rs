@@ -1,5 +1,5 @@
-//! Gzip. A gzip file is a sequence of members, each with its own header. `compress` writes one. Any number is read, and
-//! bytes after the last one are ignored, as in Java.
+//! Gzip compression. A gzip stream is a sequence of members, each with its own header. `compress` writes a single
+//! member. As in Java, decompression accepts any number of members and ignores trailing bytes after the last member.
 
 use std::io::{self, Read, Write};
 

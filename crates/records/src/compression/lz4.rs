@@ -1,6 +1,6 @@
-//! LZ4 frames as Kafka's Java client writes and reads them. Blocks are independent, and are written with 64 KiB and
-//! without checksums of blocks or content. As in Java, linked blocks, reserved bits, dictionary ids and wrong
-//! checksums of the header or of a block are refused. The content checksum is ignored.
+//! The LZ4 frame format as used by Kafka's Java client. The writer produces independent 64 KiB blocks, without block or
+//! content checksums. As in Java, the reader rejects linked blocks, reserved bits, dictionary ids, and incorrect header
+//! or block checksums. It ignores the content checksum.
 
 use std::io;
 
@@ -16,7 +16,7 @@ const BLOCK_CHECKSUM: u8 = 0x10;
 const CONTENT_SIZE: u8 = 0x08;
 const CONTENT_CHECKSUM: u8 = 0x04;
 const RESERVED: u8 = 0x03;
-/// The code in a frame's header for blocks of 64 KiB.
+/// The value in an LZ4 frame header that selects 64 KiB blocks.
 const BLOCK_SIZE_CODE: u8 = 4;
 const BLOCK_SIZE: usize = 1 << 16;
 const STORED: u32 = 1 << 31;
@@ -89,7 +89,8 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// Decompresses the next block to the start of `buffer` and returns its size; 0 at the end.
+    /// Decompresses the next block into the start of `buffer`. Returns the decompressed size, or 0 if no blocks are
+    /// left.
     pub fn next_block(&mut self, buffer: &mut Vec<u8>) -> Result<usize, CompressionError> {
         let mut filled = 0;
         while filled == 0 && !self.finished {
@@ -118,8 +119,8 @@ impl<'a> Reader<'a> {
             first_bytes(buffer, block.len()).copy_from_slice(block);
             return Ok(block.len());
         }
-        // A compressed byte expands to at most 255 bytes, so a small block gets little memory, whatever size the header
-        // claims.
+        // One compressed byte expands to at most 255 bytes. Use that to limit the allocation for a small block,
+        // regardless of the block size claimed by the header.
         let size_max = self.block_size_max.min(block.len().saturating_mul(255));
         block::decompress_to_buffer(block, Some(size_max as i32), first_bytes(buffer, size_max))
             .map_err(|_| CompressionError::Corrupt("lz4: corrupt block"))

@@ -1,7 +1,7 @@
-//! The codecs, as Kafka's Java client writes and reads them.
+//! The compression codecs, in the formats that Kafka's Java client writes and reads.
 //!
-//! No memory is allocated for a length that the compressed bytes only claim. The output grows as it is produced, and
-//! ends in an error at the caller's limit.
+//! A length stored in the compressed data is never trusted for allocating memory. The output buffer grows as data is
+//! actually decompressed, and decompression fails when the output exceeds the caller's limit.
 
 mod gzip;
 mod lz4;
@@ -31,7 +31,7 @@ impl Codec {
         Codec::ALL.get(usize::from(id)).copied()
     }
 
-    /// The number in the attributes of a batch.
+    /// The codec's id, as stored in a batch's attributes field.
     pub fn id(self) -> u8 {
         self as u8
     }
@@ -63,7 +63,7 @@ impl fmt::Display for Codec {
     }
 }
 
-/// A name that is not one of Kafka's codecs.
+/// The error for a name that is not one of Kafka's compression codecs.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("Unknown compression name: {0}")]
 pub struct UnknownCodec(pub String);
@@ -77,7 +77,7 @@ impl FromStr for Codec {
     }
 }
 
-/// The levels of a codec. The default is allowed even if it is outside the range.
+/// The compression levels that a codec supports. The default level is always valid, even if it lies outside the range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Levels {
     pub default: i32,
@@ -106,7 +106,7 @@ impl Compression {
         Compression { codec, level: codec.levels().map_or(0, |levels| levels.default) }
     }
 
-    /// Uses the given level; `None` if the codec does not have it.
+    /// Uses the given compression level. Returns `None` if it is outside the codec's allowed levels.
     pub fn with_level(codec: Codec, level: i32) -> Option<Compression> {
         codec.levels().is_none_or(|levels| levels.allows(level)).then_some(Compression { codec, level })
     }
@@ -120,7 +120,7 @@ impl Compression {
     }
 }
 
-/// Bytes that cannot be compressed or decompressed.
+/// The reason why compression or decompression failed.
 #[derive(Debug, thiserror::Error)]
 pub enum CompressionError {
     #[error("Unknown compression type id: {0}")]
@@ -162,11 +162,11 @@ pub fn decompress(codec: Codec, input: &[u8], bytes_max: usize) -> Result<Vec<u8
     }
 }
 
-/// Decompresses piece by piece. It needs memory for one piece and the codec's own window.
+/// A streaming decompressor. It holds only one piece of the output in memory at a time, plus the codec's own window.
 pub struct Decompressor<'a> {
     codec: Codec,
     reader: CodecReader<'a>,
-    /// Grows to the largest piece and is not cleared between pieces.
+    /// The output buffer. It grows to the size of the largest piece and is not cleared between pieces.
     buffer: Vec<u8>,
     filled: usize,
     bytes_max: usize,
@@ -181,7 +181,7 @@ enum CodecReader<'a> {
     Zstd(zstd::Reader<'a>),
 }
 
-/// Bytes requested from gzip and zstd at a time, as in Java.
+/// How many decompressed bytes to read from the gzip and zstd decoders at a time, as in Kafka's Java code.
 const PIECE_SIZE: usize = 16 * 1024;
 
 impl<'a> Decompressor<'a> {
@@ -197,7 +197,8 @@ impl<'a> Decompressor<'a> {
         Ok(Decompressor { codec, reader, buffer: Vec::new(), filled: 0, bytes_max, left: bytes_max })
     }
 
-    /// The bytes of the last `advance`. Empty before the first call and at the end.
+    /// Returns the bytes that the last call to `advance` decompressed. Empty before the first call and at the end of
+    /// the input.
     pub fn piece(&self) -> &[u8] {
         self.buffer.get(..self.filled).unwrap_or_default()
     }
@@ -213,7 +214,7 @@ impl<'a> Decompressor<'a> {
 
     fn fill(&mut self) -> Result<usize, CompressionError> {
         let buffer = &mut self.buffer;
-        // One byte more than allowed may be produced, so that too long an output is recognized.
+        // Allow one byte more than the limit, so that output that exceeds the limit can be detected.
         let limit = self.left.saturating_add(1);
         let codec = self.codec;
         let failed = |error| CompressionError::Codec { codec, error };

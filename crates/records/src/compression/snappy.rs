@@ -1,12 +1,13 @@
-//! Snappy in Java's xerial framing with blocks of 32 KiB, and without framing, as some other clients send it.
+//! The Snappy codec. It supports Java's xerial framing with blocks of 32 KiB, as well as the unframed format that some
+//! other clients send.
 
 use super::{CompressionError, first_bytes};
 
 const MAGIC: &[u8; 8] = b"\x82SNAPPY\0";
 const HEADER_SIZE: usize = 16;
 const BLOCK_SIZE: usize = 32 * 1024;
-/// The most that a block can expand: a copy element of three bytes gives at most 64 bytes. A block that claims to
-/// expand more is damaged, and no memory is allocated for it.
+/// The largest factor by which a block can expand, given that a copy element of three bytes produces at most 64 bytes.
+/// A block that claims a higher factor is corrupt, and no memory is allocated for it.
 const EXPANSION_MAX: usize = 22;
 
 const CORRUPT: CompressionError = CompressionError::Corrupt("snappy: corrupt block");
@@ -41,7 +42,8 @@ impl<'a> Reader<'a> {
         Reader { rest: input, framed, decoder: snap::raw::Decoder::new() }
     }
 
-    /// Decompresses the next block to the start of `buffer` and returns its size; 0 at the end.
+    /// Decompresses the next block into the start of `buffer`. Returns the decompressed size, or 0 if no blocks are
+    /// left.
     pub fn next_block(
         &mut self,
         buffer: &mut Vec<u8>,
@@ -69,7 +71,7 @@ impl<'a> Reader<'a> {
             let block = std::mem::take(&mut self.rest);
             return Ok((!block.is_empty()).then_some(block));
         }
-        // Streams may be concatenated, so a header can come before every block.
+        // Skip any stream headers. Snappy streams may be concatenated, so a header can precede any block.
         while self.rest.starts_with(MAGIC) {
             self.take(HEADER_SIZE)?;
         }

@@ -1,4 +1,4 @@
-//! XXH32 with seed 0, which LZ4 frames use for their header and blocks.
+//! XXH32 with seed 0, which LZ4 frames use for their header and block checksums.
 
 const PRIME_1: u32 = 0x9e37_79b1;
 const PRIME_2: u32 = 0x85eb_ca77;

@@ -1,5 +1,5 @@
-//! Zstandard. Data is compressed in a single call, so that the frame contains the size of its content and requests no
-//! window larger than that.
+//! Zstandard compression. Data is compressed in a single call, so that the zstd frame header includes the content size
+//! and declares a window no larger than the content.
 
 use std::io::{self, Read};
 
@@ -7,10 +7,10 @@ use zstd::stream::read::Decoder;
 
 use super::zstd_frame::frame_sizes;
 
-/// Windows up to 128 MiB are accepted, as in Java's library. A producer at level 22 requests that much, however little
-/// it sends.
+/// Accept decompression windows of up to 128 MiB, as the Java library does. A producer at compression level 22 declares
+/// a window that large, however little data it sends.
 const WINDOW_LOG_MAX: u32 = 27;
-/// A window of this size is always granted. The levels up to 19 need no more.
+/// A frame may always use a window of this size. Compression levels up to 19 never need a larger one.
 const SMALL_WINDOW: u64 = 8 << 20;
 
 pub fn compress(input: &[u8], level: i32, out: &mut Vec<u8>) -> io::Result<()> {
@@ -20,13 +20,14 @@ pub fn compress(input: &[u8], level: i32, out: &mut Vec<u8>) -> io::Result<()> {
 
 pub enum Reader<'a> {
     Streaming(Decoder<'static, &'a [u8]>),
-    /// The whole content, decompressed at once because it is smaller than the window that the frame requests.
+    /// The entire decompressed content. It is decompressed in one call when it is smaller than the window that the zstd
+    /// frame declares.
     Whole(io::Cursor<Vec<u8>>),
 }
 
 impl<'a> Reader<'a> {
-    /// Memory for a large window or a large content is allocated only if the blocks can fill it, because a header of
-    /// a few bytes can claim any size.
+    /// Creates a reader. A header of a few bytes can claim any window or content size, so a large buffer is allocated
+    /// only if the frame has enough blocks to fill it.
     pub fn new(input: &'a [u8]) -> io::Result<Reader<'a>> {
         let sizes = frame_sizes(input);
         if let Some(sizes) = sizes
@@ -38,8 +39,8 @@ impl<'a> Reader<'a> {
             return Ok(Reader::Whole(io::Cursor::new(zstd::bulk::decompress(input, capacity)?)));
         }
         let mut decoder = Decoder::with_buffer(input)?;
-        // An incomplete frame ends in an error whatever its window is. Its sizes are unknown, so it gets only a small
-        // window.
+        // The sizes of an incomplete frame are unknown, so it is allowed only a small window. This does no harm,
+        // because decompressing such a frame fails with any window size.
         let is_whole = sizes.is_some();
         decoder.window_log_max(if is_whole { WINDOW_LOG_MAX } else { SMALL_WINDOW.ilog2() })?;
         Ok(Reader::Streaming(decoder))

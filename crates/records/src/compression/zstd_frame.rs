@@ -1,22 +1,23 @@
-//! The sizes of Zstandard frames (RFC 8878) before anything is decompressed: the memory that they request, and the
-//! most that they can expand to. The headers of frames and blocks are read, but not their content.
+//! Determines, without decompressing them, how much memory Zstandard frames (RFC 8878) request and how large their
+//! output can be at most. Only the frame and block headers are read.
 
-/// The largest content of a block.
+/// The maximum decompressed size of a block.
 const BLOCK_MAX: u64 = 128 << 10;
 const MAGIC: u32 = 0xfd2f_b528;
 const SKIPPABLE: u32 = 0x184d_2a50;
 
-/// The sizes of all frames of an input together.
+/// Size bounds that cover all zstd frames in one input.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct FrameSizes {
-    /// The largest window that a frame requests. For a frame without a window size, this is the content size in its
-    /// header.
+    /// The largest window size that any frame declares. If a frame declares none, the content size in its header is
+    /// used.
     pub window: u64,
-    /// The most that the blocks can expand to, whatever the headers claim.
+    /// An upper bound on the decompressed size, derived from the blocks rather than from the content sizes that the
+    /// frame headers claim.
     pub content_max: u64,
 }
 
-/// `None` if the input is not a sequence of complete frames.
+/// Scans the zstd frames in `input` for their sizes. Returns `None` if it is not a sequence of complete frames.
 pub fn frame_sizes(input: &[u8]) -> Option<FrameSizes> {
     let mut rest = Bytes(input);
     let mut sizes = FrameSizes::default();
@@ -60,7 +61,7 @@ fn read_frame(rest: &mut Bytes<'_>) -> Option<FrameSizes> {
     loop {
         let block = rest.number(3)?;
         let (is_last, kind, size) = (block & 1 != 0, block >> 1 & 3, block >> 3);
-        // A run-length block contains its byte once.
+        // A run-length (RLE) block stores only the single byte that is repeated.
         rest.skip(if kind == 1 { 1 } else { size })?;
         content_max = content_max.saturating_add(if kind == 2 { BLOCK_MAX } else { size.min(BLOCK_MAX) });
         if is_last {
@@ -115,7 +116,7 @@ mod tests {
             let found = frame_sizes(&twice[..twice.len() - cut]);
             assert!(found.is_none_or(|found| found.window < 2 << 20), "{cut} bytes are missing");
         }
-        // The block has one byte, the header claims 100 MiB.
+        // The frame header claims 100 MiB of content, but the only block holds one byte.
         let lie =
             [&[0x28, 0xb5, 0x2f, 0xfd, 0xa0][..], &(100u32 << 20).to_le_bytes(), &[9, 0, 0, 7]].concat();
         assert_eq!(frame_sizes(&lie), Some(FrameSizes { window: 100 << 20, content_max: 1 }));

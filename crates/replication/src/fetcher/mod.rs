@@ -1,10 +1,10 @@
-//! Fetches the partitions that one shard follows from one leader. There is one request at a time. It belongs to a fetch
-//! session, so it names only the partitions that have changed (KIP-227).
+//! Fetches the partitions that one shard replicates from one leader. Only one request is in flight at a time. Requests
+//! use a fetch session, so they list only the partitions that have changed (KIP-227).
 //!
-//! A partition is fetched, or it waits: for the end of a pause after an error, for the shard to flush or truncate its
-//! log, or for a newer leader epoch. If the leader answers that a fetch offset is out of range, the fetcher requests
-//! the end and the start of the leader's log. The shard handles each result (`Delivery`), and then passes the new
-//! position of its log to `set`.
+//! Each partition is either being fetched or waiting. It may wait for a backoff after an error, for the shard to flush
+//! or truncate its log, or for a newer leader epoch. If the leader reports that a fetch offset is out of range, the
+//! fetcher asks for the leader's log end and log start offsets. The shard handles each result (`Delivery`), and then
+//! calls `set` with the new position of its log.
 
 mod offsets;
 mod response;
@@ -20,8 +20,8 @@ use types::{LeaderEpoch, NodeId, Offset, TopicIdPartition};
 
 use session::Session;
 
-/// The first pause after an error. It is short, because many errors end as soon as the leader has the newest metadata.
-/// Each further error doubles the pause, up to `backoff_us`.
+/// The initial back-off after a fetch error. It is short, because many errors clear up as soon as the leader has the
+/// latest metadata. Each further error doubles the back-off, up to `backoff_us`.
 const FIRST_PAUSE_US: u64 = 10_000;
 
 /// The `replica.fetch.*` settings, and the id of this node.
@@ -40,7 +40,7 @@ pub struct FetcherSettings {
     pub backoff_us: u64,
 }
 
-/// The position of a follower's log.
+/// The offsets and epochs with which a follower fetches one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Position {
     /// The offset from which the follower fetches. This is usually the end of its log.
@@ -50,9 +50,9 @@ pub struct Position {
     pub leader_epoch: LeaderEpoch,
     /// The leader epoch of the last record before `fetch_offset`; -1 if there is none.
     pub last_fetched_epoch: LeaderEpoch,
-    /// The log has records after `fetch_offset` that a crash has made uncertain. It must lose them before its first
-    /// fetch, because a fetch can bring the follower into the in-sync set. But they may be the only copy, so the
-    /// fetcher first checks that the leader answers (`Delivery::LeaderAnswers`).
+    /// Whether the log has records after `fetch_offset` that cannot be trusted after a crash. They must be truncated
+    /// before the first fetch, because a fetch can bring the follower into the ISR. But they may be the only copy, so
+    /// the fetcher first checks that the leader responds (`Delivery::LeaderAnswers`).
     pub has_uncertain_records: bool,
 }
 
@@ -63,33 +63,36 @@ pub enum Asked {
     ListOffsets(ListOffsetsRequest),
 }
 
-/// A result that the shard has to handle. It is delivered only if the partition's fetch offset and leader epoch are
-/// still those of the request.
+/// A result that the shard has to handle. It is delivered only if the partition's fetch offset and leader epoch have
+/// not changed since the request was sent.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Delivery {
-    /// Records to append. The follower then takes over the leader's high watermark and log start offset.
+    /// Records to append. The follower then adopts the leader's high watermark and log start offset.
     Records { id: TopicIdPartition, records: Records, high_watermark: Offset, log_start_offset: Offset },
-    /// The leader's log has diverged. `leader_epoch` is the last epoch that both logs can have in common, and ends at
-    /// `end_offset` in the leader's log.
+    /// The follower's log has diverged from the leader's. `leader_epoch` is the last epoch that they can have in
+    /// common, and it ends at `end_offset` in the leader's log.
     Diverged { id: TopicIdPartition, leader_epoch: LeaderEpoch, end_offset: Offset },
     /// The leader's log ends before the follower's log, which must be truncated to `offset`.
     LeaderEndsAt { id: TopicIdPartition, offset: Offset },
-    /// The leader's log starts after the end of the follower's log, which must be emptied and start at `offset`.
+    /// The leader's log starts after the follower's log ends. The follower must clear its log and restart it at
+    /// `offset`.
     LeaderStartsAt { id: TopicIdPartition, offset: Offset },
-    /// The leader is available, so the follower can drop its uncertain records, which begin at `offset`.
+    /// The leader has responded, so the follower can now truncate the records from `offset` on, which it cannot trust
+    /// after a crash.
     LeaderAnswers { id: TopicIdPartition, offset: Offset },
-    /// The leader has a newer epoch than this follower. The partition waits for newer metadata.
+    /// The leader has a newer leader epoch than this follower. The partition is not fetched until newer metadata
+    /// arrives.
     Fenced { id: TopicIdPartition },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Wait {
     None,
-    /// The partition waits until this time, in monotonic microseconds.
+    /// The partition is not fetched until this time, in monotonic microseconds.
     Until(u64),
-    /// The partition waits until the shard calls `set`.
+    /// The partition is not fetched until the shard supplies its position again with `Fetcher::set`.
     Held,
-    /// The partition waits for a newer leader epoch.
+    /// The partition is not fetched until this follower learns of a newer leader epoch.
     Fenced,
 }
 
@@ -125,27 +128,27 @@ enum PendingRequest {
     Offsets(NextRequest, BTreeMap<(Str, i32), (TopicIdPartition, Position)>),
 }
 
-/// Follows partitions of one leader. `poll` returns the next request. The shard then calls `on_fetched` or `on_offsets`
-/// with the response, or `on_failed`.
+/// Replicates partitions from one leader. `poll` returns the next request to send. The shard passes the response to
+/// `on_fetched` or `on_offsets`, or calls `on_failed` if none arrives.
 #[derive(Debug)]
 pub struct Fetcher {
     pub leader: NodeId,
     settings: FetcherSettings,
     partitions: BTreeMap<TopicIdPartition, FollowedPartition>,
     session: Session,
-    /// The partitions with changes that were not sent to the leader yet.
+    /// The partitions whose fetch state has changed since it was last sent to the leader.
     changed: BTreeSet<TopicIdPartition>,
-    /// The partitions that wait for a time, sorted by that time.
+    /// The paused partitions, ordered by the time at which they may be fetched again.
     waiting: BTreeSet<(u64, TopicIdPartition)>,
-    /// The partitions that wait until the shard calls `set`.
+    /// The partitions that are not fetched until the shard supplies their position again with `set`.
     held: BTreeSet<TopicIdPartition>,
-    /// While partitions are held, no request is sent before this time, so that the request can include them. 0 if no
-    /// request waits for held partitions.
+    /// The deadline until which the next request is delayed so that it can include the partitions in `held`. 0 if no
+    /// request is being delayed for that reason.
     held_until_us: u64,
     /// The partitions whose next request asks for the end or the start of the leader's log.
     seeking: BTreeSet<TopicIdPartition>,
     pending_request: Option<PendingRequest>,
-    /// No request is sent before this time, because the leader could not be reached.
+    /// The end of the back-off after a failure to reach the leader. No request is sent before this time.
     resume_at_us: u64,
     failures: u32,
 }
@@ -180,8 +183,9 @@ impl Fetcher {
         self.partitions.contains_key(id)
     }
 
-    /// Follows a partition, or continues at a new position, which ends any wait of the partition. Exception: after the
-    /// leader has fenced the partition, only a position with a newer leader epoch ends the wait.
+    /// Starts following a partition, or updates its position. If the partition was waiting, it is fetched again. The
+    /// exception is a partition that the leader has fenced: it keeps waiting unless the new position has a newer leader
+    /// epoch.
     pub fn set(&mut self, id: TopicIdPartition, topic: &Str, position: Position) {
         match self.partitions.get_mut(&id) {
             Some(followed) => {
@@ -222,20 +226,20 @@ impl Fetcher {
         }
     }
 
-    /// Requests nothing for this partition until its position is set again.
+    /// Stops fetching this partition until `set` supplies its position again.
     pub fn hold(&mut self, id: &TopicIdPartition) {
         self.wait(id, Wait::Held);
     }
 
-    /// Called when the shard could not handle a delivery for this partition. The partition is fetched again after a
-    /// pause.
+    /// Called when the shard could not apply a fetch result to this partition. The partition is fetched again after
+    /// `replica.fetch.backoff.ms`.
     pub fn retry_later(&mut self, id: &TopicIdPartition, now_us: u64) {
         let pause = self.settings.backoff_us;
         self.wait(id, Wait::Until(now_us.saturating_add(pause)));
     }
 
-    /// Requests nothing for this partition before the given time. If the partition waits for `set` or for a newer
-    /// leader epoch, this changes nothing.
+    /// Stops fetching this partition until `at_us`. Has no effect if the partition is already waiting for a call to
+    /// `set` or for a newer leader epoch.
     pub fn pause_until(&mut self, id: &TopicIdPartition, at_us: u64) {
         let waits = self.partitions.get(id).map(|followed| followed.wait);
         if matches!(waits, Some(Wait::None | Wait::Until(_))) {
@@ -260,10 +264,10 @@ impl Fetcher {
         }
     }
 
-    /// True if the next request should wait for a held partition. The shard is usually flushing the partition's log,
-    /// which does not take long. If the request left out the partition, the leader could hold back its response for
-    /// `wait_ms_max`, and producers to this partition would have to wait as long. So the request waits, but for
-    /// `wait_ms_max` at most.
+    /// True if the next request should be delayed until a held partition is released. A partition is usually held
+    /// because the shard is flushing its log, which does not take long. If the request were sent without that
+    /// partition, the leader might not respond for `wait_ms_max`, and producers to the partition would be stalled for
+    /// just as long. The delay itself is limited to `wait_ms_max`.
     fn waits_for_held(&mut self, now_us: u64) -> bool {
         if self.held.is_empty() {
             self.held_until_us = 0;
@@ -276,7 +280,7 @@ impl Fetcher {
         now_us < self.held_until_us
     }
 
-    /// Starts a pause that grows with each consecutive error.
+    /// Pauses fetching of this partition after an error. The pause grows with each consecutive error.
     fn pause(&mut self, id: &TopicIdPartition, now_us: u64) {
         let backoff_us = self.settings.backoff_us;
         let Some(followed) = self.partitions.get_mut(id) else { return };
@@ -309,7 +313,7 @@ impl Fetcher {
         Some(Asked::Fetch(request))
     }
 
-    /// The time from which `poll` may return a request, if nothing else happens before.
+    /// The earliest time at which `poll` may return a request, unless the fetcher's state changes first.
     pub fn next_deadline_us(&self) -> Option<u64> {
         if self.pending_request.is_some() || self.partitions.is_empty() {
             return None;
@@ -321,8 +325,9 @@ impl Fetcher {
         next.map(|at| at.max(self.resume_at_us).max(held_until))
     }
 
-    /// Called after the shard has closed the connection, because it follows new partitions: they would have to wait
-    /// until the leader answers the last request. The next request is sent at once and names all partitions.
+    /// Called after the shard has closed the connection in order to start following new partitions. Otherwise these
+    /// partitions would have had to wait until the leader answered the request in flight. The next request is sent at
+    /// once and lists all partitions.
     pub fn restart(&mut self) {
         self.pending_request = None;
         self.session.reset();

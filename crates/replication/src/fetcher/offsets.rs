@@ -1,6 +1,6 @@
-//! Handles OFFSET_OUT_OF_RANGE, the leader's answer to a fetch. The fetcher requests the end of the leader's log first.
-//! If that is not before the end of the follower's log, it also requests the start of the leader's log. A ListOffsets
-//! request has topic names instead of topic ids, so the answers are assigned to partitions by name.
+//! Handles an OFFSET_OUT_OF_RANGE error in a fetch response. The fetcher first asks for the leader's log end offset. If
+//! that is at or beyond the follower's log end offset, it also asks for the leader's log start offset. ListOffsets uses
+//! topic names instead of topic ids, so the results are matched to partitions by name.
 
 use std::collections::BTreeMap;
 
@@ -15,8 +15,8 @@ const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 
 impl Fetcher {
-    /// Builds a request for the end or for the start of the leader's logs, whichever the first partition needs. It
-    /// contains all partitions that need the same.
+    /// Builds a ListOffsets request for either the log end or the log start offset, depending on which of the two the
+    /// first partition needs. All other partitions that need the same kind of offset are included.
     pub(super) fn list_offsets_request(&mut self) -> Option<ListOffsetsRequest> {
         let ready = |id: &&TopicIdPartition| {
             self.partitions.get(id).is_some_and(|followed| followed.wait == Wait::None)
@@ -97,7 +97,7 @@ impl Fetcher {
                 None
             }
             NextRequest::LeaderStart if offset > own_end => Some(Delivery::LeaderStartsAt { id, offset }),
-            // The follower's log ends within the leader's log, so the partition is fetched again.
+            // The follower's log end offset is within the leader's offset range, so resume fetching records.
             NextRequest::LeaderStart | NextRequest::Records => {
                 self.set_next_request(id, NextRequest::Records);
                 None

@@ -44,8 +44,8 @@ impl Fetcher {
         let followed = self.partitions.get_mut(&id)?;
         let asked = self.session.sent.get(&id)?;
         let known = followed.position;
-        // The partition has begun to wait, or its position has changed, since the request was sent. So this result is
-        // ignored. The next fetch of the partition has its new position.
+        // Ignore this result if the partition has started waiting or has changed its position since the request was
+        // sent. The next fetch of the partition uses the new position.
         if !followed.is_fetched()
             || (asked.fetch_offset, asked.leader_epoch) != (known.fetch_offset, known.leader_epoch)
         {
@@ -58,7 +58,8 @@ impl Fetcher {
             }
             ErrorCode::OffsetOutOfRange => {
                 if followed.failures > 0 {
-                    // The previous fetch failed too, so asking for the leader's offsets may not help.
+                    // Back off first. The previous fetch failed too, so asking for the leader's offsets may not fix the
+                    // problem.
                     self.pause(&id, now_us);
                 } else {
                     followed.failures = 1;

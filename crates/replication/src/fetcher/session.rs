@@ -9,8 +9,8 @@ use types::TopicIdPartition;
 
 use super::{Fetcher, Position, ms_until};
 
-/// The id and the epoch have the meaning of KIP-227: a request with epoch 0 asks for a new session, and closes the
-/// one with the given id.
+/// A fetch session. `id` and `epoch` follow KIP-227: a request with epoch 0 asks for a new session, and closes the one
+/// with the given id.
 #[derive(Debug, Default)]
 pub(super) struct Session {
     id: i32,
@@ -35,8 +35,8 @@ impl Session {
 
     pub fn on_answered(&mut self, id: i32) {
         if id == 0 {
-            // The leader has granted no session or has ended it. `sent` stays, because the caller needs it to read the
-            // response.
+            // The leader did not create a session, or has closed it. `sent` is not cleared, because the caller still
+            // needs it to interpret the response.
             self.id = 0;
             self.epoch = 0;
         } else {
@@ -47,7 +47,7 @@ impl Session {
 }
 
 impl Fetcher {
-    /// `None` if there is nothing to fetch.
+    /// Builds the next Fetch request, or returns `None` if there is nothing to fetch.
     pub(super) fn fetch_request(&mut self, now_us: u64, broker_epoch: i64) -> Option<FetchRequest> {
         let full = self.session.epoch == 0;
         let changed = std::mem::take(&mut self.changed);
@@ -67,8 +67,7 @@ impl Fetcher {
             }
         }
         if self.session.sent.is_empty() {
-            // Nothing is to be fetched, so the follower gives up its session. The leader drops the session after a
-            // while.
+            // There is nothing to fetch, so abandon the fetch session. The leader will evict it eventually.
             self.session.reset();
             return None;
         }
@@ -85,7 +84,8 @@ impl Fetcher {
         })
     }
 
-    /// How long the leader may hold back its response: no longer than until the next pause of a partition ends.
+    /// How long the leader may delay its response. The wait is capped so that it ends by the time the next paused
+    /// partition is due to be fetched again.
     fn wait_ms(&self, now_us: u64) -> i32 {
         let next = self.waiting.first().map_or(i32::MAX, |(at, _)| ms_until(now_us, *at).max(1));
         self.settings.wait_ms_max.min(next)

@@ -1,4 +1,4 @@
-//! A fetcher with hand-made responses.
+//! Tests that drive a fetcher with scripted leader responses.
 
 use protocol::ErrorCode;
 use protocol::messages::fetch_response::{EpochEndOffset, FetchableTopicResponse, PartitionData};
@@ -44,7 +44,8 @@ fn fetch(fetcher: &mut Fetcher, now_us: u64) -> FetchRequest {
     }
 }
 
-/// The session id and its epoch, the partitions with their offsets, and the forgotten partitions.
+/// Summarizes a request as its session id, its session epoch, the partitions with their fetch offsets, and the
+/// forgotten partitions.
 fn summary(request: &FetchRequest) -> (i32, i32, Vec<(i32, i64)>, Vec<i32>) {
     let partitions = request.topics.iter().flat_map(|topic| &topic.partitions);
     let forgotten = request.forgotten_topics_data.iter().flat_map(|topic| topic.partitions.clone());
@@ -145,7 +146,7 @@ fn an_error_of_a_partition_pauses_only_that_one() {
     assert_eq!(summary(&fetch(&mut fetcher, 0)), (5, 1, vec![], vec![1]));
     fetcher.on_fetched(0, answer(5, vec![]));
     assert_eq!(summary(&fetch(&mut fetcher, FIRST_PAUSE_US)), (5, 2, vec![(1, 10)], vec![]));
-    // The pause is twice as long after another error.
+    // A second consecutive error doubles the partition's back-off.
     fetcher.on_fetched(FIRST_PAUSE_US, answer(5, vec![bad(1, ErrorCode::NotLeaderOrFollower)]));
     assert_eq!(summary(&fetch(&mut fetcher, 2 * FIRST_PAUSE_US)), (5, 3, vec![], vec![1]));
     fetcher.on_fetched(0, answer(5, vec![]));
@@ -190,7 +191,8 @@ fn a_diverging_epoch_is_delivered() {
 
 #[test]
 fn an_offset_out_of_range_requests_the_leaders_end_and_start() {
-    // Each row has the end of the leader's log, its start, and the expected delivery.
+    // Each row has the leader's log end offset, its log start offset, and the `Delivery` that the fetcher should
+    // return.
     for (end, start, delivered) in [
         (8, None, Some(Delivery::LeaderEndsAt { id: id(0), offset: Offset(8) })),
         (30, Some(20), Some(Delivery::LeaderStartsAt { id: id(0), offset: Offset(20) })),
@@ -209,8 +211,8 @@ fn an_offset_out_of_range_requests_the_leaders_end_and_start() {
             got = fetcher.on_offsets(0, &offsets(ErrorCode::None, start));
         }
         assert_eq!(got.pop(), delivered);
-        // The follower's log ends within the leader's log, so the same fetch is repeated. If OFFSET_OUT_OF_RANGE comes
-        // back, the partition pauses.
+        // The follower's log end offset is within the leader's offset range, so the same fetch is repeated. A second
+        // OFFSET_OUT_OF_RANGE makes the partition back off.
         if delivered.is_none() {
             assert_eq!(
                 summary(&fetch(&mut fetcher, 0)),

@@ -1,4 +1,4 @@
-//! The rules for leaders and followers, as tables.
+//! Table-driven tests of the replication rules for leaders and followers.
 
 use super::*;
 
@@ -17,7 +17,7 @@ fn assignment(leader: NodeId, epoch: i32, partition_epoch: i32, in_sync: &[NodeI
     }
 }
 
-/// Node 1 leads since time 0. Its log ends at 10 and its high watermark is 5.
+/// Creates the state of node 1, which has been the leader since time 0. Its log ends at 10 and its high watermark is 5.
 fn leader(in_sync: &[NodeId], min: usize) -> ReplicaState {
     let mut state = ReplicaState::new(ONE, Offset(5), LAG_US);
     state.min_in_sync_replicas = min;
@@ -44,15 +44,16 @@ fn altered(partition_epoch: i32, in_sync: &[NodeId]) -> Altered {
 
 #[test]
 fn the_slowest_counting_replica_determines_the_high_watermark() {
-    // Each row has the in-sync set, the minimum, the fetch offsets of nodes 2 and 3 (long after the epoch began), and
-    // the expected high watermark.
+    // Each row has the ISR, `min.insync.replicas`, the offsets from which nodes 2 and 3 fetch (long after the leader
+    // epoch began), and the expected high watermark.
     for (in_sync, min, two, three, expected) in [
         (vec![ONE], 1, 0, 0, 12),
         (vec![ONE, TWO], 1, 11, 0, 11),
         (vec![ONE, TWO, THREE], 2, 11, 9, 9),
         (vec![ONE, TWO], 3, 11, 0, 5),
         (vec![ONE, TWO], 1, 3, 0, 5),
-        // Node 2 is about to join, so the high watermark waits for it. The log of node 2 already ends at 12.
+        // Node 2 is about to join the ISR, so it counts toward the high watermark. Its log already ends at 12, so it
+        // holds nothing back.
         (vec![ONE], 1, 12, 0, 12),
     ] {
         let mut state = leader(&in_sync, min);
@@ -87,7 +88,7 @@ fn a_follower_that_the_controller_removes_from_the_set_no_longer_counts() {
     assert_eq!(state.assign(assignment(ONE, 3, 8, &[ONE, TWO]), Offset(14), 130), LeadershipChange::Leads);
     assert!(state.advance(own(14), 130));
     assert_eq!(state.high_watermark(), Offset(14));
-    // Node 3 has reached the log end again, so it is about to join, and the high watermark waits for it.
+    // Node 3 catches up again and is about to join the ISR, so the high watermark waits for it.
     fetch(&mut state, THREE, 14, 14, 140);
     fetch(&mut state, TWO, 16, 16, 150);
     assert!(!state.advance(own(16), 150));
@@ -98,7 +99,8 @@ fn members_of_the_set_were_caught_up_until_the_append_that_they_lack() {
     let mut state = leader(&[ONE, TWO, THREE], 1);
     fetch(&mut state, TWO, 10, 10, 100);
     fetch(&mut state, THREE, 9, 10, 100);
-    // Fetches leave out a partition without new records, so the last fetch is long ago when a record is appended.
+    // Fetches omit a partition that has no new records, so by the time a record is appended, the last fetch of the
+    // partition was long ago.
     state.on_append(Offset(10), 90_000);
     assert!(state.propose_shrink(Offset(11), 90_000 + LAG_US));
     assert_eq!(state.alteration().unwrap().in_sync_replicas, [ONE, TWO]);
@@ -132,9 +134,9 @@ fn leadership_begins_once_in_each_epoch() {
     }
 }
 
-/// A broker may be removed from the replicas, delete its log, and become a replica again. If the leader learns of both
-/// changes at once, it sees the same replicas as before. But the leader epoch has increased, because a replica was
-/// removed, so the leader forgets how far this follower was.
+/// A broker may be removed from a partition's replicas, delete its log, and then be added again. If the leader learns
+/// of both changes at once, the list of replicas looks unchanged. However, the removal has bumped the leader epoch, and
+/// that makes the leader forget this follower's progress.
 #[test]
 fn followers_outside_the_set_are_unknown_in_a_new_epoch() {
     for (epoch, in_sync, joins) in [(3, vec![ONE], true), (4, vec![ONE], false), (4, vec![ONE, THREE], false)]

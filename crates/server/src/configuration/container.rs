@@ -1,5 +1,5 @@
-//! The configuration of a node in the container image. A configuration for Apache Kafka's image keeps its meaning,
-//! except that the default log directory is on the image's volume.
+//! Builds the configuration of a node that runs in the Barnabas container image. A configuration written for Apache
+//! Kafka's image means the same here, except that the default log directory is on the Barnabas image's volume.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -17,7 +17,7 @@ const VOLUME: &str = "var/lib/kafka/data";
 const LISTENERS: &str = "listeners";
 const ADVERTISED: &str = "advertised.listeners";
 const ZOOKEEPER: &str = "KAFKA_ZOOKEEPER_CONNECT";
-/// Variables with these prefixes configure the JVM or Log4j in Kafka's image.
+/// Environment variables with these prefixes configure the JVM or Log4j in Kafka's container image.
 const JAVA_PREFIXES: [&str; 8] = [
     "KAFKA_GC_LOG_OPTS",
     "KAFKA_HEAP_OPTS",
@@ -30,7 +30,8 @@ const JAVA_PREFIXES: [&str; 8] = [
 ];
 
 impl ConfigurationValues {
-    /// Reads the mounted file and the variables, and adds the image's defaults. The image's paths start at `root`.
+    /// Reads the configuration file mounted into the container and the environment variables, then adds the container
+    /// image's defaults. Paths in the container are resolved relative to `root`.
     pub fn of_container(
         root: &Path,
         variables: BTreeMap<String, String>,
@@ -47,7 +48,7 @@ impl ConfigurationValues {
             }
         };
         given.add_container_variables(variables);
-        // Without this check, each broker of a cluster with ZooKeeper would start as a single node.
+        // Without this check, each broker of a ZooKeeper-based cluster would start as a separate single-node cluster.
         given.refuse_zookeeper()?;
         given.resolve()?;
         let is_single = !given.values.contains_key("process.roles");
@@ -76,7 +77,8 @@ impl ConfigurationValues {
             let place = ValueSource::Environment(ZOOKEEPER.to_owned());
             self.values.insert("zookeeper.connect".to_owned(), (servers, place));
         }
-        // Testcontainers for .NET ends its list with a comma, and Kafka's image ignores an empty list.
+        // Strip the trailing comma that Testcontainers for .NET adds to listener lists. Ignore an empty list, as
+        // Kafka's container image does.
         for name in ["KAFKA_LISTENERS", "KAFKA_ADVERTISED_LISTENERS"] {
             let list = variables.remove(name).unwrap_or_default().trim().trim_end_matches(',').to_owned();
             if !list.is_empty() {
@@ -86,18 +88,21 @@ impl ConfigurationValues {
         self.add_environment(variables);
     }
 
-    /// Chooses between the image's volume and the directory that Kafka's image would use. Existing data comes first.
+    /// Chooses the default log directory: this container image's volume, or the path that Kafka's image would use. A
+    /// directory that is already formatted takes priority.
     fn choose_log_directory(&mut self, volume: PathBuf, of_kafka: PathBuf) -> PathBuf {
         if let Some(formatted) =
             [&of_kafka, &volume].into_iter().find(|path| is_formatted(&OsFileSystem, path))
         {
             return formatted.clone();
         }
-        // The image does not contain Kafka's directory, so it exists only if the user has mounted it.
+        // Use Kafka's default directory if it exists. It is not part of this container image, so the user must have
+        // mounted it.
         if of_kafka.exists() {
             return of_kafka;
         }
-        // Docker creates a missing host directory for root. Kafka starts with such a volume, because it never uses it.
+        // If the volume's host directory is missing, Docker creates it owned by root, so it may not be writable. Kafka
+        // starts anyway because it never uses the volume, so warn and fall back instead of failing.
         let is_empty = fs::read_dir(&volume).is_ok_and(|mut entries| entries.next().is_none());
         if is_empty && check_writable(&volume).is_err() {
             self.read_warnings.push(format!(
@@ -138,7 +143,8 @@ impl ConfigurationValues {
     }
 }
 
-/// Removes the host from a listener. An invalid listener stays as it is, and `check` reports it.
+/// Removes the host from a listener, so that it binds to all interfaces. An invalid listener is returned unchanged, for
+/// `check` to report.
 fn on_all_addresses(listener: &str) -> String {
     match (listener.split_once("://"), listener.rsplit_once(':')) {
         (Some((name, _)), Some((_, port))) if port.trim().parse::<u16>().is_ok() => {
@@ -152,7 +158,8 @@ fn on_all_addresses(listener: &str) -> String {
 mod tests {
     use super::*;
 
-    /// Each of the files contains `num.partitions=2`.
+    /// Builds a container configuration under a temporary root, after creating each of `files` with the content
+    /// `num.partitions=2`.
     fn configure(files: &[&str], variables: &str) -> Result<ConfigurationValues, Invalid> {
         let root = tempfile::tempdir().unwrap();
         for path in files.iter().map(|file| root.path().join(file)) {

@@ -1,5 +1,6 @@
-//! The built-in configuration of a node that is started without a file. The settings that depend on `listeners` follow
-//! the value that the environment or `--override` gives, so that one value is enough to start on another port.
+//! The built-in configuration of a node that is started without a file. If the environment or `--override` sets
+//! `listeners`, the related settings are derived from that value, so changing `listeners` alone is enough to start on
+//! another port.
 
 use std::path::Path;
 
@@ -17,7 +18,7 @@ const CLIENTS: &str = "PLAINTEXT://localhost:9092";
 #[derive(Clone, Copy, Debug)]
 pub struct Address<'a> {
     pub name: &'a str,
-    /// An IPv6 address is in brackets.
+    /// The host name or IP address. An IPv6 address keeps its brackets.
     host: &'a str,
     pub port: u16,
 }
@@ -29,8 +30,9 @@ impl<'a> Address<'a> {
         Some(Address { name, host, port: port.parse().ok()? })
     }
 
-    /// The address to advertise: that of the listener. A node without a file serves this machine, so `localhost`, which can
-    /// also mean `::1`, and all addresses become 127.0.0.1.
+    /// The address to advertise for this listener. A node without a configuration file is meant for clients on the same
+    /// machine, so wildcard addresses are advertised as 127.0.0.1. So is `localhost`, which could otherwise also
+    /// resolve to `::1`.
     fn advertised(&self) -> String {
         let host = match self.host {
             "" | "localhost" | "0.0.0.0" | "[::]" => "127.0.0.1",
@@ -60,7 +62,8 @@ impl ConfigurationValues {
             ("transaction.state.log.min.isr", "1"),
             ("share.coordinator.state.topic.replication.factor", "1"),
             ("share.coordinator.state.topic.min.isr", "1"),
-            // The first consumer gets its records at once, instead of waiting for more members.
+            // Do not delay a new group's first rebalance to wait for more members, so that the first consumer gets
+            // records immediately.
             ("group.initial.rebalance.delay.ms", "0"),
             ("group.streams.initial.rebalance.delay.ms", "0"),
             ("barnabas.metrics.listener", "127.0.0.1:9464"),
@@ -71,9 +74,9 @@ impl ConfigurationValues {
         given
     }
 
-    /// Sets the defaults that depend on `listeners`, if the node has no file. Values that were given stay, except that
-    /// `listeners` gets the controller's listener if it is missing. Does nothing if `listeners` is invalid: `check`
-    /// reports it.
+    /// Derives the defaults that depend on `listeners`, if the node has no configuration file. Explicitly set values
+    /// are kept, except that a controller listener is added to `listeners` if it has none. Does nothing if `listeners`
+    /// is invalid, because `check` reports that error.
     pub(super) fn derive_listeners(&mut self) {
         if !self.is_built_in {
             return;
@@ -107,7 +110,8 @@ impl ConfigurationValues {
         self.set_default(ADVERTISED, advertised.join(","));
     }
 
-    /// Whether neither the environment nor `--override` gives a value.
+    /// Whether `key` is unset or still has its built-in value, meaning that neither the environment nor `--override`
+    /// has set it.
     fn is_default(&self, key: &str) -> bool {
         self.values.get(key).is_none_or(|(_, place)| *place == ValueSource::Default)
     }
@@ -119,7 +123,8 @@ impl ConfigurationValues {
     }
 }
 
-/// The first port above that of the last listener that no listener has. 0 if the system chooses the ports.
+/// Returns the first port after the last listener's port that is not used by any listener. Returns 0 if the last
+/// listener has port 0, which lets the system choose.
 fn next_port(listeners: &[Address<'_>]) -> u16 {
     let last = listeners.last().map_or(0, |listener| listener.port);
     let is_free = |port: &u16| !listeners.iter().any(|listener| listener.port == *port);
@@ -133,7 +138,8 @@ fn next_port(listeners: &[Address<'_>]) -> u16 {
 mod tests {
     use super::*;
 
-    /// The values of `listeners`, `advertised.listeners` and `controller.quorum.bootstrap.servers`.
+    /// Applies `overrides` to the built-in configuration. Returns the resulting `listeners`, `advertised.listeners` and
+    /// `controller.quorum.bootstrap.servers`.
     fn derived(overrides: &[&str]) -> [String; 3] {
         let mut given = ConfigurationValues::standard(Path::new("/d"));
         overrides.iter().for_each(|text| given.add_override(text).unwrap());
@@ -213,7 +219,7 @@ mod tests {
         let config = given.check().unwrap();
         assert_eq!(config.advertised_listeners[0].port, 3);
         assert!(crate::first_start::is_only_controller(&config));
-        // The same port on another machine belongs to another controller.
+        // A bootstrap server on another host is a different controller, even if it has the same port.
         let mut joining = config.clone();
         joining.bootstrap_servers[0].0 = "203.0.113.7".into();
         assert!(!crate::first_start::is_only_controller(&joining));

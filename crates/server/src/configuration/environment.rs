@@ -4,8 +4,9 @@ use metadata::configs::{Scope, did_you_mean, lookup, registry};
 
 use super::{ConfigurationValues, PROVIDER, ValueSource};
 
-/// Variables that set no config: those of Kafka's own scripts, those that Kubernetes sets for a service named `kafka`,
-/// and those of Barnabas. A name that ends with `_` stands for all that begin with it.
+/// Environment variables that are known not to be settings. They are used by Kafka's scripts or by Barnabas itself, or
+/// Kubernetes sets them for a service named `kafka`. An entry that ends with `_` is a prefix and matches every name
+/// that starts with it.
 const OTHERS: [&str; 13] = [
     "BARNABAS_LOG",
     "BARNABAS_LOG_FORMAT",
@@ -23,9 +24,9 @@ const OTHERS: [&str; 13] = [
 ];
 
 impl ConfigurationValues {
-    /// Adds the values of environment variables. `__` stands for `_`, `___` for `-`, and `BARNABAS_SHARDS` sets
-    /// `barnabas.shards`. Other variables, such as `KAFKA_HEAP_OPTS`, are ignored, with a warning if the name looks like
-    /// a misspelled setting.
+    /// Adds settings from environment variables. In a variable's name, `__` stands for `_` and `___` for `-`.
+    /// `BARNABAS_SHARDS` sets `barnabas.shards`. Variables that match no setting, such as `KAFKA_HEAP_OPTS`, are
+    /// ignored, with a warning if the name looks like a misspelled setting.
     pub fn add_environment(&mut self, variables: impl IntoIterator<Item = (String, String)>) {
         for (name, value) in variables {
             let Some(key) = environment_key(&name) else { continue };
@@ -40,7 +41,8 @@ impl ConfigurationValues {
     }
 }
 
-/// The setting that a variable probably means. `None` if the variable is known to mean something else.
+/// Suggests the setting that a misspelled environment variable was meant to set. Returns `None` for variables that are
+/// known to have another purpose.
 fn similar_setting(name: &str, key: &str) -> Option<&'static str> {
     let is_other = |other: &&str| name == *other || (other.ends_with('_') && name.starts_with(*other));
     if OTHERS.iter().any(is_other) {

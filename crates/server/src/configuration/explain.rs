@@ -5,7 +5,7 @@ use metadata::configs::ConfigError;
 
 use super::{ConfigurationValues, Invalid, PROTOCOL_KEYS, ValueSource, names_in};
 
-/// Kafka's error messages about listeners that do not name the setting in `PROTOCOL_KEYS` that causes the error.
+/// Kafka's error messages about listeners that are caused by one of the `PROTOCOL_KEYS` settings but do not say which.
 const PROTOCOL_MESSAGES: [&str; 2] = [
     "No security protocol defined for listener",
     "inter.broker.listener.name must be a listener name defined in advertised.listeners",
@@ -17,7 +17,7 @@ const ADDRESS_KEYS: [&str; 4] =
     ["listeners", ADVERTISED, "controller.quorum.bootstrap.servers", "controller.quorum.voters"];
 
 impl ConfigurationValues {
-    /// Converts an error of the checked values into one that says where and why.
+    /// Converts a validation error into an error that tells the operator where the value was set and why it is invalid.
     pub(super) fn explain(&self, error: &ConfigError) -> Invalid {
         let name = error.name.as_deref().map(|name| self.written_name(name));
         let message = match error.name.as_deref() {
@@ -34,7 +34,8 @@ impl ConfigurationValues {
             return Invalid { place, message: format!("{text}. {message}") };
         }
         let is_about_protocols = PROTOCOL_MESSAGES.iter().any(|text| message.contains(text));
-        // Without `advertised.listeners`, a node advertises its `listeners`.
+        // `advertised.listeners` defaults to `listeners`, so if it is unset, an error about it really concerns
+        // `listeners`.
         let is_from_listeners = name == Some(ADVERTISED) && !self.values.contains_key(ADVERTISED);
         let related = match (is_about_protocols, is_from_listeners) {
             (true, _) => &PROTOCOL_KEYS[..],
@@ -48,13 +49,14 @@ impl ConfigurationValues {
         Invalid { place, message: format!("{message}{advice}") }
     }
 
-    /// Kafka reports an invalid `node.id` under its old name, which the operator may not have used.
+    /// Returns the setting's name as the operator wrote it. Kafka reports an invalid `node.id` under its old name
+    /// `broker.id`, which the operator may not have used.
     fn written_name<'a>(&self, name: &'a str) -> &'a str {
         let is_synonym = name == "broker.id" && !self.values.contains_key(name);
         if is_synonym { "node.id" } else { name }
     }
 
-    /// The message about a value that is invalid because it has a variable without a value.
+    /// Returns the error message for a setting whose value is invalid because it contains an unresolved variable.
     fn unresolved_variable(&self, name: &str) -> Option<String> {
         let (value, _) = self.values.get(name).filter(|(value, _)| value.contains("${"))?;
         let reason = match self.unresolved.get(name) {
@@ -64,7 +66,8 @@ impl ConfigurationValues {
         Some(format!("{name}: {value} has a variable without a value{reason}"))
     }
 
-    /// The first name in `controller.listener.names` that no listener has, if the message can be a consequence of it.
+    /// Returns the first name in `controller.listener.names` that does not appear in `listeners`, provided that the
+    /// missing listener could be the cause of the error in `message`.
     fn missing_controller_listener(&self, message: &str) -> Option<&str> {
         let is_consequence = message.contains(PROTOCOL_MESSAGES[0])
             || (message.starts_with(CONTROLLER_NAMES) && !message.contains("must not contain"));

@@ -20,9 +20,9 @@ impl ConfigurationValues {
         Ok(())
     }
 
-    /// Moves the first listener for clients to this port, and the controller's listener to the next one. The
-    /// controller stays if there are other controllers, because their files name its address. This must run after
-    /// `resolve`.
+    /// Applies `--port`: moves the first client listener to `port` and the controller listener to `port + 1`. The
+    /// controller listener is not moved if there are other controllers, because their configuration files contain its
+    /// address. Must run after `resolve`.
     pub fn set_port(&mut self, port: u16) -> Result<(), Invalid> {
         let config = self.check()?;
         let is_controller = |listener: &&Listener| config.controller_listener_names.contains(&listener.name);
@@ -48,7 +48,8 @@ impl ConfigurationValues {
         Ok(())
     }
 
-    /// An advertised port that differs from the listener's stays, because it belongs to a proxy or a container.
+    /// Changes a listener's port in `listeners` and `advertised.listeners`. An advertised port that differs from the
+    /// listening port is left alone, because it belongs to a proxy or a container.
     fn move_listener(&mut self, listener: &Listener, port: u16) {
         let is_listener = |entry: &str| {
             Address::parse(entry)

@@ -1,4 +1,4 @@
-//! Warnings about valid values with which a node starts, but probably cannot serve its clients.
+//! Warns about values that are valid and let the node start, but will probably keep it from serving clients.
 
 use std::net::IpAddr;
 
@@ -8,8 +8,8 @@ use super::defaults::{ADVERTISED, BOOTSTRAP_SERVERS, LISTENERS, VOTERS};
 use super::{ConfigurationValues, ValueSource};
 use crate::first_start::is_only_controller;
 
-/// The replication factors, each with what fails if there are fewer brokers. The minimums of in-sync replicas are not
-/// listed, because a partition never requires more replicas than it has.
+/// The replication factor settings, each with the feature that fails if the cluster has fewer brokers than the factor.
+/// The minimum-ISR settings are not listed, because they are capped at a partition's replica count.
 const FACTORS: [(&str, &str); 3] = [
     ("offsets.topic.replication.factor", "consumer groups"),
     ("transaction.state.log.replication.factor", "transactions"),
@@ -17,7 +17,8 @@ const FACTORS: [(&str, &str); 3] = [
 ];
 
 impl ConfigurationValues {
-    /// Warns a single node of replication factors above 1. This is no error, because other brokers may join later.
+    /// Warns about replication factors above 1 on a single node. This is not an error, because other brokers may join
+    /// later.
     pub(super) fn too_many_replicas(&self, config: &StaticConfig) -> Vec<String> {
         let mut warnings = Vec::new();
         for (key, users) in FACTORS {
@@ -33,15 +34,16 @@ impl ConfigurationValues {
         warnings
     }
 
-    /// Warns of settings that name this node with a port that `listeners` does not have. This is no error, because the
-    /// port may be forwarded.
+    /// Warns about settings that refer to this node with a different port than the one in `listeners`. This is not an
+    /// error, because the port may be forwarded.
     pub(super) fn stale_addresses(&self, config: &StaticConfig) -> Vec<String> {
         let mut warnings = Vec::new();
         for (key, name, host, port) in own_addresses(config) {
             let Some(listener) = config.listeners.iter().find(|one| one.name == name) else { continue };
             let is_local = host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
             let rank = |key| self.place(key).map(ValueSource::rank);
-            // Containers advertise other ports on purpose, and they set them in the environment.
+            // Warn only if `listeners` comes from a higher-priority source, or if the address is a loopback address set
+            // in the file. Containers deliberately advertise other ports, and they do so through environment variables.
             let is_left_behind = rank(key) < rank(LISTENERS)
                 || is_local && matches!(self.place(key), Some(ValueSource::File(..)));
             if is_left_behind && port != listener.port && port != 0 && listener.port != 0 {
@@ -58,7 +60,7 @@ impl ConfigurationValues {
     }
 }
 
-/// The addresses that probably mean this node: the setting, the name of the listener, the host and the port.
+/// The configured addresses that probably refer to this node, as (setting, listener name, host, port).
 fn own_addresses(config: &StaticConfig) -> Vec<(&'static str, &str, &str, u16)> {
     let advertised = config.advertised_listeners.iter().chain(&config.advertised_controller_listeners);
     let mut all: Vec<_> = advertised.map(|one| (ADVERTISED, &*one.name, &*one.host, one.port)).collect();

@@ -1,5 +1,5 @@
-//! Resolves configured values on this machine: the variables of `config.providers`, and names of log directories
-//! that Java reads differently.
+//! Resolves the parts of the configuration that depend on this machine: variables from `config.providers`, and log
+//! directory names that Java would decode differently.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use text::variables::{self, Environment};
 use super::{ConfigurationValues, Invalid, ValueSource};
 use crate::log_dir_names;
 
-/// The environment and the files of this process.
+/// Lets config variables be resolved from this process's real environment variables and files.
 const SURROUNDINGS: Environment<'static> =
     Environment { variable: &|name| std::env::var(name).ok(), read: &|path| std::fs::read(path) };
 
@@ -21,9 +21,9 @@ pub fn resolve_variables(values: &mut BTreeMap<String, String>) -> Result<Vec<St
 }
 
 impl ConfigurationValues {
-    /// Replaces the variables of `config.providers` by their values, and the names of log directories by those of
-    /// the existing directories. Then sets the defaults that depend on other values. This must run once, after every
-    /// source has been added.
+    /// Substitutes the variables from `config.providers`, and maps each log directory name to the directory that
+    /// actually exists on disk. Then sets the defaults that depend on other values. This must be called once, after
+    /// every source has been added.
     pub fn resolve(&mut self) -> Result<(), Invalid> {
         self.resolve_with(&SURROUNDINGS, &OsFileSystem)
     }
@@ -33,7 +33,7 @@ impl ConfigurationValues {
         surroundings: &Environment<'_>,
         file_system: &dyn FileSystem,
     ) -> Result<(), Invalid> {
-        // Only values from the file can be different in Java.
+        // Java's different decoding only matters for values that come from the file.
         self.java_values.retain(|key, _| matches!(self.values.get(key), Some((_, ValueSource::File(..)))));
         let mut values = self.values();
         let mut java_values = values.clone();

@@ -47,7 +47,7 @@ fn write_pushed(snapshot: &Snapshot, out: &mut Exposition<'_>) -> io::Result<()>
     for pushed in &snapshot.instances {
         samples.extend(pushed.values.iter().map(|(series, value)| (series, &pushed.identity, *value)));
     }
-    // The format requires all samples of one name to stand together.
+    // Sort by name, because the Prometheus text format requires all samples of a metric to be adjacent.
     samples.sort_by_key(|&(series, ..)| &series.name);
     let mut family = "";
     for (series, identity, value) in samples {
@@ -58,7 +58,7 @@ fn write_pushed(snapshot: &Snapshot, out: &mut Exposition<'_>) -> io::Result<()>
         }
         let labels = identity.iter().chain(&series.labels);
         let labels: Vec<Label<'_>> = labels.map(|(name, text)| (name.as_str(), text as _)).collect();
-        // The debug format writes extreme values with an exponent, where the other one writes hundreds of digits.
+        // Use `Debug`, which writes extreme values with an exponent. `Display` would write hundreds of digits.
         out.sample(&labels, format_args!("{value:?}"))?;
     }
     Ok(())

@@ -18,8 +18,8 @@ pub fn write(scrape: &Scrape, out: &mut Exposition<'_>) -> io::Result<()> {
     brokers(scrape.node_id, row, out)
 }
 
-/// The group states as DescribeGroups returns them, each with the older metric that counts its groups. The newer metric
-/// has the state as a label.
+/// Each group state, as DescribeGroups names it, paired with the legacy metric that counts the groups in that state.
+/// The newer metric uses a label for the state instead.
 const STATES: [(&str, &str); 5] = [
     ("PreparingRebalance", "kafka_coordinator_group_groupmetadatamanager_numgroupspreparingrebalance"),
     ("CompletingRebalance", "kafka_coordinator_group_groupmetadatamanager_numgroupscompletingrebalance"),
@@ -28,7 +28,7 @@ const STATES: [(&str, &str); 5] = [
     ("Dead", "kafka_coordinator_group_groupmetadatamanager_numgroupsdead"),
 ];
 
-/// The protocols other than `classic`, each with the metric that counts its groups, and with its states.
+/// The group protocols other than `classic`, as (protocol, name of its group count metric, possible group states).
 const MODERN_GROUPS: [(&str, &str, &[&str]); 2] = [
     (
         "consumer",
@@ -268,18 +268,18 @@ fn controller(row: &QuorumRow, out: &mut Exposition<'_>) -> io::Result<()> {
         "Last offset committed.",
         committed,
     )?;
-    // A record that cannot be applied stops the node, so this is always 0.
+    // Always 0, because the node stops if it cannot apply a metadata record.
     out.gauge("kafka_controller_kafkacontroller_metadataerrorcount", "Errors while applying metadata.", 0)
 }
 
-/// The brokers as kafka_exporter counts them, and the state of this broker.
+/// Writes the broker count and list as kafka_exporter does, and this broker's state.
 fn brokers(node_id: i32, row: &QuorumRow, out: &mut Exposition<'_>) -> io::Result<()> {
     out.gauge("kafka_brokers", "Active brokers of the cluster.", row.active_brokers)?;
     out.family("kafka_broker_info", "gauge", "1 for each broker.")?;
     for (id, address) in &row.brokers {
         out.sample(&[("id", id), ("address", address)], 1)?;
     }
-    // Kafka's numbers: 3 is running, 1 is starting.
+    // Kafka's `BrokerState` values: 3 is running, 1 is starting.
     let state = if row.brokers.iter().any(|(id, _)| *id == node_id) { 3 } else { 1 };
     out.gauge(
         "kafka_server_kafkaserver_brokerstate",

@@ -33,7 +33,7 @@ pub struct Scrape {
 }
 
 impl Scrape {
-    /// Writes the metrics in Prometheus' text format. The names are those of the usual exporters for Kafka.
+    /// Writes the metrics in the Prometheus text format, under the names that the common Kafka exporters use.
     pub fn write(&self, out: &mut dyn Write) -> io::Result<()> {
         let out = &mut Exposition::new(out);
         names::write(self, out)?;
@@ -49,7 +49,8 @@ impl Scrape {
     }
 }
 
-/// Collects one scrape at a time. Requests that arrive meanwhile get the same result.
+/// Gathers the metrics from all threads for one scrape at a time. Scrape requests that arrive during a collection share
+/// its result.
 #[derive(Default)]
 pub struct ScrapeCollector {
     replies: Vec<Sender<Arc<Scrape>>>,
@@ -58,8 +59,8 @@ pub struct ScrapeCollector {
 }
 
 impl ScrapeCollector {
-    /// Adds a request. Returns true if the actors must be asked for their metrics, because no collection is in
-    /// progress.
+    /// Registers a scrape request. Returns true if no collection is in progress yet, in which case the caller must ask
+    /// the actors for their metrics.
     pub fn begin(&mut self, reply: Sender<Arc<Scrape>>, actors: usize, about: (i32, Arc<[String]>)) -> bool {
         self.replies.push(reply);
         if self.missing > 0 {

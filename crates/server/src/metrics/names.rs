@@ -1,5 +1,5 @@
-//! Metrics of the node: requests, connections, purgatories and fetch sessions. The names are those of Kafka's JMX
-//! beans as the usual exporters write them. Names without a counterpart in Kafka begin with `barnabas_`.
+//! Metrics of the node: requests, connections, purgatories and fetch sessions. They have the names that the common
+//! exporters give to Kafka's JMX beans. Metrics without a counterpart in Kafka are prefixed with `barnabas_`.
 
 use std::collections::BTreeSet;
 use std::io;

@@ -8,7 +8,8 @@ pub fn write(out: &mut Exposition<'_>) -> io::Result<()> {
     let page = rustix::param::page_size() as u64;
     let ticks = rustix::param::clock_ticks_per_second() as f64;
     let stat = read("/proc/self/stat");
-    // The fields after the program's name, which is in parentheses and may contain blanks.
+    // Split only the text after the last `)`, because the program name before it is in parentheses and may contain
+    // spaces.
     let fields: Vec<&str> =
         stat.rsplit_once(')').map_or(Vec::new(), |(_, rest)| rest.split_whitespace().collect());
     let number = |index: usize| fields.get(index).and_then(|f| f.parse::<u64>().ok()).unwrap_or(0);

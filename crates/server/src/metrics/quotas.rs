@@ -7,7 +7,7 @@ use quota::{Account, Kind, Usage};
 
 use super::text::Exposition;
 
-/// The end of a gauge's name, its help text, and its value.
+/// A gauge's name suffix, its help text, and a function that computes its value.
 type Gauge = (&'static str, &'static str, fn(&Usage) -> f64);
 
 const BYTE_RATE: Gauge = ("byte_rate", "Recent bytes in each second.", |usage| usage.rate);

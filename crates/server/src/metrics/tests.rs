@@ -97,7 +97,8 @@ fn text(scrape: &Scrape) -> String {
     text.split("# HELP process_cpu_seconds_total").next().unwrap().to_owned()
 }
 
-/// `REWRITE=1 cargo test -p server metrics` rewrites the file.
+/// Compares a scrape with `testdata/metrics.txt`. To regenerate that file, run `REWRITE=1 cargo test -p server
+/// metrics`.
 #[test]
 #[allow(clippy::disallowed_methods)]
 fn the_text_of_a_scrape_is_unchanged() {

@@ -3,7 +3,7 @@
 use std::fmt::{self, Display, Write as _};
 use std::io::{self, Write};
 
-/// Writes directly to the output, without keeping the text in memory.
+/// A writer for the Prometheus text format. It streams to `out` without keeping the text in memory.
 pub struct Exposition<'a> {
     out: &'a mut dyn Write,
     name: String,
@@ -16,7 +16,7 @@ impl<'a> Exposition<'a> {
         Exposition { out, name: String::new() }
     }
 
-    /// Starts a metric. Its samples follow.
+    /// Writes a metric's `HELP` and `TYPE` lines. Samples written after this call belong to that metric.
     pub fn family(&mut self, name: &str, kind: &str, help: &str) -> io::Result<()> {
         name.clone_into(&mut self.name);
         writeln!(self.out, "# HELP {name} {help}\n# TYPE {name} {kind}")
@@ -50,7 +50,7 @@ impl<'a> Exposition<'a> {
     }
 }
 
-/// Escapes the value of a label. The name of a group may contain any character.
+/// A writer that escapes label values. Escaping is needed because a consumer group's name may contain any character.
 struct Escaped<'a>(&'a mut dyn Write);
 
 impl fmt::Write for Escaped<'_> {

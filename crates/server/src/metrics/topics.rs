@@ -38,7 +38,8 @@ const TOPIC_SERIES: [TopicSeries; 8] = [
     ),
 ];
 
-/// A metric's name, its help text and its value, if the partition has one.
+/// A per-partition metric: its name, its help text, and a function that returns its value for a partition, if there is
+/// one.
 type PartitionSeries = (&'static str, &'static str, fn(&PartitionRow) -> Option<i64>);
 
 const PARTITION_SERIES: [PartitionSeries; 16] = [
@@ -94,7 +95,7 @@ pub fn write(scrape: &Scrape, out: &mut Exposition<'_>) -> io::Result<()> {
     let rows = &scrape.metrics.partitions;
     for (name, help, count) in TOPIC_SERIES {
         out.family(name, "counter", help)?;
-        // The sample without a topic is the sum of all topics, including deleted ones.
+        // The sample without a `topic` label is the total over all topics, including deleted ones.
         out.sample(&[], count(&scrape.metrics.all_topics))?;
         for topic in rows.chunk_by(|a, b| a.topic == b.topic) {
             let mut sum = TopicCounts::default();

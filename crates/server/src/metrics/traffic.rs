@@ -2,16 +2,17 @@
 //! allocated for the first request of an API. Request times are counted in fixed buckets, two for each power of two,
 //! from which quantiles are estimated.
 
-/// Two buckets for each power of two microseconds, up to more than an hour.
+/// The number of histogram buckets. With two buckets for each power of two, in microseconds, they cover times of more
+/// than an hour.
 const BUCKETS: usize = 64;
-/// More than the number of versions of any API.
+/// The number of per-version request counters. Must exceed the number of versions of every API.
 const VERSIONS: usize = 24;
-/// More than the highest API key.
+/// An exclusive upper bound on API keys.
 const APIS: usize = 128;
-/// After this time, a request counts half as much in the quantiles.
+/// The half-life of a request's weight in the latency quantiles.
 const HALF_LIFE_US: u64 = 60_000_000;
 
-/// The requests of one API.
+/// Request counts and latencies for one API.
 #[derive(Clone, Debug)]
 pub struct ApiTraffic {
     /// The number of requests, by version.
@@ -51,7 +52,7 @@ impl ApiTraffic {
         }
     }
 
-    /// Estimates a quantile in milliseconds. 0 without requests.
+    /// Estimates a quantile of recent request latency, in milliseconds. Returns 0 if there were no requests.
     pub fn quantile_ms(&self, quantile: f64) -> f64 {
         let all: u64 = self.recent.iter().sum();
         let wanted = quantile * all as f64;
@@ -75,7 +76,7 @@ fn bucket(us: u64) -> usize {
     (doublings * 2 + usize::from(upper_half)).min(BUCKETS - 1)
 }
 
-/// The lower bound of a bucket.
+/// The lower bound of latency histogram bucket `index`, in microseconds.
 fn lower_us(index: usize) -> u64 {
     let whole = 1u64 << (index / 2);
     if index.is_multiple_of(2) { whole } else { whole + whole / 2 }
@@ -90,14 +91,17 @@ pub struct Traffic {
     pub closed: u64,
     pub closed_idle: u64,
     pub closed_over_quota: u64,
-    /// Bytes of requests that this thread holds. Negative if it writes requests that other threads have read.
+    /// The bytes of requests that this thread holds. This can be negative, because a thread subtracts the requests that
+    /// it writes to the log even if another thread has read and counted them.
     pub request_bytes: i64,
     pub bytes_received: u64,
-    /// The time that this thread was idle. In a snapshot it covers the last one or two minutes.
+    /// How long this thread has been idle. In the copy returned by `snapshot`, it covers only the last one to two
+    /// minutes.
     pub idle_us: u64,
-    /// In a snapshot: the period that `idle_us` covers.
+    /// In the copy returned by `snapshot`, the length of the period over which `idle_us` was measured.
     pub alive_us: u64,
-    /// The times when the last two minutes began, the older one first, each with the value of `idle_us` at that time.
+    /// The start times of the last two one-minute periods, oldest first. Each is paired with the value that `idle_us`
+    /// had at that time.
     minutes: [(u64, u64); 2],
     apis: Vec<Option<Box<ApiTraffic>>>,
     decayed_at_us: u64,
@@ -132,7 +136,8 @@ impl Traffic {
         self.apis.get(usize::try_from(api_key).ok()?)?.as_deref()
     }
 
-    /// Returns a copy of the counters, and lets old request times count less.
+    /// Returns a copy of the counters. Also decays the recorded request times, so that old requests have less weight in
+    /// the quantiles.
     pub fn snapshot(&mut self, now_us: u64) -> Traffic {
         let mut copy = self.clone();
         let [(began_us, idle_us), (last_us, _)] = self.minutes;

@@ -1,24 +1,25 @@
-//! Reads a request that has not arrived completely. A read returns a value, or that more bytes are needed, or that
-//! the request is malformed. No length may exceed the end of the frame. The rules are those of `protocol::Reader`.
+//! Parses a request that has only partly arrived. Each read either returns a value, reports that more bytes are needed,
+//! or reports that the request is malformed. No length field may reach beyond the end of the frame. The parsing rules
+//! are the same as in `protocol::Reader`.
 
 /// The largest number of tagged fields in one section, which is more than any client sends. An incomplete section is
 /// parsed again from its start when more bytes arrive, and this limit keeps that cheap.
 const TAGS_MAX: u32 = 128;
 
-/// The reason why a read returns no value.
+/// The reason why a field cannot be parsed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReadError {
-    /// More bytes are needed. The value ends at this position or later.
+    /// More bytes must arrive first. The field being parsed ends at or after this position.
     Incomplete(usize),
     Malformed,
 }
 
-/// A position in the bytes that have arrived.
+/// A parsing position in a partially received frame.
 #[derive(Debug)]
 pub struct Cursor<'a> {
     arrived: &'a [u8],
     pub at: usize,
-    /// The end of the complete frame.
+    /// The position at which the frame will end once it has fully arrived.
     end: usize,
     pub flexible: bool,
 }

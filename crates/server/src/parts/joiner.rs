@@ -1,4 +1,4 @@
-//! Joins the responses to the parts of a request into the response to the whole request.
+//! Merges the responses to the parts of a split Produce request into a single response.
 
 use bytes::{Bytes, BytesMut};
 use protocol::Chunk;
@@ -7,18 +7,20 @@ use protocol::{ApiKey, Message, Reader, ResponseHeader, Writer};
 
 use super::Part;
 
-/// The joined response so far. `None` if no request is in parts, or if the client wants no responses (acks=0).
+/// The response that has been assembled so far. `None` if no split request is in progress, or if the client expects no
+/// response (acks=0).
 #[derive(Debug, Default)]
 pub struct ResponseJoiner(Option<Box<(ResponseHeader, ProduceResponse)>>);
 
-/// A response is not one of a Produce request, or the joined response is larger than a frame can be.
+/// Joining failed, either because the response to a part is not a Produce response, or because the joined response is
+/// too large for a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("cannot build the response to a large Produce request; this is a bug in Barnabas")]
 pub struct JoinError;
 
 impl ResponseJoiner {
-    /// Adds the response to one part, as it would have been sent. Returns the whole response after the last part,
-    /// and nothing before it.
+    /// Adds the encoded response to one part of the request. Returns the complete response if this was the last part,
+    /// and no chunks otherwise.
     pub fn add(&mut self, part: Part, answer: Vec<Chunk>) -> Result<Vec<Chunk>, JoinError> {
         if !answer.is_empty() {
             let (header, answer) = read(part.api_version, answer)?;
@@ -45,8 +47,8 @@ fn append(whole: &mut ProduceResponse, part: ProduceResponse, continues_topic: b
     part.node_endpoints.into_iter().for_each(|endpoint| add_endpoint(&mut whole.node_endpoints, endpoint));
 }
 
-/// Endpoints are sorted by node id, as the broker returns them. If a node has moved meanwhile, the later endpoint
-/// replaces the earlier one.
+/// Inserts `endpoint`, keeping the list sorted by node id as in the broker's responses. It replaces any earlier entry
+/// for the same node, whose address may have changed.
 fn add_endpoint(endpoints: &mut Vec<NodeEndpoint>, endpoint: NodeEndpoint) {
     match endpoints.binary_search_by_key(&endpoint.node_id, |known| known.node_id) {
         Ok(at) => endpoints[at] = endpoint,
@@ -56,7 +58,7 @@ fn add_endpoint(endpoints: &mut Vec<NodeEndpoint>, endpoint: NodeEndpoint) {
 
 fn read(api_version: i16, answer: Vec<Chunk>) -> Result<(ResponseHeader, ProduceResponse), JoinError> {
     let mut reader = Reader::new(one_piece(answer)?);
-    // The size of the response.
+    // Skip the response's size prefix.
     reader.i32();
     let header = ResponseHeader::decode(&mut reader, ApiKey::Produce, api_version).map_err(|_| JoinError)?;
     let response = ProduceResponse::decode(&mut reader, api_version).map_err(|_| JoinError)?;

@@ -1,6 +1,6 @@
-//! Processes a large Produce request in parts while it arrives. `splitter` splits it between partitions into
-//! separate requests, and `joiner` joins their responses into the one that the whole request would have had. This
-//! module does no I/O.
+//! Processes a large Produce request in parts while it is still arriving. `splitter` cuts it at partition boundaries
+//! into separate requests, and `joiner` merges their responses into a single response, the same as the unsplit request
+//! would have received. This module does no I/O.
 
 mod cursor;
 mod joiner;
@@ -17,12 +17,13 @@ pub use splitter::{Malformed, Sizes, SplitDecision, Splitter};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Part {
     pub api_version: i16,
-    /// Whether the first topic of this part is the last topic of the previous part.
+    /// Whether this part's first topic continues the last topic of the previous part.
     pub continues_topic: bool,
     pub is_last: bool,
 }
 
-/// One frame without its length. It is a whole request, or a part in the form of a whole request.
+/// One frame without its length prefix. It holds either a whole request or one part of a split request, which is
+/// encoded as a request of its own.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Frame {
     pub bytes: Bytes,
@@ -35,7 +36,7 @@ impl Frame {
     }
 }
 
-/// Whether a frame completes its request.
+/// Whether a frame is either an unsplit request or the last part of a split one.
 pub fn ends_request(part: Option<Part>) -> bool {
     part.is_none_or(|part| part.is_last)
 }

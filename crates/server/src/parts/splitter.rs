@@ -1,7 +1,8 @@
-//! Splits a Produce request between two partitions while it arrives. The buffer always starts like a request: header,
-//! fields, topics. A split first completes the part in the buffer: it corrects the counts of topics and partitions,
-//! whose width in bytes stays the same, and ends the topic and the request. Then it starts the next buffer with the
-//! header, the fields and the current topic.
+//! Splits a Produce request at partition boundaries while it is still arriving. The buffer always has the layout of a
+//! request: the header, the top-level fields, and then the topics. A split has two steps. First, the part in the buffer
+//! is turned into a complete request: its topic and partition counts are overwritten in place, and the current topic
+//! and the request are terminated. Then a new buffer is started with the header, the top-level fields and the current
+//! topic.
 
 use bytes::BytesMut;
 use protocol::messages::produce_request::ProduceRequest;
@@ -11,19 +12,20 @@ use super::cursor::{Cursor, ReadError};
 use super::{Frame, Part};
 use crate::request_memory::count_until_dropped;
 
-/// The limit for the data before the topics. No real client exceeds it. A request that exceeds it is not split.
+/// The maximum size of everything before the topics array in a Produce request. No real client exceeds it, and a
+/// request that does is not split.
 const PREFIX_MAX: usize = 128 << 10;
-/// From this version on, a request has topic ids instead of names.
+/// The first Produce version that identifies topics by id instead of by name.
 const TOPIC_IDS_FROM: i16 = 13;
 
-/// The sizes of requests and their parts.
+/// The size thresholds for splitting a Produce request into parts.
 #[derive(Clone, Copy, Debug)]
 pub struct Sizes {
     /// A frame that is larger than this may be split.
     pub frame_min: usize,
-    /// The buffer size of a part. It fits into a processor core's own cache, with space for other data.
+    /// The buffer size for one part of a split request. It fits in a CPU core's private cache with room to spare.
     pub part: usize,
-    /// A part is full when less than this is left of its buffer.
+    /// A part counts as full when fewer than this many bytes of its buffer are free.
     pub margin: usize,
 }
 
@@ -31,61 +33,62 @@ impl Sizes {
     pub const USUAL: Sizes = Sizes { frame_min: 4 << 20, part: 1 << 20, margin: 64 << 10 };
 }
 
-/// The request is malformed. Parts that were already delivered are requests of their own, and stay valid.
+/// The request being split is malformed. Parts that were already delivered remain valid, because each is a
+/// self-contained request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the client sent a large Produce request that is malformed")]
 pub struct Malformed;
 
-/// The decision about a frame, based on its first bytes.
+/// Whether to split a frame, as decided from its first bytes.
 #[derive(Debug)]
 pub enum SplitDecision {
-    /// Not enough bytes have arrived.
+    /// Too few bytes have arrived to decide.
     NeedsMore,
-    /// The frame is not split: it has another API or an unknown version, or it is invalid, which is reported when it
-    /// is complete.
+    /// The frame is not split, because it is not a Produce request, has an unknown version, or is invalid. An invalid
+    /// frame is reported once it has arrived completely.
     Whole,
     Split(Box<Splitter>),
 }
 
-/// The position up to which the request was read, and the positions of its counts in the buffer.
+/// How far the request has been parsed, and where its topic and partition counts are in the buffer.
 #[derive(Clone, Copy, Debug, Default)]
 struct ParsePosition {
     at: usize,
-    /// The number of topics that have not started.
+    /// The number of topics that the parser has not reached yet.
     topics_left: usize,
-    /// Whether the position is inside a topic, how many partitions of it have not started, and how many are in this
-    /// buffer.
+    /// Whether the parser is inside a topic. The next two fields count that topic's partitions: those that the parser
+    /// has not reached yet, and those that are in this buffer.
     in_topic: bool,
     partitions_left: usize,
     partitions: usize,
-    /// The number of topics in this buffer.
+    /// The number of topics parsed so far in the current part.
     topics: usize,
-    /// Positions of the last topic in this buffer: its start, the start of its partition count, and the end of that
-    /// count.
+    /// Byte positions for the last topic in the current part: where the topic starts, and where its partition count
+    /// starts and ends.
     topic_at: usize,
     count_at: usize,
     count_end: usize,
-    /// Whether the request was read to its end.
+    /// Whether the whole request has been parsed.
     ended: bool,
 }
 
-/// Splits one request. The caller uses `scan` after each read, `take_part` while `scan` returns true, and `last` for
-/// the rest.
+/// Splits one request. After each read, the caller calls `scan`, and calls `take_part` for as long as `scan` returns
+/// true. When the frame is complete, `last` returns the final part.
 #[derive(Debug)]
 pub struct Splitter {
     sizes: Sizes,
     api_version: i16,
     flexible: bool,
-    /// The first bytes of every part: the request's header and its fields up to the number of topics. That number is
-    /// set for each part.
+    /// The bytes that every part starts with: the request header and the fields up to and including the topic count.
+    /// The count is patched for each part.
     prefix: Box<[u8]>,
     topics_at: usize,
     position: ParsePosition,
-    /// The last position where the request can be split.
+    /// The most recently parsed position at which the request can be split.
     boundary: Option<ParsePosition>,
-    /// The value that is being read ends at this position or later.
+    /// A lower bound on the position at which the partially received field ends.
     needed: usize,
-    /// Whether the current part starts with a topic of the previous part.
+    /// Whether the current part begins by continuing the previous part's last topic.
     continues_topic: bool,
 }
 
@@ -108,13 +111,14 @@ impl Splitter {
         if !ProduceRequest::VERSIONS.contains(api_version) {
             return Ok(None);
         }
-        // The correlation id, and the client id, which has the old encoding in all versions.
+        // Skip the correlation id and the client id. The client id uses the non-compact string encoding in all
+        // versions.
         cursor.skip(4)?;
         cursor.nullable_string()?;
         let flexible = ProduceRequest::is_flexible(api_version);
         cursor.flexible = flexible;
         cursor.tags()?;
-        // The transactional id, acks and the timeout.
+        // Skip the transactional id, acks and timeout.
         cursor.nullable_string()?;
         cursor.skip(2 + 4)?;
         let topics_at = cursor.at;
@@ -136,8 +140,8 @@ impl Splitter {
         }))
     }
 
-    /// Reads the bytes that have arrived. `end` is the position in this buffer where the frame will end. Returns
-    /// true if the buffer is full and can be split.
+    /// Parses the bytes received so far. `end` is the position in `buffer` at which the frame will end. Returns true if
+    /// the buffer is full and a part can be split off.
     pub fn scan(&mut self, buffer: &mut BytesMut, end: usize) -> Result<bool, Malformed> {
         while !self.position.ended {
             match self.next(buffer, end) {
@@ -195,7 +199,8 @@ impl Splitter {
         Ok(position)
     }
 
-    /// Returns the part up to the last possible split. Afterwards `buffer` contains the next part.
+    /// Removes and returns everything up to the last possible split point as one part. Afterwards `buffer` contains the
+    /// beginning of the next part.
     pub fn take_part(&mut self, buffer: &mut BytesMut, missing: usize) -> Option<Frame> {
         let boundary = self.boundary.take()?;
         let topic = boundary.in_topic.then_some(boundary.topic_at..boundary.count_end);
@@ -216,7 +221,8 @@ impl Splitter {
         Some(frame)
     }
 
-    /// Sets the counts of a part, and adds the empty sections of tagged fields that end its topic and request.
+    /// Turns a part into a valid request: patches its topic and partition counts, and appends the empty tagged-field
+    /// sections that close its last topic and the request.
     fn end_part(&self, part: &mut BytesMut, boundary: &ParsePosition) {
         self.put_count(part, self.topics_at, self.prefix.len(), boundary.topics);
         if boundary.in_topic {
@@ -242,7 +248,7 @@ impl Splitter {
         };
     }
 
-    /// Returns the last part, when the whole request was read.
+    /// Finishes and returns the final part. Called once the whole request has been read.
     pub fn last(&self, mut part: BytesMut) -> Frame {
         self.put_count(&mut part, self.topics_at, self.prefix.len(), self.position.topics);
         self.frame(part, true)
@@ -253,13 +259,13 @@ impl Splitter {
         Frame { bytes: count_until_dropped(part), part: Some(Part { api_version, continues_topic, is_last }) }
     }
 
-    /// The number of bytes to reserve for the current value, in addition to the `arrived` bytes.
+    /// How many bytes to reserve, beyond the `arrived` bytes, for the rest of the field being received.
     pub fn wanted(&self, arrived: usize) -> usize {
         self.needed.saturating_sub(arrived).saturating_add(self.sizes.margin)
     }
 
-    /// Overwrites a count with one that is not larger, in the same number of bytes. A varint may be longer than
-    /// necessary, so the remaining bytes are filled with zeros.
+    /// Overwrites a count in place, keeping its width in bytes. The new count must not be larger than the old one. A
+    /// varint is allowed to be longer than necessary, so a smaller value is padded with zero bits.
     fn put_count(&self, buffer: &mut BytesMut, from: usize, to: usize, count: usize) {
         let Some(slot) = buffer.get_mut(from..to) else { return };
         if !self.flexible {

@@ -1,6 +1,6 @@
-//! Tests the processing of requests in parts. No matter how a request is split and how it arrives, its parts have
-//! the same content, and their joined responses are byte for byte the response to the whole request. A malformed
-//! request is also malformed in parts.
+//! Tests the splitting of requests into parts. However a request is split and however its bytes arrive, the parts
+//! together must have the same content as the request, and their joined responses must equal the response to the whole
+//! request byte for byte. A malformed request must also be detected when it is split.
 
 use bytes::Bytes;
 use protocol::Chunk;
@@ -50,7 +50,7 @@ fn request(version: i16, numbers: &mut Numbers) -> ProduceRequest {
     }
 }
 
-/// A request as it is sent, with its length.
+/// Encodes a request in wire format, including its length prefix.
 fn stream(version: i16, request: &ProduceRequest) -> Vec<u8> {
     let mut writer = Writer::frame();
     let header = RequestHeader {
@@ -88,7 +88,7 @@ fn read_in_parts(bytes: &[u8], piece: usize, part: usize) -> Result<Vec<Frame>, 
     Ok(frames)
 }
 
-/// Joins the content of the frames into one request.
+/// Reassembles the parts of a split Produce request into one request.
 fn join_requests(frames: &[Frame]) -> Result<(RequestHeader, ProduceRequest), protocol::DecodeError> {
     let mut whole: Option<(RequestHeader, ProduceRequest)> = None;
     for frame in frames {
@@ -130,7 +130,7 @@ fn answer_of_partition(version: i16, topic: &TopicProduceData, index: i32) -> Pa
     answer
 }
 
-/// A possible response to a request.
+/// Builds a plausible response to the Produce request in `frame`.
 fn answer(frame: &Bytes) -> Vec<Chunk> {
     let (header, request) = decode(frame).unwrap();
     let version = header.api_version;
@@ -205,8 +205,8 @@ fn the_result_does_not_depend_on_how_the_request_arrives() {
     }
 }
 
-/// The request has unknown tagged fields in every place, counts that are wider than necessary, and extra bytes after
-/// its end.
+/// The request has unknown tagged fields wherever they are allowed, counts encoded as overlong varints, and trailing
+/// bytes.
 #[test]
 fn unknown_tagged_fields_are_accepted() {
     let tags = [1, 40, 3, 0xaa, 0xbb, 0xcc];
@@ -256,8 +256,8 @@ fn a_malformed_request_is_also_malformed_in_parts() {
     assert!(refused > 2000, "{refused}");
 }
 
-/// Strings that are too long and sections with too many tagged fields are refused, so that they are not read again
-/// and again.
+/// Overlong strings and sections with too many tagged fields are refused, because they would be parsed again each time
+/// more bytes arrive.
 #[test]
 fn data_that_would_be_read_again_is_bounded() {
     let fields = |topics: &[u8]| {

@@ -12,10 +12,10 @@ use crate::acceptor::{Accepted, Acceptor};
 use crate::connection::{Side, TcpConnection};
 use crate::limits::Slot;
 
-/// The pause after a failed accept. The usual reason, too many open files, does not go away immediately.
+/// How long to stop accepting after `accept` fails. The usual cause, too many open files, does not go away immediately.
 const ACCEPT_PAUSE_US: u64 = 200_000;
 
-/// The message about a listener that cannot be watched for connections.
+/// Formats the error message for a listener that cannot be registered with epoll.
 fn accepts_no_more(acceptor: &Acceptor, error: Errno) -> String {
     let address = acceptor.address().map_or_else(|_| "an unknown address".to_owned(), |one| one.to_string());
     format!("the listener on {address} accepts no more connections: {error}")
@@ -37,8 +37,9 @@ impl<A: Actor> Reactor<A> {
         }
     }
 
-    /// Closes a listener and its connections. The thread that accepts is the first to close, and then informs the
-    /// others, so a connection that it has passed to another thread arrives there before this message.
+    /// Closes a listener and its connections. The accepting thread closes the listener first, and only then tells the
+    /// other threads to do the same. This guarantees that every connection it has handed to another thread arrives
+    /// there before the message to close.
     pub(super) fn stop_listening(&mut self, now: Time, listener: ListenerId) {
         let mut accepts = false;
         for slot in &mut self.acceptors {

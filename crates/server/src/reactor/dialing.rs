@@ -33,7 +33,8 @@ impl<A: Actor> Reactor<A> {
             DialStatus::Failed(reason) => Event::DialFailed { connection: id, reason },
             DialStatus::Connected(socket) => {
                 let mut connection = TcpConnection::new(id, socket, Side::Dialed, now.monotonic_us);
-                // epoll still has the registration of the attempt, which only waits until the socket is writable.
+                // The socket is still registered with epoll from the connection attempt, which only waited for it to
+                // become writable.
                 connection.interest = EventFlags::OUT;
                 mark_dirty(&mut connection, &mut self.dirty);
                 self.connections.insert(connection);

@@ -12,8 +12,8 @@ use crate::log_limiter;
 use crate::parts::ends_request;
 
 impl<A: Actor> Reactor<A> {
-    /// Carries out the effects of this turn. A response may allow further frames to be delivered, which cause more
-    /// effects.
+    /// Carries out the actor's effects until none are left. Sending a response may unblock more frames, and delivering
+    /// those produces more effects.
     pub(super) fn run_effects(&mut self, now: Time) {
         while !self.effects.is_empty() {
             self.decided_us = self.clock.now().monotonic_us;
@@ -22,7 +22,7 @@ impl<A: Actor> Reactor<A> {
                 self.run_effect(now, effect);
             }
             if self.effects.is_empty() {
-                // The empty list is kept, so that its memory is used again.
+                // Put the empty vector back, so that its allocation is reused.
                 self.effects = effects;
                 return;
             }
@@ -85,7 +85,7 @@ impl<A: Actor> Reactor<A> {
         }
     }
 
-    /// Writes a log line. Repeated warnings and errors are limited.
+    /// Writes a log line. Repeated warnings and errors are rate-limited.
     fn log(&mut self, now: Time, level: Level, text: &str) {
         if level < Level::Warning
             || self.actor_log_limiter.may_log(now.monotonic_us, level, text, log_limiter::SIMILAR_MAX)
@@ -94,8 +94,8 @@ impl<A: Actor> Reactor<A> {
         }
     }
 
-    /// Logs a warning that clients can cause as often as they like. It belongs to the logger `kafka.network`. The lines
-    /// that the actor logs belong to other loggers.
+    /// Logs a warning that clients can trigger as often as they like. It goes to the `kafka.network` logger, unlike the
+    /// lines that the actor logs.
     pub(super) fn warn_about_client(&mut self, now: Time, text: &str) {
         if self.network_log_limiter.may_log(
             now.monotonic_us,
@@ -115,7 +115,8 @@ impl<A: Actor> Reactor<A> {
         let Some(connection) = self.connections.get_mut(id) else { return };
         connection.last_active_us = now.monotonic_us;
         let done = connection.finish_oldest();
-        // The time of a request in parts starts when it is complete, like that of any other request.
+        // As with any other request, the response time of a split request is measured from the moment it has arrived
+        // completely, so only its last part is recorded.
         if let Some(done) = done.filter(|done| ends_request(done.part))
             && let Some(api) = self.traffic.api_mut(done.api_key)
         {

@@ -11,7 +11,7 @@ use super::{Actor, Reactor};
 use crate::output::FlushStatus;
 
 impl<A: Actor> Reactor<A> {
-    /// Writes the output of each connection that has changed, and updates its epoll registration.
+    /// Writes the queued output of each connection marked as dirty, and updates its epoll registration.
     pub(super) fn flush(&mut self, now: Time) {
         for id in std::mem::take(&mut self.dirty) {
             let Some(connection) = self.connections.get_mut(id) else { continue };
@@ -23,7 +23,7 @@ impl<A: Actor> Reactor<A> {
         }
     }
 
-    /// Returns false if the connection must be closed.
+    /// Writes one connection's queued output. Returns false if the connection must be closed.
     pub(super) fn flush_one(&mut self, id: ConnectionId, now: Time) -> bool {
         let Some(connection) = self.connections.get_mut(id) else { return true };
         if !connection.socket_full && !connection.warming && !connection.output.is_empty() {

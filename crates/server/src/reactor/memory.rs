@@ -1,6 +1,6 @@
-//! Decides which connections may be read while the memory for requests is limited. A connection starves, which means
-//! that it is not read, until there is memory for its request. A connection whose request has stalled is closed, so
-//! that others can use its memory.
+//! Decides which connections may be read when request memory is scarce. A connection is not read until there is memory
+//! for its request; such a connection is called starved. A connection whose request has stalled is closed, so that
+//! other connections can use its memory.
 
 use std::collections::VecDeque;
 
@@ -11,19 +11,21 @@ use super::{Actor, Reactor, mark_dirty};
 use crate::connection::TcpConnection;
 use crate::request_memory::{HeldBytes, Permit, RequestKind, Room, take_produce_bytes_change};
 
-/// How often a thread with starved connections checks whether other threads have freed memory.
+/// How often a thread checks whether other threads have freed request memory, while some of its connections are waiting
+/// for it.
 const RECHECK_US: u64 = 10_000;
-/// The largest number of connections that resume in one turn, because each of them may fill the free memory.
+/// The maximum number of memory-starved connections to resume per turn. It is limited because each of them may use up
+/// the free request memory.
 const RESUMED_PER_TURN: usize = 64;
 
-/// Connections that are not read because the memory for their requests is full. The one that has waited longest
-/// comes first.
+/// Connections on which reading is paused because the request memory limit has been reached. In each queue, the
+/// longest-waiting connection comes first.
 #[derive(Debug, Default)]
 pub struct StarvedConnections {
     produce: VecDeque<ConnectionId>,
     others: VecDeque<ConnectionId>,
-    /// The time of the next check while no memory is free. Even then, a connection can continue if the permit is
-    /// free.
+    /// When to check the starved connections again while no memory is free. Even without free memory, one connection
+    /// can continue if the `Permit` has become available.
     recheck_at_us: u64,
 }
 
@@ -41,7 +43,7 @@ impl StarvedConnections {
     }
 }
 
-/// Updates the thread's total with the bytes that a connection holds now.
+/// Updates `held`, this thread's request memory total, with the bytes that `connection` now holds.
 pub fn update_held(connection: &mut TcpConnection, held: &mut HeldBytes) {
     let now = connection.held();
     held.change(connection.counted_bytes, now);
@@ -49,21 +51,22 @@ pub fn update_held(connection: &mut TcpConnection, held: &mut HeldBytes) {
 }
 
 impl<A: Actor> Reactor<A> {
-    /// The free memory from the view of this thread, including the requests that it has read and written in this turn.
+    /// The free request memory as this thread sees it, taking into account the requests that it has read or written to
+    /// the log in this turn.
     pub(super) fn room(&mut self) -> Room {
         self.held.unwritten += take_produce_bytes_change();
         self.settings.request_memory.room(self.reported_held, self.held)
     }
 
-    /// Reports the bytes that this thread holds. This runs at the end of a turn.
+    /// Adds the change in this thread's request memory usage to the node-wide total. Runs at the end of each turn.
     pub(super) fn report_held(&mut self) {
         self.held.unwritten += take_produce_bytes_change();
         self.settings.request_memory.change(self.reported_held, self.held);
         self.reported_held = self.held;
     }
 
-    /// Whether the connection may be read now. If the memory for its requests is full, it starves until there is
-    /// room or until it gets the permit.
+    /// Whether the connection may be read now. If there is no memory left for its kind of request, the connection is
+    /// marked as starved and waits until memory is freed or it gets the `Permit`.
     pub(super) fn may_read(&mut self, id: ConnectionId, now: Time) -> bool {
         let room = self.room();
         let Some(connection) = self.connections.get_mut(id) else { return false };
@@ -87,7 +90,8 @@ impl<A: Actor> Reactor<A> {
         false
     }
 
-    /// Resumes starved connections if there is free memory. Otherwise one of them may get the permit.
+    /// Resumes the connections that are waiting for request memory, if some is free. Otherwise, one of them may get a
+    /// `Permit` to read one request beyond the limit.
     pub(super) fn wake_starved(&mut self, now: Time) {
         if self.starved.next_recheck(now.monotonic_us).is_none() {
             return;
@@ -108,8 +112,8 @@ impl<A: Actor> Reactor<A> {
         }
     }
 
-    /// Gives the permit to the first connection that has unread bytes and no unanswered request except Produce
-    /// requests.
+    /// Lets one memory-starved connection read a request beyond the memory limit. The `Permit` goes to the first
+    /// connection that has unread bytes and no unanswered requests other than Produce.
     fn give_permit(&mut self, now: Time, kind: RequestKind) {
         let Some(permit) = self.settings.request_memory.permit(kind, self.settings.frame_max) else { return };
         let (queue, connections) = (self.starved.of(kind), &mut self.connections);
@@ -126,7 +130,8 @@ impl<A: Actor> Reactor<A> {
         mark_dirty(connection, &mut self.dirty);
     }
 
-    /// Closes connections with stalled requests while memory is scarce, so that starved connections can use it.
+    /// While request memory is exhausted, closes connections that have stalled in the middle of a request, to free
+    /// their memory for waiting connections.
     pub(super) fn close_stalled(&mut self, now: Time) {
         let room = self.room();
         if room.produce && room.others {

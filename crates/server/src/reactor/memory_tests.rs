@@ -1,5 +1,5 @@
-//! Tests the request memory with real sockets. Written requests hold no memory, requests other than Produce always
-//! get through, and a fast sender is slowed down without losing anything.
+//! Tests the request memory limit with real sockets. A request must release its memory once it is written to the log,
+//! requests other than Produce must always get through, and a fast sender must be slowed down without losing data.
 
 use std::io::Write;
 use std::net::TcpStream;
@@ -16,10 +16,10 @@ const PRODUCE: u8 = 0;
 const HEARTBEAT: u8 = 12;
 const ANSWERED: u8 = 9;
 const MIB: usize = 1 << 20;
-/// A test waits this long to see that nothing happens.
+/// How long a test waits to confirm that nothing happens.
 const QUIET: Duration = Duration::from_millis(100);
 
-/// A request as it is sent.
+/// Builds a request in wire format.
 fn frame(api_key: u8, version: u8, number: u8, size: usize) -> Vec<u8> {
     let mut frame = (size as u32).to_be_bytes().to_vec();
     frame.extend([0, api_key, 0, version, number]);
@@ -27,7 +27,7 @@ fn frame(api_key: u8, version: u8, number: u8, size: usize) -> Vec<u8> {
     frame
 }
 
-/// Starts a reactor with 1 MiB for Produce requests, which may have up to 2 MiB each.
+/// Starts a reactor with a 1 MiB memory limit for Produce requests and a maximum request size of 2 MiB.
 fn start() -> TestReactor {
     start_with(SHARD, Settings { request_memory: RequestMemory::new(MIB), frame_max: 2 * MIB, ..settings() })
 }
@@ -69,7 +69,8 @@ fn written_requests_hold_no_memory_while_they_wait_for_a_response() {
     stop(reactor);
 }
 
-/// Frames beyond the limit of unanswered requests stay with the sender, and do not use the memory of other clients.
+/// Once a client has reached its limit of unanswered requests, its further frames are not read, so they do not take
+/// memory away from other clients.
 #[test]
 fn a_client_that_does_not_wait_for_responses_does_not_fill_the_memory() {
     let reactor = start();
@@ -87,7 +88,7 @@ fn other_requests_are_read_while_the_produce_memory_is_full() {
     let reactor = start();
     let full = send(&reactor, frame(PRODUCE, UNWRITTEN, 1, 2 * MIB));
     assert_eq!(seen(&reactor, 1), [1]);
-    // No more is read of a request than the bytes that determine its kind, whether it is small or large.
+    // Whether a request is small or large, the reactor reads only the first bytes, which determine its kind.
     let waiting =
         [send(&reactor, frame(PRODUCE, ANSWERED, 2, 5)), send(&reactor, frame(PRODUCE, ANSWERED, 2, MIB))];
     let mixed = [frame(HEARTBEAT, ANSWERED, 3, 5), frame(HEARTBEAT, ANSWERED, 3, 700_000)].concat();
@@ -115,7 +116,7 @@ fn a_frame_gets_through_even_if_it_is_larger_than_the_memory() {
 
 #[test]
 fn a_fast_sender_is_slowed_down_and_loses_nothing() {
-    // The limit for one connection may be smaller than one of its frames.
+    // Requests must get through even if the per-connection limit `held_max` is smaller than a single frame.
     let reactor = start_with(SHARD, Settings { held_max: 20_000, unanswered_max: 16, ..settings() });
     let client =
         send(&reactor, (0..200).flat_map(|number| frame(PRODUCE, ANSWERED, number, 30_000)).collect());

@@ -1,7 +1,8 @@
 //! The event loop of one thread with one actor. Each turn waits for events, passes them to the actor, and carries
 //! out the effects that it returns.
 //!
-//! A turn: epoll → frames and messages into `step` → `end_of_turn` → effects → one write for each connection.
+//! The steps of a turn: wait in epoll → pass frames and messages to `step` → call `end_of_turn` → carry out the effects
+//! → write once to each connection.
 
 mod accepting;
 mod dialing;
@@ -45,29 +46,31 @@ use memory::StarvedConnections;
 /// The actor of a thread: a shard or the quorum.
 pub trait Actor {
     fn step(&mut self, now: Time, event: Event, effects: &mut Vec<Effect>);
-    /// All events of this turn were passed to `step`. Work that waited for more events can be completed now.
+    /// Called after all events of this turn have been passed to `step`. The actor can now complete any work that it
+    /// deferred in case more events arrived.
     fn end_of_turn(&mut self, now: Time, effects: &mut Vec<Effect>);
 }
 
 /// A message to a thread.
 pub enum Mail {
     Event(Event),
-    /// A connection that another thread has accepted for this one.
+    /// A connection that another thread has accepted and is handing over to the receiving thread.
     Accepted {
         socket: TcpStream,
         peer: SocketAddr,
         listener: ListenerId,
         slot: Slot,
     },
-    /// This thread accepts the connections of these listeners and distributes them.
+    /// Tells the receiving thread to accept connections on these listeners and distribute them among the threads.
     Listen(Vec<Acceptor>),
-    /// A listener must be closed. The thread that accepts for it gets this message, and informs the others.
+    /// Closes a listener. Sent to the thread that accepts the listener's connections, which then informs the other
+    /// threads.
     StopListening(ListenerId),
-    /// New quotas for the connections that this thread accepts.
+    /// New `connection_creation_rate` quotas for the connections that the receiving thread accepts.
     AddressQuotas(Box<AddressQuotas>),
-    /// The next piece of this connection's output is in the page cache.
+    /// A disk thread has loaded the next file range that this connection will send into the page cache.
     Warmed(ConnectionId),
-    /// The addresses of a host that is dialed.
+    /// The result of resolving the host name for an outgoing connection.
     Resolved(ConnectionId, Result<Vec<SocketAddr>, String>),
 }
 
@@ -83,10 +86,11 @@ pub enum Notice {
     Metrics(ActorId, Box<(actor::metrics::Metrics, Traffic)>),
     /// A signal asks for a clean shutdown.
     Stop,
-    /// The dynamic configs of this broker have changed. These are all effective configs, including those of its
-    /// file.
+    /// This broker's dynamic configs have changed. Carries the complete effective configuration, including the values
+    /// from the configuration file.
     Reconfigured(Arc<Properties>),
-    /// The quotas for new connections have changed. Their host names are not resolved yet.
+    /// The `connection_creation_rate` quotas have changed. Host names in them have not been resolved to IP addresses
+    /// yet.
     ConnectionQuotas(quota::AddressRates, quota::Windows),
     /// An HTTP client wants to read all metrics.
     Scrape(std::sync::mpsc::Sender<Arc<Scrape>>),
@@ -103,9 +107,10 @@ pub struct Settings {
     /// The limit for the unanswered requests of one connection, in bytes. Above it, no further request is read until
     /// some are answered.
     pub held_max: usize,
-    /// While memory is scarce, a connection is closed if its request makes no progress for this long.
+    /// While request memory is scarce, a connection is closed if a partially received request makes no progress for
+    /// this long.
     pub stalled_after_us: u64,
-    /// The request memory, which all connections of the node share.
+    /// The memory budget for requests, shared by all of the node's connections.
     pub request_memory: Arc<RequestMemory>,
 }
 
@@ -131,34 +136,35 @@ pub struct Reactor<A> {
     next_sweep_us: u64,
     scratch: Vec<u8>,
     traffic: Traffic,
-    /// The bytes of requests that this thread holds, and those that it has last reported to the node.
+    /// The request bytes that this thread holds now, and the amount that it last reported to the node.
     held: HeldBytes,
     reported_held: HeldBytes,
-    /// The time when the actor had decided on the current effects.
+    /// The time at which the actor had finished producing the current effects. Response times are measured up to this
+    /// point.
     decided_us: u64,
     /// Connections that wait for request memory.
     starved: StarvedConnections,
     throttling: throttling::Throttling,
-    /// The time when paused listeners accept again.
+    /// When paused listeners resume accepting connections.
     resume_accepting_us: Option<u64>,
-    /// Limits the actor's log lines.
+    /// Rate-limits the actor's log messages.
     actor_log_limiter: LogLimiter,
-    /// Limits the log lines about refused and closed connections.
+    /// Rate-limits log messages about rejected and closed connections.
     network_log_limiter: LogLimiter,
     stopped: bool,
 }
 
 const MAILBOX: u64 = u64::MAX;
-/// Tokens from this value up to `MAILBOX` are listeners.
+/// epoll tokens from this value up to `MAILBOX` identify listeners.
 const LISTENERS: u64 = u64::MAX - (1 << 16);
 const SCRATCH: usize = 64 << 10;
-/// The largest number of messages that are taken in one turn, so that sockets get their share.
+/// The maximum number of mailbox messages handled per turn, so that they cannot starve the sockets.
 const MAIL_PER_TURN: usize = 4096;
 
 /// Everything that a new `Reactor` needs.
 pub struct ReactorOptions<A> {
     pub actor: A,
-    /// Effects of creating the actor.
+    /// The effects that the actor emitted when it was created, which the reactor must carry out.
     pub effects: Vec<Effect>,
     pub id: ActorId,
     pub clock: Clock,
@@ -224,7 +230,7 @@ impl<A: Actor> Reactor<A> {
     /// Runs until the actor has stopped.
     pub fn run(mut self) -> io::Result<()> {
         let mut events = Vec::with_capacity(1024);
-        // The first tick starts the actor.
+        // Schedule an immediate tick to start the actor.
         self.wake_at_us = Some(0);
         while !self.stopped {
             events.clear();
@@ -243,7 +249,7 @@ impl<A: Actor> Reactor<A> {
             self.actor.end_of_turn(now, &mut self.effects);
             while !self.effects.is_empty() || !self.dirty.is_empty() {
                 self.run_effects(now);
-                // If a socket fails here, the actor is informed and may cause more effects.
+                // If a socket write fails during this flush, the actor is notified and may emit more effects.
                 self.flush(now);
             }
             self.report_held();

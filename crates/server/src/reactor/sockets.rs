@@ -11,7 +11,7 @@ use crate::frames::FrameError;
 use crate::parts::{Frame, ends_request};
 use crate::request_memory::{HeldBytes, Room};
 
-/// The size limit for responses of other nodes.
+/// The maximum size of a response from another node.
 const RESPONSE_MAX: usize = 256 << 20;
 
 impl<A: Actor> Reactor<A> {
@@ -30,18 +30,20 @@ impl<A: Actor> Reactor<A> {
             return;
         }
         if connection.closing {
-            // The actor gets no more frames of this connection, so the connection ends when the peer closes it.
+            // A closing connection delivers no more frames to the actor, so do not read from it. Remove it if the peer
+            // has hung up or the socket has failed.
             if flags.intersects(EventFlags::HUP | EventFlags::ERR) {
                 self.remove(id);
             }
             return;
         }
         if !connection.is_open() {
-            // The connection is no longer read, so this event can only be its end.
+            // The connection is no longer being read, so this event can only mean that the connection has ended.
             return self.abandon(id);
         }
         connection.update_progress(now.monotonic_us);
-        // The end of a connection is read even if memory is scarce. Otherwise epoll would report it again and again.
+        // A connection that has hung up or failed is read even if memory is scarce. Otherwise epoll would keep
+        // reporting the same event.
         let is_over = flags.intersects(EventFlags::HUP | EventFlags::ERR);
         let room = if is_over { Room::ALL } else { self.room() };
         let Some(connection) = self.connections.get_mut(id) else { return };
@@ -64,8 +66,9 @@ impl<A: Actor> Reactor<A> {
                 tracing::debug!("{}: closed: {why}", connection.peer_name());
                 self.abandon(id);
             }
-            // The clients of the quorum are other nodes, so the process of another node has ended. The quorum must
-            // know that at once, even while it delays the answer to a fetch of that node.
+            // The quorum's only clients are other nodes, so a closed connection means that another node's process has
+            // ended. The quorum must learn this at once, even if it is still holding back the response to a fetch from
+            // that node.
             Err(ReadEnd::Closed) if self.id == ActorId::Quorum => self.abandon(id),
             Err(ReadEnd::Closed) => self.stop_reading(id),
         }
@@ -89,7 +92,7 @@ impl<A: Actor> Reactor<A> {
         mark_dirty(connection, &mut self.dirty);
     }
 
-    /// Passes the next frames of a connection to the actor, as many as it may have now.
+    /// Passes as many of a connection's queued frames to the actor as the limits currently allow.
     pub(super) fn deliver_frames(&mut self, now: Time, id: ConnectionId) {
         while let Some(connection) = self.connections.get_mut(id) {
             if !connection.may_deliver(self.settings.unanswered_max, now.monotonic_us) {
@@ -113,7 +116,8 @@ impl<A: Actor> Reactor<A> {
             if !has_more {
                 return;
             }
-            // Effects are carried out at the end of the turn, but a mute must hold back the very next frame.
+            // Apply `Mute` effects now rather than at the end of the turn, because muting must hold back the very next
+            // frame.
             for at in earlier_effects..self.effects.len() {
                 if let Effect::Mute { connection, until_monotonic_us } = self.effects[at] {
                     self.mute(connection, until_monotonic_us);

@@ -22,19 +22,19 @@ use crate::mailbox;
 use crate::mailboxes::Mailboxes;
 use crate::request_memory::RequestMemory;
 
-/// The number of unanswered frames that a connection may have. The tests send more.
+/// The per-connection limit on unanswered frames. The tests deliberately send more than this.
 const UNANSWERED_MAX: usize = 2;
 const FRAMES: u8 = 20;
 pub const SHARD: ActorId = ActorId::Shard(ShardId(0));
 
-/// The API key of requests that are never answered.
+/// The test actor never answers requests with this API key.
 const HELD_BACK: u8 = 1;
 
-/// The versions of requests that are never answered. The actor drops a request of version `UNANSWERED` immediately, and
-/// one of version `UNWRITTEN` when it receives `Event::Leave`.
+/// Special request versions that the test actor never answers. It drops a request with version `UNANSWERED`
+/// immediately, and holds a request with version `UNWRITTEN` until it receives `Event::Leave`.
 pub const UNANSWERED: u8 = 8;
 pub const UNWRITTEN: u8 = 7;
-/// A request of this version mutes its connection for `MUTE_US`.
+/// A request with this API version makes the test actor mute the connection for `MUTE_US`.
 const MUTING: u8 = 6;
 const MUTE_US: u64 = 30_000;
 
@@ -44,7 +44,7 @@ pub enum Seen {
     Closed,
 }
 
-/// Answers one frame with each tick, in order. Produce requests get no response, as with acks=0.
+/// A test actor that answers one frame per tick, in order. Produce requests get no response, as with acks=0.
 struct Slow {
     seen: mpsc::Sender<Seen>,
     unwritten: Vec<Bytes>,
@@ -145,7 +145,7 @@ pub fn connect(reactor: &TestReactor) -> TcpStream {
     client
 }
 
-/// `count` numbered frames of one API as they are sent, and the beginning of another one.
+/// Builds `count` numbered frames of one API in wire format, followed by an incomplete frame.
 fn frames(api_key: u8, count: u8) -> Vec<u8> {
     let whole = (0..count).flat_map(|number| [0, 0, 0, 5, 0, api_key, 0, 9, number]);
     whole.chain([0, 0, 0, 5, 0, api_key]).collect()
@@ -171,7 +171,7 @@ fn requests_are_carried_out_after_their_sender_has_disconnected() {
         let reactor = start(SHARD);
         let mut client = connect(&reactor);
         client.write_all(&frames(0, FRAMES)).unwrap();
-        // The reactor has read the frames before the client ends the connection. Otherwise a reset could discard
+        // Wait until the reactor has read the frames before ending the connection. Otherwise a TCP reset could discard
         // them.
         assert_eq!(reactor.seen.recv().unwrap(), Seen::Frame(0), "{name}");
         end(client);
@@ -181,7 +181,7 @@ fn requests_are_carried_out_after_their_sender_has_disconnected() {
     }
 }
 
-/// A frame as it is sent: its number, followed by as many bytes as its size needs.
+/// Builds a frame in wire format that contains `number`, padded to `size` bytes.
 fn frame_of(number: u8, size: usize) -> Vec<u8> {
     let mut frame = (size as u32).to_be_bytes().to_vec();
     frame.extend([0, 0, 0, 9, number]);
@@ -198,7 +198,7 @@ fn no_frame_waits_for_the_next_one() {
     for (number, size) in (0u8..).zip(sizes) {
         for piece in [usize::MAX, 1, 1000, 65_535, size - 1] {
             let bytes = frame_of(number, size);
-            // Only the first three pieces have this size.
+            // Write the first three chunks with `piece` bytes each, then the rest at once.
             let (first, rest) = bytes.split_at(bytes.len().min(piece.saturating_mul(3)));
             first.chunks(piece.min(first.len())).for_each(|piece| client.write_all(piece).unwrap());
             client.write_all(rest).unwrap();
@@ -237,14 +237,15 @@ fn requests_of_a_broken_connection_do_not_wait_for_their_responses() {
     let mut client = connect(&reactor);
     client.write_all(&frames(18, FRAMES)).unwrap();
     assert_eq!(reactor.seen.recv().unwrap(), Seen::Frame(0));
-    // All responses are written to a socket that refuses them.
+    // Disconnect, so that the reactor cannot deliver any response. The remaining requests must still reach the actor.
     drop(client);
     assert_eq!(reactor.seen.iter().take(usize::from(FRAMES)).collect::<Vec<_>>(), &expected()[1..]);
     stop(reactor);
 }
 
-/// The clients of the quorum are other nodes. The quorum notices the death of a node when its connections end. It
-/// must not answer a fetch of metadata first, because that answer may be delayed for half a second.
+/// The quorum's clients are other nodes, and it detects that a node has died when that node's connections close. The
+/// close must be reported without waiting for the response to a pending metadata fetch, because that response may be
+/// delayed for half a second.
 #[test]
 fn a_connection_to_the_quorum_ends_before_its_fetch_is_answered() {
     let reactor = start(ActorId::Quorum);
@@ -256,7 +257,8 @@ fn a_connection_to_the_quorum_ends_before_its_fetch_is_answered() {
     stop(reactor);
 }
 
-/// The first line that `kafka.network` logs at this level when `end` ends a connection, and the client's address.
+/// Ends a connection by calling `end`. Returns the first line that `kafka.network` then logs at this level, and the
+/// client's address.
 fn line_of_network(level: &'static str, end: impl FnOnce(TcpStream, &TestReactor)) -> (String, String) {
     let (lines, written) = UnixStream::pair().unwrap();
     let levels = Levels::from_iter([("root".to_owned(), "OFF"), ("kafka.network".to_owned(), level)]);
@@ -301,8 +303,8 @@ fn the_log_has_the_address_of_a_client_that_reset_its_connection() {
     assert!(line.contains(&format!("{address}: closed: Connection reset by peer")), "{line}");
 }
 
-/// A Produce request with this number of partitions of 100,000 bytes each, and without topic names. All bytes of its
-/// correlation id are `number`.
+/// Builds a Produce request with an empty topic name and `partitions` partitions of 100,000 bytes each. Every byte of
+/// its correlation id is `number`.
 fn produce(number: u8, partitions: i32) -> Vec<u8> {
     let header = [0, 0, 0, 3, number, number, number, number, 0xff, 0xff];
     let mut frame = [&header[..], &[0xff, 0xff, 0, 0, 0, 0, 0, 9, 0, 0, 0, 1, 0, 0]].concat();
@@ -314,7 +316,7 @@ fn produce(number: u8, partitions: i32) -> Vec<u8> {
     [&(frame.len() as u32).to_be_bytes()[..], &frame].concat()
 }
 
-/// Counts the frames with this number until something else arrives.
+/// Counts how many consecutive frames tagged with `number` the actor sees. Also returns the event that follows them.
 fn count(reactor: &TestReactor, number: u8) -> (usize, Seen) {
     let mut count = 0;
     loop {
@@ -346,12 +348,12 @@ fn the_first_parts_of_an_incomplete_or_invalid_request_are_delivered() {
         let mut client = connect(&reactor);
         let mut bytes = produce(1, 90);
         if name == "nonsense" {
-            // The length of the 61st partition.
+            // Corrupt the records length of the 61st partition.
             let at = 28 + 4 + 60 * 100_008 + 4;
             assert_eq!(bytes[at..at + 4], 100_000i32.to_be_bytes());
             bytes[at] = 0x7f;
         }
-        // The reactor does not read past invalid data.
+        // Ignore write errors, because the reactor stops reading at the invalid data.
         let _ = client.write_all(&bytes[..8_000_000]);
         let _ = client.shutdown(Shutdown::Write);
         let (parts, next) = count(&reactor, 1);

@@ -1,5 +1,6 @@
-//! Connections that are over a quota. A muted connection is not read until its time has come. A new connection from an
-//! address that connects too often is held for a while and then closed, so that its client does not retry at once.
+//! Throttles connections that exceed a quota. A muted connection is not read until its throttle time has passed. A new
+//! connection from an address that connects too often is held open for a while and then closed, so that its client does
+//! not retry immediately.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{SocketAddr, TcpStream};
@@ -11,17 +12,19 @@ use super::{Actor, Reactor, mark_dirty};
 use crate::address_quotas::AddressQuotas;
 use crate::limits::Slot;
 
-/// The largest number of refused connections that are held. Further ones are closed at once.
+/// The maximum number of connections over the connection rate quota that are held open to delay retries. Any more are
+/// closed immediately.
 const REFUSED_MAX: usize = 256;
 
 #[derive(Default)]
 pub struct Throttling {
     pub addresses: AddressQuotas,
-    /// The muted connections, by the end of the mute.
+    /// The muted connections, ordered by when they are to be unmuted.
     pub muted: BTreeSet<(u64, ConnectionId)>,
-    /// The refused connections, by the time at which they are closed.
+    /// Connections that exceeded the connection rate quota and are being held open, ordered by when they are to be
+    /// closed.
     refused: BTreeMap<(u64, SocketAddr), (TcpStream, Slot)>,
-    /// No mute ends and no connection is closed before this time.
+    /// The earliest time at which an entry of `muted` or `refused` may be due.
     pub due_us: Option<u64>,
 }
 
@@ -51,7 +54,8 @@ impl<A: Actor> Reactor<A> {
         mark_dirty(connection, &mut self.dirty);
     }
 
-    /// Resumes the muted connections and closes the refused ones whose time has come.
+    /// Handles expired throttle times: unmutes connections, and closes those that were held open for exceeding the
+    /// connection rate quota.
     pub(super) fn end_throttles(&mut self, now: Time) {
         self.throttling.refused.retain(|(at_us, _), _| *at_us > now.monotonic_us);
         while let Some(&(_, id)) =

@@ -1,4 +1,5 @@
-//! Actions that depend on time: closes idle connections, and resumes muted and starved ones.
+//! The reactor's timers. They close idle connections, and resume connections that were muted by a quota or were waiting
+//! for request memory.
 
 use actor::event::Event;
 use platform::Time;
@@ -37,8 +38,9 @@ impl<A: Actor> Reactor<A> {
     /// Closes connections that were idle for too long.
     pub(super) fn sweep(&mut self, now: Time) {
         let idle_us = self.settings.idle_us;
-        // A connection that waits for a response of the broker is not idle, unless its peer does not read the responses
-        // or has stopped sending. A connection that this thread does not read at the moment is not idle either.
+        // A connection that is waiting for a response from the broker does not count as idle, unless its peer is not
+        // reading responses or has stopped sending. Nor does a connection count as idle while this thread has paused
+        // reading from it.
         let idle = self.connections.ids(|c| {
             now.monotonic_us.saturating_sub(c.last_active_us) > idle_us
                 && !c.starved
@@ -50,8 +52,8 @@ impl<A: Actor> Reactor<A> {
             self.close(now, id);
         }
         self.close_stalled(now);
-        // Sockets that have delayed wake-ups now wake the thread for any bytes. So the bytes of a slow peer are read
-        // now, and count as activity at the next sweep.
+        // Reset the receive threshold of sockets that have one, so that any amount of data wakes the thread. The bytes
+        // that a slow peer has sent are then read, and count as activity at the next sweep.
         for id in self.connections.ids(TcpConnection::delays_wakeups) {
             if let Some(connection) = self.connections.get_mut(id) {
                 connection.stop_delaying_wakeups();

@@ -1,5 +1,5 @@
-//! The administrator. It creates, changes and deletes topics, deletes records, and sends many other requests whose
-//! answers are not checked. It checks Metadata against what was acknowledged.
+//! A simulated admin client. It creates, changes and deletes topics, deletes records, and sends many other requests
+//! whose responses are not checked. It checks Metadata responses against the changes that were acknowledged.
 
 use protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
@@ -19,13 +19,14 @@ use crate::invariants::topics::{self, Settled};
 use crate::model::{Model, Stage, Topic, TopicSettings};
 
 const TOPICS_MAX: usize = 7;
-/// The client requests another lasting topic if too few exist, until the model has this many topics. A request can fail
-/// because too few nodes have started for the replicas.
+/// Limits the attempts to create lasting (never deleted) topics. While there are too few of them, the client keeps
+/// requesting more, until the model has this many topics. An attempt can fail if too few nodes have started to host the
+/// replicas.
 const LASTING_ATTEMPTS_MAX: usize = 30;
 /// Number of topics that are never deleted, so that groups and readers can rely on them.
 pub(super) const LASTING_TOPICS: usize = 2;
 
-/// The request that has no answer yet. Topics are identified by their index in the model.
+/// The request that is in flight. Topics are identified by their index in `Model::topics`.
 enum AwaitedReply {
     /// CreateTopics, with the topic and its replication factor.
     Create(usize, i16),
@@ -37,19 +38,19 @@ enum AwaitedReply {
     Other,
 }
 
-/// Name of this client in violations.
+/// The name of this client in violation reports.
 const NAME: &str = "the administrator";
 
 #[derive(Default)]
 pub struct Admin {
     exchange: Exchange<AwaitedReply>,
-    /// A topic whose name is reused was just deleted. The next topic is created at once, because it may get the same
-    /// name.
+    /// True if the client has just deleted a topic with a reusable name. It then creates the next topic at once,
+    /// because that topic may get the same name.
     deleted_just_now: bool,
 }
 
-/// Draws the name of a new topic: a new name, or one of a few names that are reused. Also returns whether the name is
-/// reused.
+/// Picks a name for a new topic: either a fresh one, or one from a small pool of names that are reused. Also returns
+/// whether it came from the pool.
 fn name_for(api: &mut ClientContext<'_>, number: usize, lasts: bool) -> (Str, bool) {
     let again = format!("again-{}", api.random.below(3));
     let is_reused = !lasts && api.random.one_in(2) && !api.model.is_taken(&again);
@@ -145,7 +146,7 @@ impl Admin {
         }
     }
 
-    /// Crashes a random node, now and then, while a topic is created or deleted.
+    /// Occasionally crashes a random node while a topic is being created or deleted.
     fn maybe_crash_node(&mut self, api: &mut ClientContext<'_>) {
         if !api.model.faults_ended && api.random.one_in(8) {
             api.crash_soon(None);
@@ -153,7 +154,8 @@ impl Admin {
     }
 
     fn delete(&mut self, api: &mut ClientContext<'_>, number: usize) {
-        // other topics may get the same name later, and a request by name might delete one of them
+        // If the name is reused, delete the topic by id. A request by name might delete a later topic with the same
+        // name.
         let is_reused = api.model.topics[number].is_reused;
         let version = api.version(ApiKey::DeleteTopics, if is_reused { 6 } else { 1 }, 6);
         let topic = &mut api.model.topics[number];
@@ -222,7 +224,8 @@ impl Admin {
         let Some(name) = api.model.topic(partition.topic_id).map(|topic| topic.name.clone()) else { return };
         let partition_index = partition.partition;
         let log = api.model.log(partition);
-        // where disks may lose records, only the number of records that were sent is known
+        // In runs where disks may lose records, the end of the log is unknown, so it is estimated from the number of
+        // records that were sent.
         let end = if log.visible_end > 0 { log.visible_end } else { log.end_bound / 2 };
         let offset = if api.random.one_in(4) { -1 } else { api.random.below(end.max(0) as u64 + 1) as i64 };
         let partitions = vec![DeleteRecordsPartition { partition_index, offset }];
@@ -239,7 +242,7 @@ impl Admin {
         self.send(api, version, request, AwaitedReply::Metadata(settled));
     }
 
-    /// Sends a request whose answer is not checked. It must not disturb anything.
+    /// Sends a random request whose response is not checked. The request must not disturb the rest of the simulation.
     fn send_unchecked_request(&mut self, api: &mut ClientContext<'_>) {
         let name = api.model.topics.first().map(|topic| topic.name.clone()).unwrap_or_default();
         let request: Request = match api.random.below(9) {
@@ -370,19 +373,20 @@ impl Admin {
     }
 }
 
-/// Called when the request to create a topic failed or got no answer. The topic no longer counts as a
-/// lasting one, so another one is created.
+/// Called when a request to create a topic failed or got no response. The topic is no longer counted among the lasting
+/// (never deleted) topics, so the client will create a replacement.
 fn replace_lasting_topic(model: &mut Model, number: usize) {
     model.topics[number].lasts = false;
 }
 
-/// Whether there are too few lasting topics, because a creation failed while nodes were down.
+/// Whether there are fewer than `LASTING_TOPICS` permanent topics. This happens if creating one failed while nodes were
+/// down.
 fn lacks_lasting_topics(model: &Model) -> bool {
     let may_be_there = |topic: &&Topic| topic.lasts && topic.stage != Stage::Deleted;
     model.topics.iter().filter(may_be_there).count() < LASTING_TOPICS
 }
 
-/// Finds topics that Metadata shows although the request to create them had no answer, and marks them as live.
+/// Marks topics as live if their CreateTopics request got no response but they appear in this Metadata response.
 fn mark_created_topics(model: &mut Model, response: &MetadataResponse) {
     for shown in &response.topics {
         let named =
@@ -413,7 +417,8 @@ impl Program for Admin {
             return self.create(api);
         }
         let none = api.model.live_topics().is_empty();
-        // producers need a topic to write to, and it is unknown whether those that were requested exist
+        // Create another topic, because producers need a topic to write to and it is unknown whether the earlier
+        // requests succeeded.
         if none && !api.model.images.is_single_node && api.random.one_in(2) {
             return self.create(api);
         }

@@ -1,5 +1,6 @@
-//! A client that commits offsets for all topics, also for those that are deleted and created again under the same name.
-//! It is no member of its group. Each commit has a new value, so an offset shows for which topic it was committed.
+//! A client that commits offsets for all topics, including topics that are deleted and recreated under the same name.
+//! It commits without joining its group. Every commit uses a new value, so a fetched offset reveals which topic it was
+//! committed for.
 
 use std::collections::BTreeMap;
 
@@ -18,14 +19,14 @@ use crate::invariants::topic_offsets::{Fetched, TopicOffsets, place};
 use crate::model::Model;
 
 const GROUP: &str = "all-topics";
-/// Name of this client in violations.
+/// The name of this client in violation reports.
 const NAME: &str = "the client of all topics";
 /// The first version of OffsetCommit and OffsetFetch that names topics only by id.
 const TOPIC_IDS_SINCE: i16 = 10;
-/// The client commits for the first partitions of a topic, at most this many.
+/// The client commits offsets for at most this many partitions of each topic, starting at partition 0.
 const PARTITIONS_MAX: i32 = 2;
 
-/// An offset in a request.
+/// One partition's offset, as sent in an OffsetCommit request.
 #[derive(Clone, Debug)]
 struct Sent {
     name: Str,
@@ -39,7 +40,7 @@ enum AwaitedReply {
     Coordinator,
     Topics,
     Commit(Vec<Sent>),
-    /// The epoch of the coordinator when the request was sent.
+    /// OffsetFetch, with the group coordinator's epoch at the time the request was sent.
     Offsets(Option<i32>),
 }
 
@@ -48,9 +49,9 @@ pub struct AllTopicsClient {
     coordinator: Coordinator,
     found: bool,
     exchange: Exchange<AwaitedReply>,
-    /// The topics that were shown on this connection, by name.
+    /// The ids of the topics that the node has listed on this connection, by topic name.
     shown: BTreeMap<Str, Uuid>,
-    /// The last topic of each name for which the client has committed.
+    /// For each topic name, the id of the most recent topic that the client has committed offsets for.
     known: BTreeMap<Str, Uuid>,
     offsets: TopicOffsets,
     fetched_after_faults: bool,
@@ -71,7 +72,7 @@ impl AllTopicsClient {
         self.exchange.send(api, version, request, AwaitedReply::Topics);
     }
 
-    /// Commits new values for some of the topics that the connected node has shown.
+    /// Commits new offsets for some of the topics that the connected node has listed in Metadata.
     fn commit(&mut self, api: &mut ClientContext<'_>) {
         let version = api.version(ApiKey::OffsetCommit, 2, TOPIC_IDS_SINCE);
         let by_id = version >= TOPIC_IDS_SINCE;
@@ -80,7 +81,7 @@ impl AllTopicsClient {
             if api.random.one_in(2) {
                 continue;
             }
-            // values of different topics differ
+            // Include the topic's number, so that each topic gets a different value.
             let value = api.now as i64 * 64 + number as i64;
             let count = api.model.topic(topic).map_or(1, |topic| topic.partitions.clamp(1, PARTITIONS_MAX));
             for partition in 0..count {
@@ -109,9 +110,10 @@ impl AllTopicsClient {
         self.exchange.send(api, version, request, AwaitedReply::Commit(sent));
     }
 
-    /// Fetches the offsets of all names for which the client has committed, or of the topics with these ids.
+    /// Fetches the offsets of all topics that the client has committed for. Depending on the request version, the
+    /// topics are identified by name or by id.
     fn fetch_offsets(&mut self, api: &mut ClientContext<'_>) {
-        // the first version with several groups
+        // Version 8 is the first that supports several groups in one request.
         let version = api.version(ApiKey::OffsetFetch, 8, TOPIC_IDS_SINCE);
         let by_id = version >= TOPIC_IDS_SINCE;
         let topic = |(name, topic): (&Str, &Uuid)| OffsetFetchRequestTopics {
@@ -154,7 +156,8 @@ impl AllTopicsClient {
                 };
                 let place = place(GROUP, *topic, *partition);
                 match ErrorCode::from(answer.error_code) {
-                    // a commit by name may have reached a new topic of that name
+                    // If the commit identified the topic by name and the topic is no longer live, the commit may have
+                    // applied to a new topic with the same name.
                     ErrorCode::None if by_id || api.model.is_live(*topic) => {
                         self.offsets.committed(*value, *topic);
                         if coordinator::is_lasting(api, GROUP) {

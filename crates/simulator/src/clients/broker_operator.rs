@@ -1,6 +1,6 @@
-//! The operator who adds a broker to the cluster and may remove it again. The operator moves partitions to the added
-//! broker, later drains it, and unregisters it when it has stopped. The operator sends one request at a time, to any
-//! node.
+//! A simulated operator who adds a broker to the cluster and may remove it again. It moves partitions to the added
+//! broker, later drains that broker, and unregisters it once it has stopped. The operator sends one request at a time,
+//! to any node.
 
 use protocol::messages::{ListPartitionReassignmentsRequest, UnregisterBrokerRequest};
 use protocol::{ApiKey, ErrorCode, Request, Response, Str};
@@ -21,7 +21,7 @@ enum AwaitedReply {
     List,
 }
 
-/// Name of this client in violations.
+/// The name of this client in violation reports.
 const NAME: &str = "the broker operator";
 
 #[derive(Default)]
@@ -55,7 +55,7 @@ impl BrokerOperator {
         self.send(api, reassignment.request(name, true), AwaitedReply::Reassign(reassignment));
     }
 
-    /// Moves one more partition to the added broker, which replaces another replica or is added to the replicas.
+    /// Reassigns one more partition to the added broker, either in place of an existing replica or as an extra one.
     fn give(&mut self, api: &mut ClientContext<'_>, machine: MachineIndex) {
         let chosen = api.choose_partition().filter(|(_, id)| !api.model.reassignments.is_pending(id));
         let Some((name, id)) = chosen else { return self.list(api) };
@@ -80,8 +80,8 @@ impl BrokerOperator {
         let chosen = held.get(api.random.below(held.len().max(1) as u64) as usize).cloned();
         let Some((name, id)) = chosen else { return self.list(api) };
         let Some(partition) = api.model.partitions.get(&id).cloned() else { return self.list(api) };
-        // as in Kafka, a new target would keep parts of the running reassignment, so the running one has to end first
-        // or is cancelled
+        // If a reassignment is already running, wait for it to finish or cancel it. As in Kafka, setting a new target
+        // would keep parts of the running reassignment.
         if partition.is_reassigning() {
             let is_leaving = partition.removing.contains(&machine) && !partition.adding.contains(&machine);
             return match is_leaving && !api.random.one_in(8) {
@@ -99,14 +99,14 @@ impl BrokerOperator {
         self.reassign(api, (name, id), Some(target));
     }
 
-    /// Drains the broker, and stops it when it has no replicas left.
+    /// Moves replicas off the added broker, and stops it when it has none left.
     fn drain(&mut self, api: &mut ClientContext<'_>, added_broker: (MachineIndex, bool)) {
         let (machine, holds) = added_broker;
         if !holds {
             api.change_added_broker(BrokerAction::Stop);
             return self.list(api);
         }
-        // no other replica can copy a damaged log, so a broker that has one cannot be drained
+        // A broker with a damaged log cannot be drained, because no other replica can copy that log.
         let held = api.model.added_broker.iter().flat_map(|broker| broker.held.keys());
         if held.into_iter().any(|id| api.model.is_damaged(id.topic_id)) {
             api.change_added_broker(BrokerAction::CancelDrain);
@@ -115,7 +115,7 @@ impl BrokerOperator {
         self.take(api, machine);
     }
 
-    /// Unregisters the stopped broker. If a partition still needs it, the broker starts again.
+    /// Unregisters the added broker after it has stopped. If a partition still needs that broker, restarts it instead.
     fn unregister(&mut self, api: &mut ClientContext<'_>, machine: MachineIndex) {
         let Some(AddedBroker { is_fenced: Some(true), held, is_eligible, .. }) = &api.model.added_broker
         else {
@@ -131,8 +131,8 @@ impl BrokerOperator {
             api.change_added_broker(BrokerAction::RestartToDrain);
             return self.list(api);
         }
-        // partitions may still list the unregistered broker as a replica, which is harmless if it cannot become their
-        // leader
+        // Sometimes unregister the broker while partitions still list it as a replica. This is harmless as long as it
+        // is not eligible to become their leader.
         if !held.is_empty() && (*is_eligible || !api.random.one_in(4)) {
             return self.take(api, machine);
         }
@@ -148,9 +148,9 @@ impl BrokerOperator {
         self.send(api, UnregisterBrokerRequest { broker_id }, AwaitedReply::Unregister);
     }
 
-    /// Moves more and more partitions to the broker. Sometimes the broker is unregistered by mistake and has to
-    /// restart. This happens only in runs whose disks lose nothing: after such a restart the controller would not
-    /// notice that records are lost, as in Kafka.
+    /// Keeps moving partitions to the broker. Occasionally the operator unregisters the broker by mistake, and the
+    /// broker has to restart. That mistake is simulated only in runs where disks lose no data, because after such a
+    /// restart the controller, like Kafka's, would not notice lost records.
     fn enlarge(&mut self, api: &mut ClientContext<'_>, (machine, holds): (MachineIndex, bool)) {
         if api.model.faults_ended {
             return if holds { self.list(api) } else { self.give(api, machine) };

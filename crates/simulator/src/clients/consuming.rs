@@ -1,5 +1,5 @@
-//! Consumes on behalf of a group: fetches from the current positions, and moves them past the records that were
-//! delivered. The group commits only these positions.
+//! The consuming logic of a simulated group consumer: fetches from its current positions and advances them past the
+//! records received. Only these positions are committed.
 
 use std::collections::BTreeMap;
 
@@ -22,11 +22,12 @@ pub struct Consuming {
 #[derive(Clone, Copy)]
 struct Position {
     offset: i64,
-    /// Number of power losses when the log was last known to reach this offset.
+    /// The number of power losses that had occurred when the log was last known to reach this offset.
     power_losses: u64,
 }
 
-/// Value of `power_losses` if it is unknown whether the log reaches the committed offset.
+/// The value of `Position::power_losses` for a position taken from a committed offset, when it is not known whether the
+/// log reaches that offset.
 const UNKNOWN: u64 = u64::MAX;
 
 /// The partitions of one fetch.
@@ -41,7 +42,7 @@ impl Consuming {
         self.positions.len()
     }
 
-    /// Continues from a committed offset, or from the beginning if there is none.
+    /// Sets the position in partition `of` to its committed offset, or to 0 if there is none.
     pub fn continue_from(&mut self, of: NamedPartition, committed: i64) {
         self.positions.insert(of, Position { offset: committed.max(0), power_losses: UNKNOWN });
     }
@@ -52,13 +53,14 @@ impl Consuming {
 
     /// Builds a fetch for the partitions that the connected node leads.
     pub fn fetch(&self, api: &mut ClientContext<'_>) -> (i16, FetchRequest, Fetching) {
-        // the first version with topic ids
+        // Version 13 is the first with topic ids.
         let version = api.version(ApiKey::Fetch, 13, i16::MAX);
         let (mut topics, mut context) = (Vec::<FetchTopic>::new(), Fetching::new());
         for ((name, partition), Position { offset, power_losses }) in &self.positions {
             let Some(topic) = api.model.topics.iter().find(|topic| *topic.name == **name) else { continue };
             let id = TopicIdPartition { topic_id: topic.id, partition: *partition };
-            // the client's only connection goes to the group's coordinator, which may not lead this partition
+            // Skip partitions that the connected node does not lead. The client has only one connection, which goes to
+            // the group coordinator.
             if !api.model.is_led_by(&id, api.machine) {
                 continue;
             }
@@ -102,7 +104,7 @@ impl Consuming {
         (version, request, context)
     }
 
-    /// Checks the answer to a fetch, and moves the positions past its records.
+    /// Checks a fetch response, and advances the consumer's positions past the returned records.
     pub fn on_fetched(
         &mut self,
         api: &mut ClientContext<'_>,

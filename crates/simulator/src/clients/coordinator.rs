@@ -15,7 +15,7 @@ use crate::commands::ClientContext;
 pub enum Found {
     /// The connected node is the coordinator.
     Connected,
-    /// Another node is the coordinator. The connection was closed, and the next one goes to that node.
+    /// Another node is the coordinator. The client has closed its connection and will connect to that node next.
     OtherNode,
     /// The answer named no coordinator.
     Unavailable,
@@ -23,31 +23,33 @@ pub enum Found {
 
 #[derive(Default)]
 pub struct Coordinator {
-    /// The coordinator that was found last, until the client connects to it.
+    /// The most recently discovered coordinator. It is cleared when the client connects to it.
     named: Option<usize>,
 }
 
 impl Coordinator {
-    /// Connects to the coordinator that was found, or to a random node. Returns whether one was found.
+    /// Connects to the node that FindCoordinator named, or to a random node if there is none. Returns true in the first
+    /// case.
     pub fn connect(&mut self, api: &mut ClientContext<'_>) -> bool {
         let named = self.named.take();
         api.connect_to(named);
         named.is_some()
     }
 
-    /// The next connection goes to the connected node again.
+    /// Makes the next `connect` go to the node that the client is connected to now.
     pub fn connect_again(&mut self, api: &ClientContext<'_>) {
         self.named = api.machine;
     }
 
-    /// Asks for the coordinator of a group, in versions that can name several groups.
+    /// Sends a FindCoordinator request for a group, using one of the versions that support batched lookups.
     pub fn search<Q>(api: &mut ClientContext<'_>, exchange: &mut Exchange<Q>, group: &str, pending: Q) {
         let version = api.version(ApiKey::FindCoordinator, 4, 6);
         let request = FindCoordinatorRequest { coordinator_keys: vec![group.into()], ..Default::default() };
         exchange.send(api, version, request, pending);
     }
 
-    /// Handles the answer to `search`. Returns whether the connected node is the coordinator.
+    /// Handles the response to the FindCoordinator request that `search` sent. Returns whether the connected node is
+    /// the coordinator.
     pub fn is_connected<Q>(
         &mut self,
         api: &mut ClientContext<'_>,
@@ -80,9 +82,9 @@ impl Coordinator {
     }
 }
 
-/// The leader epoch in which the connected node is the group's coordinator; always 0 with a single node. `None` if
-/// another node is the coordinator in a newer epoch. The connected node may not know that yet, and may answer from old
-/// state.
+/// The connected node's coordinator epoch for `group`: the leader epoch of the group's `__consumer_offsets` partition,
+/// or 0 in a single-node run. `None` if another node is the coordinator in a newer epoch, in which case the connected
+/// node may not know yet and may answer from stale state.
 pub fn epoch(api: &ClientContext<'_>, group: &str) -> Option<i32> {
     match api.model.is_cluster {
         true => fetch_checks::epoch_of(api, api.model.partition_of_group(group)?),
@@ -90,8 +92,8 @@ pub fn epoch(api: &ClientContext<'_>, group: &str) -> Option<i32> {
     }
 }
 
-/// Whether a record that is written for the group now survives. If disks can lose records, that is certain only while
-/// no replica of the group's partition is unsure, see `survival`.
+/// Whether a record written for this group now is guaranteed to survive. In runs where disks can lose records, this
+/// holds only while no replica of the group's partition is "unsure" (may have lost records in a crash; see `survival`).
 pub fn is_lasting(api: &ClientContext<'_>, group: &str) -> bool {
     let is_sure = |id: TopicIdPartition| api.model.survival.is_sure(&id);
     !api.model.is_cluster || api.model.is_lossless || api.model.partition_of_group(group).is_some_and(is_sure)

@@ -1,4 +1,4 @@
-//! One request at a time over one connection: tracks which answer a client waits for.
+//! Tracks the in-flight request of a client that sends one request at a time over one connection.
 
 use protocol::Request;
 
@@ -19,7 +19,8 @@ impl<Q> Default for Exchange<Q> {
 }
 
 impl<Q> Exchange<Q> {
-    /// Returns true if the client must connect. From then on the client counts as connected, until `on_closed`.
+    /// Marks the client as connected until `on_closed` is called. Returns true if it was not connected before, in which
+    /// case the caller must open a connection.
     pub fn begin_connection(&mut self) -> bool {
         !std::mem::replace(&mut self.is_connected, true)
     }
@@ -49,13 +50,14 @@ impl<Q> Exchange<Q> {
         answered.map(|(_, pending)| pending)
     }
 
-    /// The connection has ended. Returns the request that has no answer.
+    /// Called when the connection has closed. Returns the request that was still in flight, if any.
     pub fn on_closed(&mut self) -> Option<Q> {
         self.is_connected = false;
         self.pending.take().map(|(_, pending)| pending)
     }
 
-    /// The progress of a client for which one answer after the faults is enough, whatever it says.
+    /// A simple liveness check: the client has made progress if it has received any response at all since the faults
+    /// ended.
     pub fn progress(&self, client: &str) -> Progress {
         match self.answers_after_faults {
             0 => Progress::Stuck(format!("{client} has had no answer since the faults ended")),

@@ -1,4 +1,5 @@
-//! Checks that several clients share: the records of a fetch, out-of-range offsets, unique producer ids.
+//! Response checks shared by several simulated clients. They cover fetched records, out-of-range offsets and the
+//! uniqueness of producer ids.
 
 use protocol::ErrorCode;
 use protocol::messages::fetch_response::PartitionData;
@@ -14,17 +15,19 @@ use crate::invariants::{contents, response_times};
 pub struct FetchContext {
     pub offset: i64,
     pub sent_at: u64,
-    /// Consumers could read all records below this offset when the request was sent.
+    /// All records below this offset were already visible to consumers when the fetch was sent.
     pub floor: i64,
     /// The last high watermark received on this connection.
     pub high_watermark_before: i64,
     pub min_bytes_is_one: bool,
     pub power_losses: u64,
-    /// The epoch in which the connected node led the partition when the request was sent, see `epoch_of`.
+    /// The connected node's leader epoch for the partition when the fetch was sent. `None` if another node led it in a
+    /// newer epoch (see `epoch_of`).
     pub epoch: Option<i32>,
 }
 
-/// What is known now about a partition. The answer to a request that is sent now is checked against it.
+/// Captures what the model currently knows about a partition. The response to a request sent now is later checked
+/// against this snapshot.
 pub fn context(api: &mut ClientContext<'_>, id: TopicIdPartition) -> FetchContext {
     FetchContext {
         offset: 0,
@@ -43,14 +46,15 @@ pub fn epoch_of(api: &ClientContext<'_>, id: TopicIdPartition) -> Option<i32> {
     (Some(leader) == api.machine).then_some(epoch)
 }
 
-/// Whether the answer must reflect all that was known when the request was sent. That holds for a single node, and
-/// for a node that has led the partition since then in a cluster whose disks lose nothing.
+/// Whether the response must reflect everything that was known when the request was sent. This is always the case with
+/// a single node. In a cluster, it is the case only if disks lose no data and the node has been the partition's leader
+/// ever since the request was sent.
 pub fn is_current(api: &ClientContext<'_>, id: TopicIdPartition, context: &FetchContext) -> bool {
     !api.model.is_cluster
         || api.model.is_lossless && context.epoch.is_some() && epoch_of(api, id) == context.epoch
 }
 
-/// Checks an answer without an error. Returns the next offset.
+/// Checks one partition of a successful fetch response. Returns the next offset to fetch.
 pub fn check(
     api: &mut ClientContext<'_>,
     id: TopicIdPartition,
@@ -78,8 +82,8 @@ pub fn check(
             next = next.max(seen.next);
         }
     }
-    // a new leader may learn late how far all replicas are, so its high watermark may be lower than one that was shown
-    // before
+    // In a cluster, the high watermark has no lower bound to check. A new leader may take a while to learn its
+    // followers' progress, and may meanwhile report a lower high watermark than clients saw before.
     let (floor, before) = match api.model.is_cluster {
         true => (0, 0),
         false => (context.floor, context.high_watermark_before),
@@ -91,8 +95,9 @@ pub fn check(
         let log = api.model.log(id);
         log.synced_end = log.synced_end.max(end);
     }
-    // a new leader does not show all records that its predecessor showed until enough replicas are in sync: only then
-    // does it know that they are committed
+    // In a cluster, check the response time only if the high watermark is past the fetch offset. A new leader may
+    // withhold records that its predecessor already served, because it does not know that they are committed until
+    // enough replicas are in sync.
     let knows = !api.model.is_cluster || data.high_watermark > context.offset;
     if context.min_bytes_is_one && knows && is_current(api, id, context) {
         response_times::check(api.model, id, context.offset, context.sent_at, api.now);
@@ -100,8 +105,8 @@ pub fn check(
     next
 }
 
-/// Checks an answer from a damaged log: a batch with a valid checksum must be one that a producer sent to this log.
-/// Returns the next offset.
+/// Checks records fetched from a log that a fault has corrupted: any batch with a valid checksum must be one that a
+/// producer sent to this log. Returns the next offset to fetch.
 pub fn check_damaged(
     api: &mut ClientContext<'_>,
     id: TopicIdPartition,
@@ -122,11 +127,11 @@ pub fn check_damaged(
             break;
         }
     }
-    // if nothing can be read at this offset, the reader skips it, as a client does that wants the records after it
+    // If nothing can be read at this offset, skip it, as a real client would in order to get the later records.
     if next == context.offset && !bytes.is_empty() { next + 1 } else { next }
 }
 
-/// A fetch was refused as out of range. That is a violation if no record was lost or deleted.
+/// Called when a fetch failed with OFFSET_OUT_OF_RANGE. Reports a violation unless records were lost or deleted.
 pub fn out_of_range(api: &mut ClientContext<'_>, id: TopicIdPartition, context: &FetchContext) {
     let loses = api.model.topic(id.topic_id).is_none_or(|topic| topic.settings.deletes_old_records);
     let lost_power =
@@ -141,8 +146,8 @@ pub fn out_of_range(api: &mut ClientContext<'_>, id: TopicIdPartition, context: 
     }
 }
 
-/// Reports a violation if a single node answers that a live topic is unknown. In a cluster the node may not know the
-/// topic yet.
+/// Reports a violation if, in a single-node run, the node says that an existing topic is unknown. In a cluster this is
+/// allowed, because the node may not have learned of the topic yet.
 pub fn unknown_topic(api: &mut ClientContext<'_>, id: TopicIdPartition, code: ErrorCode) {
     if api.model.is_live(id.topic_id) && !api.model.is_cluster {
         api.model.violation(format!("{id} exists, and the node answers {code}"));

@@ -1,5 +1,6 @@
-//! A reader of some partitions. It fetches with or without a fetch session, waits long or not at all, and starts at the
-//! beginning, the end or an offset in between. It checks every record and every high watermark against the model.
+//! A simulated consumer that reads several partitions. It fetches with or without a fetch session, with a long wait
+//! time or none, and starts at the beginning, the end or an offset in between. It checks every record and every high
+//! watermark against the model.
 
 use std::collections::BTreeMap;
 
@@ -21,13 +22,13 @@ const PARTITIONS_MAX: usize = 8;
 /// The position of the reader in one partition.
 #[derive(Clone, Copy, Debug, Default)]
 struct Position {
-    /// The offset of the next fetch. `None`: the reader has to ask for an offset with ListOffsets.
+    /// The offset of the next fetch, or `None` if it must first be looked up with ListOffsets.
     offset: Option<i64>,
-    /// The offset that the node has in the fetch session.
+    /// The fetch offset that the broker has cached for this partition in the fetch session.
     session_offset: Option<i64>,
     /// The last high watermark received on this connection.
     high_watermark: i64,
-    /// Number of power losses when the offset was last known to exist.
+    /// The number of power losses that had occurred when the offset was last known to exist.
     power_losses: u64,
 }
 
@@ -51,7 +52,7 @@ impl Fetcher {
         Fetcher::default()
     }
 
-    /// Drops partitions of deleted topics, and adds another partition.
+    /// Updates the set of partitions to read: drops those of deleted topics and adds another one.
     fn choose(&mut self, api: &mut ClientContext<'_>) {
         let by_name = api.model.is_cluster && self.version < 13;
         let may_be_asked = |model: &Model, id: Uuid| {
@@ -64,8 +65,8 @@ impl Fetcher {
             return;
         }
         let topic = &api.model.topics[live[api.random.below(live.len() as u64) as usize]];
-        // the request would have only the topic's name, and a node that has not learned of a deletion returns records
-        // of the old topic
+        // Avoid topics with a reused name if the request identifies topics by name. A node that has not yet learned of
+        // a deletion would return records of the old topic.
         if by_name && topic.is_reused {
             return;
         }
@@ -73,7 +74,8 @@ impl Fetcher {
         self.positions.entry(TopicIdPartition { topic_id: topic.id, partition }).or_default();
     }
 
-    /// As `fetch_checks::context`, for a fetch of this reader.
+    /// Captures a partition's state when a fetch is sent, for checking the response. Like `fetch_checks::context`, but
+    /// with this reader's own values.
     fn context(
         &self,
         api: &mut ClientContext<'_>,
@@ -120,8 +122,8 @@ impl Fetcher {
         let full = !self.uses_session || self.session == 0;
         let longest = if api.model.is_cluster { 2 } else { 4 };
         let max_wait_ms = [0, 100, 500, 3000][api.random.below(longest) as usize];
-        // at the end of the run no fetch waits for many bytes: after three long waits in a row the reader would not
-        // finish in time
+        // Do not use a large `min_bytes` at the end of the run. Three long waits in a row would keep the reader from
+        // finishing in time.
         let waits_for_much = api.random.one_in(6) && !api.model.producing_ended;
         let min_bytes = if waits_for_much { 5000 } else { 1 };
         let (mut topics, mut context) = (BTreeMap::<Uuid, Vec<FetchPartition>>::new(), BTreeMap::new());
@@ -201,8 +203,8 @@ impl Fetcher {
                             _ => known.name == topic.topic,
                         })
                 });
-                // a fetch session keeps partitions of deleted topics until it ends, so the answer may have partitions
-                // that the reader has dropped
+                // Skip partitions that this reader has dropped. They can still appear in the response, because a fetch
+                // session keeps the partitions of deleted topics until it ends.
                 let Some((id, context)) = found else { continue };
                 self.on_partition(api, *id, context, data);
             }
@@ -283,8 +285,8 @@ impl Fetcher {
                 }
                 let (offset, floor) = (answer.offset, context[&id].floor);
                 let bound = api.model.log(id).end_bound;
-                // the request has only the topic's name, and a node that has not learned of a deletion returns offsets
-                // of the old topic
+                // The request identifies the topic only by name. If that name is reused, a node that has not yet
+                // learned of a deletion returns the offsets of the old topic.
                 let is_reused = api.model.topic(id.topic_id).is_some_and(|topic| topic.is_reused);
                 if api.model.is_cluster && is_reused && offset > bound {
                     continue;
@@ -327,7 +329,7 @@ impl Program for Fetcher {
     fn wake(&mut self, api: &mut ClientContext<'_>) {
         let mut is_new = false;
         if self.exchange.begin_connection() {
-            // the reader connects to a leader that has records which it has not read yet
+            // Connect to the leader of a partition that still has unread records.
             let end = |id| api.model.logs.get(id).map(|log| log.shown_end);
             let behind = self.positions.iter().filter(|(id, at)| at.offset < end(id));
             let behind: Vec<TopicIdPartition> = behind.map(|(id, _)| *id).collect();
@@ -336,7 +338,7 @@ impl Program for Fetcher {
             let any_reused = api.model.topics.iter().any(|topic| topic.is_reused);
             let least = if api.model.is_cluster && any_reused { 13 } else { 4 };
             self.version = api.version(ApiKey::Fetch, least, i16::MAX);
-            // the first version with sessions
+            // Version 7 is the first with fetch sessions.
             self.uses_session &= self.version >= 7;
             self.forget_session();
             self.positions.values_mut().for_each(|position| position.high_watermark = 0);
@@ -351,7 +353,7 @@ impl Program for Fetcher {
             self.forget_session();
         }
         if api.model.is_cluster && api.random.one_in(5) {
-            // the reader connects to another node, which leads other partitions
+            // Reconnect, to reach a node that leads other partitions.
             api.close();
             return self.on_closed(api);
         }
@@ -368,7 +370,7 @@ impl Program for Fetcher {
             self.list_offsets(api, all);
         } else if !self.positions.is_empty() {
             if api.random.one_in(60) && !api.model.faults_ended {
-                // sometimes the reader continues one partition from another offset
+                // Occasionally forget the position in one partition, so that reading resumes from another offset.
                 let at = api.random.below(self.positions.len() as u64) as usize;
                 if let Some(position) = self.positions.values_mut().nth(at) {
                     position.offset = None;

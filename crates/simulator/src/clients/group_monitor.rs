@@ -1,5 +1,5 @@
-//! A monitoring tool. It asks the coordinators again and again for the members of the groups, and checks that silent
-//! members are removed in time.
+//! A simulated monitoring tool. It polls the coordinators for each group's members, and checks that members that have
+//! gone silent are removed in time.
 
 use protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse};
 use protocol::{ApiKey, Response};
@@ -17,14 +17,14 @@ enum AwaitedReply {
     Members,
 }
 
-/// Name of this client in violations.
+/// The name of this client in violation reports.
 const NAME: &str = "the group monitor";
 
 #[derive(Default)]
 pub struct GroupMonitor {
     coordinator: Coordinator,
     exchange: Exchange<AwaitedReply>,
-    /// The number of the group that the client looks at.
+    /// The index of the group that is currently being monitored.
     group: u64,
     found: bool,
 }

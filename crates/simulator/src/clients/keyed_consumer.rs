@@ -1,4 +1,5 @@
-//! A consumer of committed records that reads the compacted topic again and again while it is cleaned.
+//! A `read_committed` consumer that repeatedly reads the simulation's compacted topic while the log cleaner works on
+//! it.
 
 use protocol::messages::FetchRequest;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -21,7 +22,7 @@ pub struct KeyedConsumer {
     exchange: Exchange<()>,
     position: i64,
     scan: Scan,
-    /// The consumer has read to the last stable offset since the faults ended.
+    /// Whether the consumer has reached the last stable offset since fault injection ended.
     has_reached_end: bool,
 }
 
@@ -59,7 +60,7 @@ impl Program for KeyedConsumer {
             FetchTopic { topic: Str::from_static(TOPIC), partitions: vec![partition], ..Default::default() };
         let request =
             FetchRequest { isolation_level: READ_COMMITTED, topics: vec![topic], ..Default::default() };
-        // with this version, only the leader answers
+        // Use version 10, in which only the leader serves fetches.
         self.exchange.send(api, 10, request, ());
     }
 

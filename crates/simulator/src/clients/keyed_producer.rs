@@ -1,5 +1,6 @@
-//! The producer of the compacted topic. It creates the topic, writes values and tombstones of a few keys, and sends each
-//! batch until it is acknowledged. It also changes the settings of the cleaner, and gives internal topics short segments.
+//! The producer for the simulation's compacted topic. It creates the topic, writes values and tombstones for a few
+//! keys, and retries each batch until it is acknowledged. It also changes the log cleaner's settings, and configures
+//! short segments for internal topics.
 
 use bytes::Bytes;
 use protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
@@ -20,9 +21,9 @@ use crate::invariants::liveness::Progress;
 use crate::model::Model;
 
 const NAME: &str = "the keyed producer";
-/// No node gives out this id during a run.
+/// A producer id so high that no node ever assigns it during a run.
 const PRODUCER: ProducerId = ProducerId(1 << 40);
-/// `resource_type` in IncrementalAlterConfigs.
+/// The `resource_type` values for a topic and a broker in IncrementalAlterConfigs.
 const OF_TOPIC: i8 = 2;
 const OF_BROKER: i8 = 4;
 
@@ -39,8 +40,8 @@ fn one_of(api: &mut ClientContext<'_>, values: &[&'static str]) -> &'static str 
 }
 
 fn create_topic(api: &mut ClientContext<'_>) -> CreateTopicsRequest {
-    // A replica or a copy that is behind for longer than `delete.retention.ms` may miss a tombstone, as in Kafka. So
-    // tombstones expire only where the log has no copies.
+    // As in Kafka, a follower or a copy in another log directory may miss a tombstone if it lags for longer than
+    // `delete.retention.ms`. Tombstones therefore expire only in runs with a single node and a single log directory.
     let expires = !api.model.is_cluster && api.model.directories == 1;
     api.model.compaction.tombstones_expire = expires;
     let mut configs = vec![
@@ -81,7 +82,7 @@ fn configure_cleaner(api: &mut ClientContext<'_>) -> IncrementalAlterConfigsRequ
         ("log.cleaner.threads", one_of(api, &["1", "2"])),
         ("log.cleaner.io.buffer.size", one_of(api, &["100", "524288"])),
         ("log.cleaner.io.max.bytes.per.second", one_of(api, &["50000", "1e9", "1e9"])),
-        // the small factor leaves room for 8 or 16 keys
+        // With the small load factor, the cleaner's key map has room for only 8 or 16 keys.
         ("log.cleaner.io.buffer.load.factor", one_of(api, &["0.000003", "0.9"])),
     ];
     let of_topics = [("segment.ms", one_of(api, &["700", "3000"]))];
@@ -102,7 +103,7 @@ fn next_batch(api: &mut ClientContext<'_>) -> Bytes {
         ..Default::default()
     });
     for _ in 0..1 + api.random.below(4) {
-        // high keys are rare, so that their records live through many passes
+        // High-numbered keys are written rarely, so that their records survive many passes of the cleaner.
         let bound = 1 + api.random.below(KEYS);
         let key = api.random.below(bound) as u8;
         let value = api.model.compaction.add(key, api.random.one_in(5));

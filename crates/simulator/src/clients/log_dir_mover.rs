@@ -1,5 +1,5 @@
-//! The operator who moves replicas between the log directories of their machines. The operator also asks for the
-//! progress of the moves, cordons directories, and sometimes makes a machine crash or a directory fail during a move.
+//! A simulated operator who moves replicas between a broker's log directories. It also polls the progress of the moves,
+//! cordons directories, and sometimes crashes a machine or fails a directory during a move.
 
 use protocol::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
@@ -29,7 +29,7 @@ enum AwaitedReply {
     Cordon,
 }
 
-/// Name of this client in violations.
+/// The name of this client in violation reports.
 const NAME: &str = "the log directory mover";
 
 #[derive(Default)]
@@ -47,7 +47,8 @@ impl LogDirMover {
         LogDirMover::default()
     }
 
-    /// Draws a partition, preferably one with a replica on the connected machine. A replica with a gap comes first.
+    /// Picks a random partition, preferably one with a replica on the connected machine. A replica whose log has a gap
+    /// takes priority.
     fn choose(&self, api: &mut ClientContext<'_>) -> Option<(Str, TopicIdPartition)> {
         if let Some((id, _)) =
             api.model.replica_with_gap.take().filter(|(_, machine)| *machine == self.machine)
@@ -103,7 +104,7 @@ impl LogDirMover {
         self.exchange.send(api, version, request, AwaitedReply::Cordon);
     }
 
-    /// Sometimes crashes the machine, or makes a directory fail, while the move runs.
+    /// Occasionally crashes the machine or fails a log directory while a replica is moving between directories.
     fn maybe_crash_node(&self, api: &mut ClientContext<'_>) {
         if api.model.faults_ended || !api.random.one_in(16) {
             return;

@@ -1,5 +1,6 @@
-//! A client that asks leaders about their logs: for the first record from some time on, as a consumer does that starts
-//! there, for the record with the largest timestamp, and for the producers, as monitoring tools do.
+//! A client that queries leaders about their logs. It asks for the first record at or after a given time (like a
+//! consumer that starts from a timestamp), for the record with the largest timestamp, and for the partition's producers
+//! (like a monitoring tool).
 
 use std::collections::BTreeMap;
 
@@ -20,7 +21,7 @@ use crate::invariants::producers::{self, LastBatch};
 use crate::invariants::timestamps;
 use crate::model::Model;
 
-/// The special timestamp that asks for the record with the largest one.
+/// The special ListOffsets timestamp that asks for the record with the largest timestamp.
 const MAX_TIMESTAMP: i64 = -3;
 
 enum Question {
@@ -28,7 +29,8 @@ enum Question {
         timestamp: i64,
         context: BTreeMap<TopicIdPartition, FetchContext>,
     },
-    /// With the last known batches of each partition when the request was sent.
+    /// A DescribeProducers request. For each partition, `context` holds the last batch of each producer that was known
+    /// when the request was sent.
     Producers {
         context: BTreeMap<TopicIdPartition, (FetchContext, BTreeMap<i64, LastBatch>)>,
     },
@@ -44,8 +46,8 @@ impl LogInspector {
         LogInspector::default()
     }
 
-    /// The partitions that the connected node leads, with their topics' names. Topics whose name is reused are left
-    /// out: the request has only the name, and might reach another topic.
+    /// The partitions that the connected node leads, with their topic names. Topics with a reused name are left out,
+    /// because the request identifies a topic only by name and might apply to a different topic.
     fn partitions(api: &ClientContext<'_>) -> Vec<(Str, TopicIdPartition)> {
         let live = api.model.live_topics().into_iter().map(|at| &api.model.topics[at]);
         let all = live.filter(|topic| !topic.is_reused).flat_map(|topic| {
@@ -97,7 +99,8 @@ impl LogInspector {
     ) {
         for (id, (context, known)) in context {
             let Some(topic) = api.model.topic(id.topic_id) else { continue };
-            // a new replica does not learn of producers whose records are deleted
+            // Skip the check if records may have been deleted, because a new replica does not learn of producers whose
+            // records are gone.
             let forgets = topic.settings.deletes_old_records || !api.model.is_live(id.topic_id);
             let named = response.topics.iter().find(|other| other.name == topic.name);
             let answers = named.into_iter().flat_map(|topic| &topic.partitions);
@@ -151,7 +154,7 @@ impl Program for LogInspector {
             return;
         }
         if api.model.is_cluster && api.random.one_in(5) {
-            // the client continues with another node, which leads other partitions
+            // Reconnect, to reach a node that leads other partitions.
             api.close();
             return self.on_closed(api);
         }

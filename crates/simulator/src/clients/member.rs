@@ -1,6 +1,6 @@
-//! A member of a classic group. It joins, gets partitions, reads their records or only commits rising offsets, and
-//! sends heartbeats. Sometimes it stalls, leaves or dies. The group's leader assigns the partitions; static members
-//! return under their instance id.
+//! A simulated member of a classic group. It joins, is assigned partitions and sends heartbeats. It either reads its
+//! partitions or just commits increasing offsets. Sometimes it stalls, leaves or dies. The group's leader assigns the
+//! partitions, and static members rejoin under their instance id.
 
 mod requests;
 
@@ -45,7 +45,7 @@ enum AwaitedReply {
 
 /// What a member does with its partitions.
 enum Work {
-    /// Commits higher and higher offsets without reading.
+    /// Commits increasing offsets without fetching any records.
     Counting(BTreeMap<NamedPartition, i64>),
     /// Reads records and commits its positions.
     Consuming(Consuming),
@@ -87,19 +87,20 @@ pub struct Member {
     assigned: Vec<NamedPartition>,
     work: Work,
     state: State,
-    /// The member has its assignment, and no answer since then has said that the group is rebalancing.
+    /// Whether the member has received its assignment, and no later response has indicated a rebalance.
     has_assignment: bool,
     coordinator: Coordinator,
     exchange: Exchange<AwaitedReply>,
-    /// When the member last sent a request that counts as a sign of life.
+    /// When the member last sent a request that keeps its session alive.
     last_sign_of_life_at: u64,
-    /// The member's sign of life, which the coordinator must know of.
+    /// The most recent contact with the coordinator. It determines how long the coordinator must keep this member in
+    /// the group.
     sign: Option<SignOfLife>,
-    /// The offsets of a commit whose connection ended before the answer. The member commits them again if it keeps its
-    /// partitions.
+    /// The offsets of a commit that was still in flight when the connection closed. The member commits them again if it
+    /// keeps its partitions.
     unanswered_commit: Option<Vec<(NamedPartition, i64)>>,
-    /// The member does not wait longer for the answer to its commit: at its next wake-up it closes the connection and
-    /// goes on with a new one.
+    /// True if the member has given up waiting for the response to its commit. At its next wake-up it closes the
+    /// connection and opens a new one.
     is_impatient: bool,
     commits_after_faults: u64,
     faults_ended: bool,
@@ -132,8 +133,9 @@ impl Member {
         }
     }
 
-    /// Called when the member is connected to the coordinator. The member joins, or continues as before, because a new
-    /// coordinator may know it from the group's records.
+    /// Called once the member is connected to the coordinator. The member either joins the group or simply carries on
+    /// as before. It can carry on even with a new coordinator, which may have loaded the membership from the group's
+    /// records.
     fn on_coordinator_found(&mut self, api: &mut ClientContext<'_>) {
         let is_impatient = std::mem::take(&mut self.is_impatient);
         let continues = self.has_assignment && (is_impatient || api.model.is_cluster && api.random.one_in(2));
@@ -143,8 +145,8 @@ impl Member {
         }
     }
 
-    /// The connection has ended. A commit without an answer may have reached the coordinator or not, so the member will
-    /// repeat it.
+    /// Called when the connection has closed. Saves any in-flight commit for a retry, because it may not have reached
+    /// the coordinator.
     fn on_connection_ended(&mut self) {
         if let Some(AwaitedReply::Commit(made, _)) = self.exchange.on_closed() {
             let named = made.into_iter().map(|((_, topic, partition), offset)| ((topic, partition), offset));
@@ -153,7 +155,7 @@ impl Member {
         self.state = State::FindingCoordinator;
     }
 
-    /// Closes the connection although the answer to a commit is still missing, and connects to the same node again.
+    /// Closes the connection while an offset commit is still in flight, and reconnects to the same node.
     fn give_up_connection(&mut self, api: &mut ClientContext<'_>) {
         api.coverage.count("transition", "member closes a connection with a commit under way");
         self.coordinator.connect_again(api);
@@ -218,15 +220,15 @@ impl Member {
         self.has_assignment = true;
         api.coverage.count("transition", "group stable");
         let is_current = self.confirm_loaded_groups(api, asked_in);
-        // a static member that returns gets a new member id and keeps its partitions, so its instance id stands for the
-        // owner
+        // Identify a static member by its instance id, because when it returns it gets a new member id but keeps its
+        // partitions.
         let owner = self.instance.as_ref().unwrap_or(&self.id);
         if is_current || api.model.is_lossless {
             let found = api.model.ownership.check(&self.group, self.generation, owner, &self.assigned);
             api.model.violations.extend(found);
         }
-        // a coordinator that was deposed meanwhile may hand out a generation that its successor does not have and uses
-        // again
+        // A coordinator that has been deposed in the meantime may hand out a generation that its successor never learns
+        // about. The successor may then use the same generation number again.
         if coordinator::is_lasting(api, &self.group) && (is_current || api.model.is_lossless) {
             api.model.generations.synced(&self.group, self.generation, api.now);
         }
@@ -281,8 +283,8 @@ impl Member {
         self.on_error(worst);
     }
 
-    /// Called after an answer that only a coordinator with loaded groups gives. Returns whether the epoch of the
-    /// coordinator is still the one in which the request was sent.
+    /// Called after a response that proves that the coordinator has finished loading its groups. Returns true if the
+    /// coordinator's epoch has not changed since the request was sent.
     fn confirm_loaded_groups(&mut self, api: &mut ClientContext<'_>, asked_in: Option<i32>) -> bool {
         let is_current = asked_in.is_some() && asked_in == coordinator::epoch(api, &self.group);
         if is_current {
@@ -291,12 +293,12 @@ impl Member {
         is_current
     }
 
-    /// Handles the answer to a request that counts as a sign of life.
+    /// Handles the response to a request that keeps the member's session alive.
     fn on_sign_of_life(&mut self, api: &mut ClientContext<'_>, answer: (ApiKey, ErrorCode, u64)) {
         self.sign = SignOfLife::next(self.sign.take(), api, &self.group, answer, LIMITS);
     }
 
-    /// Chooses the next step after an error.
+    /// Updates the member's state according to the error code in a coordinator response.
     fn on_error(&mut self, code: ErrorCode) {
         use ErrorCode::{FencedInstanceId, IllegalGeneration, RebalanceInProgress, UnknownMemberId};
         let continues = [UnknownMemberId, FencedInstanceId, RebalanceInProgress, IllegalGeneration];
@@ -304,7 +306,8 @@ impl Member {
         match code {
             ErrorCode::None => {}
             ErrorCode::UnknownMemberId | ErrorCode::FencedInstanceId => {
-                // The sign of life belongs to the member id that ends here.
+                // Forget the last contact with the coordinator, because it applied to the member id that is being
+                // discarded.
                 self.sign = None;
                 self.id.clear();
                 self.generation = -1;
@@ -315,12 +318,13 @@ impl Member {
         }
     }
 
-    /// Sometimes lets the member stall, leave or die. Returns true if it does.
+    /// Occasionally makes the member stall, leave or die. Returns true if one of these happened.
     fn maybe_leave(&mut self, api: &mut ClientContext<'_>) -> bool {
         if api.model.faults_ended || !api.random.one_in(25) {
             return false;
         }
-        // the session of a static member starts again with each generation, whether the member joins or not
+        // Do not track the silence of a static member, because its session restarts with every generation, whether or
+        // not the member rejoins.
         if self.instance.is_none() {
             api.model.sessions.fell_silent(&self.group, &self.id, LIMITS, api.now);
         }
@@ -341,7 +345,7 @@ impl Member {
                 self.generation = -1;
                 (self.has_assignment, self.sign, self.unanswered_commit) = (false, None, None);
                 self.state = State::FindingCoordinator;
-                // some are back at once, others only after their session has ended
+                // Some members return quickly, others only after their session has expired.
                 let absence = [500_000, 3_000_000][api.random.below(2) as usize];
                 api.wake_in_about(absence);
             }
@@ -359,7 +363,8 @@ impl Program for Member {
             }
         }
         if self.exchange.is_waiting() {
-            // without a connection, the client learns soon that the node refuses it
+            // If the client is not connected, there is nothing to give up, since it will soon learn that the node has
+            // refused the connection.
             if self.is_impatient && api.machine.is_some() {
                 self.give_up_connection(api);
             }

@@ -52,21 +52,22 @@ pub const CLIENTS: u16 = 0;
 /// The listener for controllers. The quorum actor serves its connections.
 pub const CONTROLLERS: u16 = 1;
 
-/// The behaviour of a client.
+/// The behaviour of a simulated client.
 pub trait Program {
-    /// The time has come for which the program asked to be woken.
+    /// Called at the wake-up time that the program has requested.
     fn wake(&mut self, api: &mut ClientContext<'_>);
     fn on_reply(&mut self, api: &mut ClientContext<'_>, reply: Reply);
-    /// The connection has ended, or could not be opened.
+    /// Called when the connection has closed or could not be opened.
     fn on_closed(&mut self, api: &mut ClientContext<'_>);
-    /// The faults are over, and `Model::faults_ended` is true. What the program does from now on counts for its progress.
+    /// Called when fault injection has ended and `Model::faults_ended` is true. What the client does from now on counts
+    /// toward `progress`.
     fn on_faults_ended(&mut self) {}
-    /// Whether the program has made progress since the faults ended.
+    /// Whether this client has made progress since fault injection ended.
     fn progress(&self, model: &crate::model::Model) -> Progress;
     /// The listener to which the program connects.
     fn listener(&self) -> u16 {
         CLIENTS
     }
-    /// Name of the program in violations.
+    /// The name of the program in violation reports.
     fn name(&self) -> &'static str;
 }

@@ -1,5 +1,6 @@
-//! A client that uses each topic as soon as Metadata shows it. On the same connection it asks at once where the
-//! partitions end. A node must know every topic that it has shown, on each of its shards.
+//! A client that uses each topic as soon as it appears in a Metadata response, by immediately asking for the end
+//! offsets of its partitions on the same connection. This checks that once a node has listed a topic, all its shards
+//! know that topic.
 
 use protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use protocol::messages::{ListOffsetsRequest, ListOffsetsResponse, MetadataRequest, MetadataResponse};
@@ -16,7 +17,7 @@ enum AwaitedReply {
     Ends,
 }
 
-/// Name of this client in violations.
+/// The name of this client in violation reports.
 const NAME: &str = "the new topic client";
 
 #[derive(Default)]
@@ -57,7 +58,8 @@ impl NewTopicClient {
 
 fn check(api: &mut ClientContext<'_>, response: &ListOffsetsResponse) {
     for topic in &response.topics {
-        // the topic may have been deleted since, and another one may have its name, so an error proves nothing
+        // Skip a topic that may have been deleted meanwhile or whose name may have been reused, because an error for it
+        // proves nothing.
         let may_go = |known: &&crate::model::Topic| known.name == topic.name;
         let known = api.model.topics.iter().find(may_go);
         if known.is_some_and(|known| known.is_reused || known.stage != Stage::Live) {
@@ -94,7 +96,7 @@ impl Program for NewTopicClient {
             (AwaitedReply::Ends, Response::ListOffsets(response)) => check(api, response),
             _ => {}
         }
-        // the client asks often, so that it meets topics that were just created
+        // Poll frequently, in order to catch topics that were only just created.
         api.wake_in_about(20_000);
     }
 

@@ -12,20 +12,20 @@ use crate::commands::{ClientContext, Reply};
 use crate::invariants::liveness::Progress;
 use crate::model::Model;
 
-/// Node ids that no node has.
+/// Node ids that are not used by any node in the cluster.
 const OBSERVER: i32 = 77;
 const STRANGER: i32 = 99;
 
 #[derive(Default)]
 pub struct Observer {
     fetched_after_faults: bool,
-    /// The connected node does not lead the quorum.
+    /// Whether an error has indicated that the connected node is not the quorum leader.
     asks_wrong_node: bool,
     exchange: Exchange<()>,
     offset: i64,
     /// Epoch of the last batch that the client has read.
     last_epoch: i32,
-    /// The newest leader epoch in an answer.
+    /// The highest leader epoch that any response has reported so far.
     epoch: i32,
 }
 
@@ -59,7 +59,8 @@ impl Observer {
         self.exchange.send(api, version, request, ());
     }
 
-    /// Sends a request that changes nothing, or a false claim that must be refused.
+    /// Sends either a request that changes nothing, or a request that falsely claims to come from a broker and must be
+    /// refused.
     fn send_unchecked_request(&mut self, api: &mut ClientContext<'_>) {
         let request: Request = match api.random.below(9) {
             0 => DescribeClusterRequest { endpoint_type: 2, ..Default::default() }.into(),
@@ -112,10 +113,10 @@ impl Observer {
             return;
         };
         api.count_error(ApiKey::Fetch, data.error_code);
-        // an old leader may answer with an older epoch
+        // Keep the maximum, because a former leader may report an older epoch.
         self.epoch = data.current_leader.leader_epoch.max(self.epoch);
         if data.error_code != 0 {
-            // the error may mean that another node leads now
+            // These two errors suggest that another node now leads the quorum.
             let code = ErrorCode::from(data.error_code);
             self.asks_wrong_node =
                 matches!(code, ErrorCode::NotLeaderOrFollower | ErrorCode::UnknownLeaderEpoch);
@@ -140,7 +141,7 @@ impl Observer {
         }
     }
 
-    /// Reports a violation if the controller did not refuse a false claim.
+    /// Reports a violation if the controller accepted a request that falsely claimed to come from a broker.
     fn check_refused(&mut self, api: &mut ClientContext<'_>, api_key: ApiKey, code: i16) {
         api.count_error(api_key, code);
         if code == 0 {

@@ -1,4 +1,4 @@
-//! Requests for committed offsets in all versions, and their answers.
+//! Builds requests for committed offsets and parses their responses, for all API versions.
 
 use protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use protocol::messages::offset_fetch_request::{
@@ -13,11 +13,11 @@ use super::coordinator;
 use crate::commands::ClientContext;
 use crate::invariants::commits::OffsetKey;
 
-/// A partition, by its topic's name.
+/// A topic name and a partition index.
 pub type NamedPartition = (String, i32);
 
-/// Builds an OffsetCommit from a client that is no member of the group (a member adds its membership), and tells the
-/// model that these offsets were sent. Also returns each offset with its `OffsetKey`.
+/// Builds an OffsetCommit request without group membership; a group member fills in those fields itself. Records in the
+/// model that the offsets were sent. Returns the request, and each offset with its `OffsetKey`.
 pub fn commit(
     api: &mut ClientContext<'_>,
     group: &str,
@@ -116,7 +116,8 @@ pub fn fetch(group: &str, version: i16, of: &[NamedPartition]) -> OffsetFetchReq
     OffsetFetchRequest { group_id, topics, ..Default::default() }
 }
 
-/// Offset and error code of each partition in an answer. `Err`: the error code of the whole answer.
+/// Extracts each partition's offset and error code from an OffsetFetch response. Returns `Err` with the error code if
+/// the whole request or group failed.
 pub fn fetched(response: &OffsetFetchResponse) -> Result<Vec<(NamedPartition, i64, i16)>, i16> {
     if response.error_code != 0 {
         return Err(response.error_code);

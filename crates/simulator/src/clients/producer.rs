@@ -1,6 +1,7 @@
-//! A producer with several requests in flight, each with batches for several partitions. An idempotent producer sends a
-//! batch again, over new connections and in order, until it is acknowledged. Sometimes it gives up batches whose answer
-//! was lost, and continues with the next producer epoch. Any other producer gives up a batch that gets no answer.
+//! A producer with several requests in flight, each with batches for several partitions. An idempotent producer retries
+//! its batches in order, reconnecting if necessary, until they are acknowledged. Sometimes it instead abandons batches
+//! whose response was lost, and continues with the next producer epoch. A non-idempotent producer always abandons a
+//! batch that gets no response.
 
 mod epochs;
 mod lane;
@@ -23,7 +24,7 @@ use crate::invariants::liveness::Progress;
 use crate::invariants::{contents, response_times, timestamps};
 use crate::model::{Model, Sent};
 
-/// How many batches of a partition may wait for an answer at the same time, as in Kafka's own client.
+/// The maximum number of in-flight batches per partition, as in Kafka's Java client.
 const IN_FLIGHT_MAX: usize = 5;
 
 pub struct Producer {
@@ -34,20 +35,21 @@ pub struct Producer {
     identity: Option<(i64, i16)>,
     connected: bool,
     asking: bool,
-    /// The last producer id and epoch that were dropped.
+    /// The producer id and epoch that this producer most recently abandoned.
     dropped_identity: Option<(i64, i16)>,
     lanes: BTreeMap<TopicIdPartition, Lane>,
-    /// Batches of earlier epochs that the producer has given up.
+    /// Batches from earlier producer epochs that the producer has stopped retrying.
     given_up: Vec<(TopicIdPartition, u32)>,
-    /// Batches of earlier epochs that were sent once more, as if a request had been delayed on its way.
+    /// Batches from earlier producer epochs that were deliberately sent again, to imitate a request delayed in the
+    /// network.
     late: BTreeSet<u32>,
     /// Until this time the producer does not connect.
     silent_until: u64,
     requests: BTreeMap<i32, Vec<(TopicIdPartition, u32)>>,
     /// Batches sent with acks=0 on this connection.
     unacknowledged: Vec<u32>,
-    /// The node may refuse one of the batches in `unacknowledged`. It then closes the connection and drops the requests
-    /// after that batch.
+    /// Whether the node might reject one of the acks=0 batches in `unacknowledged`. If it does, it closes the
+    /// connection and drops all later requests.
     may_be_refused: bool,
     power_losses: u64,
     saw_storage_error: bool,
@@ -154,7 +156,8 @@ impl Producer {
         let is_reused = |(id, _): &(TopicIdPartition, u32)| {
             api.model.topic(id.topic_id).is_some_and(|topic| topic.is_reused)
         };
-        // version 7 is the first with zstd, version 13 the first with topic ids
+        // A reused topic name is ambiguous, so it needs topic ids (version 13). Idempotent producers use at least
+        // version 7, the first with zstd.
         let least = match self.idempotent {
             _ if batches.iter().any(is_reused) => 13,
             true => 7,
@@ -181,15 +184,16 @@ impl Producer {
             }
         }
         let acks = self.acks;
-        // followers cannot copy a damaged log, so a produce to such a log waits until it times out; a short timeout
-        // keeps it from delaying other requests for long
+        // Followers cannot replicate a damaged log, so a produce to such a log waits until it times out. Use a short
+        // timeout in a cluster, so that this does not delay other requests for long.
         let timeout_ms = if api.model.is_cluster { 5_000 } else { 20_000 };
         let request = ProduceRequest { transactional_id: None, acks, timeout_ms, topic_data: topics };
         let correlation = api.send(version, request);
         if acks == 0 {
             for (id, number) in batches {
                 self.forget(&id, number);
-                // the node may refuse a large batch, or a codec that this version of the request does not support
+                // Note whether the node might reject this batch, for its size or for a codec that this Produce version
+                // does not support.
                 let sent = &api.model.sent[number as usize];
                 self.may_be_refused |= version < 7 || sent.bytes.len() >= 1000;
                 if api.is_connected && !sent.settings.deletes_old_records {
@@ -219,15 +223,15 @@ impl Producer {
         if self.acks != 0 && api.random.one_in(60) {
             api.close_sending();
         }
-        // sometimes the producer gives up on its requests in flight, and closes the connection
+        // Occasionally close the connection without waiting for the in-flight requests.
         let gives_up = self.idempotent && !self.faults_ended;
         if gives_up && !self.requests.is_empty() && api.random.one_in(60) {
             api.close();
             self.on_closed(api);
             return true;
         }
-        // Some batches wait because this node does not lead their partitions. Sometimes the producer then closes the
-        // connection, and connects to another node.
+        // If batches are queued for partitions that the connected node does not lead, occasionally close the connection
+        // to try another node.
         let led = |id: &TopicIdPartition| api.model.is_led_by(id, api.machine);
         let waits = self.lanes.iter().any(|(id, lane)| !lane.queue.is_empty() && !led(id));
         if api.model.is_cluster && waits && api.random.one_in(4) && self.requests.is_empty() {
@@ -238,7 +242,7 @@ impl Producer {
         false
     }
 
-    /// Removes a batch. Returns false if it did not wait.
+    /// Removes a batch from its partition's queue. Returns false if it was not queued.
     fn forget(&mut self, id: &TopicIdPartition, number: u32) -> bool {
         let Some(lane) = self.lanes.get_mut(id) else { return false };
         let before = lane.queue.len();
@@ -304,7 +308,7 @@ impl Producer {
             self.acknowledged(api, id, (answer.base_offset, number), sent_at);
             return self.check_append_time(api, id, number, answer.log_append_time_ms);
         }
-        // the batch may belong to a producer id that was given up, and was dropped with it
+        // The batch may already have been discarded, together with a producer id that the producer has abandoned.
         let Some(lane) = self.lanes.get_mut(&id) else { return };
         let Some(at) = lane.queue.iter().position(|queued| queued.number == number) else { return };
         if !self.idempotent || !api.model.is_live(id.topic_id) {
@@ -323,7 +327,7 @@ impl Producer {
         }
         match code {
             ErrorCode::OutOfOrderSequenceNumber if at > 0 => lane.queue[at].in_flight = false,
-            // the batch is in the log at an unknown offset
+            // An earlier attempt has already appended the batch, at an offset that the producer does not know.
             ErrorCode::DuplicateSequenceNumber => {
                 lane.queue.remove(at);
                 self.on_duplicate(api, id, number, sent_at);
@@ -332,9 +336,10 @@ impl Producer {
                 let sent = &api.model.sent[number as usize];
                 let (loses, place) =
                     (sent.settings.deletes_old_records, sent.producer.map_or(0, |(_, place)| place));
-                // The node may refuse a sequence number for two reasons other than a bug. A full disk refused this
-                // batch and took a smaller one after it; the answer about the full disk may have been lost. Or the node
-                // has restarted: then its log remembers only the last batch of each producer, as in Kafka.
+                // There are two legitimate reasons for the node to refuse a sequence number. First, a full disk may
+                // have rejected this batch but accepted a smaller, later one, and the response with the disk error may
+                // have been lost. Second, the node may have restarted, after which its log remembers only the last
+                // batch of each producer, as in Kafka.
                 let was_restarted =
                     api.model.restarts != lane.queue[at].restarts && lane.next_place > place + 1;
                 // in a cluster, a leader change loses batches that only one replica has acknowledged
@@ -348,7 +353,8 @@ impl Producer {
                 }
                 self.continue_after_refusal(api, id);
             }
-            // a clock has jumped, or the segment size is now smaller than the batch
+            // These errors are expected if a clock has jumped, or if the segment size is now smaller than the batch.
+            // Drop the batch.
             ErrorCode::InvalidTimestamp | ErrorCode::RecordListTooLarge => {
                 lane.queue.remove(at);
                 self.continue_after_refusal(api, id);
@@ -401,7 +407,7 @@ impl Producer {
         }
     }
 
-    /// The node answered that the batch is a duplicate: it is in the log at an unknown offset.
+    /// Handles DUPLICATE_SEQUENCE_NUMBER by recording that the batch is in the log at an unknown offset.
     fn on_duplicate(&mut self, api: &mut ClientContext<'_>, id: TopicIdPartition, number: u32, sent_at: u64) {
         if let Some(promise) = self.promise(api.model, number) {
             api.model.survival.acknowledged_duplicate(id, number, promise, sent_at);
@@ -410,8 +416,9 @@ impl Producer {
         self.acknowledged_after_faults += u64::from(self.faults_ended);
     }
 
-    /// What acks=all promises for a batch: whether it is on the disks, and how many replicas must be in sync. `None`
-    /// if the answer promises nothing beyond the leader's own log.
+    /// The guarantee that an acks=all acknowledgement gives for this batch: whether the batch is flushed to disk, and
+    /// how many replicas must be in sync. `None` if the acknowledgement only guarantees that the batch is in the
+    /// leader's log.
     fn promise(&self, model: &Model, number: u32) -> Option<(bool, usize)> {
         let settings = model.sent[number as usize].settings;
         (model.is_cluster && self.acks == -1).then_some((settings.flushed, settings.min_in_sync))
@@ -429,8 +436,8 @@ impl Program for Producer {
             self.connected = true;
             let waiting = self.lanes.iter().filter(|(_, lane)| !lane.queue.is_empty());
             let mut waiting: Vec<TopicIdPartition> = waiting.map(|(id, _)| *id).collect();
-            // If no batch waits, the producer connects to the leader of any of its partitions. One node may lead them
-            // all, and then a connection to another node is of no use.
+            // Even if no batch is queued, connect to the leader of one of the producer's partitions. A single node may
+            // lead all of them, in which case a connection to any other node would be useless.
             if waiting.is_empty() && self.faults_ended {
                 waiting.extend(self.lanes.keys());
             }
@@ -439,8 +446,8 @@ impl Program for Producer {
         if self.idempotent && self.identity.is_none() {
             if !self.asking {
                 self.asking = true;
-                // a producer may send its last id and epoch, from version 3 on; without a transactional id it gets a new
-                // id all the same
+                // From version 3 on, a producer may include its previous id and epoch. Without a transactional id, it
+                // gets a new id regardless.
                 let (producer_id, producer_epoch) = self.dropped_identity.take().unwrap_or((-1, -1));
                 let least = if producer_id >= 0 { 3 } else { 0 };
                 let version = api.version(ApiKey::InitProducerId, least, 5);
@@ -510,7 +517,8 @@ impl Program for Producer {
             }
         }
         self.maybe_give_up(api);
-        // Sometimes the producer is silent for so long that the node may have restarted when it sends the batches again.
+        // Sometimes the producer pauses for long enough that the node may have restarted by the time the batches are
+        // retried.
         if self.idempotent && !self.faults_ended && api.random.one_in(6) {
             self.silent_until = api.now + 300_000 + api.random.below(4_000_000);
         }

@@ -1,5 +1,5 @@
-//! The administrator of the quorum. It describes the quorum, removes voters and adds them again, and changes the
-//! levels of features, while everything else goes on.
+//! A simulated quorum administrator. Concurrently with the other clients, it describes the quorum, removes and re-adds
+//! voters, and changes feature levels.
 
 use metadata::features::{ELIGIBLE_LEADER_REPLICAS_VERSION, FEATURES, GROUP_VERSION, STREAMS_VERSION};
 use protocol::messages::add_raft_voter_request::Listener;
@@ -19,7 +19,8 @@ use crate::node::CONTROLLER_PORT;
 
 const METADATA_VERSION: &str = "metadata.version";
 const KRAFT_VERSION: &str = "kraft.version";
-/// A change between these levels does not rewrite any metadata.
+/// The `metadata.version` levels that this client switches between. Changing from one to the other rewrites no
+/// metadata.
 const METADATA_LEVELS: [i16; 2] = [30, 31];
 
 /// Node id and directory id.
@@ -53,12 +54,13 @@ impl QuorumAdmin {
     fn describe(&mut self, api: &mut ClientContext<'_>) {
         let partitions = vec![Default::default()];
         let topics = vec![TopicData { topic_name: "__cluster_metadata".into(), partitions }];
-        // the first version with directory ids
+        // Version 2 is the first with directory ids.
         let version = api.version(ApiKey::DescribeQuorum, 2, i16::MAX);
         self.send(api, version, DescribeQuorumRequest { topics });
     }
 
-    /// Removes a voter if a majority of all nodes can still vote afterwards, or adds an observer as a voter.
+    /// Either removes a voter or promotes an observer to voter. A voter is removed only if the remaining voters are
+    /// still a majority of all nodes.
     fn change_voters(&mut self, api: &mut ClientContext<'_>) {
         let least = api.model.nodes / 2 + 1;
         let removes = self.voters.len() > least && (self.observers.is_empty() || api.random.one_in(2));
@@ -92,7 +94,7 @@ impl QuorumAdmin {
         let (name, level) = match FEATURES.get(drawn) {
             Some(feature) => (feature.name, api.random.below(feature.max as u64 + 1) as i16),
             None if drawn == FEATURES.len() => (KRAFT_VERSION, 1),
-            // in a run that does not record log directories, the metadata version must stay as it is
+            // Leave `metadata.version` unchanged in runs whose metadata does not record each replica's log directory.
             None if !api.model.records_directories => return self.describe(api),
             None => (METADATA_VERSION, METADATA_LEVELS[api.random.below(2) as usize]),
         };
@@ -101,7 +103,8 @@ impl QuorumAdmin {
         if (name, level) == (ELIGIBLE_LEADER_REPLICAS_VERSION, 0) {
             api.model.survival.unprotect();
         }
-        // an upgrade or a safe downgrade is drawn; only one of the two is valid for this level
+        // Choose randomly between an upgrade and a safe downgrade, although only one of the two is valid for this
+        // level.
         let upgrade_type = 1 + api.random.below(2) as i8;
         let update = FeatureUpdateKey {
             feature: Str::from_static(name),
@@ -133,8 +136,8 @@ impl QuorumAdmin {
         code
     }
 
-    /// Counts the result. If the error says that this node does not lead the quorum, the client connects to another
-    /// node.
+    /// Records a response's result in the coverage counters. If the error says that the connected node does not lead
+    /// the quorum, the client switches to another node.
     fn on_result(&mut self, api: &mut ClientContext<'_>, api_key: ApiKey, code: i16) {
         api.count_error(api_key, code);
         if code == 0 {
@@ -184,7 +187,7 @@ impl Program for QuorumAdmin {
             }
             _ => api.model.violation("the quorum admin got a response to a request that it did not send"),
         }
-        // the request may have changed the voters, so they have to be described again
+        // The request may have changed the voter set, so clear the cached copy to force another DescribeQuorum.
         if !matches!(reply.response, Response::DescribeQuorum(_)) {
             self.voters.clear();
         }

@@ -1,5 +1,5 @@
-//! The operator who reassigns partitions while records flow: adds and removes replicas, cancels reassignments, and
-//! lists them. The operator sends one request at a time, to any node.
+//! A simulated operator who reassigns partitions under load: it adds and removes replicas, and cancels and lists
+//! reassignments. It sends one request at a time, to any node.
 
 use protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use protocol::messages::{
@@ -26,7 +26,8 @@ pub struct Reassignment {
 }
 
 impl Reassignment {
-    /// Reserves the partition: no other client reassigns it until there is an answer.
+    /// Creates a reassignment and reserves its partition, so that no other client reassigns it until the response
+    /// arrives.
     pub fn new(
         api: &mut ClientContext<'_>,
         id: TopicIdPartition,
@@ -80,21 +81,21 @@ impl Reassignment {
                 | ErrorCode::UnknownTopicOrPartition,
                 _,
             ) => {}
-            // a node may forward a request twice: the second one fails because the first was carried out, so an error
-            // says nothing
+            // An error does not prove that the reassignment was not applied. A node may forward the request twice, and
+            // the second attempt then fails because the first one succeeded.
             _ => all.mark_unclear(self.id),
         }
         ErrorCode::from(code)
     }
 
-    /// The connection ended without an answer.
+    /// Called when the connection closes before the response arrives. Marks the reassignment's outcome as unknown.
     pub fn unanswered(&self, api: &mut ClientContext<'_>) {
         api.model.reassignments.answered(&self.id);
         api.model.reassignments.mark_unclear(self.id);
     }
 }
 
-/// Name of this client in violations.
+/// The name of this client in violation reports.
 const NAME: &str = "the reassigner";
 
 #[derive(Default)]
@@ -138,7 +139,8 @@ impl Reassigner {
         reassignment: Option<Reassignment>,
     ) {
         let request = request.into();
-        // version 0 cannot say whether the number of replicas may change, so the newest version is used
+        // Use the newest version that Kafka 4.3 has, because version 0 cannot specify whether the replication factor
+        // may change.
         let version = request.api_key().previous_stable_versions().max;
         self.exchange.send(api, version, request, reassignment);
     }

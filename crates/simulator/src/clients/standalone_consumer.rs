@@ -1,5 +1,5 @@
-//! A standalone consumer: it has no membership, reads its partitions and commits in a group of its own. It continues
-//! from the committed offsets, and sometimes deletes offsets or the whole group.
+//! A standalone consumer. It reads its partitions without joining a group, and commits offsets under its own group id.
+//! It resumes from the committed offsets, and sometimes deletes them or the whole group.
 
 use protocol::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
 use protocol::messages::{
@@ -23,7 +23,7 @@ enum AwaitedReply {
     Offsets(Option<i32>),
     Fetch(Fetching),
     Commit(Vec<(OffsetKey, i64)>),
-    /// Deletes these offsets, one by one or with their group.
+    /// A request that deletes these offsets, either individually or by deleting the whole group.
     Delete(Vec<OffsetKey>, Option<i32>),
 }
 
@@ -32,7 +32,7 @@ pub struct StandaloneConsumer {
     partitions: Vec<NamedPartition>,
     consuming: Consuming,
     coordinator: Coordinator,
-    /// The connected node is the group's coordinator.
+    /// Whether the connected node is known to be the group's coordinator.
     found: bool,
     exchange: Exchange<AwaitedReply>,
     commits_after_faults: u64,
@@ -66,7 +66,7 @@ impl StandaloneConsumer {
         self.partitions.iter().map(place).collect()
     }
 
-    /// Chooses the first partition of each lasting topic.
+    /// Chooses the partitions to consume: partition 0 of each topic that the simulation never deletes.
     fn choose(&mut self, api: &ClientContext<'_>) {
         let first = |topic: &Topic| (topic.name.to_string(), 0);
         self.partitions = api.model.lasting_topics().map(first).collect();
@@ -97,7 +97,7 @@ impl StandaloneConsumer {
         self.send(api, version, request, AwaitedReply::Commit(made));
     }
 
-    /// Deletes committed offsets, and forgets the positions.
+    /// Sends `request` to delete the committed offsets in `places`, and forgets the consumer's fetch positions.
     fn delete(&mut self, api: &mut ClientContext<'_>, places: Vec<OffsetKey>, request: impl Into<Request>) {
         for place in &places {
             api.model.commits.sent(place, NONE, api.machine, api.now);
@@ -190,7 +190,7 @@ impl StandaloneConsumer {
         let is_current = asked.is_some() && asked == coordinator::epoch(api, &self.group);
         let is_certain = code == 0 || is_current;
         match ErrorCode::from(code) {
-            // a group that does not exist has no offsets either
+            // Treat GROUP_ID_NOT_FOUND as success, because a group that does not exist has no offsets.
             ErrorCode::None | ErrorCode::GroupIdNotFound => {
                 api.coverage.count("transition", "offsets deleted");
                 if is_certain && coordinator::is_lasting(api, &self.group) {

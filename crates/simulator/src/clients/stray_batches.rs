@@ -1,6 +1,7 @@
-//! A client that sends transactional batches without a transaction, and a consumer of committed records that must make
-//! progress all the same. They use a topic of their own, which has one replica. When the node with this replica starts,
-//! the log sometimes has a hanging transaction as older releases accepted it (`hanging_transactions.rs`).
+//! A client that sends transactional batches outside of any transaction, and checks that a read_committed consumer
+//! still makes progress. It uses a dedicated topic with a single replica. Before the node with that replica starts, the
+//! simulator sometimes adds a hanging transaction to the log, of the kind that older releases accepted (see
+//! `hanging_transactions.rs`).
 
 use bytes::Bytes;
 use protocol::messages::create_topics_request::{
@@ -22,8 +23,8 @@ use crate::world::SECOND;
 
 pub const TOPIC: &str = "strays";
 const READ_COMMITTED: i8 = 1;
-/// Longest time that a hanging transaction may hold back committed records. The leader has to look for such
-/// transactions twice, with the slowest clock, and then the answer has to arrive.
+/// The longest time for which a hanging transaction may block a read_committed consumer. It allows for two of the
+/// leader's checks for such transactions on the slowest clock, plus the delivery of the response.
 const HELD_UP_MAX: u64 = 6 * SECOND;
 
 enum AwaitedReply {
@@ -39,9 +40,9 @@ pub struct StrayBatchClient {
     is_there: bool,
     position: i64,
     high_watermark: i64,
-    /// Since when a transaction has held back committed records.
+    /// When an open transaction began to block this client's `read_committed` fetches, if one is blocking them.
     held_up_since: Option<u64>,
-    /// For how long a transaction had held back committed records at the last fetch.
+    /// How long an open transaction had been blocking `read_committed` fetches, as of the last fetch.
     held_up: u64,
 }
 
@@ -52,7 +53,7 @@ pub fn batch(options: BatchOptions) -> Bytes {
     batch.build().expect("a batch with a record")
 }
 
-/// A request for the committed records of one partition, which does not wait.
+/// Builds a `read_committed` fetch for one partition that returns without waiting for records.
 pub fn committed_fetch(
     topic: &'static str,
     partition: i32,
@@ -139,7 +140,7 @@ impl StrayBatchClient {
         api.count_error(ApiKey::Fetch, data.error_code);
         match ErrorCode::from(data.error_code) {
             ErrorCode::None => {}
-            // the disks have lost records, so the client reads from the beginning again
+            // The log has lost records from disk, so start reading from the beginning again.
             ErrorCode::OffsetOutOfRange => {
                 self.position = 0;
                 return false;

@@ -1,7 +1,7 @@
-//! Checks the registrations of brokers, and the broker that is added during a run. The added broker is registered only
-//! while its operator wants it. A new replica is a registered broker, and a broker is unfenced only after it has read
-//! its own registration. At the end an added broker is unfenced and has replicas; a broker that was removed is not
-//! listed by any partition.
+//! Checks broker registrations, and the broker that is added during a run. The added broker may be registered only
+//! while its operator wants it in the cluster. New replicas must be placed on registered brokers, and a broker may be
+//! unfenced only after it has read its own registration. At the end of the run, a broker that was added must be
+//! unfenced and have replicas, and a broker that was removed must not be listed by any partition.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,16 +12,16 @@ use types::TopicIdPartition;
 use crate::replicas::PartitionState;
 use crate::world::MachineIndex;
 
-/// The stages of the added broker, as its operator wants them.
+/// The stages through which the operator takes the added broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
     /// Not started yet. Its disk is empty.
     Off,
     /// Running.
     Running,
-    /// Running; other brokers get its replicas.
+    /// Running, while its replicas are being moved to other brokers.
     Draining,
-    /// Asked to stop, and not to start again.
+    /// The broker has been asked to stop and stay down.
     Stopping,
     /// Stopped, but still registered.
     Stopped,
@@ -32,20 +32,21 @@ pub enum Stage {
 pub struct AddedBroker {
     pub machine: MachineIndex,
     pub stage: Stage,
-    /// Whether the broker is fenced in the newest image. `None`: it is not registered.
+    /// Whether the broker is fenced in the latest metadata image, or `None` if it is not registered.
     pub is_fenced: Option<bool>,
     /// Partitions that list the broker as a replica, with the names of their topics.
     pub held: BTreeMap<TopicIdPartition, Str>,
-    /// A partition lists the broker as an eligible leader replica (KIP-966). As in Kafka, an unregistered broker stays
-    /// in that list, and then no other replica may lead.
+    /// Whether any partition lists the broker as an eligible leader replica (KIP-966). As in Kafka, a broker stays in
+    /// that list after it is unregistered, and then no other replica may become the leader.
     pub is_eligible: bool,
-    /// A client has asked to unregister the broker. The request may be carried out late, and twice.
+    /// Whether a client has asked to unregister the broker. That request may take effect late, or twice.
     pub unregister_requested: bool,
-    /// The broker was unregistered although its operator wants it. It registers again only when it restarts.
+    /// The broker was unregistered although the operator wants to keep it in the cluster. It has to restart in order to
+    /// register again.
     pub must_reregister: bool,
-    /// The broker starts again, with another empty disk, after it was unregistered.
+    /// Whether the broker is to start again, with a new empty disk, after it has been unregistered.
     pub starts_again: bool,
-    /// The broker had replicas after the faults had ended.
+    /// Whether the broker has held any replicas since fault injection ended.
     pub had_replicas: bool,
 }
 
@@ -64,7 +65,7 @@ impl AddedBroker {
         }
     }
 
-    /// Whether the machine of the broker must not start now.
+    /// Whether the broker's machine is currently supposed to stay switched off.
     pub fn is_off(&self) -> bool {
         matches!(self.stage, Stage::Off | Stage::Stopping | Stage::Stopped | Stage::Unregistered)
     }
@@ -74,7 +75,8 @@ impl AddedBroker {
         self.stage == Stage::Running && self.is_fenced.is_some()
     }
 
-    /// Whether the broker was completely added or removed, so that nothing more happens to it after the faults.
+    /// Whether the broker has finished joining or leaving the cluster, so that nothing more is due to happen to it once
+    /// faults have ended.
     pub fn is_at_rest(&self) -> bool {
         match self.stage {
             Stage::Running => self.is_fenced == Some(false) && self.had_replicas,
@@ -83,7 +85,8 @@ impl AddedBroker {
         }
     }
 
-    /// Checks the newest image. `fenced`: whether each registered broker is fenced, by machine.
+    /// Checks the added broker's state in the latest metadata image. `fenced` says, for the machine of each registered
+    /// broker, whether that broker is fenced.
     fn check_image(
         &mut self,
         image: &MetadataImage,
@@ -119,7 +122,7 @@ impl AddedBroker {
         }
     }
 
-    /// Checks that the broker was completely added or removed when everything has recovered.
+    /// Checks, once the cluster has recovered from all faults, that the added broker has fully joined or fully left.
     pub fn check_end(&self, partitions: &BTreeMap<TopicIdPartition, PartitionState>) -> Result<(), String> {
         let AddedBroker { machine, stage, is_fenced, .. } = self;
         let names_it = |partition: &PartitionState| {
@@ -140,7 +143,7 @@ impl AddedBroker {
     }
 }
 
-/// Registrations of all brokers, whether one is added during the run or not.
+/// Tracks the registrations of all brokers. It is also used in runs that add no broker.
 #[derive(Default)]
 pub struct Registrations {
     /// Whether each registered broker is fenced in the newest image.
@@ -150,8 +153,8 @@ pub struct Registrations {
 }
 
 impl Registrations {
-    /// Checks the newest image, and the partitions before and after it. `shown`: the offset of the newest image that
-    /// each machine has.
+    /// Checks the newest image, given the state of the partitions before and after it. `shown` holds the offset of the
+    /// newest image on each machine.
     pub fn check_image(
         &mut self,
         image: &MetadataImage,
@@ -176,8 +179,8 @@ impl Registrations {
                 ));
             }
         }
-        // a reassignment may have named a broker that was unregistered right after, so brokers of the previous image
-        // count too
+        // Also accept brokers that were registered in the previous metadata image, because a broker may be unregistered
+        // right after a reassignment names it.
         let known =
             |machine: &MachineIndex| fenced.contains_key(machine) || self.fenced.contains_key(machine);
         for (id, partition) in after {
@@ -234,7 +237,7 @@ mod tests {
         for (known, before, after, holds) in [
             (vec![0, 1, 3], vec![0, 1], vec![0, 3], true),
             (vec![0, 1], vec![0, 1], vec![0, 3], false),
-            // an unregistered replica stays in the list until it is removed
+            // An unregistered broker may stay in a partition's replica list until it is explicitly removed.
             (vec![0, 1], vec![0, 3], vec![0, 3], true),
         ] {
             let fenced = known.iter().map(|machine| (*machine, false)).collect();

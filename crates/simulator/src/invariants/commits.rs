@@ -1,9 +1,10 @@
-//! OffsetFetch returns an offset that some client has committed, and none older than a commit that was acknowledged
-//! before the request: a committed offset does not go back. A deposed coordinator that does not know it yet may return
-//! old state, as in Kafka, so its answers need only be offsets that some client has committed.
+//! Invariant: a committed offset never goes back. OffsetFetch must return an offset that some client has committed, and
+//! that commit must not be older than any commit that was acknowledged before the request. The second condition is
+//! waived for a coordinator that has been deposed without knowing it yet, because it may return stale state, as in
+//! Kafka.
 //!
-//! A client that gets no answer commits again, often on another connection. The first commit may still arrive after the
-//! second one, but only within `ARRIVAL_MAX` if the node has no fault.
+//! A client that gets no response to an offset commit commits again, often on another connection. The first commit may
+//! then arrive after the second, but on a healthy node only within `ARRIVAL_MAX`.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +12,7 @@ use crate::fault_periods::FaultPeriods;
 use crate::model::Model;
 use crate::world::{MachineIndex, SECOND};
 
-/// The longest time until a request has reached the coordinator's log, if the node has no fault.
+/// The maximum time for an offset commit to reach the coordinator's log, provided that no fault affects the node.
 const ARRIVAL_MAX: u64 = SECOND / 2;
 
 #[derive(Clone, Copy, Debug)]
@@ -20,9 +21,10 @@ struct Commit {
     sent_at: u64,
     /// The machine that the client was connected to.
     machine: Option<MachineIndex>,
-    /// `None`: it is unknown whether the coordinator accepted it.
+    /// When the commit was acknowledged, or `None` if it is unknown whether the coordinator accepted it.
     acknowledged_at: Option<u64>,
-    /// From then on the commit's place in the coordinator's log is fixed, if it has one. A later commit overwrites it.
+    /// The time by which this commit has reached the coordinator's log, if it ever does. Any commit that is sent after
+    /// this time overwrites it.
     fixed_at: Option<u64>,
 }
 
@@ -36,7 +38,7 @@ pub type OffsetKey = (String, String, i32);
 pub struct Commits {
     /// Commits that OffsetFetch may return.
     made: BTreeMap<OffsetKey, Vec<Commit>>,
-    /// Commits that a later one has overwritten for certain. Only a power loss can bring them back.
+    /// Commits that have definitely been overwritten by a later commit. Only a power loss can bring them back.
     old: BTreeMap<OffsetKey, Vec<Commit>>,
 }
 
@@ -56,7 +58,7 @@ impl Commits {
         self.old.entry(place.clone()).or_default().extend(made.extract_if(.., is_old));
     }
 
-    /// The answer to the commit was an error, after which the commit may take effect or not.
+    /// Records that the commit failed with an error that leaves it unknown whether the commit takes effect.
     pub fn failed(&mut self, place: &OffsetKey, value: i64, sent_at: u64, at: u64) {
         let made = self.made.get_mut(place).into_iter().flatten();
         let commit = made.rev().find(|one| one.value == value && one.sent_at == sent_at);
@@ -65,7 +67,8 @@ impl Commits {
         }
     }
 
-    /// Finds the unanswered commits that must have arrived by now, if they ever do.
+    /// Sets `fixed_at` for unanswered commits that are so old that they have either reached the coordinator's log by
+    /// now or never will.
     pub fn fix_unanswered(&mut self, place: &OffsetKey, fault_periods: &FaultPeriods, now: u64) {
         for commit in self.made.get_mut(place).into_iter().flatten().filter(|one| one.fixed_at.is_none()) {
             let arrived_at = commit.sent_at + ARRIVAL_MAX;
@@ -76,14 +79,15 @@ impl Commits {
         }
     }
 
-    /// The coordinator refused the commit.
+    /// Forgets a commit that the coordinator has rejected.
     pub fn refused(&mut self, place: &OffsetKey, value: i64, sent_at: u64) {
         if let Some(made) = self.made.get_mut(place) {
             made.retain(|one| one.value != value || one.sent_at != sent_at);
         }
     }
 
-    /// After a power loss, overwritten commits may be back, and acknowledged ones may be lost.
+    /// Relaxes the expectations after a power loss: overwritten commits may reappear, and acknowledged ones may be
+    /// lost.
     pub fn lose_power(&mut self) {
         for (place, old) in std::mem::take(&mut self.old) {
             self.made.entry(place).or_default().extend(old);
@@ -101,11 +105,10 @@ impl Commits {
         value == NONE || has(&self.made) || has(&self.old)
     }
 
-    /// Whether a request that was sent at `asked_at` may return this offset.
+    /// Whether an OffsetFetch request sent at `asked_at` may legitimately return the offset `value`.
     fn is_possible(&self, place: &OffsetKey, value: i64, asked_at: u64) -> bool {
         let of = |all: &'_ BTreeMap<OffsetKey, Vec<Commit>>| all.get(place).cloned().unwrap_or_default();
-        // the last commit may have overwritten an offset only after this request was sent, so overwritten offsets count
-        // too
+        // Consider overwritten commits too, because they may have been overwritten only after this request was sent.
         let known = [of(&self.made), of(&self.old)].concat();
         let overwritten = |commit: Option<&Commit>| {
             known.iter().any(|other| {
@@ -122,8 +125,8 @@ impl Commits {
     }
 }
 
-/// Checks an offset that OffsetFetch returned. `is_current`: the node was the newest coordinator from the request to
-/// the answer.
+/// Checks an offset that OffsetFetch returned. `is_current` is true if the node was the current coordinator for the
+/// whole time between request and response.
 pub fn check(
     model: &mut Model,
     place: &OffsetKey,
@@ -174,7 +177,7 @@ mod tests {
         assert!(commits.is_possible(&place, NONE, 63));
         commits.acknowledged(&place, NONE, 62, 64);
         assert!(!commits.is_possible(&place, 14, 65), "deleted");
-        // two commits without an answer
+        // Send two commits that never get a response.
         commits.sent(&place, 16, Some(0), 70);
         commits.sent(&place, 17, Some(1), 70);
         let mut fault_periods = FaultPeriods::default();

@@ -1,8 +1,9 @@
-//! Cleaning removes only what it may. The newest record of every key survives, a deleted key does not come back, and no
-//! reader gets an older record after a newer one. `exactly_once` checks transactions in a compacted topic.
+//! Invariant: compaction removes only the records that it is allowed to remove. The newest record of every key
+//! survives, a deleted key does not come back, and no reader gets an older record after a newer one. Transactions in a
+//! compacted topic are checked by `exactly_once`.
 //!
-//! One idempotent producer writes all records of the topic, so its sequence numbers give their order. No
-//! fault may lose them: the topic has `flush.messages=1` in runs whose disks lose what is not synced.
+//! A single idempotent producer writes all records of the topic, so its sequence numbers define their order. These
+//! records must survive every fault, so the topic has `flush.messages=1` in runs where disks can lose unsynced data.
 
 use std::collections::BTreeMap;
 
@@ -12,25 +13,25 @@ use types::TopicIdPartition;
 pub const TOPIC: &str = "compacted";
 pub const KEYS: u64 = 40;
 
-/// What the producer has sent.
+/// The records that have been produced to the simulation's compacted topic.
 #[derive(Default)]
 pub struct History {
     pub partition: Option<TopicIdPartition>,
-    /// `delete.retention.ms` is shorter than the run.
+    /// Whether tombstones can expire, because `delete.retention.ms` is shorter than the run.
     pub tombstones_expire: bool,
-    /// The key and the value of each sequence number.
+    /// The key and value of each produced record, indexed by producer sequence number.
     records: Vec<(u8, Option<[u8; 4]>)>,
-    /// The last sequence number of each key.
+    /// For each key, the sequence number of the latest record produced.
     newest: BTreeMap<u8, usize>,
 }
 
-/// One reading of a log from its beginning.
+/// The state of one scan through a log from its beginning.
 #[derive(Default)]
 pub struct Scan {
     next_sequence: usize,
-    /// How many records were missing.
+    /// How many produced records the scan has found to be removed from the log.
     pub removed: usize,
-    /// The last sequence number that was read of each key.
+    /// For each key, the sequence number of the latest record that this scan has read.
     newest: BTreeMap<u8, usize>,
 }
 
@@ -39,7 +40,8 @@ impl History {
         self.records.len()
     }
 
-    /// Adds a record and returns its value.
+    /// Adds the next record for `key` to the history. Returns the value to produce: its sequence number, or `None` for
+    /// a tombstone.
     pub fn add(&mut self, key: u8, is_tombstone: bool) -> Option<[u8; 4]> {
         let value = (!is_tombstone).then_some((self.records.len() as u32).to_be_bytes());
         self.newest.insert(key, self.records.len());
@@ -47,7 +49,7 @@ impl History {
         value
     }
 
-    /// Checks the next batch of a scan.
+    /// Checks the next batch read from the compacted log against the records that were produced.
     pub fn check_batch(&self, scan: &mut Scan, batch: &Batch<'_>) -> Result<(), String> {
         batch.verify_crc().map_err(|error| error.to_string())?;
         let data = batch.data(1 << 20).map_err(|error| error.to_string())?;
@@ -66,7 +68,7 @@ impl History {
         self.skip_to(scan, batch.last_sequence() as usize + 1)
     }
 
-    /// Checks that the records from the position of the scan up to `sequence` may be missing.
+    /// Checks that compaction was allowed to remove the records between the scan's position and `sequence`.
     fn skip_to(&self, scan: &mut Scan, sequence: usize) -> Result<(), String> {
         let Some(skipped) = self.records.get(scan.next_sequence..sequence) else {
             return Err(format!("record {sequence} comes where record {} is next", scan.next_sequence));

@@ -1,5 +1,6 @@
-//! When a node has answered that a topic was created or got more partitions, the node knows these partitions from then
-//! on, on every connection: a producer may start at once. The node may not know yet what other nodes have answered.
+//! Invariant: once a node has confirmed that a topic was created or got more partitions, that node knows the new
+//! partitions on every connection, so a producer can start using them at once. This does not extend to changes that
+//! other nodes have confirmed.
 
 use std::collections::BTreeMap;
 
@@ -9,31 +10,32 @@ use types::Uuid;
 use crate::model::{Model, Stage, Topic};
 use crate::world::{MachineIndex, SECOND};
 
-/// A node that does not get the metadata log answers anyway after 2 s of its own clock, which may be up to 4.4 times
-/// too fast. So an answer that took longer than this promises nothing.
+/// A response that took longer than this guarantees nothing. A node that is not receiving the metadata log responds
+/// anyway after 2 s, as measured by its own clock, and that clock may run up to 4.4 times too fast.
 const PATIENCE: u64 = 9 * SECOND / 20;
 
-/// Number of partitions that each node has confirmed for each topic, and when.
+/// For each node and topic, the partition counts that the node has reported to clients, and when it did so.
 #[derive(Default)]
 pub struct ConfirmedTopics(BTreeMap<(MachineIndex, Uuid), Vec<(u64, i32)>>);
 
 impl ConfirmedTopics {
-    /// The node of this machine has just answered that the topic has these partitions. The request was sent at
-    /// `sent_at`.
+    /// Records that the node on `machine` has just confirmed the topic and its partition count, in response to a
+    /// request sent at `sent_at`. Responses that took `PATIENCE` or longer are ignored.
     pub fn confirm(&mut self, machine: Option<MachineIndex>, topic: &Topic, sent_at: u64, now: u64) {
         if let Some(machine) = machine.filter(|_| now < sent_at + PATIENCE) {
             self.0.entry((machine, topic.id)).or_default().push((now, topic.partitions));
         }
     }
 
-    /// Number of partitions that the node had confirmed before `sent_at`.
+    /// The highest partition count that the node had reported for topic `id` before `sent_at`, or 0 if none.
     pub fn known(&self, machine: MachineIndex, id: Uuid, sent_at: u64) -> i32 {
         let told = self.0.get(&(machine, id)).into_iter().flatten().filter(|(told_at, _)| *told_at < sent_at);
         told.map(|(_, partitions)| *partitions).max().unwrap_or(0)
     }
 }
 
-/// Checks the error codes in an answer to a request that was sent at `sent_at`.
+/// Checks that `response` does not report a partition as unknown if the node had confirmed its existence before the
+/// request was sent at `sent_at`.
 pub fn check(model: &mut Model, machine: MachineIndex, response: &Response, sent_at: u64) {
     for PartitionError { name, id, partition, code } in partition_errors(response) {
         let code = ErrorCode::from(code);
@@ -41,7 +43,7 @@ pub fn check(model: &mut Model, machine: MachineIndex, response: &Response, sent
             continue;
         }
         let is_meant = |topic: &&Topic| match id.is_zero() {
-            // another topic may have had this name, and the error may be about that one
+            // Do not match a reused name, because the error may be about another topic that had the same name.
             true => !topic.is_reused && topic.name == name,
             false => topic.id == id,
         };

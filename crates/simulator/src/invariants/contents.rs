@@ -1,5 +1,5 @@
-//! The records that are read are those that were sent, byte for byte, at the offset that was acknowledged. Offsets
-//! have no gap and no overlap.
+//! Invariant: the records that are read back equal the records that were sent, byte for byte, and are at the offsets
+//! that were acknowledged. Offsets have no gaps and do not overlap.
 
 use std::ops::Range;
 
@@ -10,17 +10,18 @@ use super::{producers, timestamps};
 use crate::content;
 use crate::model::Model;
 
-/// The batches in some bytes of a log.
+/// The batches that were found in a range of a log.
 pub struct Seen {
-    /// Base offset and number of each batch.
+    /// Each batch's base offset, and the number that identifies it in the simulation.
     pub batches: Vec<(i64, u32)>,
     /// The offset after the last batch; -1 if there is none.
     pub next: i64,
-    /// Offsets between two batches that have no records. Only partitions in `Model::may_have_gap` have them.
+    /// Ranges of offsets that are missing between two batches. They can occur only in partitions that are listed in
+    /// `Model::may_have_gap`.
     pub gaps: Vec<Range<i64>>,
 }
 
-/// Compares batches that were read with those that were sent. `None`: a violation was reported.
+/// Compares the batches in `bytes` with those that producers sent. Returns `None` if it has reported a violation.
 pub fn check(model: &mut Model, partition: TopicIdPartition, bytes: &[u8], source: &str) -> Option<Seen> {
     let mut seen = Seen { batches: Vec::new(), next: -1, gaps: Vec::new() };
     for batch in Batches::new(bytes) {
@@ -51,7 +52,8 @@ pub fn check(model: &mut Model, partition: TopicIdPartition, bytes: &[u8], sourc
     Some(seen)
 }
 
-/// Compares one batch with the one that was sent. Returns its number. `None`: a violation was reported.
+/// Compares a batch that was read with what its producer sent. Returns the batch's identifying number, or `None` if it
+/// has reported a violation.
 pub fn check_batch(
     model: &mut Model,
     partition: TopicIdPartition,
@@ -90,7 +92,7 @@ pub fn check_batch(
 /// Records that a batch is at this offset, because a node acknowledged it there or a client read it there.
 pub fn place(model: &mut Model, partition: TopicIdPartition, base: i64, number: u32, source: &str) {
     if model.is_cluster && !model.is_lossless {
-        // in this run disks may lose records, and the offsets are then used again
+        // Do not track batch offsets in this run: disks may lose records, and their offsets are then reused.
         return;
     }
     let count = i64::from(model.sent[number as usize].count);

@@ -1,5 +1,5 @@
-//! A group gets every record: a member that takes over a partition starts no later than where its predecessor's
-//! records ended, and no committed offset is past the delivered records.
+//! Invariant: a group receives every record. A member that takes over a partition must not start beyond the last record
+//! that its predecessor received, and no committed offset may be beyond the delivered records.
 
 use std::collections::BTreeMap;
 
@@ -7,13 +7,13 @@ use super::commits::OffsetKey;
 
 #[derive(Default)]
 pub struct Deliveries {
-    /// All records below this offset were delivered to some member.
+    /// For each group and partition, the offset below which every record has been delivered to some member.
     delivered: BTreeMap<OffsetKey, i64>,
 }
 
 impl Deliveries {
-    /// A member has got all records from `from` to `to`. Returns a violation if records before `from` were not
-    /// delivered to any member.
+    /// Notes that a group member has received all records from `from` to `to`. Returns a violation if any record before
+    /// `from` has not been delivered to a member.
     pub fn delivered(&mut self, place: &OffsetKey, from: i64, to: i64) -> Option<String> {
         let known = self.delivered.entry(place.clone()).or_default();
         if from > *known {
@@ -25,8 +25,8 @@ impl Deliveries {
         None
     }
 
-    /// A member has got this committed offset from the coordinator. Returns a violation if the offset is past the
-    /// delivered records.
+    /// Checks a committed offset that a member has fetched from the coordinator. Returns a violation if it is past the
+    /// records delivered to the group.
     pub fn committed(&self, place: &OffsetKey, offset: i64) -> Option<String> {
         let known = self.delivered.get(place).copied().unwrap_or(0);
         (offset > known)

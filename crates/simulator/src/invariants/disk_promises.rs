@@ -1,14 +1,14 @@
-//! What the small files of a log directory say about its logs is true, even after a power loss. Records before a log's
-//! recovery point are on the disk. If the clean-shutdown file is there, the whole log is.
+//! Invariant: the checkpoint and clean-shutdown files of a log directory are accurate, even after a power loss. All
+//! records below a log's recovery point are on disk. If the clean-shutdown file exists, the whole log is on disk.
 
 use std::collections::BTreeMap;
 
 use broker::shard::inspection::ReplicaStatus;
 
-/// The logs of a directory that have records which are not on the disk, with the first offset of these records.
+/// For each log in a directory that has unsynced records, the offset of the first unsynced record.
 pub type Unsynced = BTreeMap<String, i64>;
 
-/// Checks the content of the recovery point checkpoint.
+/// Checks that no recovery point in the checkpoint file `content` is past its log's first unsynced record.
 pub fn check_recovery_points(content: &[u8], unsynced: &Unsynced) -> Result<(), String> {
     for line in String::from_utf8_lossy(content).lines().skip(2) {
         let mut words = line.split(' ');
@@ -26,7 +26,8 @@ pub fn check_recovery_points(content: &[u8], unsynced: &Unsynced) -> Result<(), 
     Ok(())
 }
 
-/// Checks the recovery point that the next checkpoint gets. Past the end of the log it would cover unsynced appends.
+/// Checks that the recovery point, which the next checkpoint will store, is not beyond the log end offset. If it were,
+/// later appends would count as synced when they are not.
 pub fn check_log(status: &ReplicaStatus<'_>) -> Result<(), String> {
     let ReplicaStatus { id, recovery_point, log_end_offset, .. } = status;
     if recovery_point > log_end_offset {
@@ -37,7 +38,7 @@ pub fn check_log(status: &ReplicaStatus<'_>) -> Result<(), String> {
     Ok(())
 }
 
-/// Checks a directory that has a clean-shutdown file.
+/// Checks that a log directory with a clean-shutdown file has no unsynced records.
 pub fn check_clean_shutdown(unsynced: &Unsynced) -> Result<(), String> {
     match unsynced.first_key_value() {
         Some((name, from)) => Err(format!(

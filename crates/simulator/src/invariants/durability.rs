@@ -1,5 +1,6 @@
-//! A single node's promises survive a crash. A killed process loses nothing that was acknowledged or shown. A power
-//! loss loses only what was not synced, and with `flush.messages=1` nothing that was acknowledged.
+//! Invariant: a single node keeps its durability guarantees across a crash. If the process is killed, no record that
+//! was acknowledged or served to a consumer is lost. A power loss loses only unsynced records, and with
+//! `flush.messages=1` it loses no acknowledged records.
 
 use types::TopicIdPartition;
 
@@ -13,14 +14,14 @@ pub enum Death {
     /// The process was killed. Everything that it had written is still there.
     Kill,
     PowerLoss,
-    /// The node stopped in order and synced everything. Even a power loss afterwards loses nothing.
+    /// The node shut down cleanly and synced everything, so even a later power loss loses nothing.
     Stop,
 }
 
-/// A log as it was found after a start.
+/// The state of a log after its node has restarted and recovered it.
 pub struct Recovered<'a> {
     pub death: Death,
-    /// Records below this offset were on the disk for certain when the power was lost.
+    /// Records below this offset had definitely been synced to disk when the power failed.
     pub synced_end: i64,
     /// Base offset of the first segment.
     pub first: i64,
@@ -33,7 +34,7 @@ impl Recovered<'_> {
     }
 }
 
-/// Checks a recovered log against what was promised, and takes its contents over into the model.
+/// Checks a recovered log against the durability guarantees, and then updates the model to match its contents.
 pub fn check(model: &mut Model, partition: TopicIdPartition, recovered: &Recovered<'_>) {
     let Recovered { death, synced_end, first, seen } = *recovered;
     let settings = model.topic(partition.topic_id).map(|topic| topic.settings).unwrap_or_default();
@@ -60,7 +61,7 @@ pub fn check(model: &mut Model, partition: TopicIdPartition, recovered: &Recover
     producers::check_order(model, partition, &seen.batches);
 }
 
-/// Checks that every promised batch is at its offset.
+/// Checks that every batch that was guaranteed to survive is still at its offset.
 fn check_batches(
     model: &mut Model,
     partition: TopicIdPartition,
@@ -79,7 +80,7 @@ fn check_batches(
     }
 }
 
-/// Replaces the log in the model with the recovered log.
+/// Replaces the model's expected contents of the partition with what recovery actually found.
 fn take_over(
     model: &mut Model,
     partition: TopicIdPartition,
@@ -94,7 +95,7 @@ fn take_over(
             (sent.offset, sent.append_time) = (None, None);
         }
     }
-    // the recovered log may lack batches below its end too, and their offsets are forgotten as well
+    // Batches may also be missing from the middle of the recovered log. The model forgets their offsets as well.
     let kept = |base: &i64, number: &u32| seen.batches.binary_search(&(*base, *number)).is_ok();
     let first = seen.batches.first().map_or(end, |(base, _)| *base);
     for (base, number) in log.batches.range(first..).filter(|(base, number)| !kept(base, number)) {
@@ -103,8 +104,8 @@ fn take_over(
             (sent.offset, sent.append_time) = (None, None);
         }
     }
-    // a log that lost everything up to its log start offset may begin again in the middle of a batch, which is then
-    // left out
+    // A log that has lost all records up to its log start offset may restart at an offset in the middle of a batch.
+    // Drop that batch from the model.
     let lies_before =
         |base: &i64, number: &u32| base + i64::from(model.sent[*number as usize].count) <= first;
     let before = log.batches.range(..first).filter(|(base, number)| lies_before(base, number));

@@ -1,9 +1,11 @@
-//! Transactions copy exactly once. The input of each job is the numbers from 0 on. A transaction writes some numbers
-//! to the partitions of one topic, and commits the next number as the offset of the job's group.
+//! Invariant: transactions copy their input exactly once. The input of each job is the sequence 0, 1, 2 and so on. A
+//! transaction writes some of these numbers to the partitions of one topic, and commits the next number as the offset
+//! of the job's group.
 //!
-//! A reader of committed records gets each number once and in order, and only from transactions that their producer
-//! asked to commit. A stable offset covers every commit that was acknowledged or read. At the end the numbers that were
-//! read are exactly those below the offset, so each transaction was all or nothing.
+//! A read_committed consumer must get each number once and in order, and only from transactions that the producer asked
+//! to commit. The group's stable offset must reflect every transaction whose commit was acknowledged or whose records
+//! were read. At the end of the run, the numbers that were read must be exactly the numbers below that offset, which
+//! proves that each transaction was atomic.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +18,8 @@ pub const TOPIC: &str = "copies";
 pub const PARTITIONS: i64 = 3;
 pub const JOBS: i64 = 3;
 
-/// The content of one record.
+/// The content of one record in the exactly-once workload: an input number, with the job and the transaction that
+/// copied it.
 #[derive(Clone, Copy, Debug)]
 pub struct CopiedNumber {
     pub job: i64,
@@ -38,20 +41,21 @@ impl CopiedNumber {
 
 #[derive(Default)]
 pub struct ExactlyOnce {
-    /// The run has clients with transactions.
+    /// Whether this run includes transactional clients.
     pub is_used: bool,
-    /// The topics exist, so the copiers can begin.
+    /// Whether the required topics exist, so that the transactional producers can start.
     pub is_ready: bool,
-    /// No crash loses acknowledged records of the topics. Otherwise transactions promise nothing.
+    /// True if no crash in this run can lose acknowledged records of these topics. Otherwise transactions give no
+    /// guarantees, and they are not checked.
     pub is_checked: bool,
     pub topic_id: Option<Uuid>,
     /// Topic id and number of partitions of `__transaction_state`.
     pub state_topic: Option<(Uuid, i32)>,
     pub last_transaction: i64,
     pub asked_to_commit: BTreeSet<i64>,
-    /// The jobs with a commit after the end of the faults.
+    /// The copy jobs that have committed a transaction since fault injection ended.
     pub recovered_jobs: BTreeSet<i64>,
-    /// The numbers of each job below this one are known to be committed.
+    /// For each job, the number below which all its numbers are known to be committed.
     committed_ends: BTreeMap<i64, i64>,
 }
 
@@ -71,14 +75,14 @@ impl ExactlyOnce {
     }
 }
 
-/// Reports a violation, if the run promises anything about transactions.
+/// Reports a violation, unless transactions are not checked in this run (see `is_checked`).
 pub fn violation(model: &mut Model, text: String) {
     if model.exactly_once.is_checked {
         model.violation(text);
     }
 }
 
-/// Checks a record that a reader of committed records has got. `expected` is the job's next number in the partition.
+/// Checks a record that a read_committed consumer has received. `expected` is the job's next number in this partition.
 pub fn check_read(model: &mut Model, copy: CopiedNumber, expected: i64) {
     if !model.exactly_once.asked_to_commit.contains(&copy.transaction) {
         violation(
@@ -91,7 +95,8 @@ pub fn check_read(model: &mut Model, copy: CopiedNumber, expected: i64) {
     model.exactly_once.on_committed(copy.job, copy.number + 1);
 }
 
-/// Checks a stable offset. `floor` is the job's `committed_end` when the request was sent.
+/// Checks that the stable offset fetched for a job's group is at least `floor`, the job's `committed_end` when the
+/// request was sent.
 pub fn check_offset(model: &mut Model, job: i64, offset: i64, floor: i64) {
     if offset < floor {
         violation(

@@ -1,9 +1,10 @@
-//! The partitions of a broker that hangs get other leaders in time, also if the controller changes meanwhile. When the
-//! active controller has had no heartbeat of a broker for a session, the broker is fenced and leads no partition. Each
-//! of its partitions has a leader if an in-sync replica can lead.
+//! Invariant: when a broker hangs, its partitions fail over in time, even if the active controller changes meanwhile.
+//! Once the active controller has received no heartbeat from a broker for a full session, the broker must be fenced and
+//! must lead no partition. Each of its partitions must then have a new leader, provided that an in-sync replica is able
+//! to lead.
 //!
-//! The session begins again when a controller becomes active, and when it continues after it stood still. All times
-//! are those of the controller's own clock, so the rule holds during every fault.
+//! A broker's session restarts when a controller becomes active, and when the controller resumes after a stall. All
+//! times are measured on the controller's own clock, so the invariant holds during every kind of fault.
 
 use std::collections::BTreeMap;
 
@@ -12,17 +13,18 @@ use metadata::image::{MetadataImage, NO_LEADER, Partition};
 use crate::node::BROKER_SESSION_MS;
 use crate::world::MachineIndex;
 
-/// The controller looks for ended sessions eight times in a session, and fences one broker every 10 ms.
+/// The longest time that a silent broker may stay unfenced. It is somewhat longer than a session, because the
+/// controller checks for expired sessions eight times per session and fences only one broker every 10 ms.
 const SILENCE_MAX_US: u64 = (BROKER_SESSION_MS + BROKER_SESSION_MS / 8 + 100) * 1000;
 
-/// What the controller of one machine has heard of the brokers.
+/// Tracks when the controller on one machine last heard from each broker.
 #[derive(Default)]
 pub struct Failover {
     /// The epoch in which the controller was last active.
     epoch: i32,
-    /// Since when the controller has been active without standing still.
+    /// The time since which the controller has been active without a stall.
     listens_since: u64,
-    /// When the last heartbeat of each machine arrived.
+    /// When this controller last received a heartbeat from the broker on each machine.
     heard_at: BTreeMap<MachineIndex, u64>,
 }
 
@@ -31,12 +33,13 @@ impl Failover {
         self.heard_at.insert(from, now);
     }
 
-    /// The controller continues after it stood still.
+    /// Called when the controller resumes after a stall.
     pub fn on_resumed(&mut self, now: u64) {
         self.listens_since = now;
     }
 
-    /// Checks the image by which the active controller of machine `own` decides. Called after each of its steps.
+    /// Checks the metadata image on which the active controller, running on machine `own`, bases its decisions. Called
+    /// after each step of the controller.
     pub fn check(
         &mut self,
         own: MachineIndex,
@@ -68,7 +71,8 @@ impl Failover {
     }
 }
 
-/// The name of a partition of the silent broker that should have another leader by now.
+/// Returns the name of a partition that should have failed over from the unresponsive broker `silent` by now, if there
+/// is one.
 fn waiting_partition(image: &MetadataImage, silent: i32) -> Option<String> {
     let waits = |partition: &Partition| match partition.leader {
         NO_LEADER => partition.replicas.contains(&silent) && has_candidate(image, partition),
@@ -80,7 +84,7 @@ fn waiting_partition(image: &MetadataImage, silent: i32) -> Option<String> {
     })
 }
 
-/// Whether an in-sync replica is on an active broker, in a log directory that works.
+/// Whether the partition has a leader candidate: an in-sync replica on an active broker, in a working log directory.
 fn has_candidate(image: &MetadataImage, partition: &Partition) -> bool {
     partition.replicas.iter().zip(&partition.directories).any(|(id, directory)| {
         let broker = image.cluster.broker(*id).filter(|_| partition.in_sync_replicas.contains(id));

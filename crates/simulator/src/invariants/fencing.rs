@@ -1,9 +1,9 @@
-//! A healthy broker that sends heartbeats is not fenced, whatever happens to other brokers and to controllers. That
-//! also holds if the controllers cannot reach the broker's listener.
+//! Invariant: a healthy broker that sends heartbeats is never fenced, whatever happens to other brokers and to
+//! controllers. This holds even if the controllers cannot reach the broker's listener.
 //!
-//! There is one exception. A controller that was removed from the voters is not told who leads the quorum. It asks one
-//! controller after another, as in Kafka, and waits up to 2 s for one that has a fault. The sessions of the simulated
-//! brokers are hardly longer than that.
+//! There is one exception. A controller that was removed from the voters is no longer told which node leads the quorum.
+//! As in Kafka, it has to ask one controller after another, and waits up to 2 s if it picks a faulty one. Broker
+//! sessions in the simulator are barely longer than that, so the broker on that node may be fenced.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -11,26 +11,27 @@ use metadata::image::MetadataImage;
 
 use crate::world::{MachineIndex, SECOND};
 
-/// Time until the heartbeats of a broker that has found the leader arrive.
+/// The time that a broker is given to get its heartbeats through after it has found the quorum's leader.
 const AFTER_SEARCH: u64 = SECOND;
 
 #[derive(Default)]
 pub struct Fencing {
     /// Epochs of the brokers that are not fenced in the newest image.
     unfenced: BTreeMap<MachineIndex, i64>,
-    /// When the previous image arrived.
+    /// When the previous metadata image was checked.
     last_at: u64,
-    /// Brokers, with their epochs, that the active controller has not fenced. Its decisions may not be committed yet.
+    /// The brokers, with their epochs, that are unfenced in the active controller's own state, which may include
+    /// uncommitted changes.
     working: BTreeSet<(MachineIndex, i64)>,
-    /// When the active controller decided to fence each broker. Without a majority, decisions are not committed for a
-    /// while. The images then show them late, one after another.
+    /// The times at which the active controller decided to fence each broker. While the quorum has no majority, these
+    /// decisions cannot be committed, so they appear in the images only later, one after another.
     decided: BTreeMap<(MachineIndex, i64), VecDeque<u64>>,
-    /// Until when the search for the quorum's leader affects each machine that is no voter.
+    /// For each non-voting machine, the time until which it counts as affected by its search for the quorum's leader.
     searches_until: BTreeMap<MachineIndex, u64>,
 }
 
 impl Fencing {
-    /// Takes the state from which the active controller decides. Called after each of its steps.
+    /// Records the state on which the active controller bases its decisions. Called after each step of the controller.
     pub fn update(&mut self, now: u64, image: &MetadataImage) {
         for broker in image.cluster.brokers.values() {
             let Ok(machine) = usize::try_from(broker.id - 1) else { continue };
@@ -43,7 +44,7 @@ impl Fencing {
         }
     }
 
-    /// A machine searches for the quorum's leader, or does not search any more. Called after each of its steps.
+    /// Records whether a machine is currently searching for the quorum's leader. Called after each of its steps.
     pub fn update_search(&mut self, now: u64, machine: MachineIndex, searches: bool) {
         let until = self.searches_until.entry(machine).or_insert(0);
         match searches {
@@ -52,7 +53,8 @@ impl Fencing {
         }
     }
 
-    /// Checks the newest image. `is_healthy` says whether no fault has affected a machine since a given time.
+    /// Checks that the latest metadata image does not fence a healthy broker. `is_healthy` says whether a machine has
+    /// been free of faults since a given time.
     pub fn check_image(
         &mut self,
         now: u64,

@@ -1,5 +1,5 @@
-//! With `flush.ms`, records are on the disk soon after that time, even if no more records follow. A power loss does not
-//! take them.
+//! Invariant: with `flush.ms`, records are synced soon after that interval has passed, even if no further records are
+//! appended. From then on they survive a power loss.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -8,14 +8,15 @@ use types::TopicIdPartition;
 
 use crate::world::MachineIndex;
 
-/// Time for a flush that waits for an earlier one of the same log directory.
+/// Extra time allowed because a flush may have to wait for an earlier flush in the same log directory.
 const SLACK_US: u64 = 400_000;
 
-/// When a log grew to which end offset. Records from before a restart count as written at the restart.
+/// The history of a log's end offset over time. Records from before a restart are treated as if they had been written
+/// at the restart.
 struct Growth {
     flush_ms: u64,
     ends: VecDeque<(u64, i64)>,
-    /// The replica moves to another log directory.
+    /// True while the replica is being moved to another log directory.
     is_moving: bool,
 }
 
@@ -24,7 +25,7 @@ pub struct FlushTimes {
     logs: BTreeMap<(MachineIndex, TopicIdPartition), Growth>,
 }
 
-/// The longest time from a write until the records are on the disk, on a machine whose clocks may be slow.
+/// The longest time allowed between a write and its flush under this `flush.ms`. It includes a margin for slow clocks.
 fn longest_us(flush_ms: u64) -> u64 {
     flush_ms * 1200 + SLACK_US
 }
@@ -36,8 +37,8 @@ impl FlushTimes {
         let new = || Growth { flush_ms, ends: VecDeque::new(), is_moving: false };
         let growth = self.logs.entry((machine, status.id)).or_insert_with(new);
         let end = status.log_end_offset.0;
-        // After a move, the records are in another log, whose directory was just renamed. The new name is on the disk a
-        // little later, so the records count as written now.
+        // After a move between log directories, the records are in a new log whose directory was just renamed. The
+        // rename becomes durable only a little later, so treat the records as if they had been written now.
         if std::mem::replace(&mut growth.is_moving, status.is_moving) && !status.is_moving {
             growth.ends.clear();
         }
@@ -47,18 +48,19 @@ impl FlushTimes {
         if growth.ends.back().is_none_or(|(_, before)| *before < end) {
             growth.ends.push_back((now, end));
         }
-        // one entry that is old enough is kept, because it says what has to be on the disk
+        // Of the entries whose flush deadline has passed, keep the newest, because it tells which records must be on
+        // disk by now.
         while growth.ends.get(1).is_some_and(|(at, _)| at + longest_us(flush_ms) < now) {
             growth.ends.pop_front();
         }
     }
 
-    /// The node goes down.
+    /// Forgets a machine's logs when its node goes down.
     pub fn restart(&mut self, machine: MachineIndex) {
         self.logs.retain(|(other, _), _| *other != machine);
     }
 
-    /// Checks a log whose power is lost now. The power loss may take the records from `unsynced` on.
+    /// Checks a log at the moment of a power loss. `unsynced` is the offset of the first record that may be lost.
     pub fn check(
         &self,
         machine: MachineIndex,
@@ -77,7 +79,7 @@ impl FlushTimes {
         }
     }
 
-    /// How long a machine must have been without faults for `check`.
+    /// How long a machine must have been free of faults for `check` to apply to it.
     pub fn longest_us(&self, machine: MachineIndex, id: &TopicIdPartition) -> u64 {
         self.logs.get(&(machine, *id)).map_or(0, |growth| longest_us(growth.flush_ms))
     }

@@ -1,6 +1,7 @@
-//! The generation of a group does not go back. In one epoch of the coordinator a member never gets an older one.
-//! After a crash or with a later coordinator, a generation whose assignments were handed out is not used again. A
-//! generation that members only joined was never written, and may be used again, as in Kafka.
+//! Invariant: a group's generation never goes back. Within one coordinator epoch, a member never receives an older
+//! generation than before. Once the assignments of a generation have been handed out, its number is never reused, even
+//! after a crash or a change of coordinator. A generation that got no further than the join phase was never written to
+//! the log, so it may be reused, as in Kafka.
 
 use std::collections::BTreeMap;
 
@@ -8,13 +9,13 @@ use std::collections::BTreeMap;
 pub struct Generations {
     /// The last generation of each member, by group, member and epoch of the coordinator.
     members: BTreeMap<(String, String, i32), i32>,
-    /// The last generation of each group whose assignments were handed out, and when.
+    /// For each group, the latest generation in which a member received its assignment, and when that first happened.
     synced: BTreeMap<String, (i32, u64)>,
 }
 
 impl Generations {
-    /// A member has joined in this epoch of the coordinator, with a request sent at `sent_at`. Returns a violation if
-    /// the generation has gone back.
+    /// Records that a member joined `generation` in coordinator epoch `epoch`, with a request sent at `sent_at`.
+    /// Returns a violation if the generation went backwards.
     pub fn joined(
         &mut self,
         (group, member): (&str, &str),
@@ -38,7 +39,7 @@ impl Generations {
         }
     }
 
-    /// A member has got its assignment.
+    /// Records that a member received its assignment for `generation` at time `at`.
     pub fn synced(&mut self, group: &str, generation: i32, at: u64) {
         let synced = self.synced.entry(group.to_owned()).or_insert((generation, at));
         if generation > synced.0 {
@@ -46,12 +47,13 @@ impl Generations {
         }
     }
 
-    /// A node has restarted. A generation that was joined but not written may be used again.
+    /// Forgets the members' generations after a node restart, because a generation that members joined but that was
+    /// never written to the log may be reused.
     pub fn restart(&mut self) {
         self.members.clear();
     }
 
-    /// After a power loss even written generations may be used again.
+    /// Forgets all generations, because after a power loss even those that were written to the log may be reused.
     pub fn lose_power(&mut self) {
         self.members.clear();
         self.synced.clear();

@@ -1,5 +1,6 @@
-//! The high watermark that a client sees is never past the end of the log and does not go back on one connection. It
-//! covers what was acknowledged before the request. Consumers get no record at or above it.
+//! Invariant: the high watermark that a client sees is never beyond the end of the log, and never decreases on one
+//! connection. It covers all records that were acknowledged before the request. Consumers receive no record at or above
+//! it.
 
 use types::TopicIdPartition;
 
@@ -8,7 +9,7 @@ use crate::model::Model;
 /// The offsets that a Fetch response reports for a partition, and their lower bounds.
 pub struct Reported {
     pub high_watermark: i64,
-    /// The offset after the last record of the answer.
+    /// The offset after the last record in the Fetch response.
     pub records_end: Option<i64>,
     /// Consumers could read all records below this offset when the request was sent.
     pub floor: i64,

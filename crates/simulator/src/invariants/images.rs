@@ -1,5 +1,6 @@
-//! The metadata image of an offset is the same on all shards, and no shard goes back to an older one. A crash loses
-//! no image that was shown, because its records are on the disk before any shard gets it.
+//! Invariant: all shards see the same metadata image for a given offset, and no shard ever goes back to an older image.
+//! An image that was published to a shard survives a crash, because its records are on disk before any shard receives
+//! it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,11 +14,11 @@ type Digest = BTreeMap<String, u64>;
 
 #[derive(Default)]
 pub struct Images {
-    /// The image of each offset.
+    /// The digest of the metadata image at each offset of the metadata log.
     seen: BTreeMap<i64, Digest>,
     /// Offset of the last image that each actor got since its node started.
     last: BTreeMap<(MachineIndex, usize), i64>,
-    /// Offset of the newest image that each machine has shown to an actor.
+    /// For each machine, the offset of the newest image that it has published to any of its actors.
     shown: BTreeMap<MachineIndex, i64>,
     /// The run has a single node.
     pub is_single_node: bool,
@@ -41,8 +42,8 @@ impl Images {
         }
         let shown = self.shown.entry(machine).or_insert(offset);
         let is_first = self.last.range((machine, 0)..(machine + 1, 0)).count() == 1;
-        // a follower begins with the image that it has, and learns from the leader what was committed since, so only a
-        // single node has to begin with its newest image
+        // Only in a single-node run must a node restart with the newest image that it had before. In a cluster, a
+        // follower starts with whichever image it has, and learns from the leader what has been committed since.
         if self.is_single_node && is_first && offset < *shown {
             return Some(format!(
                 "node {machine} starts with the image of offset {offset}, although it had shown that of {shown}"
@@ -75,18 +76,18 @@ impl Images {
         None
     }
 
-    /// Whether no machine has shown an image of this offset or a newer one.
+    /// Whether this offset is newer than every image that any machine has published so far.
     pub fn is_newest(&self, offset: i64) -> bool {
         self.shown.values().all(|shown| *shown < offset)
     }
 
-    /// Offset of the newest image that each machine has shown.
+    /// For each machine, the offset of the newest image that it has published.
     pub fn shown(&self) -> &BTreeMap<MachineIndex, i64> {
         &self.shown
     }
 
-    /// Machines whose image differs from the newest one, when everything has recovered. Offsets may differ: a record
-    /// that changes nothing does not give every shard a new image.
+    /// Finds the machines whose image differs from the newest image after everything has recovered. The offsets of the
+    /// images are allowed to differ, because a record that changes nothing does not give every shard a new image.
     pub fn differences(&self, machines: impl Iterator<Item = MachineIndex>) -> Vec<String> {
         let newest = self.shown.values().max().copied().unwrap_or(-1);
         let last = |machine| self.last.range((machine, 0)..(machine + 1, 0)).map(|(_, offset)| *offset).min();
@@ -101,7 +102,8 @@ impl Images {
         different.map(text).collect()
     }
 
-    /// The node starts again, and may begin with an older image than it had before.
+    /// Forgets which images a restarting node has received, because it may start with an older image than it had
+    /// before.
     pub fn restart(&mut self, machine: MachineIndex) {
         self.last.retain(|(other, _), _| *other != machine);
     }

@@ -1,10 +1,11 @@
-//! Every in-sync replica has all records of its partition that were ever committed. This is checked when a replica
-//! joins the in-sync set or is elected as leader, and when the high watermark of the newest leader advances. What
-//! counts is the set that the controller has, and not what the leader knows of it.
+//! Invariant: every in-sync replica has all records of its partition that were ever committed. This is checked when a
+//! replica joins the in-sync set or is elected leader, and when the newest leader's high watermark advances. The check
+//! uses the controller's in-sync set, not the leader's view of it.
 //!
-//! Records that a replica has lost in a crash count until its broker is registered again, because the controller learns
-//! of the crash only then. If disks lose records, a leader may lack committed ones that all others have lost too. Then
-//! the replicas that join need only what the leader had at the beginning of its epoch, and what was committed since.
+//! A replica that has lost records in a crash is treated as still having them until its broker registers again, because
+//! only then does the controller learn of the crash. In runs where disks can lose records, a leader may lack committed
+//! records that all other replicas have lost too. In that case a joining replica only needs the records that the leader
+//! had at the start of its epoch, plus those committed since.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +16,8 @@ use types::{TopicIdPartition, Uuid};
 use crate::replicas::PartitionState;
 use crate::world::MachineIndex;
 
-/// How far the log of a replica went in one life of its node, without records that the replica has truncated.
+/// The furthest that a replica's log has reached during one life of its node (from a start until the node goes down).
+/// Records that the replica has truncated do not count.
 #[derive(Clone, Copy, Debug)]
 struct Reached {
     life: u32,
@@ -25,7 +27,7 @@ struct Reached {
     furthest: i64,
 }
 
-/// Records below this offset are committed, as far as the leader of this epoch has them.
+/// The committed offset of a partition. It covers only the committed records that the leader of `epoch` actually has.
 #[derive(Clone, Copy, Debug)]
 struct Committed {
     epoch: i32,
@@ -34,27 +36,27 @@ struct Committed {
 
 #[derive(Default)]
 pub struct InSyncMembers {
-    /// No disk loses anything in this run.
+    /// True if no disk loses any data in this run.
     pub is_lossless: bool,
-    /// `eligible.leader.replicas.version` may have been 0 at some time. At that level the last in-sync replica leads
-    /// again, whatever it has lost.
+    /// True if `eligible.leader.replicas.version` may have been 0 at some point. At that level, the last in-sync
+    /// replica is re-elected as leader no matter how many records it has lost.
     is_unprotected: bool,
-    /// The life of the node that has each incarnation id.
+    /// Maps each incarnation id to the life (the start count) of the node that used it.
     lives: BTreeMap<Uuid, u32>,
-    /// The life in which the broker of each machine was registered.
+    /// For each machine, the life (the start count) of its node in which the broker registered.
     registered: BTreeMap<MachineIndex, u32>,
-    /// One entry for each life, oldest first.
+    /// How far each replica's log has reached, with one entry for each start of its node, oldest first.
     reached: BTreeMap<(TopicIdPartition, MachineIndex), Vec<Reached>>,
     committed: BTreeMap<TopicIdPartition, Committed>,
 }
 
 impl InSyncMembers {
-    /// A node starts.
+    /// Records the incarnation id that a starting node uses in this life (start count).
     pub fn started(&mut self, incarnation_id: Uuid, life: u32) {
         self.lives.insert(incarnation_id, life);
     }
 
-    /// Takes the registrations and feature levels of the newest image.
+    /// Records the broker registrations and feature levels from the newest image.
     pub fn update_cluster(&mut self, image: &MetadataImage) {
         self.is_unprotected |= !image.eligible_leader_replicas_enabled();
         for broker in image.cluster.brokers.values() {
@@ -65,7 +67,8 @@ impl InSyncMembers {
         }
     }
 
-    /// Takes the state of a replica after a turn of its shard. `partition` is the partition in the newest image.
+    /// Records the state of a replica after a turn of its shard. `partition` is the state of the partition in the
+    /// newest image.
     pub fn update(
         &mut self,
         (machine, life): (MachineIndex, u32),
@@ -98,7 +101,8 @@ impl InSyncMembers {
             return Ok(());
         }
         known.offset = offset;
-        // a leader learns from the controller's answer what no image shows yet
+        // Skip the check if the image is behind the leader. A leader can learn of a change from the controller's
+        // response before any image contains it.
         let is_current =
             |one: &&PartitionState| one.leader_epoch == epoch && one.partition_epoch >= now.partition_epoch;
         let Some(partition) = partition.filter(is_current) else { return Ok(()) };
@@ -123,8 +127,9 @@ impl InSyncMembers {
     ) -> Result<(), String> {
         let Some(committed) = self.committed.get_mut(id) else { return Ok(()) };
         let may_lack_records = !self.is_lossless && (partition.is_recovering || self.is_unprotected);
-        // The high watermark of the next leader will show what is still there. A change of the level of
-        // `eligible.leader.replicas.version` can make a replica in sync again before it is elected.
+        // If the new leader may lack records, reset the committed offset; the leader's high watermark will show which
+        // records are left. This also applies if the in-sync set was empty, because changing
+        // `eligible.leader.replicas.version` can put a replica back in sync before it is elected.
         let is_new_start = before.leader_epoch != partition.leader_epoch || before.in_sync.is_empty();
         if may_lack_records && is_new_start {
             committed.offset = 0;
@@ -147,7 +152,8 @@ impl InSyncMembers {
         self.reached_in_registered_life(id, machine).is_some_and(|reached| reached.furthest < offset)
     }
 
-    /// How far the log went since the node whose broker is registered has started.
+    /// The furthest that the replica's log has reached since the start of the node's life in which its broker last
+    /// registered.
     fn reached_in_registered_life(&self, id: &TopicIdPartition, machine: MachineIndex) -> Option<Reached> {
         let registered = self.registered.get(&machine)?;
         let lives = self.reached.get(&(*id, machine))?;
@@ -169,7 +175,8 @@ mod tests {
         PartitionState { leader: Some(0), replicas, in_sync, leader_epoch, ..PartitionState::default() }
     }
 
-    /// The replicas of nodes 0 and 1 in the order of the rows: machine, life, epoch, high watermark, end. Node 0 leads.
+    /// Applies updates for the replicas on nodes 0 and 1, one row at a time. Each row is (machine, life, epoch, high
+    /// watermark, log end offset). Node 0 is the leader.
     fn update(
         members: &mut InSyncMembers,
         rows: &[(MachineIndex, u32, i32, i64, i64)],
@@ -214,14 +221,15 @@ mod tests {
 
     #[test]
     fn a_replica_joins_with_everything_that_was_committed() {
-        // the follower's log end in each life of its node; only life 1 is registered; the leader of epoch 2 begins at 5
+        // `follower` lists the follower's log end offset in each life of its node. Only life 1 is registered. The
+        // leader of epoch 2 starts at offset 5.
         for (is_lossless, epoch, follower, holds) in [
             (true, 1, &[(1, 8)][..], true),
             (true, 1, &[(1, 7)], false),
             (true, 2, &[(1, 7)], false),
             (false, 2, &[(1, 7)], true),
             (false, 2, &[(1, 4)], false),
-            // the controller does not know of the restart yet
+            // the follower has restarted with an empty log, but the controller does not know that yet
             (true, 1, &[(1, 8), (2, 0)], true),
             (true, 1, &[(0, 8), (1, 0)], false),
         ] {

@@ -1,7 +1,7 @@
-//! Clients hardly notice a rolling restart without other faults. While a node restarts, each partition with another
-//! replica in sync has a leader in the metadata, and is without a node that acts as its leader for at most
-//! `PAUSE_MAX_US`. That is long enough to elect a new active controller and to hear from it, if the node that stops was
-//! the active controller.
+//! Invariant: in the absence of other faults, clients hardly notice a rolling restart. While a node restarts, every
+//! partition that has another in-sync replica must keep a leader in the metadata. The time during which no node
+//! actually acts as its leader must not exceed `PAUSE_MAX_US`. If the stopping node was the active controller, that
+//! limit leaves enough time to elect a new controller and hear from it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use types::TopicIdPartition;
 use crate::replicas::PartitionState;
 use crate::world::MachineIndex;
 
-/// Longest time without a node that leads a partition.
+/// The longest time for which a partition may be without an acting leader.
 const PAUSE_MAX_US: u64 = 1_000_000;
 
 /// The last leader of a partition.
@@ -18,7 +18,7 @@ const PAUSE_MAX_US: u64 = 1_000_000;
 struct Lead {
     machine: MachineIndex,
     epoch: i32,
-    /// Since when the node no longer leads the partition. `None`: it still leads.
+    /// When the node stopped leading the partition. `None` if it is still the leader.
     over_since: Option<u64>,
 }
 
@@ -32,18 +32,19 @@ pub struct LeadershipGaps {
 }
 
 impl LeadershipGaps {
-    /// From now on the time without a leader is limited.
+    /// Starts enforcing the limit on the time without a leader.
     pub fn watch(&mut self) {
         self.is_watching = true;
         self.leads.values_mut().for_each(|lead| lead.over_since = None);
     }
 
-    /// The longest time without a leader, in milliseconds, and the partition.
+    /// The longest time that any partition was without a leader, in milliseconds, and which partition that was.
     pub fn longest(&self) -> (u64, Option<TopicIdPartition>) {
         (self.longest.0 / 1000, self.longest.1)
     }
 
-    /// A node is about to stop. Partitions whose only in-sync replica it has are not checked until it is back.
+    /// Called when a node is about to stop. Partitions for which this node is the only in-sync replica are not checked
+    /// until it is back.
     pub fn begin_turn(
         &mut self,
         machine: MachineIndex,
@@ -51,13 +52,15 @@ impl LeadershipGaps {
     ) {
         let is_alone = |partition: &PartitionState| partition.in_sync.iter().all(|one| *one == machine);
         let alone = partitions.iter().filter(|(_, partition)| is_alone(partition)).map(|(id, _)| *id);
-        // the node that was restarted before may not lead its partitions again yet, so these stay in `alone`
+        // The previously restarted node may not have resumed leading its partitions yet, so keep those partitions in
+        // `alone`.
         let waits = |id: &TopicIdPartition| self.leads.get(id).is_some_and(|lead| lead.over_since.is_some());
         self.alone.retain(waits);
         self.alone.extend(alone);
     }
 
-    /// Checks a partition in the newest image.
+    /// Checks that a partition has not lost its leader in the newest metadata image, unless its only in-sync replica is
+    /// being restarted.
     pub fn check_partition(
         &self,
         id: &TopicIdPartition,
@@ -97,14 +100,14 @@ impl LeadershipGaps {
         }
     }
 
-    /// A node went down, and leads nothing any more.
+    /// Marks all leaderships of a node as ended, because the node went down.
     pub fn died(&mut self, machine: MachineIndex, now: u64) {
         for lead in self.leads.values_mut().filter(|lead| lead.machine == machine) {
             lead.over_since.get_or_insert(now);
         }
     }
 
-    /// All nodes were restarted. Checks the partitions that still have no leader.
+    /// Called when the rolling restart has finished. Checks the partitions that still have no leader.
     pub fn end(
         &mut self,
         now: u64,

@@ -4,8 +4,8 @@
 /// Whether a client has made progress since the faults ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Progress {
-    /// The client has done what it wanted.
+    /// The client has made the progress that is expected of it.
     Good,
-    /// The client waits for this.
+    /// The client is stuck. The text describes what it is waiting for.
     Stuck(String),
 }

@@ -10,18 +10,20 @@ use crate::world::MachineIndex;
 
 #[derive(Default)]
 pub struct LogStarts {
-    /// The offsets in the checkpoint files at the last start, for logs that are not open yet.
+    /// The log start offsets that were in the checkpoint files when each node last started, for logs that are not open
+    /// yet.
     checkpointed: BTreeMap<(MachineIndex, TopicIdPartition), i64>,
 }
 
 impl LogStarts {
-    /// The node is about to start. These offsets are in its checkpoint files.
+    /// Records the log start offsets in a node's checkpoint files, just before the node starts.
     pub fn restart(&mut self, machine: MachineIndex, checkpointed: Vec<(TopicIdPartition, i64)>) {
         self.checkpointed.retain(|(other, _), _| *other != machine);
         self.checkpointed.extend(checkpointed.into_iter().map(|(id, start)| ((machine, id), start)));
     }
 
-    /// Checks a replica when its log is open for the first time since the start.
+    /// Checks that a replica's log start offset is not below the checkpointed one. Applies only the first time that the
+    /// log is seen open after its node has started.
     pub fn check(&mut self, machine: MachineIndex, now: &ReplicaStatus<'_>) -> Result<(), String> {
         let start = now.log_start_offset.0;
         match self.checkpointed.remove(&(machine, now.id)) {

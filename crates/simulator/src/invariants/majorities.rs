@@ -1,6 +1,6 @@
-//! What the quorum's leader reports as committed is on the disks of a majority of the voters. The voters are those in
-//! the leader's own log, committed or not (KIP-853). Only one voter is added or removed at a time, and the next change
-//! begins only when the previous one is committed.
+//! Invariant: every record that the quorum's leader reports as committed is on the disks of a majority of the voters.
+//! The voter set is taken from the leader's own log, whether or not it is committed yet (KIP-853). Only one voter is
+//! added or removed at a time, and a change may begin only after the previous change is committed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,13 +24,13 @@ pub struct Majorities {
     leaders: BTreeMap<i32, EpochLeader>,
 }
 
-/// The voters by machine; node ids count from 1.
+/// The machine indexes of the voters. Node ids start at 1, and machine indexes at 0.
 fn machines(status: &Inspection<'_>) -> Voters {
     status.voters.ids().filter_map(|id| usize::try_from(id.0 - 1).ok()).collect()
 }
 
 impl Majorities {
-    /// Checks a machine's quorum after one of its steps.
+    /// Checks a machine's quorum actor after each step of that actor.
     pub fn check(&mut self, machine: MachineIndex, now: &Inspection<'_>) -> Result<(), String> {
         let epoch = now.epoch.0;
         let flushed = self.flushed.entry((epoch, machine)).or_insert(now.flushed.0);
@@ -58,8 +58,8 @@ impl Majorities {
             ));
         }
         let has_risen = high_watermark > leader.high_watermark;
-        // a change of voters that waited for this commit may follow in the same step, so a majority of the previous
-        // voters is enough
+        // A majority of the previous voter set is accepted too, because a voter change that was waiting for this commit
+        // may have started in the same step.
         let before = std::mem::replace(&mut leader.voters, voters.clone());
         leader.high_watermark = high_watermark.max(leader.high_watermark);
         let has = |voter: &&MachineIndex| self.flushed.get(&(epoch, **voter)) >= Some(&high_watermark);
@@ -86,17 +86,18 @@ mod tests {
 
     #[test]
     fn a_majority_of_the_newest_voters_has_what_is_committed() {
-        // log ends of machines 0, 1 and 2; then the high watermark and voters of each step
+        // Each row has the log end offsets of machines 0, 1 and 2, followed by the high watermark and the voters at
+        // each step.
         for (ends, says, holds) in [
             ([9, 9, 0], vec![(0, vec![0, 1, 2]), (9, vec![0, 1, 2])], true),
             ([9, 0, 0], vec![(0, vec![0, 1, 2]), (9, vec![0, 1, 2])], false),
             ([9, 8, 8], vec![(0, vec![0, 1, 2]), (9, vec![0, 1, 2])], false),
             ([9, 0, 0], vec![(9, vec![0, 1, 2])], true),
-            // a voter that was removed does not count
+            // a voter that was removed does not count towards the majority
             ([9, 9, 0], vec![(5, vec![0, 1]), (9, vec![0, 1, 2])], true),
             ([9, 0, 9], vec![(0, vec![0, 1, 2]), (0, vec![0, 1]), (9, vec![0, 1])], false),
             ([9, 0, 9], vec![(0, vec![0, 1, 2]), (9, vec![0, 1])], true),
-            // a leader that was removed does not count either
+            // a leader that was removed from the voters does not count towards the majority
             ([9, 9, 0], vec![(0, vec![0, 1, 2]), (0, vec![1, 2]), (9, vec![1, 2])], false),
             ([9, 9, 9], vec![(0, vec![0, 1, 2]), (9, vec![0])], false),
         ] {

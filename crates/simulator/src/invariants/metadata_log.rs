@@ -8,7 +8,7 @@ use records::{Batch, Batches};
 
 const BYTES_MAX: usize = 16 << 20;
 
-/// End and checksum of a committed batch.
+/// The end offset (exclusive) and checksum of a committed batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Entry {
     next: i64,
@@ -27,7 +27,7 @@ pub struct MetadataLog {
     reported: i64,
 }
 
-/// End and epoch of the last batch that was read.
+/// The end offset (exclusive) and leader epoch of the last batch that was read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Read {
     pub next: i64,
@@ -35,8 +35,8 @@ pub struct Read {
 }
 
 impl MetadataLog {
-    /// Checks batches that were read against those that were read before. Records below `committed` are known to be
-    /// committed. Returns the end and epoch of the last batch.
+    /// Checks newly read batches against the batches that were read earlier. Records below `committed` are known to be
+    /// committed. Returns the end offset and the epoch of the last batch.
     pub fn check(&mut self, bytes: &[u8], committed: i64, source: &str) -> Result<Option<Read>, String> {
         let mut last = None;
         for batch in Batches::new(bytes) {
@@ -99,7 +99,8 @@ impl MetadataLog {
         Ok(())
     }
 
-    /// A node claims to lead in this epoch. Returns a violation if another node leads in it.
+    /// Records that a node claims to be the leader of this epoch. Returns a violation if another node has already
+    /// claimed it.
     pub fn claim(&mut self, epoch: i32, leader: i32, source: &str) -> Result<(), String> {
         match *self.leaders.entry(epoch).or_insert(leader) {
             known if known != leader => {

@@ -1,7 +1,7 @@
-//! When everything has recovered, a replica that was moved to another log directory is in that directory, and only
-//! there. Two cases are not checked: the replica was reassigned, or its machine may have lost the move. A move that has
-//! begun survives a kill, but not a power loss or a failed log directory. During a move DescribeLogDirs shows the
-//! replica in one directory, and its copy in at most one other.
+//! Invariant: after everything has recovered, a replica that was moved to another log directory exists in that
+//! directory and nowhere else. This is not checked if the replica was reassigned, or if its machine may have forgotten
+//! the move. (A move in progress survives a kill, but not a power loss or a failed log directory.) During a move,
+//! DescribeLogDirs must list the replica in one directory, and its copy in at most one other directory.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,9 +12,9 @@ use crate::world::MachineIndex;
 
 #[derive(Default)]
 pub struct Moves {
-    /// The directory of the last move that was accepted.
+    /// For each replica, the target log directory of the last move that was accepted.
     wanted: BTreeMap<(MachineIndex, TopicIdPartition), usize>,
-    /// The request for a move had no answer, so the move may happen at any time.
+    /// Replicas whose move request got no response, so that the move may still happen at any time.
     unclear: BTreeSet<(MachineIndex, TopicIdPartition)>,
 }
 
@@ -27,17 +27,18 @@ impl Moves {
         self.unclear.insert((machine, id));
     }
 
-    /// The machine may have lost the moves that had begun, so their results are not checked.
+    /// Stops checking the moves of this machine, because it may have forgotten the moves that were in progress.
     pub fn forget(&mut self, machine: MachineIndex) {
         self.wanted.retain(|(other, _), _| *other != machine);
     }
 
-    /// The replicas of a partition have changed. Machines that are no longer among them have nothing to move.
+    /// Called when a partition is reassigned. Forgets the expected moves on machines that no longer host a replica of
+    /// it.
     pub fn reassigned(&mut self, id: &TopicIdPartition, replicas: &[MachineIndex]) {
         self.wanted.retain(|(machine, other), _| other != id || replicas.contains(machine));
     }
 
-    /// Checks a replica at the end. `places`: the directories that have a log of it.
+    /// Checks a replica at the end of the run. `places` lists the log directories that contain a log of this replica.
     pub fn check_end(
         &self,
         machine: MachineIndex,
@@ -56,7 +57,7 @@ impl Moves {
 
 /// Checks a machine's answer to DescribeLogDirs. Returns the number of replicas that are moving.
 pub fn check_described(response: &DescribeLogDirsResponse) -> Result<usize, String> {
-    // for each partition, the directories of the replica and of its copy
+    // for each partition, the log directories that list its current log and those that list its future log
     let mut places: BTreeMap<(&str, i32), [Vec<&str>; 2]> = BTreeMap::new();
     for result in &response.results {
         for topic in &result.topics {
@@ -72,7 +73,7 @@ pub fn check_described(response: &DescribeLogDirsResponse) -> Result<usize, Stri
     }
     let mut moving = 0;
     for ((topic, partition), [current, future]) in &places {
-        // if the replica's own directory has failed, only the copy is shown
+        // `current` may be empty: if the replica's log directory has failed, only the future log is listed
         if current.len() > 1 || future.len() > 1 || current.iter().any(|place| future.contains(place)) {
             return Err(format!("{topic}-{partition} is shown in {current:?} and moving to {future:?}"));
         }

@@ -1,6 +1,6 @@
-//! In each generation of a group a partition has one owner. After a power loss a group may have lost its records, if a
-//! replica that lacks them leads. The group then counts its generations from the beginning, so a generation that is
-//! used again may have other owners.
+//! Invariant: within one generation of a group, each partition has a single owner. After a power loss, the group's
+//! records may be lost if a replica that lacks them becomes the leader. The group's generation numbers then start over,
+//! so a reused generation number may have different owners.
 
 use std::collections::BTreeMap;
 
@@ -12,8 +12,8 @@ pub struct Ownership {
 }
 
 impl Ownership {
-    /// A member has got these partitions with SyncGroup. Returns a violation if another member owns one of them in this
-    /// generation.
+    /// Records the partitions that SyncGroup assigned to a member. Returns a violation if another member owns one of
+    /// them in this generation.
     pub fn check(
         &mut self,
         group: &str,
@@ -36,7 +36,7 @@ impl Ownership {
         None
     }
 
-    /// After a power loss, generations may start again from the beginning, with other owners.
+    /// Disables the check, because after a power loss generation numbers may be reused with different owners.
     pub fn lose_power(&mut self) {
         self.owners.clear();
         self.power_was_lost = true;

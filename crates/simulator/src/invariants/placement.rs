@@ -1,18 +1,18 @@
-//! CreateTopics reports too few brokers only if there are too few. A broker that is down can get replicas. One that is
-//! shutting down cannot, and neither can one whose log directories are all cordoned. At least one of the brokers that
-//! can get replicas must be able to lead.
+//! Invariant: CreateTopics fails for lack of brokers only if there really are too few usable brokers. A broker that is
+//! down can still be assigned replicas. A broker cannot be assigned replicas if it is shutting down, or if all its log
+//! directories are cordoned. In addition, at least one of the usable brokers must be able to become the leader.
 
 use metadata::image::MetadataImage;
 
 #[derive(Default)]
 pub struct Placement {
-    /// Each change of the number of brokers that can get replicas, and when it happened. Oldest first.
+    /// The history of how many brokers can be assigned replicas, as (time of change, new count), oldest first.
     counts: Vec<(u64, usize)>,
 }
 
 impl Placement {
-    /// Takes the state from which the active controller decides. Called after each of its steps, because nodes do not
-    /// get every such state.
+    /// Records the state on which the active controller bases its decisions. This is called after each step of the
+    /// controller, because the nodes do not see every intermediate state.
     pub fn update(&mut self, now: u64, image: &MetadataImage) {
         let brokers = || image.cluster.brokers.values();
         let is_stopping = |fenced: bool, leaves: bool| leaves && !fenced;
@@ -31,7 +31,8 @@ impl Placement {
         }
     }
 
-    /// A topic with `wanted` replicas was refused now for lack of brokers. The request was sent at `asked_at`.
+    /// Checks that it was right to refuse a topic with `wanted` replicas for lack of brokers. The request was sent at
+    /// `asked_at` and has just been refused.
     pub fn refused(&self, asked_at: u64, wanted: i16) -> Result<(), String> {
         let since = self.counts.partition_point(|(at, _)| *at <= asked_at).saturating_sub(1);
         let least = self.counts[since..].iter().map(|(_, count)| *count).min().unwrap_or(0);

@@ -1,5 +1,5 @@
-//! The log has each batch of an idempotent producer once, and a producer's batches in the order in which it sent
-//! them. DescribeProducers reports the last one.
+//! Invariant: the log contains each batch of an idempotent producer exactly once, in the order in which the producer
+//! sent them. DescribeProducers reports the producer's last batch.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::content;
 use crate::model::{Model, Sent};
 
 /// Records the offset of a batch. Reports a violation if the batch of an idempotent producer was found at another
-/// offset before. A batch whose producer may be forgotten can come again, see `forgotten_below`.
+/// offset before. Such a duplicate is allowed if the leader may have forgotten the producer (see `forgotten_below`).
 pub fn placed(model: &mut Model, partition: TopicIdPartition, base: i64, number: u32, source: &str) {
     let start = forgotten_below(model, partition);
     let sent = &mut model.sent[number as usize];
@@ -27,8 +27,8 @@ pub fn placed(model: &mut Model, partition: TopicIdPartition, base: i64, number:
     }
 }
 
-/// The leader may not know the producers of deleted records below this offset. A new replica never fetches those
-/// records, and a power loss can take their producer state. Both are known limits in `docs/ARCHITECTURE.md`.
+/// The offset below which the leader may have forgotten the producers of deleted records. A new replica never fetches
+/// those records, and a power loss can destroy their producer state. Both are known limits in `docs/ARCHITECTURE.md`.
 fn forgotten_below(model: &Model, partition: TopicIdPartition) -> i64 {
     let after_power_loss = model.starts_after_power_loss.get(&partition).copied().unwrap_or(0);
     model.replica_progress.highest_log_start(partition).max(after_power_loss)
@@ -38,8 +38,8 @@ fn is_deleted(sent: &Sent, base: i64, log_start: i64) -> bool {
     sent.settings.deletes_old_records && base + i64::from(sent.count) <= log_start
 }
 
-/// Checks the order of all batches in a partition's log. As in `placed`, a deleted batch does not count: the leader may
-/// not have known its producer.
+/// Checks the order of all batches in a partition's log. As in `placed`, deleted batches are ignored, because the
+/// leader may not have known their producer.
 pub fn check_order(model: &mut Model, partition: TopicIdPartition, batches: &[(i64, u32)]) {
     let mut last: BTreeMap<usize, (u64, i64)> = BTreeMap::new();
     let mut found = Vec::new();
@@ -86,8 +86,8 @@ pub fn last_batches(model: &Model, partition: &TopicIdPartition) -> BTreeMap<i64
     last.collect()
 }
 
-/// Checks an answer to DescribeProducers. `known` are the producers when the request was sent. The log may have had
-/// later batches by the time of the answer.
+/// Checks a DescribeProducers response. `known` holds the last batch of each producer at the time the request was sent.
+/// More batches may have been appended before the response was built.
 pub fn check_described(known: &BTreeMap<i64, LastBatch>, described: &[ProducerState]) -> Result<(), String> {
     for (id, last) in known {
         let Some(found) = described.iter().find(|found| found.producer_id == *id) else {

@@ -1,6 +1,6 @@
-//! Clients that share a byte quota get no more than its rate from one broker, on whichever shards their connections
-//! are. A connection is muted no longer than their debt requires, and only if it has a quota. All times are those of
-//! the broker's own clock.
+//! Clients that share a byte quota do not exceed its rate on any one broker, no matter which shards serve their
+//! connections. A connection is muted only if it has a quota, and only for as long as it takes to pay off the excess
+//! bytes. All times are measured on the broker's own clock.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -17,22 +17,23 @@ const REQUEST_BYTES_MAX: u64 = BATCH_BYTES_MAX as u64 + 100;
 pub struct Quotas {
     /// The clients that share the quota.
     pub clients: Range<usize>,
-    /// The traffic of these clients in each life of each machine.
+    /// The traffic of the clients that share the quota, by machine and life (the start count of its node).
     traffic: BTreeMap<(MachineIndex, u32), Traffic>,
 }
 
 #[derive(Default)]
 struct Traffic {
-    /// A time from which the broker has certainly known the quota.
+    /// A time by which the broker is certain to have learned of the quota.
     since_us: Option<u64>,
-    /// The bytes since that time.
+    /// The bytes of the Produce requests that the broker has read since `since_us`.
     bytes: u64,
     connections: BTreeSet<u64>,
 }
 
 impl Traffic {
-    /// The largest debt of a correct broker. The first request of a connection is never held back. Each producer may
-    /// also have sent requests of which the other shards do not know yet.
+    /// The most bytes by which a correct broker may let the clients exceed their quota. The first request of a
+    /// connection is never held back, and each producer may have sent requests that the other shards do not know about
+    /// yet.
     fn debt_max(&self) -> u64 {
         (self.connections.len() + 2 * PRODUCERS) as u64 * REQUEST_BYTES_MAX
     }
@@ -51,13 +52,14 @@ impl Quotas {
         }
     }
 
-    /// Checks a Produce request that the broker reads.
+    /// Counts a Produce request that the broker has read, and returns a violation if the broker has accepted more bytes
+    /// than the quota allows.
     pub fn check_produce(&mut self, link: &Link, connection: u64, now_us: u64, bytes: u64) -> Option<String> {
         let traffic = self.traffic(link)?;
         traffic.connections.insert(connection);
         let elapsed_us = now_us.saturating_sub(traffic.since_us?);
         traffic.bytes += bytes;
-        // A new account starts with the quota of one second.
+        // A new token bucket starts with one second's worth of quota.
         let allowed = BYTES_PER_SECOND * (elapsed_us + SECOND) / SECOND + traffic.debt_max();
         (traffic.bytes > allowed).then(|| {
             let (machine, bytes, ms) = (link.machine, traffic.bytes, elapsed_us / 1000);

@@ -1,6 +1,6 @@
-//! A reassignment ends with the replicas that were requested, and only when the new replicas among them are in sync.
-//! Two cases are not checked: a target that replaces a running reassignment, because Kafka keeps parts of the old one
-//! and so does Barnabas; and a request without an answer, which may be carried out at any time.
+//! Invariant: a reassignment ends with the requested replicas, and only after the newly added replicas are in sync. Two
+//! cases are not checked. One is a reassignment that replaces a running one, because Barnabas, like Kafka, then keeps
+//! parts of the old reassignment. The other is a request that got no response, because it may take effect at any time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,20 +9,20 @@ use types::TopicIdPartition;
 use crate::replicas::PartitionState;
 use crate::world::MachineIndex;
 
-/// The expected result for one partition.
+/// The expected outcome of the reassignments of one partition.
 #[derive(Clone, Debug, Default)]
 struct Wanted {
     replicas: Option<Vec<MachineIndex>>,
     /// The replicas before the last reassignment.
     before: Option<Vec<MachineIndex>>,
-    /// The result cannot be predicted.
+    /// True if the partition's final replicas cannot be predicted, so they are not checked.
     is_unclear: bool,
 }
 
 #[derive(Default)]
 pub struct Reassignments {
     wanted: BTreeMap<TopicIdPartition, Wanted>,
-    /// Partitions with a request that has no answer yet. No other client reassigns them meanwhile.
+    /// Partitions with a reassignment request in flight. No other client reassigns them meanwhile.
     asked: BTreeSet<TopicIdPartition>,
 }
 
@@ -37,17 +37,18 @@ impl Reassignments {
         self.asked.contains(id)
     }
 
-    /// No other client reassigns this partition until the request has ended.
+    /// Keeps other clients from reassigning this partition until `answered` is called.
     pub fn reserve(&mut self, id: TopicIdPartition) {
         self.asked.insert(id);
     }
 
-    /// The answer has arrived, or will never arrive.
+    /// Lets other clients reassign the partition again, once the response has arrived or can no longer arrive.
     pub fn answered(&mut self, id: &TopicIdPartition) {
         self.asked.remove(id);
     }
 
-    /// A reassignment was accepted. `before`: the replicas, if no other reassignment was running.
+    /// Records that a reassignment was accepted. `before` holds the previous replicas, or `None` if another
+    /// reassignment was running.
     pub fn accepted(
         &mut self,
         id: TopicIdPartition,
@@ -63,18 +64,18 @@ impl Reassignments {
         wanted.before = before.map(sorted);
     }
 
-    /// The reassignment was cancelled: the old replicas stay.
+    /// Records that the reassignment was cancelled, so the partition is expected to keep its previous replicas.
     pub fn cancelled(&mut self, id: TopicIdPartition) {
         let wanted = self.wanted.entry(id).or_default();
         wanted.replicas = wanted.before.take();
     }
 
-    /// It is unknown whether the request is carried out.
+    /// Excludes the partition from the final check, because it is unknown whether a request for it takes effect.
     pub fn mark_unclear(&mut self, id: TopicIdPartition) {
         self.wanted.entry(id).or_default().is_unclear = true;
     }
 
-    /// Checks the result when everything has recovered.
+    /// Checks the outcome of a partition's reassignments, once the cluster has recovered from all faults.
     pub fn check_end(&self, id: &TopicIdPartition, partition: &PartitionState) -> Result<(), String> {
         let wanted = self.wanted.get(id).cloned().unwrap_or_default();
         if wanted.is_unclear {

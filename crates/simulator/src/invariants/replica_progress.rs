@@ -9,7 +9,7 @@ use types::TopicIdPartition;
 
 use crate::world::MachineIndex;
 
-/// The last state of a replica.
+/// The most recently observed state of a replica.
 #[derive(Clone, Copy, Debug)]
 struct Seen {
     life: u32,
@@ -17,10 +17,11 @@ struct Seen {
     high_watermark: i64,
     start: i64,
     end: i64,
-    /// How far the log went in this epoch. Records that a crash has removed since count too, because the leader still
-    /// knows that the replica had them.
+    /// The furthest that the log has reached in this epoch. This includes records that were later lost in a crash,
+    /// because the leader still believes that the replica has them.
     reached: Reached,
-    /// How far the log went in the epoch before. The leader of that epoch may not know yet that it is deposed.
+    /// The furthest that the log reached in the previous epoch. This is kept because the leader of that epoch may not
+    /// know yet that it has been deposed.
     earlier: Option<Reached>,
 }
 
@@ -33,7 +34,7 @@ struct Reached {
 }
 
 impl Seen {
-    /// How far the log went in that epoch. `None`: the epoch is too long ago.
+    /// The furthest that the log reached in the given epoch. `None` if that epoch is too old to be remembered.
     fn in_epoch(&self, epoch: i32) -> Option<Reached> {
         match epoch >= self.reached.epoch {
             true => Some(self.reached),
@@ -49,7 +50,8 @@ pub struct ReplicaProgress {
 }
 
 impl ReplicaProgress {
-    /// Checks a replica. `is_lossless`: no disk loses anything, so no replica has to truncate committed records.
+    /// Checks a replica. `is_lossless` means that disks lose no data in this run, so no replica should ever have to
+    /// truncate committed records.
     pub fn check(
         &mut self,
         machine: MachineIndex,
@@ -73,8 +75,8 @@ impl ReplicaProgress {
             return Err(format!("{name} on node {machine} went back from epoch {} to {epoch}", before.epoch));
         }
         let (from, to) = (before.high_watermark, now.high_watermark.0);
-        // the high watermark of a follower may go back if it truncated committed records because a disk had lost some,
-        // or if it started again with an empty log
+        // A follower's high watermark may decrease in two cases: the follower truncated committed records after a disk
+        // had lost some of them, or it restarted with an empty log.
         let was_cut = !now.is_leader && now.log_end_offset.0 < from;
         let may_be_cut = !is_lossless || now.log_start_offset == now.log_end_offset;
         if to < from && !(was_cut && may_be_cut) {
@@ -88,7 +90,7 @@ impl ReplicaProgress {
         }
     }
 
-    /// The machine got an empty disk, so its replicas start from the beginning.
+    /// Forgets the progress of a machine's replicas, because its disk was replaced with an empty one.
     pub fn forget(&mut self, machine: MachineIndex) {
         self.seen.retain(|(_, other), _| *other != machine);
     }
@@ -130,7 +132,7 @@ impl ReplicaProgress {
     }
 }
 
-/// The new state of a replica.
+/// Computes the state to remember for a replica from its previous state and its current status.
 fn next(before: Option<Seen>, life: u32, now: &ReplicaStatus<'_>) -> Seen {
     let (end, flushed) = (now.log_end_offset.0, now.flushed_offset.0);
     let mut next = Seen {
@@ -148,7 +150,7 @@ fn next(before: Option<Seen>, life: u32, now: &ReplicaStatus<'_>) -> Seen {
         return next;
     }
     next.earlier = before.earlier;
-    // records that the replica truncated in this life no longer count
+    // Records that the replica has truncated since its node started no longer count as reached.
     let was_cut = before.life == life && end < before.end;
     if !was_cut {
         next.reached.end = before.reached.end.max(end);

@@ -34,7 +34,8 @@ pub fn check(link: &mut Link, connection: u64, chunks: &[Chunk]) -> Option<Strin
     None
 }
 
-/// The node reports that the oldest request gets no answer. That is right only for acks=0.
+/// Called when the node reports that it will not respond to the connection's oldest request. Returns a violation unless
+/// that request is a Produce with acks=0.
 pub fn check_silence(link: &mut Link, connection: u64) -> Option<String> {
     link.arrived = link.arrived.saturating_sub(1);
     match link.unanswered.pop_front() {

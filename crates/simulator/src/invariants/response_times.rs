@@ -1,27 +1,28 @@
-//! Fetches and produces are answered in time. A waiting fetch is answered as soon as the leader can show an
-//! acknowledged record; a leader shows nothing until enough replicas are in sync. A produce is answered as soon as
-//! its records are committed. That takes a few messages between nodes, and a controller if a replica has to leave the
-//! in-sync set.
+//! Invariant: Fetch and Produce requests are answered in time. A waiting fetch must be answered as soon as the leader
+//! can serve an acknowledged record, which it cannot do until enough replicas are in sync. A produce must be answered
+//! as soon as its records are committed. Committing takes a few messages between nodes, and also needs a controller if
+//! a replica has to be removed from the in-sync set.
 
 use types::TopicIdPartition;
 
 use crate::model::Model;
 
-/// Delays of network, disk and actors together, without faults.
+/// The combined delay allowed for the network, the disk and the actors when there are no faults.
 const SLACK_US: u64 = 200_000;
 
-/// Longest time until a produce is answered. It is shorter than a follower's fetch may wait for records, so it is
-/// noticed if such a fetch is not answered when new records arrive.
+/// The time limit for answering a produce. It is deliberately shorter than the maximum wait of a follower's fetch, so
+/// that the check fails if new records do not wake a waiting fetch.
 const PRODUCE_SLACK_US: u64 = 400_000;
 
-/// A new controller grants a full session to each broker that was not fenced, even to one that died while there was
-/// no controller (decision 0004). This is `broker.session.timeout.ms` on a slow clock, plus an eighth until the
-/// controller checks.
+/// How long a new controller may take to fence a dead broker. It grants a full session to every unfenced broker, even
+/// one that died while there was no controller (decision 0004). The value is `broker.session.timeout.ms` on a slow
+/// clock, plus an eighth of it for the controller's check interval.
 const SESSION_US: u64 = 3_200_000;
 
-/// Checks how long a produce took that was answered without errors.
+/// Checks the response time of a successful produce.
 pub fn check_produce(model: &mut Model, sent_at: u64, now: u64) {
-    // a stopped follower stays in sync until a controller removes it, and produces wait for it until then
+    // a stopped follower stays in the in-sync set until a controller removes it, which delays Produce requests; so skip
+    // the check for one broker session after a controller becomes active
     let sessions_end = if model.controller_since > 0 { model.controller_since + SESSION_US } else { 0 };
     let undisturbed_since = model.settled_at.max(model.disturbed_at).max(sessions_end);
     let is_settled = model.settled_at > 0 && sent_at > undisturbed_since;
@@ -38,8 +39,8 @@ pub fn check(model: &mut Model, partition: TopicIdPartition, offset: i64, sent_a
     let Some(log) = model.logs.get(&partition) else { return };
     let Some((base, number)) = log.batches.range(offset..).next() else { return };
     let Some(acknowledged_at) = model.sent[*number as usize].acknowledged_at else { return };
-    // a new leader has to learn what is committed, and shows nothing while fewer than `min.insync.replicas` are in
-    // sync, so the time before the last change does not count
+    // Do not count the time before the partition's last state change. A new leader first has to learn which records are
+    // committed, and serves none while fewer than `min.insync.replicas` replicas are in sync.
     let changed_at = model.partitions_changed_at.get(&partition).copied().unwrap_or(0);
     let since = acknowledged_at.max(sent_at).max(model.disturbed_at).max(changed_at);
     if now.saturating_sub(since) > SLACK_US {
@@ -58,8 +59,8 @@ mod tests {
     use super::*;
     use crate::model::Sent;
 
-    /// Times in milliseconds: the record is acknowledged, the fetch is sent and answered, the partition's state
-    /// changes.
+    /// Whether the invariant holds for these times, in milliseconds: when the record is acknowledged, when the fetch is
+    /// sent, when it is answered, and when the partition's state changes.
     fn holds(acknowledged: u64, asked: u64, answered: u64, changed: Option<u64>) -> bool {
         let id = TopicIdPartition { topic_id: Uuid([1; 16]), partition: 0 };
         let mut model = Model::default();
@@ -81,7 +82,8 @@ mod tests {
 
     #[test]
     fn a_produce_may_wait_until_a_new_controller_has_fenced_dead_brokers() {
-        // when response times are normal, when the newest controller is elected, when the produce is sent and answered
+        // Each row gives the times at which response times are back to normal, the newest controller is elected, the
+        // produce is sent, and the produce is answered.
         let rows = [
             (0, 0, 5000, 5500, true),
             (1000, 500, 5000, 5400, true),
@@ -108,9 +110,11 @@ mod tests {
             (1000, 900, 1300, None, false),
             (1000, 1200, 1300, None, true),
             (1000, 1200, 1500, None, false),
-            // before the state changed, the leader could not show the record
+            // the wait counts only from the partition's state change, because the leader could not serve the record
+            // before it
             (1000, 900, 1300, Some(1200), true),
-            // after the state changed, the leader could show the record
+            // the fetch waited too long after the partition's state change, when the leader could have served the
+            // record
             (1000, 900, 1500, Some(1200), false),
             (1000, 900, 1300, Some(800), false),
         ];

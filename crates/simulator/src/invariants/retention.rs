@@ -7,11 +7,11 @@ use types::TopicIdPartition;
 
 use crate::world::MachineIndex;
 
-/// How long high watermarks are remembered: longer than the time between two looks for old segments.
+/// How long past high watermarks are remembered. This is longer than the interval between two retention checks.
 const REMEMBERED_US: u64 = 10_000_000;
 
-/// The high watermarks of the last seconds. A node deletes only committed segments, and a segment may have been
-/// committed only after the node last looked for old ones.
+/// The high watermarks of the last few seconds. They are needed because a node deletes only committed segments, and a
+/// segment may have become committed only after the node's last retention check.
 #[derive(Default)]
 pub struct CommittedEnds(BTreeMap<(TopicIdPartition, MachineIndex), VecDeque<(u64, i64)>>);
 
@@ -27,7 +27,7 @@ impl CommittedEnds {
         }
     }
 
-    /// The offset below which all records have been committed since this time.
+    /// The offset below which all records were already committed at the time `since`, and have stayed committed.
     pub fn since(&self, machine: MachineIndex, id: TopicIdPartition, since: u64) -> i64 {
         let Some(known) = self.0.get(&(id, machine)) else { return 0 };
         let later = known.partition_point(|(at, _)| *at <= since);
@@ -40,12 +40,13 @@ impl CommittedEnds {
 
 /// The first segment of a log.
 pub struct FirstSegment {
-    /// The largest timestamp of its records.
+    /// The largest record timestamp in the segment.
     pub newest_ms: i64,
     pub retention_ms: i64,
 }
 
-/// Checks a segment that is there at `wall_ms`, when the node has looked for old segments within the last `checked_ms`.
+/// Checks that a segment that still exists at `wall_ms` is not overdue for deletion, given that the node has run a
+/// retention check within the last `checked_ms`.
 pub fn check(segment: &FirstSegment, wall_ms: i64, checked_ms: i64) -> Result<(), String> {
     let age = wall_ms - segment.newest_ms;
     if age <= segment.retention_ms + checked_ms {

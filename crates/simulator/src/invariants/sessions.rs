@@ -1,6 +1,6 @@
-//! A coordinator gives every member a full session when it has loaded its groups. So no coordinator removes a member
-//! that was silent for less than a session, also if the coordinator moves to another node or restarts meanwhile. A
-//! member that is silent for longer is removed.
+//! Invariant: a group member is removed if it is silent for longer than its session timeout, and never sooner. This
+//! holds even if the coordinator restarts or moves to another node, because a coordinator gives every member a full
+//! session after loading its groups.
 
 use std::collections::BTreeMap;
 
@@ -11,13 +11,14 @@ use crate::commands::ClientContext;
 use crate::model::Model;
 use crate::world::MachineIndex;
 
-/// Delays of the network, the actors and their timers together.
+/// The allowance for the combined delays of the network, the actors and their timers.
 const SLACK_US: u64 = 400_000;
 
-/// Stands for the partitions of `__consumer_offsets` of a single node, which leads all of them at all times.
+/// A placeholder for all partitions of `__consumer_offsets` in a single-node run, where the node always leads all of
+/// them.
 pub const OF_SINGLE_NODE: TopicIdPartition = TopicIdPartition { topic_id: Uuid::ZERO, partition: 0 };
 
-/// The time in which one life of a node leads a partition of `__consumer_offsets`.
+/// A period during which one node, without restarting, leads a partition of `__consumer_offsets`.
 #[derive(Clone, Copy, Debug)]
 struct Term {
     number: u64,
@@ -26,7 +27,7 @@ struct Term {
     since: u64,
     /// When the node went down.
     down_at: Option<u64>,
-    /// When the first client saw that the groups are loaded.
+    /// When a client first saw that the coordinator had finished loading its groups.
     loaded_at: Option<u64>,
 }
 
@@ -39,15 +40,16 @@ struct Silent {
 
 #[derive(Default)]
 pub struct Sessions {
-    /// The terms of each partition, oldest first.
+    /// For each partition of `__consumer_offsets`, its terms (periods of uninterrupted leadership by one node), oldest
+    /// first.
     terms: BTreeMap<TopicIdPartition, Vec<Term>>,
     last_term: u64,
-    /// Silent members, by group and member id.
+    /// Members that have stalled or died, by group and member id.
     silent: BTreeMap<(String, String), Silent>,
 }
 
 impl Sessions {
-    /// A node leads a partition in this epoch.
+    /// Records that a node leads a partition in this epoch.
     pub fn leads(&mut self, id: TopicIdPartition, machine: MachineIndex, epoch: i32, now: u64) {
         let terms = self.terms.entry(id).or_default();
         let is_known = |last: &Term| {
@@ -66,25 +68,27 @@ impl Sessions {
         }
     }
 
-    /// Records of groups may be lost, so a later coordinator need not know the members of an earlier one.
+    /// Called after a power loss. The groups' records may have been lost, so a later coordinator is not required to
+    /// know the members of an earlier one.
     pub fn lose_power(&mut self) {
         self.terms.clear();
         self.silent.clear();
     }
 
-    /// A member sends nothing from now on, and no request of the member waits for an answer.
+    /// Records that a member has fallen silent: it sends nothing from now on, and has no request in flight.
     pub fn fell_silent(&mut self, group: &str, member: &str, limits: Limits, since: u64) {
         let silent = Silent { since, session_us: limits.session_us };
         self.silent.insert((group.to_owned(), member.to_owned()), silent);
     }
 
-    /// A member sends a request.
+    /// Records that a member has sent a request, so it is no longer silent.
     pub fn spoke(&mut self, group: &str, member: &str) {
         self.silent.remove(&(group.to_owned(), member.to_owned()));
     }
 
-    /// From when on the newest coordinator of a partition counts the sessions of members that were last heard of at
-    /// `heard`, in term `number`. `None`: an earlier coordinator may have removed the member.
+    /// Returns the time from which the partition's newest coordinator measures the session of a member that was last
+    /// heard from at `heard`, during term `number`. Each new coordinator restarts the session. Returns `None` if an
+    /// earlier coordinator may already have removed the member.
     fn counts_from(&self, id: &TopicIdPartition, number: u64, heard: Heard, most: Limits) -> Option<Heard> {
         let terms = self.terms.get(id)?;
         let first = terms.iter().position(|term| term.number == number)?;
@@ -97,12 +101,12 @@ impl Sessions {
     }
 }
 
-/// When a coordinator last heard of a member.
+/// When a coordinator last heard from a member.
 #[derive(Clone, Copy, Debug)]
 struct Heard {
     at: u64,
-    /// When the member sent the last request whose answer reported no rebalance. Commits do not count here, because
-    /// the answer to a commit never reports a rebalance.
+    /// The send time of the member's last request whose response showed that no rebalance was in progress. Commits are
+    /// ignored here, because the response to a commit never reports a rebalance.
     no_rebalance_at: u64,
 }
 
@@ -123,24 +127,25 @@ pub struct Limits {
     pub rebalance_us: u64,
 }
 
-/// What the coordinators must know of a member that follows the protocol.
+/// A member's most recent contact with a coordinator. It determines how long coordinators must keep a member that
+/// follows the protocol.
 #[derive(Clone, Copy, Debug)]
 pub struct SignOfLife {
     heard: Heard,
-    /// The term in which the coordinator answered.
+    /// The number of the `Term` (period of uninterrupted leadership) in which the coordinator responded.
     term: u64,
 }
 
-/// The partition that stores a group, and the term of the connected node. `None` if the node is not the newest
-/// coordinator.
+/// The partition that stores a group, and its latest leadership term. `None` if the client is not connected to the
+/// leader of that term.
 fn current(api: &ClientContext<'_>, group: &str) -> Option<(TopicIdPartition, Term)> {
     let id = partition_of(api.model, group)?;
     let term = api.model.sessions.terms.get(&id)?.last()?;
     (api.machine == Some(term.machine)).then_some((id, *term))
 }
 
-/// Whether a new coordinator knows all groups of its predecessor. After a power loss of a single node its terms are
-/// forgotten.
+/// Whether a new coordinator is guaranteed to know all groups of its predecessor. This is always true in a single-node
+/// run, because the recorded terms are discarded after a power loss there.
 fn keeps_groups(model: &Model) -> bool {
     !model.is_cluster || model.is_lossless
 }
@@ -149,7 +154,7 @@ fn partition_of(model: &Model, group: &str) -> Option<TopicIdPartition> {
     if model.is_cluster { model.partition_of_group(group) } else { Some(OF_SINGLE_NODE) }
 }
 
-/// The connected node has just answered as only a coordinator with loaded groups does.
+/// Records that the connected node has loaded its groups, as the response that it just sent proves.
 pub fn loaded(api: &mut ClientContext<'_>, group: &str) {
     let Some((id, _)) = current(api, group) else { return };
     if let Some(term) = api.model.sessions.terms.get_mut(&id).and_then(|terms| terms.last_mut()) {
@@ -158,7 +163,7 @@ pub fn loaded(api: &mut ClientContext<'_>, group: &str) {
 }
 
 impl SignOfLife {
-    /// The new state after the answer to a member's request, which was sent at `sent_at`.
+    /// Updates a member's last sign of life from the response to a request that it sent at `sent_at`.
     ///
     /// A coordinator that is still loading its groups answers every heartbeat without an error, as Apache Kafka's does,
     /// even for a member that its predecessor removed. So a heartbeat counts only if the coordinator is known to have
@@ -170,7 +175,7 @@ impl SignOfLife {
         (api_key, code, sent_at): (ApiKey, ErrorCode, u64),
         most: Limits,
     ) -> Option<SignOfLife> {
-        // an answer of a node that is not the coordinator says nothing about the member
+        // a response from a node that is not the coordinator says nothing about the member, so ignore it
         let Some((id, term)) = current(api, group) else { return before };
         let assigns = matches!(
             api_key,
@@ -199,7 +204,8 @@ impl SignOfLife {
         }
     }
 
-    /// The newest coordinator does not know the member.
+    /// Called when the newest coordinator reports that it does not know the member. Reports a violation if the member
+    /// was removed too early.
     fn check_removal(&self, api: &mut ClientContext<'_>, id: &TopicIdPartition, term: &Term, most: Limits) {
         let has_moved = term.number != self.term;
         let heard = api.model.sessions.counts_from(id, self.term, self.heard, most);
@@ -216,8 +222,8 @@ impl SignOfLife {
     }
 }
 
-/// The newest coordinator has listed the members of a group, as the answer to a request that was sent at `sent_at`.
-/// Checks that none of them has been silent for longer than its session.
+/// Checks that none of the members that the newest coordinator has listed for a group has been silent for longer than
+/// its session timeout. The request was sent at `sent_at`.
 pub fn check_listed<'a>(
     api: &mut ClientContext<'_>,
     group: &str,

@@ -1,14 +1,16 @@
-//! Which acknowledged records survive in a cluster whose disks lose what is not synced.
+//! Determines which acknowledged records must survive in a cluster whose disks can lose unsynced data.
 //!
-//! A replica is unsure from a crash until it is known to be in sync again. The controller treats a killed node like one
-//! that has lost records (KIP-966). If a broker is down when a partition is created, its replica of that partition is
-//! unsure too, because the controller may not know that the broker is down.
+//! A replica is called *unsure* from the moment it crashes until it is known to be in sync again. This includes a node
+//! that was merely killed, because the controller treats it as if it had lost records (KIP-966). A replica is also
+//! unsure if its broker was down when the partition was created, because the controller may not have known that the
+//! broker was down.
 //!
-//! With `flush.messages=1` an acks=all record survives any crashes. Otherwise it survives while fewer than
-//! `min.insync.replicas` replicas are unsure at a time. After a reassignment it survives only while no replica is
-//! unsure. At level 0 of `eligible.leader.replicas.version` the last in-sync replica leads again whatever it has lost,
-//! so at least one in-sync replica must be sure as well. A record without `flush.messages=1` is not checked if it was
-//! at risk at any time since its request was sent.
+//! With `flush.messages=1`, a record acknowledged with acks=all survives any number of crashes. Without that setting,
+//! it survives as long as fewer than `min.insync.replicas` replicas are unsure at the same time. After a reassignment,
+//! it survives only as long as no replica is unsure. At level 0 of `eligible.leader.replicas.version`, there must also
+//! be at least one in-sync replica that is not unsure, because the last in-sync replica is re-elected no matter what it
+//! has lost. Without `flush.messages=1`, a record is not checked if it was at risk at any time after its request was
+//! sent.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,31 +19,32 @@ use types::TopicIdPartition;
 use crate::replicas::PartitionState;
 use crate::world::MachineIndex;
 
-/// Why a replica is unsure.
+/// Why a replica is unsure, which means that it may have lost records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Unsure {
     /// The replica crashed, and the controller may not know it yet.
     Crashed,
-    /// The replica left the in-sync set. When it returns there, it is sure again.
+    /// The replica has left the in-sync set. It stops being unsure when it rejoins the set.
     Out,
 }
 
 /// The settings and state of a partition that decide which records must survive.
 #[derive(Default)]
 struct Promises {
-    /// `flush.messages=1`.
+    /// True if the topic has `flush.messages=1`.
     is_flushed: bool,
     min_in_sync: usize,
     replicas: usize,
     in_sync: Vec<MachineIndex>,
-    /// `eligible.leader.replicas.version` may have been 0 at some time.
+    /// True if `eligible.leader.replicas.version` may have been 0 at some point. At that level, the last in-sync
+    /// replica is re-elected even if it has lost records.
     is_unprotected: bool,
-    /// The partition was reassigned, so it is unknown how many replicas had the records that were acknowledged
-    /// before.
+    /// The partition was reassigned, so it is unknown how many replicas hold the records that were acknowledged before
+    /// the reassignment.
     is_moved: bool,
-    /// Number of each batch, by base offset.
+    /// The batches that must survive, as indexes into `Model::sent`, by base offset.
     batches: BTreeMap<i64, u32>,
-    /// Numbers of batches that were answered as duplicates. Their offsets are unknown.
+    /// The batches that were acknowledged as duplicates, as indexes into `Model::sent`. Their offsets are unknown.
     duplicates: BTreeSet<u32>,
     unsure: BTreeMap<MachineIndex, Unsure>,
     /// When records were last at risk of being lost.
@@ -54,13 +57,13 @@ pub struct Survival {
     pub now: u64,
     partitions: BTreeMap<TopicIdPartition, Promises>,
     is_unprotected: bool,
-    /// Machines that crashed and are not ready again. The controller may count them as in sync in partitions that are
-    /// created now.
+    /// Machines that have crashed and are not ready yet. The controller may still put them in the in-sync sets of new
+    /// partitions.
     down: BTreeSet<MachineIndex>,
 }
 
 impl Survival {
-    /// A batch was acknowledged with acks=all. Its request was sent at `sent_at`.
+    /// Records that a batch was acknowledged with acks=all. Its request was sent at `sent_at`.
     pub fn acknowledged(
         &mut self,
         id: TopicIdPartition,
@@ -73,7 +76,7 @@ impl Survival {
         });
     }
 
-    /// A batch with acks=all was answered as a duplicate.
+    /// Records that a batch sent with acks=all was acknowledged as a duplicate.
     pub fn acknowledged_duplicate(
         &mut self,
         id: TopicIdPartition,
@@ -102,7 +105,8 @@ impl Survival {
         promises.forget_risky(self.now);
     }
 
-    /// From now on `eligible.leader.replicas.version` may be 0.
+    /// Records that `eligible.leader.replicas.version` may be 0 from now on, and stops checking the records that this
+    /// puts at risk.
     pub fn unprotect(&mut self) {
         self.is_unprotected = true;
         for promises in self.partitions.values_mut() {
@@ -111,7 +115,7 @@ impl Survival {
         }
     }
 
-    /// A machine crashed, so all its replicas are unsure.
+    /// Marks all replicas of a crashed machine as unsure: they may have lost records.
     pub fn crashed(
         &mut self,
         machine: MachineIndex,
@@ -130,7 +134,7 @@ impl Survival {
         }
     }
 
-    /// The machine is ready again.
+    /// Records that a machine is ready again after a crash.
     pub fn ready(&mut self, machine: MachineIndex) {
         self.down.remove(&machine);
     }
@@ -147,7 +151,7 @@ impl Survival {
         }
     }
 
-    /// Takes the state of a partition in the newest image.
+    /// Records the state of a partition from the newest image.
     pub fn update(&mut self, id: &TopicIdPartition, partition: &PartitionState) {
         if !self.partitions.contains_key(id) && partition.replicas.iter().any(|one| self.down.contains(one)) {
             let down = partition.replicas.iter().filter(|one| self.down.contains(one));
@@ -170,17 +174,17 @@ impl Survival {
         });
     }
 
-    /// Whether no replica is unsure.
+    /// Whether no replica of the partition is suspected of having lost records.
     pub fn is_sure(&self, id: &TopicIdPartition) -> bool {
         self.partitions.get(id).is_none_or(|promises| promises.unsure.is_empty())
     }
 
-    /// A batch that was answered as a duplicate and is not in `there`.
+    /// Returns a batch that was acknowledged as a duplicate but is missing from `there`, if there is one.
     pub fn missing_duplicate(&self, id: &TopicIdPartition, there: &BTreeSet<u32>) -> Option<u32> {
         self.partitions.get(id)?.duplicates.difference(there).next().copied()
     }
 
-    /// The first batch from offset `from` on that must survive and is missing in a log.
+    /// Returns the first batch at or after offset `from` that should have survived but is missing from the log.
     pub fn missing(
         &self,
         id: &TopicIdPartition,
@@ -194,7 +198,7 @@ impl Survival {
 }
 
 impl Promises {
-    /// Drops the records that may be lost, if too many replicas are unsure.
+    /// If too many replicas are unsure, stops tracking the records that could now be lost.
     fn forget_risky(&mut self, now: u64) {
         let enough = if self.is_moved { 1 } else { self.min_in_sync.min(self.replicas).max(1) };
         let is_unsure = |machine: &MachineIndex| self.unsure.contains_key(machine);
@@ -221,7 +225,8 @@ mod tests {
         PartitionState { leader, replicas: vec![0, 1, 2], in_sync, ..PartitionState::default() }
     }
 
-    /// Whether a record must survive these crashes (`Ok`) and changes of the in-sync set (`Err`).
+    /// Whether a record must survive this sequence of events. In `events`, `Ok` stands for a crash and `Err` for a
+    /// change of the in-sync set.
     fn is_promised_at(level: i16, flushed: bool, min: usize, events: &[Result<usize, &[usize]>]) -> bool {
         let id = TopicIdPartition { topic_id: Uuid([1; 16]), partition: 0 };
         let mut survival = Survival::default();

@@ -1,6 +1,6 @@
-//! Every record keeps its time. With `message.timestamp.type=CreateTime` it is the producer's time. With LogAppendTime
-//! all records of a batch have the time that the producer was told, and every reader gets the same. An offset that is
-//! found by time belongs to the first record of the log that fits.
+//! Invariant: a record's timestamp never changes. With `message.timestamp.type=CreateTime`, it is the timestamp that
+//! the producer set. With LogAppendTime, all records of a batch have the timestamp that was returned to the producer,
+//! and every reader sees that same value. A lookup by timestamp returns the first matching record in the log.
 
 use records::Batch;
 use types::TopicIdPartition;
@@ -11,12 +11,12 @@ use crate::model::{Model, Sent};
 /// A timestamp and an offset in an answer to ListOffsets; `None` if the node found no record.
 pub type Found = Option<(i64, i64)>;
 
-/// Checks the time that a node has told the producer of an acknowledged batch.
+/// Checks the timestamp that a node returned to the producer when it acknowledged a batch.
 pub fn acknowledged(model: &mut Model, number: u32, told: i64) {
     let sent = &model.sent[number as usize];
     match sent.settings.append_time {
         true => appended_at(model, number, told, "acknowledgement"),
-        // the answer to a retry has the largest timestamp of the batch
+        // Even with CreateTime, the response to a retry contains a timestamp: the largest one in the batch.
         false if told != -1 && Some(told) != content::timestamps(sent).max() => {
             model.violation(format!(
                 "batch {number} keeps its timestamps, but was told the append time {told}"
@@ -28,7 +28,7 @@ pub fn acknowledged(model: &mut Model, number: u32, told: i64) {
 
 /// Checks the append time of a batch that was read.
 pub fn read(model: &mut Model, number: u32, batch: &Batch<'_>, source: &str) {
-    // where disks lose records, a batch may be appended a second time
+    // skip the check in a cluster whose disks can lose records, because a batch may be appended a second time there
     let is_stable = !model.is_cluster || model.is_lossless;
     if is_stable && model.sent[number as usize].settings.append_time {
         appended_at(model, number, batch.max_timestamp(), source);
@@ -44,7 +44,8 @@ fn appended_at(model: &mut Model, number: u32, time: i64, source: &str) {
     }
 }
 
-/// The offset and time of each record in a batch. None if its append time is not known.
+/// The timestamp and offset of each record in a batch. Empty if the topic uses LogAppendTime and the batch's append
+/// time is not known.
 fn records(sent: &Sent, base: i64) -> impl Iterator<Item = (i64, i64)> {
     let is_known = !sent.settings.append_time || sent.append_time.is_some();
     let append_time = sent.append_time.filter(|_| sent.settings.append_time);
@@ -65,8 +66,8 @@ fn all<'a>(model: &'a Model, partition: &TopicIdPartition) -> impl Iterator<Item
     batches.flat_map(|(base, number)| records(&model.sent[*number as usize], *base))
 }
 
-/// Checks the first record with at least the timestamp `wanted`. Consumers could read the records below `floor` when
-/// the request was sent.
+/// Checks the result of a lookup for the first record whose timestamp is at least `wanted`. When the request was sent,
+/// all records below `floor` were visible to consumers.
 pub fn check_first(
     model: &Model,
     partition: &TopicIdPartition,
@@ -91,7 +92,8 @@ pub fn check_first(
     }
 }
 
-/// Checks the record with the largest timestamp, the first one if there are several.
+/// Checks the result of a lookup for the record with the largest timestamp. If several records have that timestamp, the
+/// first must be returned.
 pub fn check_largest(
     model: &Model,
     partition: &TopicIdPartition,
@@ -118,7 +120,7 @@ pub fn check_largest(
     }
 }
 
-/// Checks that the record at the offset has the timestamp.
+/// Checks that the timestamp that ListOffsets returned is that of the record at the returned offset.
 fn check_record(model: &Model, partition: &TopicIdPartition, found: Found) -> Result<(), String> {
     let Some((time, offset)) = found else { return Ok(()) };
     match time_at(model, partition, offset).filter(|known| *known != time) {

@@ -1,8 +1,8 @@
 //! Committed offsets belong to a topic and not to its name. When a topic is deleted, its offsets are removed too. A new
 //! topic of the same name begins without offsets, and keeps those that are committed for it.
 //!
-//! For a short time after the deletion, OffsetFetch may still return old offsets to a client that names the topic. A
-//! client that sends the topic's id never gets them.
+//! For a short time after the deletion, OffsetFetch may still return the old offsets to a client that identifies the
+//! topic by name. A client that identifies it by id never gets them.
 
 use std::collections::BTreeMap;
 
@@ -11,17 +11,17 @@ use types::Uuid;
 use super::commits::{self, NONE, OffsetKey};
 use crate::model::{Model, Stage};
 
-/// The commits of a group that commits each value only once.
+/// Tracks the commits of a group that never commits the same offset value twice.
 #[derive(Default)]
 pub struct TopicOffsets {
-    /// The topic for which each value was committed. Values are missing here if another topic may have had the name by
-    /// the time of the commit.
+    /// Maps each committed value to the topic that it was committed for. A value is left out if, by the time of the
+    /// commit, the topic's name may already have belonged to a different topic.
     topics: BTreeMap<i64, Uuid>,
-    /// An offset of a deleted topic in the last answer to a request that named the topics.
+    /// Describes an offset of a deleted topic, if the last response to a request by topic name still contained one.
     left: Option<String>,
 }
 
-/// Stands for an offset in `Commits`, by the id of its topic.
+/// Builds the key for an offset in `Commits`, using the topic's id in place of its name.
 pub fn place(group: &str, topic: Uuid, partition: i32) -> OffsetKey {
     (group.to_owned(), topic.to_string(), partition)
 }
@@ -37,18 +37,18 @@ pub struct Fetched {
 }
 
 impl TopicOffsets {
-    /// The coordinator has committed this value for this topic.
+    /// Records the id of the topic for which the offset `value` was committed.
     pub fn committed(&mut self, value: i64, topic: Uuid) {
         self.topics.insert(value, topic);
     }
 
-    /// A new answer to a request that named the topics has arrived.
+    /// Called when a new response arrives to a request that identified its topics by name.
     pub fn begin_answer(&mut self) {
         self.left = None;
     }
 
-    /// Checks one offset of an answer. The request was sent at `times.0`, and the answer came at `times.1`.
-    /// `is_current`: the node was the newest coordinator from the request to the answer.
+    /// Checks one offset in a response. The request was sent at `times.0`, and the response arrived at `times.1`.
+    /// `is_current` is true if the node was the current coordinator for that whole time.
     pub fn check(&mut self, model: &mut Model, fetched: &Fetched, times: (u64, u64), is_current: bool) {
         let Fetched { group, topic, partition, offset, by_id } = *fetched;
         let committed_for = self.topics.get(&offset).copied();
@@ -73,7 +73,7 @@ impl TopicOffsets {
         }
     }
 
-    /// An offset of a deleted topic that the last answer still had.
+    /// Describes an offset of a deleted topic, if the last response to a request by topic name still contained one.
     pub fn left(&self) -> Option<&str> {
         self.left.as_deref()
     }

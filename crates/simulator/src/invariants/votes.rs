@@ -1,4 +1,5 @@
-//! A voter gives one vote in each epoch, even over a crash: it writes the vote to its disk before it answers.
+//! Invariant: a voter votes at most once in each epoch, even across a crash. To guarantee this, it must write its vote
+//! to disk before it responds.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +7,7 @@ use raft::QuorumState;
 
 use crate::world::MachineIndex;
 
-/// The request of a candidate.
+/// A Vote request sent by a candidate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VoteRequest {
     pub epoch: i32,
@@ -22,7 +23,7 @@ pub struct Votes {
 }
 
 impl Votes {
-    /// A candidate has asked for a vote. Pre-votes are not recorded, since they bind no voter.
+    /// Records a candidate's Vote request. Pre-votes are not recorded, because they are not binding.
     pub fn requested(&mut self, connection: u64, correlation: i32, asked: VoteRequest) {
         self.asked.insert((connection, correlation), asked);
     }
@@ -38,7 +39,7 @@ impl Votes {
         let Some(asked) = self.asked.remove(&(connection, correlation)).filter(|_| granted) else {
             return Ok(());
         };
-        // a disk that cannot be read now proves nothing
+        // If the voter's disk cannot be read at the moment, assume that the vote was written.
         let is_written = written.is_none_or(|state| {
             let is_vote =
                 state.leader.is_some() || state.vote.is_some_and(|vote| vote.id.0 == asked.candidate);

@@ -1,7 +1,8 @@
-//! Decides what stays of each batch. The filter gets all batches of a log in order, from its first segment on.
+//! Decides which records of each batch the cleaner keeps. The filter must be given all batches of a log in order,
+//! starting with the first segment.
 //!
-//! A tombstone or a marker goes in two passes (KIP-534). The first pass finds that nothing before it depends on it any
-//! more, and writes a delete horizon into its batch. A pass after that time removes it.
+//! Removing a tombstone or a marker takes two passes (KIP-534). The first pass finds that no earlier record depends on
+//! it any more, and writes a delete horizon into its batch. A later pass removes it once that time has passed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -14,7 +15,7 @@ use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 use super::KeyMap;
 use crate::config::LogConfig;
 
-/// What stays of a batch.
+/// The part of a batch that the cleaner keeps.
 pub(crate) enum Kept {
     Nothing,
     Everything,
@@ -24,7 +25,8 @@ pub(crate) enum Kept {
 /// A producer that has not expired.
 pub(crate) struct ActiveProducer {
     pub(crate) epoch: ProducerEpoch,
-    /// The offset of the oldest batch that the producer may send again. `None` if it has no batch in this epoch.
+    /// The offset of the oldest batch that the producer may still retry. `None` if the producer has no batch in this
+    /// epoch.
     pub(crate) recent_from: Option<Offset>,
 }
 
@@ -34,7 +36,7 @@ pub(crate) struct Filter {
     pub(crate) producers: BTreeMap<ProducerId, ActiveProducer>,
     /// The delete horizon that this pass sets.
     pub(crate) delete_horizon_ms: i64,
-    /// Delete horizons up to this time have passed. `None` if this pass keeps all tombstones and markers.
+    /// Delete horizons up to this time count as expired. `None` if this pass keeps all tombstones and markers.
     pub(crate) expired_until_ms: Option<i64>,
     pub(crate) seen: Seen,
 }
@@ -43,17 +45,18 @@ pub(crate) struct Filter {
 #[derive(Default)]
 pub(crate) struct Seen {
     leader_epoch: Option<LeaderEpoch>,
-    /// The number that the key map has given to the next record.
+    /// The number of the next record, counted in the same way as in the key map.
     records: u32,
     /// The producers with a transactional batch since their last marker.
     transactions: BTreeSet<ProducerId>,
-    /// The first batch before the dirty part that has a tombstone and no delete horizon. No pass has had that batch in
-    /// its map, so the checkpoint was wrong.
+    /// The offset of the first batch in the supposedly clean part of the log that has a tombstone but no delete
+    /// horizon. Such a batch has never been in the key map of any pass, which shows that the cleaner's checkpoint was
+    /// wrong.
     pub(crate) first_missed_offset: Option<Offset>,
 }
 
 impl Filter {
-    /// `is_last` is true for the last batch of the new segment.
+    /// Decides what to keep of a batch. `is_last` is true for the last batch of the cleaned segment.
     pub(crate) fn apply(
         &mut self,
         batch: &Batch<'_>,
@@ -69,8 +72,10 @@ impl Filter {
         if map.is_numbered(batch, is_aborted) {
             self.seen.records = numbers.end;
         }
-        // A replica that fetches this log learns from the headers where each leader epoch begins, and the sequence
-        // numbers of producers. Recovery takes a gap at the end of a segment for a possible loss.
+        // Some batches must keep their header even if all their records are removed. A replica that fetches this log
+        // needs the headers to learn where each leader epoch begins and which sequence numbers the producers have
+        // reached. The last batch of a segment is needed because recovery would treat a gap at the end of the segment
+        // as possible data loss.
         let begins_epoch = self.seen.leader_epoch.replace(batch.leader_epoch()) != Some(batch.leader_epoch());
         let needs_header = is_last || begins_epoch || self.has_producer_state(batch);
         if batch.is_control() {
@@ -95,7 +100,8 @@ impl Filter {
     }
 
     fn filter_marker(&mut self, batch: &Batch<'_>, is_needed: bool) -> Result<Kept, RebuildError> {
-        // Kafka's cleaner leaves control batches without a record. They end no transaction.
+        // Kafka's cleaner can leave behind control batches that contain no record. Such a batch does not end a
+        // transaction.
         let is_empty = batch.record_count() == 0;
         let ends_batches = !is_empty && self.seen.transactions.remove(&batch.producer_id());
         if ends_batches || is_needed || !batch.is_transactional() {

@@ -1,8 +1,9 @@
-//! The keys of the dirty part of a log, and which records there are the newest of their key.
+//! The key map: it holds the keys in the dirty part of a log, and knows which record is the newest for each key.
 //!
-//! The records are numbered in the order in which they are read. A hash table has the number of the newest record of
-//! each key, and a bit for each number says whether the record is a newest one. So the second reading of the dirty
-//! part hashes no keys, and it decodes no batch that stays or goes as a whole.
+//! Records are numbered in the order in which they are read. A hash table maps each key to the number of its newest
+//! record, and a bitmap marks the numbers of these newest records. When the cleaner reads the dirty part for the second
+//! time, it only consults the bitmap. It therefore does not have to hash any keys, or to decode a batch that is kept or
+//! removed as a whole.
 
 use std::ops::Range;
 
@@ -13,19 +14,23 @@ use types::Offset;
 
 use super::CleaningOptions;
 
-/// The memory for one key, as in Kafka: a slot of 20 bytes, and two bits each for `RECORDS_PER_SLOT` records.
+/// The memory budget for one key, which is the same as in Kafka. It covers a hash table slot of 20 bytes, plus two bits
+/// for each of `RECORDS_PER_SLOT` records.
 const BYTES_PER_SLOT: u64 = 24;
 const RECORDS_PER_SLOT: u64 = 16;
-/// Record numbers have 32 bits, and the last batch may add 2^31 of them.
+/// The maximum number of slots. It keeps record numbers within 32 bits, even if the last batch adds another 2^31
+/// records.
 const SLOTS_MAX: u64 = (1 << 31) / RECORDS_PER_SLOT - 1;
-/// A search in a fuller table would take very long.
+/// The highest load factor that is used. Lookups in a fuller table would be very slow.
 const LOAD_FACTOR_MAX: f64 = 0.95;
-/// This many keys are hashed before they are inserted, so that their slots are fetched from memory at the same time.
+/// Keys are hashed in groups of this size before they are inserted, so that the processor can load their slots from
+/// memory in parallel.
 const HASHED_AHEAD: usize = 32;
 
-/// Keys with the same hash count as equal.
+/// The 128-bit hash of a record key. Keys with the same hash are treated as equal.
 type KeyHash = [u32; 4];
-/// A hash, then the number of a record plus one. A free slot is all zeros, so a new table touches no memory.
+/// A hash table slot: the key's hash, followed by the record number plus one. A free slot is all zeros, so creating a
+/// table does not have to touch its memory.
 type Slot = [u32; 5];
 
 struct HashedRecord {
@@ -71,13 +76,14 @@ impl KeyMap {
         }
     }
 
-    /// True if the records of this batch get numbers. Both readings of the log ask this, so that they count alike.
+    /// True if the records of this batch are given record numbers. Both the mapping and the filtering stage use this
+    /// function, so that they number the records identically.
     pub(crate) fn is_numbered(&self, batch: &Batch<'_>, is_aborted: bool) -> bool {
         !batch.is_control() && !is_aborted && batch.last_offset() >= self.offsets.start
     }
 
-    /// Adds the next batch that is numbered. Returns false if the map is full. `offsets` then ends at the first
-    /// record that is not in the map.
+    /// Adds the next batch for which `is_numbered` is true. Returns false if the map is full, in which case `offsets`
+    /// ends at the first record that did not fit.
     pub(crate) fn add_batch(&mut self, batch: &Batch<'_>, bytes_max: usize) -> Result<bool, RecordError> {
         if u64::from(self.records) >= self.records_max {
             self.offsets.end = batch.base_offset();
@@ -140,7 +146,8 @@ impl KeyMap {
         ((u64::from(hash[0]) * self.slots.len() as u64) >> 32) as usize
     }
 
-    /// The slot that has this hash, or the free slot for it. The table always has a free slot.
+    /// Returns the slot that holds this hash, or else the free slot where it should be inserted. The table always has
+    /// at least one free slot.
     fn place_of(&self, hash: KeyHash) -> usize {
         let mut place = self.home_of(hash);
         while self.slots[place][4] != 0 && self.slots[place][..4] != hash {
@@ -153,7 +160,7 @@ impl KeyMap {
         self.keys > 0 && self.slots[self.place_of(self.hash(key))][4] != 0
     }
 
-    /// True if the record with this number has a key, and no later record in the map has the same one.
+    /// True if the `number`th record added to the map has a key that no later record in the map has.
     pub(crate) fn is_newest(&self, number: u32) -> bool {
         self.newest.contains(number)
     }
@@ -162,7 +169,7 @@ impl KeyMap {
         self.tombstones.contains(number)
     }
 
-    /// The keys in the map, in percent of those that fit.
+    /// How full the map is, as a percentage of the number of keys that it can hold.
     pub(crate) fn used_percent(&self) -> u64 {
         self.keys * 100 / self.keys_max
     }
@@ -173,7 +180,7 @@ impl KeyMap {
     }
 }
 
-/// A set of record numbers.
+/// A bit set of records, which are numbered in the order in which they were added to the key map.
 #[derive(Default)]
 struct Bits(Vec<u64>);
 

@@ -1,7 +1,8 @@
 //! The `.cleaned` files of a segment that replaces one or more segments of the log.
 //!
-//! If there is one original, nothing is written before the first batch that changes. The batches before that one are
-//! copied at the end. So a segment in which nothing changes is only read.
+//! If the output replaces a single segment, nothing is written until the first batch that changes. The unchanged
+//! batches before it are copied at the end. As a result, a segment in which nothing changes is read but never
+//! rewritten.
 
 use std::io::{self, IoSlice};
 use std::ops::Range;
@@ -17,26 +18,27 @@ use crate::error::{AtPath, Error, Result};
 use crate::names::{CLEANED, LOG, SEGMENT_FILES};
 use crate::segment::{AbortedTransaction, Folder, Segment};
 
-/// The file is synced after this many bytes. One large sync at the end would delay the syncs of producers.
+/// The cleaned segment is synced each time this many bytes have been written. One large sync at the end would delay the
+/// syncs that producers wait for.
 const UNSYNCED_MAX: u64 = 32 << 20;
 
 pub(crate) struct Output {
-    /// The offsets of the segments that are replaced.
+    /// The offset range of the segments that this cleaned segment replaces.
     pub(crate) offsets: Range<Offset>,
-    /// The `.log` files of those segments, as far as they were opened. The system frees a removed file when it is closed,
-    /// which takes long, so the worker must be the last to close them.
+    /// The `.log` files of the replaced segments that have been opened so far. They are kept here so that the worker is
+    /// the last to close them. The operating system frees a deleted file on its last close, and that is slow.
     pub(crate) originals: Vec<Arc<dyn File>>,
-    /// The size and the index entries. This value opens no file.
+    /// Tracks the size and the index entries of the new segment. This `Segment` never opens any files itself.
     pub(crate) segment: Segment,
     pub(crate) aborted: Vec<AbortedTransaction>,
     pub(crate) is_changed: bool,
     pub(crate) has_removed_markers: bool,
-    /// In the order of `SEGMENT_FILES`.
+    /// The open `.cleaned` files, in the order of `SEGMENT_FILES`.
     files: Vec<Arc<dyn File>>,
     path: PathBuf,
-    /// The last batches, which are not written yet.
+    /// The most recently added batches, which have not been written to the file yet.
     buffer: Vec<u8>,
-    /// The positions of unchanged batches that still have to be copied from the original.
+    /// The byte range of unchanged batches that still have to be copied from the original segment.
     postponed: Range<u64>,
     unsynced_bytes: u64,
 }
@@ -62,7 +64,8 @@ impl Output {
         })
     }
 
-    /// Adds what stays of a batch, in memory. `aborted` is the aborted transaction to which the batch belongs.
+    /// Buffers the part of a batch that the cleaner keeps. `aborted` is the aborted transaction to which the batch
+    /// belongs, if any.
     pub(crate) fn add(
         &mut self,
         original: &Batch<'_>,
@@ -91,7 +94,7 @@ impl Output {
         Ok(())
     }
 
-    /// Writes the batches in memory if they have at least `bytes_min` bytes. Returns the number of written bytes.
+    /// Writes the buffered batches if they total at least `bytes_min` bytes. Returns the number of bytes written.
     pub(crate) fn write_batches(&mut self, bytes_min: usize) -> Result<u64> {
         if self.buffer.len() < bytes_min {
             return Ok(0);
@@ -99,7 +102,8 @@ impl Output {
         self.write_buffer(u64::from(self.segment.size) - self.buffer.len() as u64)
     }
 
-    /// Copies up to `bytes_max` postponed bytes, after all other batches are written. Returns their number.
+    /// Copies up to `bytes_max` bytes of the `postponed` range from the original segment, and returns how many bytes it
+    /// copied. This happens after all other batches have been written.
     pub(crate) fn copy_postponed(&mut self, bytes_max: usize) -> Result<u64> {
         let Range { start, end } = self.postponed;
         let Some(original) = self.originals.first().filter(|_| self.is_changed && start < end) else {

@@ -1,7 +1,7 @@
 //! One pass of the cleaner over a log, and the steps that a worker runs.
 //!
-//! Mapping -> Filtering -> Finishing -> Finished -> Closing -> Closed. `Finished` leads back to `Filtering` while
-//! segments are left. A pass that is abandoned goes to `Closing` from any stage.
+//! The stages of a pass are Mapping -> Filtering -> Finishing -> Finished -> Closing -> Closed. `Finished` leads back
+//! to `Filtering` while segments remain. An abandoned pass goes to `Closing` from any stage.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -18,16 +18,17 @@ use crate::segment::Window;
 #[derive(Clone, Copy, Debug)]
 pub struct CleaningOptions {
     pub now_ms: i64,
-    /// How long tombstones and markers stay after nothing in the log depends on them.
+    /// How long tombstones and transaction markers are kept once nothing in the log depends on them.
     pub delete_retention_ms: i64,
-    /// False keeps all tombstones and markers, because another replica may not have them yet.
+    /// Whether to remove expired tombstones and markers. This is false if another replica may not have received them
+    /// yet.
     pub removes_expired: bool,
-    /// The memory for keys, and the share of it that may be filled.
+    /// The size of the key map in bytes. The next field is the fraction of the map that may be filled.
     pub map_bytes: u64,
     pub map_load_factor: f64,
     /// The size of one read or write.
     pub buffer_bytes: usize,
-    /// Random bytes, so that a producer cannot choose keys with equal hashes.
+    /// A random key for the hash function, so that a producer cannot craft record keys whose hashes collide.
     pub hash_key: [u8; 16],
 }
 
@@ -39,26 +40,27 @@ pub struct CleaningStatistics {
     /// The size of the cleaned segments before and after the pass.
     pub bytes_before: u64,
     pub bytes_after: u64,
-    /// How full the memory for keys was.
+    /// How full the key map was, in percent.
     pub map_used_percent: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
-    /// The keys of the dirty segments are read.
+    /// The keys of the dirty segments are being read into the key map.
     Mapping,
-    /// Segments are copied to the output, without the records that go.
+    /// The records that are kept are copied from the segments to the output.
     Filtering,
-    /// The output has all batches. It is completed and synced.
+    /// All batches have been added to the cleaned segment, which is now being completed and synced.
     Finishing,
-    /// The output can replace its originals.
+    /// The cleaned segment is ready to replace the original segments.
     Finished,
-    /// Files and memory are freed, and the new names are synced.
+    /// Files and memory are released, and the directory is synced to make the renames durable.
     Closing,
     Closed,
 }
 
-/// One pass over a log. `Log::begin_cleaning` creates it. `Log::continue_cleaning` and `run` then take turns.
+/// One pass of the cleaner over a log. `Log::begin_cleaning` creates it. The caller then alternates between
+/// `Log::continue_cleaning` and `run`.
 pub struct Cleaning {
     pub(crate) file_system: Arc<dyn FileSystem>,
     pub(crate) directory: PathBuf,
@@ -71,7 +73,7 @@ pub struct Cleaning {
     pub(crate) buffer_bytes: usize,
     pub(crate) source: Option<Source>,
     pub(crate) output: Option<Output>,
-    /// The previous output, for the worker to close.
+    /// The cleaned segment that was last swapped into the log. It is kept here so that the worker closes its files.
     pub(crate) swapped: Option<Output>,
     pub(crate) error: Option<Error>,
     pub(crate) statistics: CleaningStatistics,
@@ -172,7 +174,8 @@ impl Cleaning {
         (self.source, self.output, self.stage) = (None, None, Stage::Closed);
         self.statistics.map_used_percent = self.map.used_percent();
         self.map.free();
-        // The checkpoint must not call segments clean whose originals a power failure can bring back.
+        // Sync the directory before the cleaner's checkpoint marks the segments as clean. Otherwise a power failure
+        // could bring back their uncleaned originals.
         self.file_system.sync_directory_if_exists(&self.directory).at_path(|| self.directory.clone())
     }
 }

@@ -1,5 +1,5 @@
-//! A segment that the cleaner reads. Every batch is verified, because a damaged record must neither replace a good
-//! one nor get a new checksum.
+//! A segment that the cleaner reads. Every batch is verified first. Otherwise a damaged record could supersede a good
+//! one, or be rewritten with a valid checksum.
 
 use std::fmt::Display;
 use std::ops::Range;
@@ -16,7 +16,7 @@ use crate::segment::{AbortedTransaction, OLD_FORMAT, Scan, Scanned, Window};
 pub(crate) struct Source {
     pub(crate) file: Arc<dyn File>,
     pub(crate) path: PathBuf,
-    /// The positions and the offsets that are not read yet.
+    /// The byte range and the offset range of the segment that have not been read yet.
     pub(crate) positions: Range<u64>,
     pub(crate) offsets: Range<Offset>,
     /// The aborted transactions that overlap the segment, sorted by producer and last offset.
@@ -37,7 +37,7 @@ impl Source {
         let bytes = window.bytes_from(&self.file, start, size, end).at_path(|| self.path.clone())?;
         let batch =
             Batch::exact(bytes.get(..size).unwrap_or_default()).map_err(|error| self.damaged(error))?;
-        // The checksum does not cover the base offset.
+        // Check the offsets separately, because the checksum does not cover the base offset.
         let (first, last) = (batch.base_offset(), batch.last_offset());
         if first < self.offsets.start || last < first || last >= self.offsets.end {
             return Err(self.damaged(format!("the offsets {first} to {last} are out of order")));

@@ -24,8 +24,8 @@ pub fn take(file_system: &dyn FileSystem, directory: &Path) -> Result<Option<Cle
     }
     let bytes = file_system.read(&path).at_path(|| path.clone())?;
     file_system.remove_file(&path).at_path(|| path.clone())?;
-    // The removal is synced before anything else is written. Otherwise a power failure could bring the file back, and
-    // the next start would take the failure for a clean shutdown.
+    // Sync the removal before anything else is written. Otherwise a power failure could bring the file back, and the
+    // next start would mistake the crash for a clean shutdown.
     if !is_planted(Planted::CleanShutdownKept) {
         file_system.sync_directory(directory).at_path(|| directory.to_owned())?;
     }

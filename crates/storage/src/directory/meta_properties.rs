@@ -18,12 +18,12 @@ pub const FILE: &str = "meta.properties";
 pub struct MetaProperties {
     pub cluster_id: String,
     pub node_id: NodeId,
-    /// `None` if a Kafka before 3.7 wrote the file.
+    /// `None` if the file was written by a Kafka version older than 3.7.
     pub directory_id: Option<Uuid>,
 }
 
 impl MetaProperties {
-    /// `None` if there is no file: the directory is not formatted.
+    /// Reads `meta.properties`. Returns `None` if the file is missing, which means that the directory is not formatted.
     pub fn read(file_system: &dyn FileSystem, directory: &Path) -> Result<Option<MetaProperties>> {
         let path = directory.join(FILE);
         let bytes = match file_system.read(&path) {
@@ -70,9 +70,9 @@ impl MetaProperties {
     }
 }
 
-/// The keys and values of the file. Kafka writes non-ASCII characters as UTF-8 but reads them as Latin-1. The values of
-/// a file that Kafka wrote are therefore decoded in the same way, so that the ids are those that Kafka knows. Such a
-/// file has a date in its second line, which files of this program never had.
+/// Parses the keys and values of the file. Kafka writes non-ASCII characters as UTF-8 but reads them back as Latin-1.
+/// If Kafka wrote the file, its values are decoded as Latin-1 here too, so that Barnabas sees the same ids as Kafka
+/// does. Kafka's files are recognized by the date in their second line, which Barnabas has never written.
 fn properties(bytes: &[u8]) -> std::result::Result<BTreeMap<String, String>, Fault> {
     let is_kafkas = bytes.starts_with(b"#\n#");
     let entries = text::properties::parse(bytes)?.into_iter();
@@ -116,7 +116,7 @@ mod tests {
         let read = |text: &str| MetaProperties::parse(text.as_bytes()).unwrap().cluster_id;
         let rest = "version=1\nnode.id=3\ncluster.id";
         assert_eq!(read(&format!("#\n#Fri Nov 20\n{rest}=abc\\=\\=\n")), "abc==");
-        // Earlier versions of this program wrote ids without escapes.
+        // Earlier versions of Barnabas wrote ids without escapes. Such files must still be readable.
         assert_eq!(read(&format!("#\n{rest}=abc==\n")), "abc==");
         assert_eq!(read(&format!("#\n{rest}=é\n")), "é");
         assert_eq!(read(&format!("#\n#Fri Nov 20\n{rest}=é\n")), "Ã©");

@@ -40,7 +40,8 @@ pub enum OpenError {
 /// offset 0.
 #[derive(Clone, Debug, Default)]
 pub struct DirectoryCheckpoints {
-    /// `None` if the file is missing, empty or damaged. It is then unknown which records are synced.
+    /// The checkpointed recovery points. `None` if their file is missing, empty or damaged, in which case it is unknown
+    /// which records are synced.
     pub recovery_points: Option<BTreeMap<TopicPartition, Offset>>,
     pub start_offsets: BTreeMap<TopicPartition, Offset>,
     pub high_watermarks: BTreeMap<TopicPartition, Offset>,
@@ -50,7 +51,8 @@ pub struct DirectoryCheckpoints {
 }
 
 impl DirectoryCheckpoints {
-    /// The value for `LogOptions::recovery_point`.
+    /// The partition's checkpointed recovery point: 0 if it is not listed, `None` if the file is missing, empty or
+    /// damaged.
     pub fn recovery_point(&self, partition: &TopicPartition) -> Option<Offset> {
         let points = self.recovery_points.as_ref()?;
         Some(points.get(partition).copied().unwrap_or(Offset::ZERO))
@@ -89,7 +91,7 @@ impl LogDirectory {
         &self.file_system
     }
 
-    /// `None` if the directory is not formatted.
+    /// The content of `meta.properties`, or `None` if the directory is not formatted.
     pub fn meta(&self) -> Option<&MetaProperties> {
         self.meta.as_ref()
     }

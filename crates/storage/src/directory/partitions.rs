@@ -18,7 +18,8 @@ use crate::partition_metadata;
 pub struct PartitionDirectory {
     pub partition: TopicPartition,
     pub kind: DirectoryKind,
-    /// From `partition.metadata`. `None` if there is no such file, or if the directory is neither current nor future.
+    /// The topic id in `partition.metadata`. `None` if there is no such file, or if the directory is stray or marked
+    /// for deletion.
     pub topic_id: Option<Uuid>,
     pub path: PathBuf,
 }
@@ -44,10 +45,10 @@ impl LogDirectory {
         Ok(found)
     }
 
-    /// Writes an empty recovery point checkpoint, after the old one was lost in an unclean shutdown. Each log is first
-    /// marked as uncertain from its start. Without the mark, recovery after another crash would trust the new
-    /// checkpoint: it would take gaps that compaction has left for lost records, and remove the good records after
-    /// them. If the disk is full, the checkpoint is not written.
+    /// Writes an empty recovery point checkpoint to replace one that was lost in an unclean shutdown. Before that, each
+    /// log is marked as uncertain from its start (see `Log::first_uncertain_offset`). Without that mark, recovery after
+    /// another crash would trust the new checkpoint. It would then mistake gaps left by compaction for lost records,
+    /// and remove the good records after them. If the disk is full, the checkpoint is not written.
     pub fn reset_recovery_points(&self, partitions: &[PartitionDirectory]) -> Result<()> {
         let marked = partitions.iter().try_for_each(|found| mark_uncertain(&*self.file_system, &found.path));
         if had_room(marked)? {
@@ -156,8 +157,8 @@ impl LogDirectory {
         Log::open(options).map(|(log, _)| log)
     }
 
-    /// Frees the directory name of a replica. If a crash has left a directory with that name, it is renamed to be
-    /// deleted, and its new path is returned. Fails if the directory belongs to another topic.
+    /// Makes a replica's directory name available. If a crash has left behind a directory with that name, the directory
+    /// is renamed for deletion and its new path is returned. Fails if the directory belongs to another topic.
     pub fn move_leftover_aside(
         &self,
         partition: &TopicPartition,
@@ -176,8 +177,9 @@ impl LogDirectory {
         }
     }
 
-    /// As `move_leftover_aside`, but only for a directory without records and without a topic id, which a power failure
-    /// leaves right after the directory was created. Any other directory stays, and `None` is returned.
+    /// Like `move_leftover_aside`, but only moves a directory that has neither records nor a topic id. Such a directory
+    /// is left behind if the power fails right after it was created. Any other directory is left alone, and `None` is
+    /// returned.
     pub fn move_empty_leftover_aside(
         &self,
         partition: &TopicPartition,
@@ -193,8 +195,8 @@ impl LogDirectory {
         }
     }
 
-    /// Turns a complete future log into the current one: renames its directory to the replica's name, which must be
-    /// free.
+    /// Promotes a complete future log to be the replica's current log, by renaming its directory to the replica's
+    /// regular directory name. That name must not be in use.
     pub fn promote(&self, log: &mut Log) -> Result<()> {
         let to = self.partition_path(log.partition());
         let from = log.directory().to_owned();
@@ -203,7 +205,8 @@ impl LogDirectory {
         Ok(())
     }
 
-    /// As `promote`, for a future log that is not open. Returns the renamed directory.
+    /// Makes a future log that is not open the partition's current log, as `promote` does for an open one. Returns the
+    /// renamed directory.
     pub fn promote_future_directory(&self, found: &PartitionDirectory) -> Result<PartitionDirectory> {
         let path = self.partition_path(&found.partition);
         self.file_system.rename(&found.path, &path).at_path(|| found.path.clone())?;
@@ -266,14 +269,14 @@ impl LogDirectory {
         plan.run(&*self.file_system)
     }
 
-    /// Syncs all files and names below this directory. An error means that the directory has failed, and the sync is
-    /// not tried again.
+    /// Syncs all files and directory entries under this log directory. An error means that the log directory has
+    /// failed, and the sync is not retried.
     pub fn sync_everything(&self) -> Result<()> {
         let failed = |error| Error::DirectoryFailed { path: self.path.clone(), error };
         self.file_system.sync_everything(&self.path).map_err(failed)
     }
 
-    /// Syncs the names in this directory: renames and new partitions.
+    /// Syncs the directory itself, which makes renamed and newly created partition directories durable.
     pub fn sync_names(&self) -> Result<()> {
         self.file_system.sync_directory(&self.path).at_path(|| self.path.clone())
     }

@@ -32,12 +32,12 @@ pub struct Appended {
     pub base_offset: Offset,
     pub last_offset: Offset,
     pub max_timestamp: i64,
-    /// `log_append_time` of the response; -1 if the batch kept its own timestamps.
+    /// The `log_append_time` for the Produce response; -1 if the batch kept its own timestamps.
     pub log_append_time: i64,
     pub log_start_offset: Offset,
     /// Nothing was appended, because the log already has the batch.
     pub duplicate: bool,
-    /// A segment was closed, so a flush is due (`flush_plan`).
+    /// True if the append rolled a new segment, so a flush is due (see `flush_plan`).
     pub rolled: bool,
 }
 
@@ -45,8 +45,8 @@ pub struct Appended {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FollowerAppended {
     pub end_offset: Offset,
-    /// Size of the appended batches. It is less than the size of the given bytes if the last batch is incomplete or if
-    /// the leader epoch of a batch is too high.
+    /// Size of the appended batches. It is less than the size of the input if the last batch is incomplete, or if a
+    /// batch has a leader epoch above `epoch_max`.
     pub bytes: usize,
     pub records: u64,
     pub rolled: bool,
@@ -59,8 +59,9 @@ pub struct Marker {
     pub producer_epoch: ProducerEpoch,
     pub coordinator_epoch: i32,
     pub commit: bool,
-    /// The coordinator has raised the producer's epoch for this marker (transaction.version 2). A marker whose epoch
-    /// is not above the one of the open transaction is late: it belongs to an earlier transaction.
+    /// True if the coordinator has bumped the producer's epoch for this marker (transaction.version 2). In that case
+    /// the marker's epoch must be higher than the epoch of the open transaction. Otherwise it is a delayed marker from
+    /// an earlier transaction.
     pub raises_epoch: bool,
 }
 
@@ -204,8 +205,8 @@ impl Log {
             if batch.base_offset() < end || batch.last_offset_delta() < 0 {
                 return Err(AppendError::OutOfOrder { offset: batch.base_offset(), end });
             }
-            // A batch larger than a segment is accepted: its leader has accepted it, perhaps with a larger
-            // `segment.bytes`.
+            // Accept a batch even if it is larger than a segment, because the leader has already accepted it, perhaps
+            // with a larger `segment.bytes`.
             end = batch.next_offset();
             taken += batch.size();
             records += batch.record_count().max(0) as u64;
@@ -403,7 +404,7 @@ impl Log {
         let folder = &self.folder;
         let active = self.segments.back_mut().expect("a log has a segment");
         active.transaction_index.add(aborted);
-        // If the disk is full, the entry stays in memory and the next flush writes it.
+        // A full disk is not an error here: the transaction index entry stays in memory, and the next flush writes it.
         had_room(active.transaction_index.write(folder, active.base)).map(drop)
     }
 }

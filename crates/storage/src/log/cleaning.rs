@@ -1,5 +1,6 @@
-//! The log's side of a pass of the cleaner: it opens the files for the worker's next step, and swaps finished segments
-//! in. A pass is abandoned if the log has lost records since it began, because they may have replaced older ones.
+//! The log's part in a cleaner pass: it opens the files for the worker's next step, and swaps in finished segments. A
+//! pass is abandoned if records have been removed from the log since the pass began. The pass may have dropped older
+//! records in favor of the records that are now gone.
 
 use std::sync::Arc;
 
@@ -13,32 +14,36 @@ use crate::error::Result;
 use crate::names::LOG;
 use crate::segment::Window;
 
-/// The most segments that one pass merges into one. This limits the open files of a pass and the duration of a swap.
+/// The maximum number of segments that the cleaner merges into one. This limits how many files a pass has open, and how
+/// long it takes to swap the merged segment into the log.
 const MERGED_MAX: usize = 16;
 
-/// What the owner of the log does next with a pass.
+/// What the owner of the log must do next to continue a cleaner pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CleaningStep {
     /// Let a worker call `Cleaning::run`.
     Run,
-    /// Flush the log. A record may replace an older one only when it is on the disk, together with its marker.
+    /// Flush the log first. The cleaner may drop a record in favor of a newer one only when the newer record is on
+    /// disk, together with its transaction marker if it has one.
     Flush,
     Done,
     Abandoned,
 }
 
-/// What a log knows of the pass that is cleaning it.
+/// The state that a log keeps about the cleaner pass that is running on it.
 #[derive(Debug)]
 pub(super) struct RunningPass {
     first_segment_base: Offset,
     truncation_count: u32,
     high_watermark: Offset,
-    /// The base offset of the `.cleaned` files that may exist.
+    /// The base offset of the `.cleaned` files that this pass may have created. They are removed if the pass is
+    /// abandoned.
     output_base: Option<Offset>,
 }
 
 impl Log {
-    /// Begins a pass. `cleanable` must be up to date, and no earlier pass may be continued afterwards.
+    /// Begins a cleaner pass. `cleanable` must be up to date. Any earlier pass is abandoned, and the caller must not
+    /// continue it.
     pub fn begin_cleaning(
         &mut self,
         cleanable: &Cleanable,
@@ -85,8 +90,8 @@ impl Log {
         self.running_pass.is_some()
     }
 
-    /// Prepares the next step of a pass. After an error the pass is abandoned. `Error::Unreadable` means that further
-    /// passes would fail too.
+    /// Prepares the next step of a cleaner pass. After an error the pass is abandoned. `Error::Unreadable` means that
+    /// further passes would fail too.
     pub fn continue_cleaning(&mut self, pass: &mut Cleaning) -> Result<CleaningStep> {
         let is_valid = self.running_pass.as_ref().is_some_and(|running| {
             running.truncation_count == self.truncation_count
@@ -99,14 +104,16 @@ impl Log {
         };
         match &step {
             Ok(CleaningStep::Run | CleaningStep::Flush) => {}
-            // A swap may be half done. The next start needs its files.
+            // Do not remove the files of the pass. A swap may be half done, and the next startup needs these files to
+            // finish it.
             Err(error) if error.is_directory_failed() => self.running_pass = None,
             _ => self.abandon_cleaning()?,
         }
         step
     }
 
-    /// Ends the running pass, if there is one, and removes its files. Segments that it has swapped in stay.
+    /// Ends the running cleaner pass, if there is one, and removes its `.cleaned` files. Segments that it has already
+    /// swapped into the log are kept.
     pub fn abandon_cleaning(&mut self) -> Result<()> {
         match self.running_pass.take().and_then(|running| running.output_base) {
             Some(base) => self.remove_output(base),
@@ -169,7 +176,8 @@ impl Log {
         Ok(())
     }
 
-    /// Creates the output for the next segments: as many as fit into one segment even if all their records stay.
+    /// Creates the output segment for the next group of segments. The group contains as many segments as would fit into
+    /// one even if none of their records were removed.
     fn open_output(&mut self, pass: &mut Cleaning) -> Result<()> {
         let (base, first) = (pass.next_offset, self.segment_of(pass.next_offset));
         let bytes_per_entry = u64::from(self.config.index_interval_bytes).max(HEADER_SIZE as u64);

@@ -14,7 +14,7 @@ pub struct Cleanable {
     pub offsets: Range<Offset>,
     pub clean_bytes: u64,
     pub dirty_bytes: u64,
-    /// By how much the oldest dirty segment is older than `max.compaction.lag.ms`; otherwise 0.
+    /// How far the age of the oldest dirty segment exceeds `max.compaction.lag.ms`, or 0 if it does not.
     pub overdue_ms: i64,
     pub(super) high_watermark: Offset,
 }
@@ -26,12 +26,13 @@ impl Cleanable {
 }
 
 impl Log {
-    /// Where the dirty part begins. The caller stores the offset in the cleaner's checkpoint.
+    /// The first offset that the cleaner has not processed yet. The caller stores it in the cleaner's checkpoint.
     pub fn first_dirty_offset(&self) -> Offset {
         self.first_dirty_offset.max(self.first_segment_base())
     }
 
-    /// Takes the offset from the cleaner's checkpoint. An offset that cannot belong to this log is ignored.
+    /// Sets the first dirty offset to the value from the cleaner's checkpoint. An offset that cannot belong to this log
+    /// is ignored.
     pub fn set_first_dirty_offset(&mut self, offset: Offset) {
         if offset <= self.active_segment_base() {
             self.first_dirty_offset = offset;

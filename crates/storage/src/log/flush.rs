@@ -1,6 +1,6 @@
-//! A flush has three steps: the log makes a flush plan, any thread runs the plan, which syncs files, and `Log::flushed`
-//! tells the log that the plan is done. Appends go on in the meantime. The next flush syncs all of them together (group
-//! commit).
+//! A flush has three steps: the log builds a flush plan, any thread runs the plan to sync the files, and `Log::flushed`
+//! tells the log that the plan is done. Appends continue in the meantime, and the next flush syncs all those appends
+//! together (group commit).
 
 use std::io;
 use std::path::PathBuf;
@@ -18,7 +18,8 @@ use crate::names::SNAPSHOT;
 use crate::partition_metadata;
 use crate::segment::{CloseResult, Segment, rewrite};
 
-/// The most bytes that one plan writes back after recovery could not. Planning blocks the shard.
+/// If the disk was too full for recovery to rewrite the recovered batches, later flush plans rewrite them. This is the
+/// maximum number of bytes that one plan rewrites. It is limited because planning blocks the shard.
 const WRITE_BACK_MAX: u64 = 8 << 20;
 
 /// Tells one open log from all others. A partition can get a new log while a flush of its previous log still runs.
@@ -38,7 +39,7 @@ impl LogId {
 pub struct FlushedTo {
     /// Records below this offset are synced.
     pub offset: Offset,
-    /// The new recovery point. Below it, not only the records are synced but also the indexes.
+    /// The new recovery point. Both the records and the indexes are synced below it.
     recovery_point: Offset,
     truncation_count: u32,
     log: LogId,
@@ -101,15 +102,15 @@ impl Log {
     ) -> Result<FlushPlan> {
         let planned = self.plan_unsynced_files(now_ms, with_active_indexes, write_back_max);
         if planned.is_err() {
-            // The failed attempt has already cleared the unsynced marks of some files. All marks are set again, so that
-            // the next plan contains these files.
+            // The failed attempt to build a plan has already marked some files as synced. Mark them all as unsynced
+            // again, so that the next plan includes them.
             self.set_unsynced_from(self.recovery_point);
         }
         planned
     }
 
-    /// Marks the segments from `offset` on and the small files as unsynced, so that the next plan contains them again.
-    /// Needed when planning has failed, or when an earlier plan may never be run.
+    /// Marks the segments from `offset` on, and the log's small auxiliary files, as unsynced, so that the next flush
+    /// plan includes them again. This is needed if building a plan has failed, or if an earlier plan may never be run.
     fn set_unsynced_from(&mut self, offset: Offset) {
         // The segment before the one that contains `offset` is included, because recovery may have cut off its end.
         let first = self.segment_of(offset).saturating_sub(1);
@@ -133,9 +134,9 @@ impl Log {
         if let Some(unwritten) = self.segments.iter().position(Segment::has_unwritten_batches) {
             first = first.min(unwritten);
         }
-        // Recovery may have cut off the end of a segment whose last good record is just before the recovery point. If
-        // this truncation is not synced, the next crash may bring the bad bytes back. Recovery would not find them,
-        // because they are before the recovery point.
+        // Recovery may have truncated a segment that now ends just below the recovery point, so include such segments
+        // too. If that truncation were not synced, another crash could bring the bad bytes back. The next recovery
+        // would then miss them, because they lie below the recovery point.
         while let Some(before) = first.checked_sub(1)
             && self.segments.get(before).is_some_and(Segment::is_unsynced)
         {
@@ -158,8 +159,8 @@ impl Log {
             is_written = is_written && segment.write_back(folder, &mut write_back_max)?;
             segment.take_unsynced(folder, indexes, &mut files)?;
         }
-        // The recovery point must not pass the first uncertain offset, because the next start has to look at the
-        // uncertain records again.
+        // Keep the recovery point at or below the first uncertain offset (from which a crash may have lost records),
+        // because the next start has to examine that part of the log again.
         recovery_point = recovery_point.min(self.first_uncertain_offset.unwrap_or(recovery_point));
         if !had_room(self.write_epochs())? {
             recovery_point = self.recovery_point;
@@ -183,17 +184,17 @@ impl Log {
         let mut offset = self.end_offset;
         self.is_flush_incomplete = !is_written;
         if !is_written {
-            // Some bytes that the previous process wrote may be only in the page cache. Nothing new counts as synced
-            // until a later plan has written them back.
+            // Some bytes that the previous process wrote may still exist only in the page cache. The flushed offset and
+            // the recovery point must not advance until a later plan has rewritten these bytes.
             (offset, recovery_point) = (self.flushed_offset, self.recovery_point);
         }
         let to = FlushedTo { offset, recovery_point, truncation_count: self.truncation_count, log: self.id };
         Ok(FlushPlan { files, directories, to, log_directory: self.folder.path.clone() })
     }
 
-    /// Adds the small files that the previous process has left beside the segments. They are written again before they
-    /// are synced, because an earlier sync may have failed (see
-    /// `Window::for_recovery`). Returns false if the disk is full.
+    /// Adds to `files` the small auxiliary files that the previous process left next to the segments. They are
+    /// rewritten before they are synced, because an earlier sync of them may have failed (see `Window::for_recovery`).
+    /// Returns false if the disk is full.
     fn add_previous_files(&self, files: &mut Vec<Arc<dyn File>>) -> Result<bool> {
         let mut is_written = true;
         let snapshots = self.snapshots.iter().map(|offset| self.folder.file_path(*offset, SNAPSHOT));
@@ -224,8 +225,8 @@ impl Log {
         to.log == self.id
     }
 
-    /// True if the last flush plan does not cover everything: after a recovery on a full disk, there are records that
-    /// may be only in memory. The caller must plan another flush later.
+    /// True if the last flush plan could not cover all records, so that the caller must plan another flush later. This
+    /// happens after a recovery on a full disk, which leaves records that may exist only in the page cache.
     pub fn is_flush_incomplete(&self) -> bool {
         self.is_flush_incomplete
     }
@@ -245,10 +246,11 @@ impl Log {
         }
     }
 
-    /// Writes the leader epoch checkpoint if it is outdated. It is written only at a flush and not at each change of
-    /// the leader, because recovery takes the epochs after the recovery point from the records themselves.
+    /// Writes the leader epoch checkpoint if it is outdated. It is enough to do this at each flush, rather than at each
+    /// leader change, because recovery rebuilds the epochs above the recovery point from the records themselves.
     fn write_epochs(&mut self) -> Result<()> {
-        // A log that never had a record needs no file. A node with many idle partitions stops and starts faster without.
+        // A log that has never had any records needs no checkpoint file. Skipping the file speeds up shutdown and
+        // startup on a node with many idle partitions.
         let was_never_written = self.end_offset == Offset::ZERO && self.truncation_count == 0;
         if self.epochs.is_dirty() && !was_never_written {
             let path = self.folder.path.join(LEADER_EPOCH);
@@ -260,13 +262,13 @@ impl Log {
         Ok(())
     }
 
-    /// True if files were opened since the last call.
+    /// True if the log has opened any files since this method was last called.
     pub fn take_opened(&mut self) -> bool {
         self.folder.files_opened.take()
     }
 
-    /// True if a file could not be opened since the last call, because the process or the machine has too many open
-    /// files.
+    /// True if, since this method was last called, opening a file has failed because the process or the machine has too
+    /// many open files.
     pub fn take_out_of_files(&mut self) -> bool {
         self.folder.out_of_files.take()
     }
@@ -314,8 +316,8 @@ impl Log {
             self.take_snapshot()?;
         }
         if self.flushed_offset < self.end_offset {
-            // An earlier plan may never be run, because the disk workers stop in a shutdown. Its files are therefore
-            // planned again.
+            // The disk workers stop during a shutdown, so an earlier flush plan may never be run. Include its files in
+            // this plan again.
             self.set_unsynced_from(self.flushed_offset);
         }
         let plan = self.plan_flush(now_ms, true, u64::MAX)?;

@@ -1,7 +1,8 @@
-//! Gaps between segments that recovery finds after the recovery point. After a power failure, a gap means that
-//! records are lost, and recovery removes what comes after it: a replica must not have fewer records than its log end
-//! offset says. Compaction leaves gaps that look the same, and the records after those are good. If nothing tells the
-//! two kinds apart, recovery keeps the records and marks them as uncertain, see `Log::first_uncertain_offset`.
+//! Handles gaps between segments that recovery finds above the recovery point. If a power failure caused the gap,
+//! records were lost, and recovery removes everything after the gap, because a replica must not be missing records
+//! below its log end offset. However, compaction leaves gaps that look the same, and the records after such a gap are
+//! valid. If recovery cannot tell what caused a gap, it keeps the later records and marks them as uncertain (see
+//! `Log::first_uncertain_offset`).
 
 use std::io::IoSlice;
 use std::path::Path;
@@ -16,11 +17,12 @@ use crate::error::{AtPath, Result, had_room};
 use crate::names::LOG;
 use crate::segment::{Scan, Scanned, Window};
 
-/// The file beside the segments that stores the first uncertain offset. Kafka does not read a file of this name.
+/// The file in the partition directory that stores the first uncertain offset, from which a crash may have lost
+/// records. Kafka ignores a file of this name.
 pub const UNCERTAIN_OFFSET_FILE: &str = "barnabas-unsure-from";
 
-/// Marks a log as uncertain from its start. Needed when its recovery point is lost, because only the recovery point
-/// tells which gaps a crash cannot have caused. The caller must sync the file.
+/// Marks a whole log as uncertain. This is needed when its recovery point has been lost, because without the recovery
+/// point there is no way to rule out that a gap was caused by a crash. The caller must sync the file.
 pub(crate) fn mark_uncertain(file_system: &dyn FileSystem, directory: &Path) -> Result<()> {
     let path = directory.join(UNCERTAIN_OFFSET_FILE);
     let written = file_system.open(&path, OpenMode::CreateOrOpen).and_then(|file| {
@@ -31,18 +33,18 @@ pub(crate) fn mark_uncertain(file_system: &dyn FileSystem, directory: &Path) -> 
 }
 
 impl Log {
-    /// The first uncertain offset: no record is missing below it, but a crash may have lost records after it. The
-    /// records that are left after it are kept, because they may be the only copy. A follower truncates its log to this
-    /// offset and fetches the later records again from its leader. On a leader, the records become certain with the
-    /// next append, because no other replica has more of them.
+    /// The offset from which a crash may have lost records, if there is one. No record is missing below it. The
+    /// remaining records above it are kept, because they may be the only copy. A follower truncates its log to this
+    /// offset and fetches the later records from its leader again. A leader stops treating the records as uncertain
+    /// with its next append, because no other replica has a more complete log.
     ///
     /// The offset is stored in the file `UNCERTAIN_OFFSET_FILE` until the recovery point has passed it.
     pub fn first_uncertain_offset(&self) -> Option<Offset> {
         self.first_uncertain_offset
     }
 
-    /// Takes over the first uncertain offset of `original`. This log is a copy of `original` and is about to replace
-    /// it. Must be called before the original is removed. An error leaves the copy as it was.
+    /// Copies the first uncertain offset from `original` to this log, which is a copy that is about to replace it. Must
+    /// be called before the original is removed. If it fails, this log is unchanged.
     pub fn copy_uncertain_offset(&mut self, original: &Log) -> Result<()> {
         let unsure = original.first_uncertain_offset.filter(|from| *from < self.end_offset);
         if let Some(from) = unsure {
@@ -77,7 +79,8 @@ impl Log {
         };
         let gap = segment.base.0.saturating_sub(self.end_offset.0);
         let width = segment.base.0.saturating_sub(before.base.0);
-        // A crash cannot cause a gap before the recovery point, or a gap of more offsets than a segment can have.
+        // A gap cannot be the result of a crash if it lies below the recovery point, or if it spans more offsets than
+        // one segment can hold.
         let is_intended = segment.base <= self.recovery_point || width > i64::from(u32::MAX / 2 + 1);
         if gap <= 0 || is_intended {
             return Ok(gap >= 0);
@@ -89,7 +92,8 @@ impl Log {
         Ok(is_uncertain)
     }
 
-    /// True if a segment has a gap between its batches. Only compaction leaves those, never a crash.
+    /// True if any segment has a gap between two of its batches. This proves that the log was compacted, because a
+    /// crash never leaves a gap inside a segment.
     fn was_compacted(&mut self) -> Result<bool> {
         let mut window = Window::for_headers();
         for index in 0..self.segments.len() {
@@ -112,13 +116,13 @@ impl Log {
     }
 
     /// Writes the first uncertain offset to its file, or removes the file if there is no such offset. Must be called
-    /// before the first flush. Once the recovery point has moved, the next start may not recognize the uncertain
-    /// records without the file.
+    /// before the first flush. A flush can move the recovery point, and after that the next startup may need the file
+    /// to recognize the uncertain records.
     pub(super) fn update_uncertain_offset_file(&self, listing: &DirectoryListing) -> Result<()> {
         let done = match self.first_uncertain_offset {
             Some(from) => self.write_uncertain_offset(from),
-            // The removal is synced. If a power failure brought the file back, the next start would treat records that
-            // are written from now on as uncertain.
+            // Sync the removal of the file. If a power failure brought it back, the next start would treat the records
+            // written from now on as uncertain.
             None if listing.has_uncertain_offset => {
                 let (path, system) = (self.folder.path.join(UNCERTAIN_OFFSET_FILE), &self.folder.file_system);
                 let removed = system.remove_file(&path);
@@ -134,8 +138,7 @@ impl Log {
         self.folder.file_system.write_atomically(&path, format!("{from}\n").as_bytes()).at_path(|| path)
     }
 
-    /// Drops the first uncertain offset if the log no longer has that offset, because records were deleted or
-    /// truncated.
+    /// Clears the first uncertain offset if deletion or truncation has left it outside the range of the log.
     pub(super) fn drop_passed_uncertain_offset(&mut self) {
         let (start, end) = (self.start_offset, self.end_offset);
         self.first_uncertain_offset =

@@ -23,7 +23,7 @@ pub struct TimestampAndOffset {
 enum TimestampSearch {
     /// The first record whose timestamp is this one or later.
     AtOrAfter(i64),
-    /// The first record with this timestamp, which is the largest of the log.
+    /// The first record with exactly this timestamp. Used to find the record with the log's largest timestamp.
     Exactly(i64),
 }
 

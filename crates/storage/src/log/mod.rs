@@ -58,9 +58,10 @@ pub struct Log {
     recovery_point: Offset,
     /// Records below this offset are synced.
     flushed_offset: Offset,
-    /// See `Log::first_uncertain_offset`. As long as it is set, recovery begins at this offset.
+    /// The offset from which a crash may have lost records (see `Log::first_uncertain_offset`). While it is set,
+    /// recovery begins here.
     first_uncertain_offset: Option<Offset>,
-    /// See `Log::first_dirty_offset`.
+    /// The first offset that the cleaner has not processed yet (see `Log::first_dirty_offset`).
     first_dirty_offset: Offset,
     running_pass: Option<Box<cleaning::RunningPass>>,
     epochs: LeaderEpochs,
@@ -68,19 +69,21 @@ pub struct Log {
     /// The offsets of the `.snapshot` files, sorted.
     snapshots: Vec<Offset>,
     last_flush_ms: i64,
-    /// Number of truncations so far. A flush that was planned before a truncation says nothing about records that were
-    /// appended after the truncation.
+    /// The number of truncations so far. It is used to detect a flush that was planned before a truncation, because
+    /// such a flush does not cover the records that were appended afterwards.
     truncation_count: u32,
     id: flush::LogId,
-    /// Small files that the next flush must sync.
+    /// Small auxiliary files, such as producer snapshots, that the next flush must sync.
     unsynced_files: Vec<Arc<dyn File>>,
     /// `partition.metadata` was written since the last flush.
     partition_metadata_unsynced: bool,
-    /// The next flush must sync the name of the directory in its parent directory.
+    /// True if the next flush must sync the parent directory, to make the entry for this log's directory durable.
     parent_directory_unsynced: bool,
-    /// The previous process has crashed: the small files that it wrote beside the segments may not be synced.
+    /// True if the previous process crashed, so the small auxiliary files that it wrote next to the segments may not
+    /// have been synced.
     previous_files_unsynced: bool,
-    /// See `Log::is_flush_incomplete`.
+    /// True if the last flush plan could not cover all records, so another flush is needed (see
+    /// `Log::is_flush_incomplete`).
     is_flush_incomplete: bool,
     /// Files that were renamed to `.deleted`, each with the time at which it is to be removed.
     deleted_files: Vec<(i64, PathBuf)>,
@@ -98,8 +101,8 @@ impl Log {
 
     /// Writes `partition.metadata` for a log that has none.
     pub fn set_topic_id(&mut self, topic_id: Uuid) -> Result<()> {
-        // The file that `write` returns is closed at once. If it stayed open until the next flush, a log without
-        // appends would keep it open forever. The next flush writes the file again and syncs it.
+        // Close the returned file at once instead of keeping it for the next flush, because a log without appends would
+        // then keep it open forever. The next flush rewrites the file and syncs it.
         partition_metadata::write(&*self.folder.file_system, &self.folder.path, topic_id)?;
         self.topic_id = Some(topic_id);
         self.partition_metadata_unsynced = true;
@@ -111,7 +114,8 @@ impl Log {
         &self.folder.path
     }
 
-    /// Must be called when the directory was renamed. Open files stay open. The next flush also syncs the new name.
+    /// Updates the log's path, and must be called after its directory is renamed. Open files stay open. The next flush
+    /// also syncs the rename.
     pub(crate) fn set_directory(&mut self, directory: std::path::PathBuf) {
         self.folder.path = directory;
         self.parent_directory_unsynced = true;
@@ -141,12 +145,13 @@ impl Log {
         self.recovery_point
     }
 
-    /// Records below this offset survive a crash. Requests that wait for a flush compare with it.
+    /// The offset below which records survive a crash. A request that waits for a flush checks this offset to see
+    /// whether its records are durable.
     pub fn flushed_offset(&self) -> Offset {
         self.flushed_offset
     }
 
-    /// The base offset of the first segment. If the log starts above it, the start offset needs a checkpoint.
+    /// The base offset of the first segment. A log start offset above this has to be stored in the checkpoint file.
     pub fn first_segment_base(&self) -> Offset {
         self.segments.front().map_or(self.start_offset, |segment| segment.base)
     }
@@ -155,7 +160,7 @@ impl Log {
         self.segments.back().map_or(self.start_offset, |segment| segment.base)
     }
 
-    /// Bytes of all segments.
+    /// The total size of all segments in bytes.
     pub fn size(&self) -> u64 {
         self.segments.iter().map(|segment| u64::from(segment.size)).sum()
     }
@@ -205,7 +210,7 @@ impl Log {
         self.segments.get(index + 1).map_or(self.end_offset, |next| next.base)
     }
 
-    /// A segment and the directory of its files, borrowed separately.
+    /// Returns a segment together with the log's directory, so that the caller can borrow both at the same time.
     fn segment(&mut self, index: usize) -> Result<(&mut Segment, &Folder)> {
         let folder = &self.folder;
         let none = || Error::unreadable(&folder.path, format!("no segment {index}"));

@@ -1,4 +1,4 @@
-//! Opening a log: finishes what a crash has interrupted, lists the segments and finds the log end offset.
+//! Opens a log: completes any operations that a crash has interrupted, lists the segments and finds the log end offset.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -29,10 +29,10 @@ pub struct LogOptions {
     pub config: Arc<LogConfig>,
     /// The topic id in `partition.metadata`, if the caller has already read that file.
     pub topic_id: Option<Uuid>,
-    /// From the recovery point checkpoint of the log directory: 0 if it does not list the log, `None` if the file is
+    /// The log's checkpointed recovery point: 0 if the checkpoint file does not list the log, `None` if that file is
     /// lost.
     pub recovery_point: Option<Offset>,
-    /// From the log start offset checkpoint; 0 if it does not list the log.
+    /// The checkpointed log start offset, or 0 if the checkpoint file does not list the log.
     pub start_offset: Offset,
     /// True if the last shutdown was clean, so that the log needs no recovery.
     pub clean: bool,
@@ -46,7 +46,7 @@ pub struct LogOptions {
 pub struct Opened {
     /// Size of the batches whose checksums were verified.
     pub scanned_bytes: u64,
-    /// Size of the bytes that were removed: those of an invalid batch, and everything after it.
+    /// The number of bytes removed: an invalid batch and everything after it.
     pub truncated_bytes: u64,
     /// Number of whole segments that were removed.
     pub removed_segments: usize,
@@ -60,7 +60,8 @@ pub(super) struct DirectoryListing {
     pub(super) time_indexes: BTreeSet<Offset>,
     pub(super) transaction_indexes: BTreeSet<Offset>,
     pub(super) snapshots: BTreeSet<Offset>,
-    /// There is a file with an uncertain offset (`UNCERTAIN_OFFSET_FILE`).
+    /// True if the directory contains `UNCERTAIN_OFFSET_FILE`, which stores the offset from which a crash may have lost
+    /// records.
     pub(super) has_uncertain_offset: bool,
 }
 

@@ -1,5 +1,5 @@
-//! Reads: finds the batches from an offset on and returns them as a range of a file. The batches themselves are not
-//! read.
+//! The read path: finds the batches starting at an offset and returns them as a byte range of a file, without reading
+//! the batches themselves.
 
 use std::sync::Arc;
 
@@ -13,7 +13,8 @@ use crate::segment::{Scan, Scanned, Window};
 /// The result of a read. The last batch may be incomplete, as in Kafka's responses.
 #[derive(Clone, Debug)]
 pub struct Read {
-    /// `None` if there is no batch below `upper_bound`, or if the first batch is larger than `max_bytes`.
+    /// The file range that holds the batches. `None` if there is no batch below the `upper_bound` passed to
+    /// `Log::read`, or if the first batch is larger than its `max_bytes`.
     pub slice: Option<FileSlice>,
     /// The base offset of the first batch, which may be below the requested offset.
     pub base_offset: Offset,
@@ -44,7 +45,7 @@ impl Log {
         if offset >= upper_bound || (max_bytes == 0 && !at_least_one) {
             return Ok(nothing);
         }
-        // Offsets may be missing at the end of a segment. The batch to begin with is then in the next segment.
+        // If the offset falls into a gap at the end of a segment, the first batch to return is in a later segment.
         for index in self.segment_of(offset)..self.segments.len() {
             let (segment, folder) = self.segment(index)?;
             let Some(found) = segment.find_batch(folder, offset)? else { continue };

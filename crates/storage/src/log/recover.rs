@@ -1,7 +1,7 @@
-//! Recovery after an unclean shutdown. Batches after the recovery point are read, verified and written back, because
-//! a sync may have failed. The first bad batch and everything after it are removed. Indexes, leader epochs, producers
-//! and aborted transactions are rebuilt from the rest. After a clean shutdown, only the log end offset has to be
-//! found and the producers loaded.
+//! Recovers a log after an unclean shutdown. The batches above the recovery point are read and verified. They are also
+//! rewritten in place, because an earlier sync of them may have failed. The first bad batch and everything after it are
+//! removed. Indexes, leader epochs, producer state and aborted transactions are rebuilt from the remaining batches.
+//! After a clean shutdown, it is enough to find the log end offset and load the producer state.
 
 use std::io;
 use std::sync::Arc;
@@ -61,7 +61,8 @@ impl Log {
         let last = self.segments.len() - 1;
         let size = self.active().size;
         if size == 0 {
-            // On a node with many partitions, most active segments are empty. No file is opened for them.
+            // Avoid opening any file for an empty active segment. On a node with many partitions, most active segments
+            // are empty.
             self.active().clear_indexes();
             self.end_offset = self.active_segment_base();
             return Ok(());
@@ -127,7 +128,7 @@ impl Log {
         self.replay_producers(trusted, from_offset)?;
         let producers_from = trusted.max(from_offset);
 
-        // If the previous process was killed, everything that it wrote may still be only in memory.
+        // If the previous process was killed, its writes may still be only in the page cache, so mark them as unsynced.
         self.segments.iter_mut().skip(first).for_each(Segment::set_unsynced);
         self.folder.names_unsynced.set(true);
         self.parent_directory_unsynced = self.recovery_point <= self.first_segment_base();
@@ -155,8 +156,9 @@ impl Log {
             opened.truncated_bytes += u64::from(size - found);
             index += 1;
             position = 0;
-            // Empty segments after an uncertain gap are removed. No follower could reach the end of such a log, and
-            // without followers in sync the leader may refuse the record that would close the gap.
+            // Empty segments after an uncertain gap are not kept, so that the log does not end with the gap. Otherwise
+            // no follower could reach the log end offset until another record was appended, and the leader might refuse
+            // that very record because it has no in-sync followers.
             if found > 0 || self.first_uncertain_offset.is_none() {
                 kept = (index, self.end_offset);
             }
@@ -176,20 +178,21 @@ impl Log {
         Ok(())
     }
 
-    /// Writes a producer snapshot between two segments. Once the segments before it are deleted, only the snapshot
-    /// tells the next start about producers that sent nothing later.
+    /// Writes a producer snapshot at a segment boundary during recovery. Once the earlier segments are deleted, this
+    /// snapshot is the only way for the next startup to learn about producers that have sent nothing since.
     fn write_recovery_snapshot(&mut self) -> Result<()> {
         if !self.producers.is_empty() {
             had_room(self.take_snapshot())?;
-            // The snapshot file is not kept open, because the first flush opens all small files of this log anyway.
+            // Do not keep the snapshot file open for syncing, because the first flush opens all of the log's small
+            // auxiliary files anyway.
             self.unsynced_files.clear();
         }
         Ok(())
     }
 
-    /// Removes bytes after the last record of the segment before `first`, if the recovery point is at the base offset
-    /// of `first`. Such bytes come from a failed write or an earlier crash. They were already cut off before the next
-    /// segment was created, but a power failure undoes a truncation that no flush has synced.
+    /// Removes trailing garbage from the segment before `first`, if the recovery point is at the base offset of
+    /// `first`. Such bytes come from a failed write or an earlier crash. They were already truncated before the next
+    /// segment was created, but a power failure can undo a truncation that was never synced.
     fn truncate_segment_before(&mut self, first: usize, opened: &mut Opened) -> Result<()> {
         let Some(index) = first.checked_sub(1) else { return Ok(()) };
         let Some(next) = self.segments.get(first).map(|segment| segment.base) else { return Ok(()) };
@@ -210,10 +213,10 @@ impl Log {
             end = Some(header.next_offset());
             position += header.size() as u64;
         }
-        // The previous process may have truncated the file without a sync.
+        // The previous process may have truncated the file without syncing it, so make the next flush sync it.
         segment.set_unsynced();
-        // The bytes are removed only if the next segment follows directly after the last record. Otherwise they may
-        // belong to a record that is missing in between.
+        // Remove the trailing bytes only if the next segment starts at the offset right after the last record. If there
+        // is a gap, the bytes may belong to one of the missing records.
         if let Ok(found) = u32::try_from(position)
             && end == Some(next)
             && found < size
@@ -239,9 +242,10 @@ impl Log {
         Ok(segment.size)
     }
 
-    /// Finds the batch where a scan begins. This is the batch of the segment's last index entry (below the offset
-    /// `below`, if given), or the first batch if the entry does not lead to a batch. The indexes are truncated to the
-    /// batch. Returns its base offset and position.
+    /// Finds the batch at which a scan should start, truncates the indexes to that batch, and returns its base offset
+    /// and position. This is normally the batch that the segment's last index entry points to, considering only entries
+    /// below the offset `below` if that is given. If the entry does not point to a batch, the scan starts at the
+    /// segment's first batch.
     fn seek_to_last_index_entry(
         &mut self,
         index: usize,
@@ -272,9 +276,10 @@ impl Log {
         Ok((base, 0))
     }
 
-    /// Reads the batches from a position up to the first bad one, where the segment then ends, and updates the
-    /// segment's size and indexes. `producers_from` is set only in recovery: checksums are then verified, leader epochs
-    /// are updated, and producers are updated from that offset on.
+    /// Scans the batches from a given position and updates the segment's size and indexes. The scan stops at the first
+    /// bad batch, which becomes the end of the segment. `producers_from` is set only during recovery. In that case the
+    /// scan also verifies checksums, updates the leader epochs, and updates the producer state for the batches from
+    /// that offset on.
     fn scan_segment(
         &mut self,
         index: usize,
@@ -385,7 +390,7 @@ impl Log {
         Ok(())
     }
 
-    /// Updates the producers from the batches in `from..end`. Their headers are known to be good.
+    /// Updates the producer state from the batches in `from..end`, whose headers are known to be valid.
     pub(super) fn replay_producers(&mut self, from: Offset, end: Offset) -> Result<()> {
         if from >= end {
             return Ok(());

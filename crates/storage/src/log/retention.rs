@@ -16,8 +16,8 @@ pub struct RetentionResult {
 }
 
 impl Log {
-    /// Deletes the segments below the log start offset and those that the configuration no longer keeps, oldest first.
-    /// Segments that reach above the high watermark stay.
+    /// Deletes the segments that are below the log start offset or beyond the retention limits, oldest first. Segments
+    /// that extend past the high watermark are kept.
     pub fn apply_retention(&mut self, now_ms: i64, high_watermark: Offset) -> Result<RetentionResult> {
         let mut result = RetentionResult::default();
         let by_start = self.count_below_start();
@@ -56,12 +56,12 @@ impl Log {
         self.producers.truncate_from_start(self.start_offset);
     }
 
-    /// The time at which the next renamed file must be removed.
+    /// The time at which the next `.deleted` file is due for removal.
     pub fn next_removal_ms(&self) -> Option<i64> {
         self.deleted_files.iter().map(|(when, _)| *when).min()
     }
 
-    /// Removes the renamed files whose delay has passed.
+    /// Removes the `.deleted` files whose `file.delete.delay.ms` has passed.
     pub fn remove_deleted(&mut self, now_ms: i64) -> Result<()> {
         let (due, later): (Vec<_>, Vec<_>) =
             self.deleted_files.drain(..).partition(|(when, _)| *when <= now_ms);
@@ -107,8 +107,8 @@ impl Log {
         Ok(self.segments.len())
     }
 
-    /// Deletes the first `count` segments, as far as they are below the high watermark. The last segment is deleted
-    /// only if it has records, and a new one replaces it.
+    /// Deletes up to `count` of the oldest segments, stopping at the first that is not entirely below the high
+    /// watermark. The active segment is deleted only if it contains records, and is then replaced by a new one.
     fn delete_oldest(
         &mut self,
         count: usize,
@@ -127,8 +127,8 @@ impl Log {
             let Some(segment) = self.segments.pop_front() else { break };
             result.deleted_segments += 1;
             result.deleted_bytes += u64::from(segment.size);
-            // The recovery point is not raised. Until the new file names are synced, a power failure can bring the
-            // segment back, and recovery then has to check the part of it that no flush has synced.
+            // Do not raise the recovery point. Until the renames are synced, a power failure can bring a deleted
+            // segment back, and recovery must then check the part of it that was never flushed.
             let start = self.first_segment_base();
             self.flushed_offset = self.flushed_offset.max(start);
             self.set_start_offset(start);

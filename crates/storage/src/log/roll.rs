@@ -9,7 +9,7 @@ use crate::error::Result;
 use crate::segment::Segment;
 
 impl Log {
-    /// Closes the active segment and begins another one. Returns false if the active segment is empty and stays.
+    /// Closes the active segment and begins a new one. Does nothing and returns false if the active segment is empty.
     pub fn roll(&mut self, now_ms: i64) -> Result<bool> {
         if self.active().size == 0 {
             return Ok(false);
@@ -18,8 +18,9 @@ impl Log {
         Ok(true)
     }
 
-    /// Begins a segment at an offset after the log end offset. A copy of a log does this where the original has an
-    /// uncertain gap, because recovery looks for such gaps only between segments.
+    /// Starts a new segment at an offset beyond the log end offset, leaving a gap. This is used when copying a log that
+    /// has an uncertain gap. The gap must be at a segment boundary in the copy too, because recovery only looks for
+    /// gaps between segments.
     pub fn roll_after_gap(&mut self, offset: Offset, now_ms: i64) -> Result<()> {
         let end = std::mem::replace(&mut self.end_offset, offset);
         self.roll_at(offset, now_ms).inspect_err(|_| self.end_offset = end)
@@ -35,9 +36,10 @@ impl Log {
         Ok(true)
     }
 
-    /// The base offset of the next segment. It is the log end offset, even if a follower's next batch begins after
-    /// that: recovery would take a gap between segments for records that a crash has lost. Only if the batch is too far
-    /// from the log end offset for one segment, the new segment begins at the batch.
+    /// Chooses the base offset for the next segment. This is normally the log end offset, even if a follower's next
+    /// batch starts at a higher offset, because recovery would mistake a gap between segments for records lost in a
+    /// crash. The segment starts at the batch only if the batch's offsets are too far from the log end offset to fit
+    /// into one segment.
     fn next_segment_base(&self, header: &Header<'_>) -> Offset {
         let span = header.last_offset().0.saturating_sub(self.end_offset.0);
         if span <= i64::from(i32::MAX) { self.end_offset } else { header.base_offset().max(self.end_offset) }
@@ -74,7 +76,8 @@ impl Log {
     pub(super) fn roll_at(&mut self, base: Offset, now_ms: i64) -> Result<()> {
         let jitter = self.jitter();
         if base == self.active_segment_base() {
-            // The active segment is empty, but its indexes are full or its offsets too far apart. It is replaced.
+            // The active segment is empty but still cannot take the batch, because its indexes are full or the offsets
+            // are too far apart. Recreate it instead of adding another segment.
             return self.recreate_active_segment(now_ms, jitter);
         }
         let next = Segment::create(&self.folder, base, now_ms, jitter)?;

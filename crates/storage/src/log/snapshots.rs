@@ -1,5 +1,5 @@
-//! Producer snapshots, so that opening a log does not read all of it. They are written at each roll, at each flush in
-//! the background (`checkpoint_plan`), in recovery and at shutdown.
+//! Producer snapshots, which let a log be opened without reading all its batches. They are written at each roll, at
+//! each background flush (`checkpoint_plan`), during recovery and at shutdown.
 
 use std::io::IoSlice;
 
@@ -12,10 +12,10 @@ use crate::names::SNAPSHOT;
 use crate::producer::{ProducerState, decode_snapshot, encode_snapshot};
 
 impl Log {
-    /// Writes a snapshot of the producers at the log end offset, unless there is one.
+    /// Writes a producer snapshot at the log end offset, unless one already exists for that offset.
     pub(super) fn take_snapshot(&mut self) -> Result<()> {
         let at = self.end_offset;
-        // A log without records has no producers.
+        // No snapshot is needed at offset 0, because a log without records has no producers.
         if self.snapshots.last() == Some(&at) || at == Offset::ZERO {
             return Ok(());
         }
@@ -46,8 +46,8 @@ impl Log {
         removed.into_iter().try_for_each(|offset| self.folder.remove(offset, SNAPSHOT))
     }
 
-    /// Replaces the producers with the newest valid snapshot at or below `newest`, and returns its offset. Without
-    /// one, the producers are cleared. Damaged snapshots are removed.
+    /// Loads the producer state from the newest valid snapshot at or below `newest`, and returns the snapshot's offset.
+    /// Clears the state if there is no such snapshot. Damaged snapshots are removed.
     pub(super) fn load_snapshot(&mut self, newest: Offset, now_ms: i64) -> Result<Option<Offset>> {
         let expiration_ms = self.config.producer_id_expiration_ms;
         let candidates: Vec<Offset> =

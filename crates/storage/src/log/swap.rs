@@ -1,8 +1,9 @@
 //! Replaces segments with a cleaned one, in Kafka's steps: the synced `.cleaned` files are renamed to `.swap`, the
 //! originals are removed, and the `.swap` files get their final names.
 //!
-//! The rename of the last `.cleaned` file decides. After a crash before it, the next start removes the new files. After
-//! a crash behind it, the next start finishes the swap. The file system must keep these changes of names in order.
+//! Renaming the last `.cleaned` file is the commit point. If a crash happens before that rename, the next startup
+//! removes the new files. If it happens afterwards, the next startup finishes the swap. This relies on the file system
+//! persisting the renames and removals in order.
 
 use platform::{Planted, is_planted};
 use types::Offset;
@@ -16,15 +17,18 @@ use crate::names::{
 use crate::segment::{Folder, Segment, TransactionIndex};
 
 impl Log {
-    /// Replaces the originals of a finished output. Slices that readers hold stay valid.
+    /// Replaces the original segments with the cleaner's finished output. File slices that readers still hold remain
+    /// valid.
     pub(super) fn swap_in(&mut self, output: &Output) -> Result<()> {
         let (base, end) = (output.offsets.start, output.offsets.end);
         let replaced = self.segment_of(base)..self.segment_of(end);
-        // A snapshot may have an open transaction. Without the marker, a replay from there would never end it.
+        // If the cleaner has removed markers, all earlier producer snapshots must go too. A snapshot may contain an
+        // open transaction, and a replay from that snapshot would never end the transaction once its marker is gone.
         self.remove_snapshots(|offset| offset < end && (offset > base || output.has_removed_markers))?;
         let (folder, newest) = (&self.folder, &self.segments[replaced.end - 1]);
         folder.names_unsynced.set(true);
-        // Retention uses the time of the file for records without a timestamp.
+        // Give the new file the modification time of the newest original, because retention falls back on that time for
+        // records without a timestamp.
         let path = folder.file_path(base, &format!("{LOG}{CLEANED}"));
         let modified = folder.file_system.modified_ms(&folder.file_path(newest.base, LOG));
         modified.and_then(|ms| folder.file_system.set_modified_ms(&path, ms)).at_path(|| path)?;
@@ -48,8 +52,8 @@ impl Log {
         Ok(())
     }
 
-    /// Removes the files of an output that is not swapped in. The `.swap` files go first, because they would count as
-    /// complete without a `.cleaned` file.
+    /// Removes the files of an output that was not swapped in. The `.swap` files are removed first, because once no
+    /// `.cleaned` file is left, the next startup would treat them as a complete replacement.
     pub(super) fn remove_output(&self, base: Offset) -> Result<()> {
         for stage in [SWAP, CLEANED] {
             for suffix in SEGMENT_FILES {
@@ -60,7 +64,8 @@ impl Log {
     }
 }
 
-/// For a step that can be neither undone nor left out: a lack of resources fails the log directory too.
+/// Turns an out-of-resources error into a failure of the whole log directory. This is used for steps that can be
+/// neither undone nor skipped.
 fn fail_directory(error: Error) -> Error {
     match error {
         Error::OutOfResources { path, error } => Error::DirectoryFailed { path, error },
@@ -77,13 +82,14 @@ fn remove_segments(folder: &Folder, mut bases: impl Iterator<Item = Offset>) -> 
     bases.try_for_each(|base| SEGMENT_FILES.into_iter().try_for_each(|suffix| folder.remove(base, suffix)))
 }
 
-/// Finishes deletions and swaps that a shutdown has interrupted. `names` are the files of the log. Returns true if
-/// names have changed.
+/// Finishes deletions and swaps that a shutdown has interrupted. `names` lists the files in the log's directory.
+/// Returns true if any files were renamed or removed.
 pub(super) fn finish_swaps(folder: &Folder, names: &[String]) -> Result<bool> {
     let lowest_cleaned = files_in_stage(names, CLEANED).map(|(base, _)| base).min();
     let lowest_cleaned = lowest_cleaned.or(is_planted(Planted::SwapNotFinished).then_some(Offset::ZERO));
-    // Each `.swap` file at or above the lowest `.cleaned` file belongs to a replacement that was not complete. Its
-    // originals all still exist, so the `.swap` file is removed, and only then the `.cleaned` file.
+    // A `.swap` file belongs to an incomplete replacement if its base offset is at or above the lowest base offset of
+    // any `.cleaned` file. All original segments still exist in that case, so the replacement is rolled back by
+    // removing first the `.swap` files and then the `.cleaned` files.
     let (dropped, mut complete): (Vec<_>, Vec<_>) = files_in_stage(names, SWAP)
         .partition(|(base, _)| lowest_cleaned.is_some_and(|lowest| *base >= lowest));
     dropped.iter().try_for_each(|(base, suffix)| folder.remove(*base, &format!("{suffix}{SWAP}")))?;
@@ -97,20 +103,21 @@ pub(super) fn finish_swaps(folder: &Folder, names: &[String]) -> Result<bool> {
     }
     let (mut first, mut end) = (Offset(i64::MAX), Offset(i64::MIN));
     for (base, _) in complete.iter().filter(|(_, suffix)| *suffix == LOG) {
-        // An empty segment replaces at least the original of the same name.
+        // Even if the new segment is empty, it replaces the original segment with the same base offset.
         let next = super::recover::next_offset(folder, *base, &format!("{LOG}{SWAP}"))?;
         (first, end) = (first.min(*base), end.max(next).max(Offset(base.0.saturating_add(1))));
     }
     let bases = files_in_stage(names, "").map(|(base, _)| base);
     remove_segments(folder, bases.filter(|base| (first..end).contains(base)))?;
-    // While a `.log.swap` file exists, indexes with their final names count as originals. So they are renamed last.
+    // Rename the indexes last. If a crash left a renamed index next to a `.log.swap` file, the next startup would
+    // mistake the index for an original and remove it.
     complete.sort_by_key(|(base, suffix)| (*suffix != LOG, *base));
     complete.into_iter().try_for_each(|(base, suffix)| rename(folder, base, suffix, SWAP, ""))?;
     folder.file_system.sync_directory(&folder.path).at_path(|| folder.path.clone())?;
     Ok(true)
 }
 
-/// The base offset and the suffix of each file of a segment whose name ends with `stage`.
+/// Returns the base offset and the suffix of each segment file whose name ends with `stage`.
 fn files_in_stage(names: &[String], stage: &str) -> impl Iterator<Item = (Offset, &'static str)> {
     names.iter().filter_map(move |name| {
         let plain = name.strip_suffix(stage)?;

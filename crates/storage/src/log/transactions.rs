@@ -8,8 +8,9 @@ use crate::error::{ReadError, Result};
 use crate::segment::AbortedTransaction;
 
 impl Log {
-    /// The first offset of the oldest transaction that is open, or whose marker is not below the high watermark. If the
-    /// beginning of that transaction is deleted, this is the log start offset.
+    /// The first offset of the oldest unstable transaction. A transaction is unstable while it is open or its marker is
+    /// not yet below the high watermark. If its first records have been deleted, the log start offset is returned
+    /// instead.
     pub fn first_unstable_offset(&self) -> Option<Offset> {
         self.producers.first_unstable_offset().map(|first| first.max(self.start_offset))
     }
@@ -24,15 +25,16 @@ impl Log {
         self.first_unstable_offset().map_or(high_watermark, |first| first.min(high_watermark))
     }
 
-    /// Tells the log the high watermark. Ended transactions whose marker is below it no longer hold back the last
-    /// stable offset. Must also be called after the log was opened or truncated, because all ended transactions then
-    /// hold back the last stable offset again.
+    /// Informs the log of the current high watermark. A completed transaction stops holding back the last stable offset
+    /// once its marker is below the high watermark. This must also be called after the log was opened or truncated,
+    /// because all completed transactions then count as unstable again.
     pub fn on_high_watermark(&mut self, high_watermark: Offset) {
         self.producers.on_high_watermark(high_watermark);
     }
 
-    /// The aborted transactions in the `size` bytes that `read` has returned for `from` and `upper_bound`. A consumer far
-    /// behind the end of the log does not get those of the whole log with each fetch.
+    /// Returns the aborted transactions that overlap the result of a `read`. `from` and `upper_bound` are the arguments
+    /// of that read, and `size` is the number of bytes that it returned. Limiting the list to these bytes means that a
+    /// consumer that lags far behind does not receive the aborted transactions of the whole log with each fetch.
     pub fn aborted_in_read(
         &mut self,
         from: Offset,
@@ -46,14 +48,15 @@ impl Log {
         let next_base = self.segments.get(first + 1).map_or(upper_bound, |next| next.base);
         let (segment, folder) = self.segment(first)?;
         let Some(start) = segment.find_batch(folder, from)? else {
-            // The read began in a later segment.
+            // This segment has no batch at or after `from`, so the read began in a later one. Return all aborted
+            // transactions up to `upper_bound`.
             return Ok(self.aborted_transactions(from, upper_bound)?);
         };
         let mut aborted = self.aborted_transactions(from, upper_bound.min(next_base))?;
         let (segment, folder) = self.segment(first)?;
         let end_position = u64::from(start.position) + size;
         let mut is_after_read = |offset| {
-            // After an error the transaction stays in the list, which does no harm.
+            // If the lookup fails, keep the transaction in the list. An unnecessary entry does no harm.
             let found = segment.find_batch(folder, offset).ok().flatten();
             found.is_some_and(|batch| u64::from(batch.position) >= end_position)
         };

@@ -1,4 +1,4 @@
-//! Truncates the end of a log where the log of a new leader differs.
+//! Truncates the end of a log that has diverged from the log of a new leader.
 
 use platform::{Planted, is_planted};
 use types::Offset;
@@ -9,14 +9,14 @@ use crate::names::SEGMENT_FILES;
 use crate::segment::Segment;
 
 impl Log {
-    /// Keeps the batches that end below `offset`. Returns false if there was nothing to remove. Until a flush, a
-    /// crash may bring removed batches back. The caller must therefore write the recovery point, which may be lower
-    /// now, to its checkpoint before it appends anything. Otherwise recovery could trust a mix of removed and new
-    /// batches.
+    /// Truncates the log so that only the batches that end below `offset` remain. Returns false if there was nothing to
+    /// remove. Truncating may lower the recovery point, and the caller must checkpoint the new value before it appends
+    /// anything. The reason is that a crash before the next flush may bring removed batches back. With the old recovery
+    /// point, recovery could then trust a mix of removed and new batches.
     pub fn truncate_to(&mut self, offset: Offset, now_ms: i64) -> std::result::Result<bool, ReadError> {
         if offset >= self.end_offset {
-            // If this replica was a leader and appended nothing, its epoch is stored with the log end offset as its
-            // start. The epoch is removed, because the new leader may not know it.
+            // If this replica was leader but appended nothing, it has an epoch entry that starts at the log end offset.
+            // Remove that entry, because the new leader may not know the epoch.
             self.epochs.truncate_from_end(self.end_offset);
             return Ok(false);
         }
@@ -27,7 +27,7 @@ impl Log {
         let index = self.segment_of(offset);
         let (segment, folder) = self.segment(index)?;
         let cut = segment.find_batch(folder, offset)?;
-        // The result of a flush that is running now will be ignored, because it does not cover records that are
+        // Make `Log::flushed` ignore any flush that is in progress, because that flush does not cover the records
         // appended after the truncation.
         self.truncation_count = self.truncation_count.wrapping_add(1);
         while self.segments.len() > index + 1 {
@@ -58,8 +58,9 @@ impl Log {
     /// Removes all records. The log is then empty and starts at `offset`.
     pub fn truncate_fully_and_start_at(&mut self, offset: Offset, now_ms: i64) -> Result<()> {
         let jitter = self.jitter();
-        // The new segment is created before the others are removed, so that nothing has changed if there is no room for
-        // it. If a segment with the same base offset exists, it is removed first, which makes room.
+        // Create the new segment before removing the old ones, so that the log is unchanged if the disk has no room for
+        // it. The exception is an old segment with the same base offset. It has to be removed first, but removing it
+        // also frees space.
         let is_new = self.segments.iter().all(|segment| segment.base != offset);
         let made = is_new.then(|| Segment::create(&self.folder, offset, now_ms, jitter)).transpose()?;
         self.truncation_count = self.truncation_count.wrapping_add(1);
@@ -81,8 +82,9 @@ impl Log {
         Ok(())
     }
 
-    /// Empties this copy of `original` and starts it at `offset`. The producers of deleted records are copied too,
-    /// because the remaining records do not show them. Without them, a retry would be appended again.
+    /// Empties this log, which is a copy of `original`, and makes it start at `offset`. The state of producers whose
+    /// records were deleted is copied from `original`, because it cannot be rebuilt from the remaining records. Without
+    /// that state, a retried batch would be appended a second time.
     pub fn reset_as_copy(&mut self, original: &Log, offset: Offset, now_ms: i64) -> Result<()> {
         self.truncate_fully_and_start_at(offset, now_ms)?;
         self.producers = original.producers.as_of(offset);
@@ -98,8 +100,8 @@ impl Log {
         Ok(())
     }
 
-    /// Rebuilds the producers after a truncation: removes the snapshots after the log end offset, and replays the
-    /// batches after the newest one that is left.
+    /// Rebuilds the producer state after a truncation. Removes the snapshots beyond the log end offset, and replays the
+    /// batches that follow the newest remaining snapshot.
     pub(super) fn rebuild_producers(&mut self, now_ms: i64) -> Result<()> {
         let end = self.end_offset;
         self.remove_snapshots(|offset| offset > end)?;

@@ -6,8 +6,8 @@ use types::{Offset, ProducerEpoch};
 
 /// Number of batches kept to recognize retries: as many as a client may have in flight.
 const BATCHES_MAX: usize = 5;
-/// Limit of `consecutive_sequences`. Sequence numbers wrap, so older ones can be told from newer ones only within half
-/// of all sequence numbers.
+/// The upper limit for `consecutive_sequences`. Sequence numbers wrap around, so an older number can be distinguished
+/// from a newer one only if they are less than half the range apart.
 const CONSECUTIVE_MAX: u32 = 1 << 30;
 
 /// The fields of an appended batch that are kept to recognize a retry.
@@ -24,7 +24,7 @@ impl BatchMetadata {
         self.last_offset.plus(-i64::from(self.offset_delta))
     }
 
-    /// Sequence numbers wrap: 2147483647 comes before 0.
+    /// The sequence number of the batch's first record. Sequence numbers wrap from 2147483647 to 0.
     pub fn first_sequence(&self) -> i32 {
         self.last_sequence.wrapping_sub(self.offset_delta) & i32::MAX
     }
@@ -38,7 +38,8 @@ pub struct ProducerEntry {
     pub current_transaction_first_offset: Option<Offset>,
     batches: [BatchMetadata; BATCHES_MAX],
     count: u8,
-    /// Number of consecutive sequence numbers, up to the last one, that the log is known to have had.
+    /// How many consecutive sequence numbers, counting back from the producer's latest, are known to have been appended
+    /// to the log.
     consecutive_sequences: u32,
 }
 
@@ -62,7 +63,7 @@ impl ProducerEntry {
         ProducerEntry { epoch, coordinator_epoch, ..ProducerEntry::default() }
     }
 
-    /// The last batches, oldest first.
+    /// The producer's most recent batches, oldest first.
     pub fn batches(&self) -> &[BatchMetadata] {
         self.batches.get(..usize::from(self.count)).unwrap_or_default()
     }
@@ -81,12 +82,12 @@ impl ProducerEntry {
         self.last_batch().map_or(Offset(-1), |batch| batch.last_offset)
     }
 
-    /// The kept batch that has the same epoch and sequence numbers as the given one.
+    /// Finds the remembered batch that has the same epoch and sequence numbers as `header`.
     pub fn duplicate_of(&self, header: &Header<'_>) -> Option<&BatchMetadata> {
         if header.producer_epoch() != self.epoch {
             return None;
         }
-        // Nearly every batch continues the sequence, and then no search is needed.
+        // Fast path: nearly every batch continues the sequence, so it is not a retry and no search is needed.
         let first = header.base_sequence();
         if first == self.last_sequence().wrapping_add(1) {
             return None;
@@ -95,8 +96,8 @@ impl ProducerEntry {
         self.batches().iter().find(|batch| batch.last_sequence == last && batch.first_sequence() == first)
     }
 
-    /// Recognizes the retry of a batch that the log has had but that is too old to be kept here. Its offset is
-    /// unknown, but lies below the returned one.
+    /// Detects a retry of a batch that was appended earlier but is no longer among the remembered batches. The exact
+    /// offset of the original is unknown, so this returns an offset that the original is known to lie below.
     pub fn old_duplicate_below(&self, header: &Header<'_>) -> Option<Offset> {
         let oldest = self.batches().first()?;
         let distance_to_last =
@@ -110,8 +111,8 @@ impl ProducerEntry {
         is_duplicate.then(|| oldest.first_offset())
     }
 
-    /// The state that the producer had when the log ended at `offset`, as far as the kept batches show it. `None` if
-    /// there are kept batches, but none of them ends below `offset`.
+    /// Reconstructs, as far as the remembered batches allow, the state that the producer had when the log ended at
+    /// `offset`. Returns `None` if batches are remembered but none of them ends below `offset`.
     pub fn as_of(&self, offset: Offset) -> Option<ProducerEntry> {
         let mut entry = self.clone();
         entry.count = self.batches().iter().filter(|batch| batch.last_offset < offset).count() as u8;
@@ -128,7 +129,7 @@ impl ProducerEntry {
         Some(entry)
     }
 
-    /// Sets the epoch. A new epoch starts without batches.
+    /// Sets the producer epoch. If the epoch changes, the remembered batches are cleared.
     pub fn set_epoch(&mut self, epoch: ProducerEpoch) {
         if self.epoch != epoch {
             self.epoch = epoch;

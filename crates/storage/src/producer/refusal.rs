@@ -10,7 +10,8 @@ pub enum ProducerRefusal {
     /// OUT_OF_ORDER_SEQUENCE_NUMBER
     #[error("sequence {sequence} of producer {producer_id} does not follow its last sequence {last}")]
     OutOfOrderSequence { producer_id: ProducerId, offset: Offset, sequence: i32, last: i32 },
-    /// DUPLICATE_SEQUENCE_NUMBER: the batch was appended below this offset; its own offset is no longer kept.
+    /// DUPLICATE_SEQUENCE_NUMBER: the batch was already appended somewhere before the offset `below`, but its exact
+    /// offset is no longer known.
     #[error("sequence {sequence} of producer {producer_id} was already appended")]
     DuplicateSequence { producer_id: ProducerId, sequence: i32, below: Offset },
     /// OUT_OF_ORDER_SEQUENCE_NUMBER
@@ -22,13 +23,13 @@ pub enum ProducerRefusal {
         sequence: i32,
         current: ProducerEpoch,
     },
-    /// INVALID_PRODUCER_EPOCH
+    /// The producer epoch is stale (INVALID_PRODUCER_EPOCH).
     #[error("epoch {epoch} of producer {producer_id} is below its last epoch {last}")]
     Epoch { producer_id: ProducerId, offset: Offset, epoch: ProducerEpoch, last: ProducerEpoch },
-    /// INVALID_TXN_STATE
+    /// The batch is not transactional, but its producer has an open transaction (INVALID_TXN_STATE).
     #[error("producer {producer_id} sent a batch outside of its open transaction")]
     NotTransactional { producer_id: ProducerId, offset: Offset },
-    /// TRANSACTION_COORDINATOR_FENCED
+    /// The marker has a stale coordinator epoch (TRANSACTION_COORDINATOR_FENCED).
     #[error("coordinator epoch {coordinator_epoch} is below the last one, {last}")]
     CoordinatorEpoch { producer_id: ProducerId, offset: Offset, coordinator_epoch: i32, last: i32 },
 }
@@ -47,7 +48,7 @@ impl ProducerRefusal {
         }
     }
 
-    /// Kafka's text, for `error_message` of the response.
+    /// Kafka's message for this refusal, which goes into the response's `error_message`.
     pub fn message(&self, partition: &dyn Display) -> String {
         match self {
             ProducerRefusal::OutOfOrderSequence { producer_id, offset, sequence, last } => format!(

@@ -7,7 +7,7 @@ use types::{Offset, ProducerEpoch, ProducerId};
 use super::entry::{BatchMetadata, ProducerEntry};
 
 const VERSION: i16 = 1;
-/// The version and the checksum. The checksum covers only what follows them.
+/// The size of the version and checksum fields at the start of the file. The checksum covers only what follows them.
 const PREFIX: usize = 6;
 const ENTRY: usize = 46;
 
@@ -36,7 +36,8 @@ pub fn encode<'a>(entries: impl ExactSizeIterator<Item = (ProducerId, &'a Produc
     out
 }
 
-/// `None` if the version, checksum or size is wrong. The caller then tries an older snapshot.
+/// Decodes a producer snapshot. Returns `None` if the version, checksum or size is wrong, and the caller then tries an
+/// older snapshot.
 pub fn decode(bytes: &[u8]) -> Option<Vec<(ProducerId, ProducerEntry)>> {
     let (prefix, body) = bytes.split_at_checked(PREFIX)?;
     let version = i16::from_be_bytes(*prefix.first_chunk()?);
@@ -64,7 +65,7 @@ fn decode_entry(bytes: &[u8]) -> Option<(ProducerId, ProducerEntry)> {
     let first = i64::from_be_bytes(take(&mut rest)?);
 
     let mut entry = ProducerEntry::new(epoch, coordinator_epoch);
-    // There is no last batch if the log has only a marker of the producer.
+    // A producer has no last batch if the log contains only a marker for it.
     if last_offset.0 >= 0 {
         entry.add_batch(BatchMetadata { last_sequence, last_offset, offset_delta, timestamp });
     }

@@ -1,4 +1,5 @@
-//! The producers of one log: checks before an append, updates after it, and transactions.
+//! Tracks the producers of one log and their transactions. Each batch is checked against this state before it is
+//! appended, and updates the state afterwards.
 //!
 //! A transaction is open from its first batch to its marker. It is unstable until its marker is below the high
 //! watermark. Consumers of committed records can read up to the first unstable offset.
@@ -21,8 +22,8 @@ pub struct CompletedTransaction {
     /// The offset of the marker.
     pub last_offset: Offset,
     pub aborted: bool,
-    /// The first offset of the transactions that are still open after the marker. If there are none, the offset after
-    /// the marker. `.txnindex` stores it.
+    /// The first offset of the oldest transaction that is still open after this marker, or the offset after the marker
+    /// if none is open. This value is stored in `.txnindex`.
     pub last_stable_offset: Offset,
 }
 
@@ -30,7 +31,7 @@ pub struct CompletedTransaction {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Checked {
     New,
-    /// The batch was appended before. The client gets the same answer as then.
+    /// The batch has already been appended. The client gets the same response as it did the first time.
     Duplicate(BatchMetadata),
 }
 
@@ -39,12 +40,13 @@ pub struct ProducerState {
     producers: BTreeMap<i64, ProducerEntry>,
     /// The first offset and the producer of each open transaction.
     open_transactions: BTreeMap<Offset, ProducerId>,
-    /// Ended transactions whose marker may still be above the high watermark: first offset and offset of the marker.
+    /// Completed transactions whose marker may not be below the high watermark yet. Maps the first offset of each
+    /// transaction to the offset of its marker.
     unreplicated_transactions: BTreeMap<Offset, Offset>,
 }
 
 impl ProducerState {
-    /// The producers of a snapshot, without the expired ones.
+    /// Builds the state from the entries of a snapshot, leaving out expired producers.
     pub fn new(entries: Vec<(ProducerId, ProducerEntry)>, now_ms: i64, expiration_ms: i64) -> ProducerState {
         let mut state = ProducerState::default();
         for (id, entry) in entries {
@@ -116,8 +118,9 @@ impl ProducerState {
         let Some(entry) = self.get(header.producer_id()) else { return Ok(()) };
         check_epoch(entry, header, offset)?;
         let (producer_id, epoch) = (header.producer_id(), header.producer_epoch());
-        // With `raises_epoch`, a marker with the epoch of the open transaction belongs to an earlier transaction and is
-        // refused. If no transaction is open, the marker is a retry and is accepted.
+        // A marker that is meant to bump the producer epoch (`raises_epoch`), but has the same epoch as the open
+        // transaction, belongs to an earlier transaction and is refused. If no transaction is open, the marker is a
+        // retry and is accepted.
         let is_late = marker.raises_epoch
             && epoch == entry.epoch
             && epoch != ProducerEpoch(i16::MAX)
@@ -217,9 +220,9 @@ fn check_sequence(entry: &ProducerEntry, header: &Header<'_>, offset: Offset) ->
     let last = entry.last_sequence();
     let next = if last == NO_SEQUENCE { 0 } else { last.wrapping_add(1) & i32::MAX };
     if sequence != next {
-        // A client may send batches to a new leader while its requests to the old one are still unanswered. It then
-        // repeats the old batches. Kafka's broker no longer recognizes such a duplicate after five newer batches, but
-        // this check does.
+        // A client may send new batches to a new leader while its requests to the old leader are still unanswered, and
+        // retry the old batches later. Kafka's broker fails to recognize such a duplicate once five newer batches have
+        // been appended. This check still recognizes it.
         if let Some(below) = entry.old_duplicate_below(header) {
             return Err(ProducerRefusal::DuplicateSequence { producer_id, sequence, below });
         }

@@ -10,7 +10,7 @@ use types::Offset;
 use super::folder::Folder;
 use crate::error::{AtPath, Result};
 
-/// Size of the entries that are kept in memory before they are written.
+/// How many bytes of entries are buffered in memory before they are written.
 const BLOCK: usize = 4096;
 
 #[derive(Debug)]
@@ -18,7 +18,7 @@ pub(crate) struct EntryFile<const N: usize> {
     base: Offset,
     suffix: &'static str,
     file: Option<Arc<dyn File>>,
-    /// Number of entries in the file; `None` until its size was read.
+    /// Number of entries in the file; `None` until the file's size has been read.
     written: Option<u32>,
     unwritten: Vec<[u8; N]>,
     /// The file has bytes after its last valid entry that must be cut off.
@@ -28,7 +28,7 @@ pub(crate) struct EntryFile<const N: usize> {
 }
 
 impl<const N: usize> EntryFile<N> {
-    /// The file of a new segment.
+    /// An empty entry file, for a new segment.
     pub(crate) fn empty(base: Offset, suffix: &'static str) -> EntryFile<N> {
         EntryFile {
             base,
@@ -41,7 +41,7 @@ impl<const N: usize> EntryFile<N> {
         }
     }
 
-    /// The file of an existing segment. It is opened when it is needed.
+    /// The entry file of an existing segment. It is opened on first use.
     pub(crate) fn unread(base: Offset, suffix: &'static str) -> EntryFile<N> {
         EntryFile { written: None, surplus: false, ..EntryFile::empty(base, suffix) }
     }
@@ -97,14 +97,15 @@ impl<const N: usize> EntryFile<N> {
         }
     }
 
-    /// Number of entries for which `before` is true. They must all come before the other entries.
+    /// Returns the number of entries for which `before` is true. As with `slice::partition_point`, these entries must
+    /// all come before the others.
     pub(crate) fn partition_point(
         &mut self,
         folder: &Folder,
         before: impl Fn(&[u8; N]) -> bool,
     ) -> Result<u32> {
         let written = self.written_len(folder)?;
-        // Most look-ups are for the newest entries, which are in memory.
+        // Search the entries in memory first, because most lookups are for the newest entries.
         if self.unwritten.first().is_some_and(&before) {
             return Ok(written.saturating_add(self.unwritten.partition_point(&before) as u32));
         }
@@ -119,7 +120,8 @@ impl<const N: usize> EntryFile<N> {
         Ok(low)
     }
 
-    /// Adds the entry in memory only. The caller writes it with `write_full_blocks` when it may write to the disk.
+    /// Adds the entry in memory only. The caller writes it later with `write_full_blocks`, at a point where disk writes
+    /// are allowed.
     pub(crate) fn append(&mut self, entry: [u8; N]) {
         self.unwritten.push(entry);
     }
@@ -138,8 +140,9 @@ impl<const N: usize> EntryFile<N> {
         let (bytes, count) = (self.unwritten.concat(), self.unwritten.len() as u32);
         let surplus = self.surplus;
         let file = self.open_file(folder)?;
-        // The surplus is cut off last. After a clean start it is often the same entries that are written here. If it
-        // was cut off first, a power failure could lose them, and recovery looks only at later segments.
+        // Write the entries first and truncate the surplus bytes afterwards. After a restart from a clean shutdown, the
+        // surplus often consists of the very entries that are being written here. If the file were truncated first, a
+        // power failure could lose them for good, because recovery only rebuilds the indexes of later segments.
         let result = file.write_at(&mut [IoSlice::new(&bytes)], position).and_then(|()| match surplus {
             true => file.set_size(position + bytes.len() as u64),
             false => Ok(()),
@@ -181,8 +184,8 @@ impl<const N: usize> EntryFile<N> {
         Ok(())
     }
 
-    /// Truncates the file after its last valid entry. `follows` gets the entries in order and returns false for the
-    /// first invalid one.
+    /// Truncates the file after its last valid entry. `follows` is called with each entry in order, and must return
+    /// false for the first invalid entry.
     pub(crate) fn truncate_to_valid(
         &mut self,
         folder: &Folder,
@@ -213,7 +216,8 @@ impl<const N: usize> EntryFile<N> {
         self.truncate(folder, valid)
     }
 
-    /// The file, if it was written to since its last sync. Entries that are only in memory stay there.
+    /// Returns the file if it has been written to since its last sync. This does not write out the entries that are
+    /// still buffered in memory.
     pub(crate) fn take_unsynced(&mut self, folder: &Folder) -> Result<Option<Arc<dyn File>>> {
         if !std::mem::take(&mut self.unsynced) {
             return Ok(None);

@@ -15,9 +15,9 @@ use crate::names;
 pub(crate) struct Folder {
     pub(crate) file_system: Arc<dyn FileSystem>,
     pub(crate) path: PathBuf,
-    /// A file was opened, so the owner of the log has to count the open files again.
+    /// Set when a file is opened, to tell the owner of the log to recount its open files.
     pub(crate) files_opened: Cell<bool>,
-    /// Files were created, renamed or removed, so the next flush must sync the names in this directory.
+    /// True if files were created, renamed or removed, so that the next flush must sync the directory itself.
     pub(crate) names_unsynced: Cell<bool>,
     /// A file could not be opened, because the process or the machine has too many open files.
     pub(crate) out_of_files: Cell<bool>,
@@ -52,7 +52,7 @@ impl Folder {
         self.check_out_of_files(self.file_system.open(&path, mode)).at_path(|| path)
     }
 
-    /// `None` if the file does not exist.
+    /// Opens a file, or returns `None` if it does not exist.
     pub(crate) fn open_existing(&self, base: Offset, suffix: &str) -> Result<Option<Arc<dyn File>>> {
         let path = self.file_path(base, suffix);
         self.files_opened.set(true);

@@ -78,7 +78,8 @@ impl OffsetIndex {
         self.0.truncate(folder, count)
     }
 
-    /// Keeps the leading entries that increase and stay below both limits. A crash may have left anything after them.
+    /// Truncates the index at the first entry that is out of order or not below both limits. After a crash, the rest of
+    /// the file may contain garbage.
     pub(crate) fn truncate_to_valid(
         &mut self,
         folder: &Folder,

@@ -16,16 +16,18 @@ const HEADERS_WINDOW_SIZE: usize = 8 << 10;
 /// The largest batch that Kafka's settings allow.
 const BATCH_MAX: u64 = i32::MAX as u64;
 
-/// A part of a file in memory. One window serves a whole scan.
+/// A read buffer that holds part of a file. The same window is reused for a whole scan.
 pub(crate) struct Window {
     bytes: Vec<u8>,
     start: u64,
     /// Number of bytes in `bytes` that were read from the file.
     filled: usize,
     size: usize,
-    /// Everything that is read is written back, see `Window::for_recovery`.
+    /// Whether every byte that is read is also written back, so that the next sync makes it durable (see
+    /// `Window::for_recovery`).
     rewrites: bool,
-    /// The first position of the current file whose bytes could not be written back, because the disk was full.
+    /// The position in the current file from which recovery could not write back the bytes that it had read, because
+    /// the disk was full.
     pub(crate) unwritten_from: Option<u64>,
 }
 
@@ -41,9 +43,10 @@ impl Window {
         }
     }
 
-    /// For whole batches. Every byte that is read is written back to the same position. After a failed sync, the kernel
-    /// marks pages as clean although they never reached the disk. The next process then reads bytes that are only in
-    /// memory, and its syncs make them durable only if they were written again.
+    /// Creates a window for recovery. It reads whole batches and writes every byte back to the same position. This is
+    /// necessary because, after a failed sync, the kernel marks pages as clean although they never reached the disk. A
+    /// restarted process can then read bytes that exist only in the page cache, and a sync does not make them durable
+    /// unless they are written again.
     pub(crate) fn for_recovery() -> Window {
         Window { rewrites: true, ..Window::for_batches() }
     }
@@ -56,7 +59,7 @@ impl Window {
         Window { size, ..Window::for_batches() }
     }
 
-    /// Forgets the current file, so that another one can be read.
+    /// Discards the buffered bytes, so that the window can be used for another file.
     pub(crate) fn reset(&mut self) {
         self.filled = 0;
     }
@@ -93,8 +96,9 @@ impl Window {
     }
 }
 
-/// Writes bytes back to where they were read. Returns false if the file system needs new space for that and has none.
-/// The bytes may then be only in memory, so a sync does not make them durable.
+/// Writes bytes back to the position that they were read from. Returns false if the file system needs new space for the
+/// overwrite and is full. In that case the bytes may exist only in the page cache, and a sync will not make them
+/// durable.
 pub(crate) fn rewrite(file: &Arc<dyn File>, bytes: &[u8], position: u64) -> std::io::Result<bool> {
     match file.write_at(&mut [IoSlice::new(bytes)], position) {
         Err(error) if is_disk_full(&error) => Ok(false),
@@ -107,7 +111,8 @@ pub(crate) const OLD_FORMAT: &str = "message format 0 or 1 is not supported";
 
 /// The result of a scan at one position.
 pub(crate) enum Scanned<'a> {
-    /// The header of a batch. With `verify`, the whole batch is complete and has the right checksum.
+    /// The header of a batch. If `Scan::verify` is set, the batch is also known to be complete and to have a valid
+    /// checksum.
     Batch(Header<'a>),
     /// The end of the scanned bytes.
     End,
@@ -122,7 +127,7 @@ pub(crate) struct Scan<'w> {
     pub(crate) window: &'w mut Window,
     /// End of the bytes to scan.
     pub(crate) end: u64,
-    /// Reads whole batches and verifies their checksums.
+    /// Whether to read whole batches and verify their checksums, instead of reading only headers.
     pub(crate) verify: bool,
 }
 
@@ -166,7 +171,7 @@ impl Scan<'_> {
         }
     }
 
-    /// The bytes of the batch at `position`. `size` is the one in the header that `batch_at` has returned.
+    /// Returns the bytes of the batch at `position`. `size` must be the size in the header that `batch_at` returned.
     pub(crate) fn bytes_at(&mut self, position: u64, size: usize) -> std::io::Result<&[u8]> {
         let bytes = self.window.bytes_from(self.file, position, size, self.end)?;
         Ok(bytes.get(..size).unwrap_or_default())

@@ -15,8 +15,8 @@ use super::{OffsetIndex, TimeIndex, TransactionIndex};
 use crate::error::{AtPath, Error, ReadError, Result, had_room};
 use crate::names::LOG;
 
-/// Number of newest batches whose positions are kept in memory. Readers at the end of a log find their batch without
-/// reading the file.
+/// How many of the newest batches have their positions cached in memory. The cache lets readers at the end of the log
+/// find their batch without reading the file.
 const RECENT_MAX: usize = 16;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,7 +46,7 @@ struct RecentBatch {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CloseResult {
     Closed,
-    /// The files are in use, or were used since the last call.
+    /// The files are in use, or have been used since the last call of `close_if_idle`.
     InUse,
     /// The files have unsynced bytes. They can be closed after a flush.
     Unsynced,
@@ -63,7 +63,7 @@ pub(crate) struct Segment {
     pub(crate) time_index: TimeIndex,
     pub(crate) transaction_index: TransactionIndex,
     log: Option<Arc<dyn File>>,
-    /// The largest timestamp; `None` until it was read from the time index.
+    /// The segment's largest timestamp; `None` until it has been read from the time index.
     max_timestamp: Option<TimestampOffset>,
     first_timestamp: Option<i64>,
     bytes_since_index: u32,
@@ -72,15 +72,15 @@ pub(crate) struct Segment {
     surplus: bool,
     /// The `.log` file was written to or truncated since its last sync.
     unsynced: bool,
-    /// The positions of batches that recovery could not write back, because the disk was full. They do not count as
-    /// synced until that is done.
+    /// The byte range of the batches that recovery could not rewrite because the disk was full. These batches do not
+    /// count as synced until they have been rewritten.
     unwritten: Range<u32>,
     /// The `.log` file was used since the last attempt to close it.
     recently_used: bool,
 }
 
 impl Segment {
-    /// Creates the `.log` file. The index files are created with their first entries.
+    /// Creates the `.log` file. Each index file is created later, when its first entries are written.
     pub(crate) fn create(folder: &Folder, base: Offset, now_ms: i64, jitter_ms: i64) -> Result<Segment> {
         let log = folder.open(base, LOG, OpenMode::CreateOrOpen)?;
         if log.size().at_path(|| folder.file_path(base, LOG))? != 0 {
@@ -132,8 +132,8 @@ impl Segment {
         u32::try_from(relative).ok().filter(|relative| *relative <= i32::MAX as u32)
     }
 
-    /// Does everything in an append that can fail for lack of resources. Must be called before a batch is written, so
-    /// that nothing fails after the write.
+    /// Performs all steps of an append that can fail for lack of resources. Must be called before the batch is written,
+    /// so that nothing can fail after the write.
     pub(crate) fn prepare_append(&mut self, folder: &Folder) -> Result<()> {
         self.max_timestamp(folder)?;
         self.time_index.prepare(folder)?;
@@ -164,7 +164,8 @@ impl Segment {
         let (base_offset, last_offset) = (header.base_offset(), header.last_offset());
         let (position, size) = (self.size, u32::try_from(header.size()).unwrap_or(u32::MAX));
         let mut largest = self.max_timestamp.unwrap_or(TimestampOffset { timestamp: -1, offset: self.base });
-        // A batch that the cleaner has emptied keeps its timestamp, but a search would find no record for it.
+        // Ignore the timestamp of a batch that the cleaner has emptied, because a lookup by that timestamp would find
+        // no record.
         if header.max_timestamp() > largest.timestamp && header.record_count() != 0 {
             largest = TimestampOffset { timestamp: header.max_timestamp(), offset: last_offset };
         }
@@ -214,7 +215,7 @@ impl Segment {
             let header = self.last_offset_at(folder, &mut window, entry.position)?;
             match header {
                 Some(last) if last == expected => {}
-                // The index was damaged by a crash or by another program: it is rebuilt.
+                // The index was damaged by a crash or by another program, so rebuild it.
                 _ => self.rebuild_indexes(folder)?,
             }
         }
@@ -280,7 +281,7 @@ impl Segment {
         }
     }
 
-    /// Rebuilds both indexes from the batch headers, up to the first one that cannot be read.
+    /// Rebuilds the offset index and the time index from the batch headers, stopping at the first unreadable header.
     pub(crate) fn rebuild_indexes(&mut self, folder: &Folder) -> Result<()> {
         self.clear_indexes();
         let (base, end) = (self.base, u64::from(self.size));
@@ -288,7 +289,7 @@ impl Segment {
         let mut window = Window::for_headers();
         let mut scan = Scan { file: &file, window: &mut window, end, verify: false };
         self.size = 0;
-        // The interval is Kafka's default. An index that is denser than configured does no harm.
+        // 4096 is Kafka's default for `index.interval.bytes`. An index that is denser than configured does no harm.
         while let Scanned::Batch(header) =
             scan.batch_at(self.size.into()).at_path(|| folder.file_path(base, LOG))?
         {
@@ -311,8 +312,8 @@ impl Segment {
         self.recent.clear();
     }
 
-    /// Resets the segment to `position`, so that `add_batch` can add the batches from there on again. The position
-    /// must be 0 or that of an index entry.
+    /// Rewinds the segment's state to `position`, so that `add_batch` can add the batches from there on again.
+    /// `position` must be 0 or the position of an index entry.
     pub(crate) fn reset_to_position(
         &mut self,
         folder: &Folder,
@@ -329,7 +330,8 @@ impl Segment {
             if !is_planted(Planted::LargestTimestampForgotten) {
                 self.max_timestamp(folder)?;
             }
-            // The batch at `position` had an index entry. This value makes `add_batch` add that entry again.
+            // The index entry of the batch at `position` has just been removed. `u32::MAX` makes `add_batch` add it
+            // again.
             self.bytes_since_index = u32::MAX;
             self.recent.clear();
         }
@@ -385,21 +387,23 @@ impl Segment {
         self.file(folder)?.set_size(size.into()).at_path(|| folder.file_path(self.base, LOG))
     }
 
-    /// Called by recovery when the disk was too full to write back the batches from `position` on.
+    /// Records that recovery could not write back the batches from `position` on, because the disk was full.
+    /// `write_back` retries them.
     pub(crate) fn set_unwritten_from(&mut self, position: u64) {
         self.unwritten = u32::try_from(position).unwrap_or(u32::MAX)..self.size;
     }
 
-    /// True if there are batches for `write_back`.
+    /// True if there are batches that `write_back` still has to rewrite.
     pub(crate) fn has_unwritten_batches(&self) -> bool {
         !self.unwritten.is_empty()
     }
 
-    /// Writes back the bytes that recovery could not write. Stops when the disk refuses a write or `bytes_left` are
-    /// written. `bytes_left` is reduced by the bytes written. Returns false if bytes remain for the next call.
+    /// Writes back the bytes that recovery could not write back. Stops when the disk refuses a write or the budget
+    /// `bytes_left` is used up, and deducts the bytes written from that budget. Returns false if bytes remain for the
+    /// next call.
     ///
-    /// The checksums are verified again, because the kernel may have dropped the bytes since. They were then never on
-    /// the disk, and the log directory fails.
+    /// The checksums are verified again, because the kernel may have evicted the pages since recovery read them. A bad
+    /// batch means that its bytes never reached the disk, and fails the log directory.
     pub(crate) fn write_back(&mut self, folder: &Folder, bytes_left: &mut u64) -> Result<bool> {
         if self.unwritten.is_empty() {
             return Ok(true);
@@ -440,7 +444,8 @@ impl Segment {
         self.unsynced || self.offset_index.0.is_unsynced() || self.time_index.entries.is_unsynced()
     }
 
-    /// Marks all files as unsynced, when it is unknown what has reached the disk. The next flush syncs them.
+    /// Marks all files as unsynced, so that the next flush syncs them. Used when it is unknown what has reached the
+    /// disk.
     pub(crate) fn set_unsynced(&mut self) {
         self.unsynced = true;
         self.offset_index.0.set_unsynced();
@@ -458,8 +463,8 @@ impl Segment {
         self.surplus
     }
 
-    /// Adds the files that must be synced to `files`. Without `indexes`, index files that recovery can rebuild are
-    /// left out, unless they are open.
+    /// Adds the files that need a sync to `files`. If `indexes` is false, index files that recovery can rebuild are
+    /// included only if they are currently open.
     pub(crate) fn take_unsynced(
         &mut self,
         folder: &Folder,
@@ -467,14 +472,14 @@ impl Segment {
         files: &mut Vec<Arc<dyn File>>,
     ) -> Result<()> {
         if self.unsynced {
-            // The flush does not count as a use, or it would keep the file open.
+            // Preserve `recently_used`. If a flush counted as a use, it would keep an otherwise idle file open.
             let recently_used = self.recently_used;
             files.push(Arc::clone(self.file(folder)?));
             (self.recently_used, self.unsynced) = (recently_used, false);
         }
         files.extend(self.transaction_index.take_unsynced(folder, self.base)?);
-        // Open index files are synced too: one of them may have to be closed to free its descriptor, and only synced
-        // files are closed.
+        // Always sync index files that are open. They may have to be closed later to free their descriptors, and a file
+        // can be closed only after it has been synced.
         if indexes || self.offset_index.0.is_open() {
             files.extend(self.offset_index.0.take_unsynced(folder)?);
         }
@@ -496,7 +501,8 @@ impl Segment {
 
     /// Closes the files, unless they were used since the last call. Index entries in memory stay there.
     pub(crate) fn close_if_idle(&mut self) -> CloseResult {
-        // While a slice is being sent or a sync is running, closing the file here would not free its descriptor.
+        // Keep the file open while a slice of it is being sent or a sync is running, because dropping this handle would
+        // not free the descriptor.
         let is_shared = self.log.as_ref().is_some_and(|log| Arc::strong_count(log) > 1);
         if std::mem::take(&mut self.recently_used) || is_shared {
             return CloseResult::InUse;
@@ -510,8 +516,9 @@ impl Segment {
 
     /// As `close_if_idle`, but syncs unsynced files first. Blocks.
     ///
-    /// No file is closed with unsynced bytes. The kernel stores a write error with the pages of the file, and may
-    /// forget both when no process has the file open. A sync through a later descriptor would then report success.
+    /// A file is never closed while it has unsynced bytes. The kernel keeps a write error together with the file's
+    /// cached pages, and may discard both once no process has the file open. A sync after reopening the file would then
+    /// wrongly report success.
     pub(crate) fn sync_and_close_if_idle(&mut self, folder: &Folder) -> Result<()> {
         if self.close_if_idle() != CloseResult::Unsynced {
             return Ok(());

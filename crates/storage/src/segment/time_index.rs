@@ -1,5 +1,5 @@
-//! The `.timeindex` file. Each entry has the largest timestamp so far, and the last offset of the batch that has it.
-//! The timestamps of the entries increase.
+//! The `.timeindex` file. Each entry holds the largest timestamp seen so far, and the last offset of the batch that
+//! contains this timestamp. The entries are sorted by timestamp.
 
 use types::Offset;
 
@@ -33,7 +33,7 @@ impl TimeEntry {
 #[derive(Debug)]
 pub(crate) struct TimeIndex {
     pub(crate) entries: EntryFile<12>,
-    /// The timestamp of the last entry: -1 if there is none, `None` until that entry was read.
+    /// The timestamp of the last entry: -1 if the index is empty, `None` until the entry has been read.
     last_timestamp: Option<i64>,
 }
 
@@ -85,7 +85,7 @@ impl TimeIndex {
         self.prepare(folder)
     }
 
-    /// Keeps the leading entries that increase and are below the offset.
+    /// Truncates the index at the first entry that is out of order or not below `below_offset`.
     pub(crate) fn truncate_to_valid(&mut self, folder: &Folder, below_offset: u32) -> Result<()> {
         let mut last = TimeEntry { timestamp: -1, relative_offset: 0 };
         self.entries.truncate_to_valid(folder, |entry| {

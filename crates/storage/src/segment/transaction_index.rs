@@ -1,5 +1,5 @@
-//! The `.txnindex` file: the aborted transactions whose markers are in a segment. A segment without any has no such
-//! file.
+//! The `.txnindex` file, which lists the aborted transactions whose markers are in a segment. The file exists only if
+//! there is at least one such transaction.
 
 use std::io::{self, IoSlice};
 use std::ops::Range;
@@ -14,7 +14,7 @@ use crate::names::TRANSACTION_INDEX;
 
 const ENTRY: usize = 34;
 const VERSION: i16 = 0;
-/// The number of entries in one read of the file.
+/// The number of entries that are read from the file at a time.
 const BLOCK_ENTRIES: usize = 120;
 const ALL_OFFSETS: Range<Offset> = Offset(i64::MIN)..Offset(i64::MAX);
 
@@ -22,7 +22,7 @@ const ALL_OFFSETS: Range<Offset> = Offset(i64::MIN)..Offset(i64::MAX);
 pub struct AbortedTransaction {
     pub producer_id: ProducerId,
     pub first_offset: Offset,
-    /// The offset of the marker.
+    /// The offset of the abort marker.
     pub last_offset: Offset,
     pub last_stable_offset: Offset,
 }
@@ -54,14 +54,14 @@ impl AbortedTransaction {
     }
 }
 
-/// The aborted transactions of one segment. Adding one must not fail, because its marker is already in the log: without
-/// the entry, consumers of committed records would read the aborted ones. If the file cannot be written for lack of
-/// resources, the entry stays in memory until the indexes are written.
+/// The aborted transactions of one segment. Adding an entry must not fail, because the abort marker is already in the
+/// log by then, and without the entry read_committed consumers would receive the aborted records. If the file cannot be
+/// written for lack of resources, the entry stays in memory until the indexes are next written.
 #[derive(Debug, Default)]
 pub(crate) struct TransactionIndex {
     has_file: bool,
     unwritten: Vec<AbortedTransaction>,
-    /// Writing `unwritten` has failed. The file may already have the first of these entries.
+    /// True if an attempt to write `unwritten` has failed. Some of these entries may already have reached the file.
     is_torn: bool,
     unsynced: bool,
     /// The file, which stays open from a write until the next sync.
@@ -108,8 +108,9 @@ impl TransactionIndex {
         Ok(())
     }
 
-    /// The entries that may overlap these offsets. The file is read only from the first transaction that ends in or after
-    /// them, and only until no transaction can begin in them any more.
+    /// Returns the aborted transactions that may overlap `offsets`. Only part of the file is read. Reading starts at
+    /// the first transaction that ends within or after the range, and stops as soon as all remaining transactions are
+    /// known to begin after the range.
     pub(crate) fn entries_for(
         &self,
         folder: &Folder,
@@ -124,7 +125,7 @@ impl TransactionIndex {
         Ok(entries)
     }
 
-    /// Keeps the transactions that ended below `end`.
+    /// Removes the transactions whose marker is at or above `end`.
     pub(crate) fn truncate(&mut self, folder: &Folder, base: Offset, end: Offset) -> Result<()> {
         self.unwritten.retain(|entry| entry.last_offset < end);
         if !self.has_file {
@@ -132,7 +133,8 @@ impl TransactionIndex {
         }
         let kept = bytes_below(&read(folder, base, ALL_OFFSETS)?, end);
         if kept == 0 {
-            // Without a sync, a power failure brings the removed entries back, and committed records would be skipped.
+            // The removal must be synced. Otherwise a power failure could bring the removed entries back, and consumers
+            // would skip committed records as if they were aborted.
             folder.names_unsynced.set(true);
             folder.remove(base, TRANSACTION_INDEX)?;
             (self.has_file, self.unsynced, self.file) = (false, false, None);
@@ -144,12 +146,12 @@ impl TransactionIndex {
         cut.map_err(|error| Error::DirectoryFailed { path: folder.file_path(base, TRANSACTION_INDEX), error })
     }
 
-    /// Marks the file as unsynced, when it is unknown what has reached the disk. The next flush syncs it.
+    /// Marks the file as unsynced, so that the next flush syncs it. Used when it is unknown what has reached the disk.
     pub(crate) fn set_unsynced(&mut self) {
         self.unsynced = self.has_file;
     }
 
-    /// The file, if it was written to since its last sync.
+    /// Returns the file for the caller to sync, if it has been written to since its last sync.
     pub(crate) fn take_unsynced(&mut self, folder: &Folder, base: Offset) -> Result<Option<Arc<dyn File>>> {
         if !self.unsynced {
             return Ok(None);
@@ -182,7 +184,7 @@ fn read(folder: &Folder, base: Offset, offsets: Range<Offset>) -> Result<Vec<Abo
     file.and_then(|file| read_entries(&*file, offsets)).at_path(|| path)
 }
 
-/// Reads up to the first malformed entry.
+/// Reads the index entries for `offsets`, stopping at the first malformed entry.
 fn read_entries(file: &dyn File, offsets: Range<Offset>) -> io::Result<Vec<AbortedTransaction>> {
     let mut entries: Vec<AbortedTransaction> = Vec::new();
     let (mut block, first) = ([0; ENTRY * BLOCK_ENTRIES], search(file, offsets.start)?);
@@ -202,7 +204,8 @@ fn read_entries(file: &dyn File, offsets: Range<Offset>) -> io::Result<Vec<Abort
     }
 }
 
-/// The number of an entry less than a block before the first one that ends at or after `offset`.
+/// Does a binary search for the first transaction that ends at or after `offset`. The search stops once it is within
+/// one block of that entry, and returns the index of the entry at which to start reading.
 fn search(file: &dyn File, offset: Offset) -> io::Result<u64> {
     let (mut low, mut high) = (0, file.size()? / ENTRY as u64);
     while high - low > BLOCK_ENTRIES as u64 {

@@ -117,7 +117,7 @@ pub fn names(system: &MemoryFileSystem) -> Vec<String> {
     entries.into_iter().map(|entry| entry.name).collect()
 }
 
-/// Options for a pass that keeps tombstones for 100 ms.
+/// Options for a cleaner pass that keeps tombstones for 100 ms.
 pub fn cleaning_options(now_ms: i64) -> CleaningOptions {
     CleaningOptions {
         now_ms,

@@ -9,7 +9,7 @@ use crate::options::{Parsed, text};
 use crate::short_forms::DEFAULT_SERVER;
 use crate::{ToolExit, connecting, consumer_groups};
 
-/// The shell is blocked while the cluster is asked.
+/// The timeout for querying the cluster. It is short because the user's shell is blocked meanwhile.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 const FIXED: &[(&str, &str)] = &[
@@ -29,7 +29,8 @@ const FIXED: &[(&str, &str)] = &[
     ("--type", "classic consumer"),
 ];
 
-/// The values of a flag. `words` are the earlier arguments, and `typed` is the start of the value.
+/// The completions for a flag's value. `words` are the earlier arguments, and `typed` is what has been typed of the
+/// value.
 pub fn of_flag(tool: &str, flag: &str, words: &[String], typed: &str) -> Vec<String> {
     match (flag, entity(words)) {
         ("--topic" | "--topic-list", _) => cluster_names(Scope::Topic, words),
@@ -47,7 +48,7 @@ pub fn of_flag(tool: &str, flag: &str, words: &[String], typed: &str) -> Vec<Str
     }
 }
 
-/// The last value that the words give to a flag.
+/// The last value given for `flag` in `words`.
 fn value_of<'a>(words: &'a [String], flag: &str) -> Option<&'a str> {
     words.iter().enumerate().rev().find_map(|(index, word)| match word.strip_prefix(flag)? {
         "" => words.get(index + 1).map(String::as_str),
@@ -91,7 +92,7 @@ fn configs(scope: Scope, typed: &str) -> Vec<String> {
 fn cluster_names(scope: Scope, words: &[String]) -> Vec<String> {
     let ask = async {
         let admin = admin(words)?;
-        // This fails at once if no broker is running.
+        // Connect first, because that fails immediately if no broker is running.
         admin.cluster.any().await?;
         Ok(match scope {
             Scope::Topic => crate::topics::names(&admin.metadata(None).await?, &Parsed::default())?,
@@ -106,7 +107,8 @@ fn cluster_names(scope: Scope, words: &[String]) -> Vec<String> {
     connecting::block_on(in_time).unwrap_or_default()
 }
 
-/// A client for the cluster that the words name. Their other flags are left out, because they may be incomplete.
+/// An admin client for the cluster given on the partly typed command line. Only the connection flags are used, because
+/// the others may be incomplete.
 fn admin(words: &[String]) -> Result<Admin, ToolExit> {
     let server = value_of(words, "--bootstrap-server").unwrap_or(DEFAULT_SERVER);
     let mut line = vec![format!("--bootstrap-server={}", server.trim_matches(['"', '\'']))];

@@ -17,7 +17,7 @@ use crate::ToolExit;
 use crate::admin::Admin;
 use crate::output::say;
 
-/// The mechanism's number in the protocol, and its name.
+/// The SCRAM mechanisms, as (number in the protocol, name).
 const MECHANISMS: [(i8, &str); 2] = [(1, "SCRAM-SHA-256"), (2, "SCRAM-SHA-512")];
 const ITERATIONS_MIN: i32 = 4096;
 const SALT_BYTES: usize = 24;
@@ -60,7 +60,7 @@ impl<'a> Credential<'a> {
     /// Parses `iterations=8192,password=…`; `iterations` is optional.
     fn read(name: &str, text: &'a str) -> Result<Credential<'a>, ToolExit> {
         let invalid = || {
-            // Kafka prints the name of its Java enum, with underscores.
+            // Kafka's message spells the mechanism like its Java enum constant, with underscores.
             ToolExit::error(format!("Invalid credential property {}={text}", name.replace('-', "_")))
         };
         let (iterations, rest) = match text.strip_prefix("iterations=") {
@@ -121,7 +121,7 @@ pub async fn describe(admin: &Admin, user: Option<&str>) -> Result<(), ToolExit>
         Err(error) => return Err(refused(error)),
     };
     Error::check(response.error_code, response.error_message.as_ref()).map_err(refused)?;
-    // For a user without credentials, the response has an error code, and there is nothing to print.
+    // Skip users without credentials, whose results have an error code.
     for result in response.results.iter().filter(|result| result.error_code == 0) {
         let infos: Vec<String> = result.credential_infos.iter().map(credential_text).collect();
         say!("SCRAM credential configs for user-principal '{}' are {}", result.user, infos.join(", "));

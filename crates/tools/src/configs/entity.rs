@@ -37,7 +37,7 @@ impl Kind {
         self.plural().strip_suffix('s').unwrap_or_default()
     }
 
-    /// Number of the resource type in the protocol. Quotas have none.
+    /// The protocol's resource type code for this kind of entity. `None` for quota entities (clients, users and IPs).
     pub fn resource_type(self) -> Option<i8> {
         match self {
             Kind::Topics => Some(2),
@@ -50,7 +50,8 @@ impl Kind {
     }
 }
 
-/// An entity. The name is None if all entities of this kind are meant, and empty for the default.
+/// An entity that configs belong to. A name of `None` selects all entities of this kind, and an empty name selects the
+/// default entity.
 #[derive(Clone, Debug)]
 pub struct Entity {
     pub kind: Kind,
@@ -75,7 +76,7 @@ const DEFAULTS: [(&str, Kind); 4] = [
     ("ip-defaults", Kind::Ips),
 ];
 
-/// Reads the entities from the command line. Error messages name only the first one.
+/// Reads the entities from the command line. Error messages mention only the first entity.
 pub fn read(parsed: &Parsed) -> Result<Vec<Entity>, ToolExit> {
     let mut entities = from_entity_types(parsed)?;
     for (option, kind) in OPTIONS_BY_KIND {

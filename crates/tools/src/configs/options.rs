@@ -68,8 +68,8 @@ pub fn cluster(parsed: &Parsed) -> Result<Cluster, ToolExit> {
     crate::connecting::cluster(parsed)
 }
 
-/// Checks that either brokers or controllers are given. Must run after the checks of the entities, because Kafka prints
-/// their errors first.
+/// Checks that exactly one of --bootstrap-server and --bootstrap-controller is given. Must run after the entities are
+/// checked, because Kafka reports entity errors first.
 pub fn check_servers(parsed: &Parsed) -> Result<(), ToolExit> {
     match (parsed.has("bootstrap-server"), parsed.has("bootstrap-controller")) {
         (false, false) => {

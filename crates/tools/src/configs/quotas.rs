@@ -32,7 +32,7 @@ pub fn is_ip_quota(config: &str) -> bool {
     IP_QUOTAS.contains(&config)
 }
 
-/// The name of a kind in the protocol, and the name that the tool prints.
+/// The name of an entity type in the protocol, and the name that the tool prints for it.
 fn names(kind: Kind) -> (&'static str, &'static str) {
     match kind {
         Kind::Users => ("user", "user-principal"),
@@ -115,7 +115,7 @@ fn request(entities: &[Entity], change: &Change) -> Result<AlterClientQuotasRequ
     Ok(AlterClientQuotasRequest { entries: vec![entry], validate_only: false })
 }
 
-/// Parses a number as Java does: a letter for its type may follow.
+/// Parses a number as Java does, which allows a type suffix letter at the end.
 fn number(text: &str) -> Option<f64> {
     let text = text.trim();
     let digits = text.strip_suffix(['d', 'D', 'f', 'F']).unwrap_or(text);

@@ -1,4 +1,4 @@
-//! The command line of kafka-console-consumer, and the settings that it results in.
+//! The command line of kafka-console-consumer, and the settings derived from it.
 
 use std::time::Duration;
 
@@ -212,7 +212,8 @@ fn consumer_properties(parsed: &Parsed, has_partition: bool) -> Result<Propertie
     Ok(properties)
 }
 
-/// The id of the consumer group. It can be given in --group, in a property and in a file, which must agree.
+/// The id of the consumer group. It can be given with --group, as a property, or in a config file. If it is given more
+/// than once, the values must agree.
 fn group(parsed: &Parsed, file: &Properties, extra: &Properties) -> Result<Option<String>, ToolExit> {
     let mut names: Vec<String> = parsed.value("group")?.map(String::from).into_iter().collect();
     names.extend(extra.get("group.id").cloned());

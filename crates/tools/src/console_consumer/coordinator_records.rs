@@ -1,4 +1,4 @@
-//! Prints records of `__consumer_offsets` and `__transaction_state` as JSON, with the names and the order of
+//! Prints records of `__consumer_offsets` and `__transaction_state` as JSON, with the field names and field order of
 //! Kafka's schemas.
 
 use bytes::Bytes;
@@ -141,7 +141,7 @@ fn transaction_value(record_type: i16, bytes: Bytes) -> Option<(i16, Value)> {
         "transactionStartTimestampMs": value.transaction_start_timestamp_ms,
         "clientTransactionVersion": value.client_transaction_version,
     });
-    // Kafka leaves out tagged fields that have their default.
+    // Omit tagged fields that have their default value, as Kafka does.
     data.as_object_mut()?.retain(|name, value| match name.as_str() {
         "previousProducerId" | "nextProducerId" | "nextProducerEpoch" => *value != -1,
         "clientTransactionVersion" => *value != 0,

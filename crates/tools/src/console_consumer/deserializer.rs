@@ -1,6 +1,6 @@
 //! Kafka's deserializers, which turn the bytes of a record into text.
 
-/// The type of a key, a value or a header.
+/// How the bytes of a key, value or header are interpreted for printing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Deserializer {
     /// The bytes are printed unchanged.

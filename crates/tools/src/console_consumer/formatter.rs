@@ -12,7 +12,7 @@ pub enum Formatter {
     Coordinator(coordinator_records::Kind),
 }
 
-/// Properties of the default formatter that are true or false.
+/// The boolean properties of the default formatter.
 const SWITCHES: &[&str] = &[
     "print.timestamp",
     "print.partition",
@@ -22,7 +22,7 @@ const SWITCHES: &[&str] = &[
     "print.key",
     "print.value",
 ];
-/// Properties of the default formatter with any other value.
+/// The non-boolean properties of the default formatter.
 const TEXTS: &[&str] = &[
     "key.separator",
     "line.separator",
@@ -52,11 +52,12 @@ pub struct Plain {
 }
 
 impl Formatter {
-    /// The formatter with this Java class name. The error has the text of Kafka's tool.
+    /// Creates the formatter with this Java class name. Error messages match those of Kafka's tool.
     pub fn new(class: &str, properties: &Properties) -> Result<Formatter, String> {
         let name = class.strip_prefix("org.apache.kafka.tools.consumer.").unwrap_or_default();
         match name {
-            // Kafka's LoggingMessageFormatter also logs each record, but at a level that Kafka's tools do not print.
+            // LoggingMessageFormatter is treated like the default formatter. In Kafka it also logs each record, but at
+            // a level that Kafka's tools do not print.
             "DefaultMessageFormatter" | "LoggingMessageFormatter" => {
                 Ok(Formatter::Default(Box::new(Plain::new(properties)?)))
             }

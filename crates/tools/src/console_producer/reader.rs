@@ -6,9 +6,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use client::{Header, ProducerRecord, Properties};
 
-/// Properties that are true or false.
+/// The reader's boolean properties.
 pub const SWITCHES: &[&str] = &["parse.key", "parse.headers", "ignore.error"];
-/// Properties with any other value.
+/// The reader's non-boolean properties.
 pub const TEXTS: &[&str] =
     &["key.separator", "headers.delimiter", "headers.separator", "headers.key.separator", "null.marker"];
 

@@ -50,7 +50,7 @@ fn print_state(name: &str, state: &str) -> bool {
     state != "Dead"
 }
 
-/// One partition of a group. None is printed as `-`.
+/// One row of the offsets table, for one partition of a group. Fields that are `None` are printed as `-`.
 #[derive(Clone, Debug, Default)]
 pub struct Row {
     pub topic_partition: TopicAndPartition,
@@ -67,8 +67,8 @@ impl Row {
     }
 }
 
-/// Partitions that are assigned to members, grouped by member; then partitions that only have a committed
-/// offset.
+/// Builds the rows of the table. The partitions that are assigned to members come first, grouped by member. They are
+/// followed by the partitions that only have a committed offset.
 pub async fn rows(admin: &Admin, name: &str, group: &Group) -> Result<Vec<Row>, ToolExit> {
     let committed = offsets::committed(admin, name).await.map_err(|error| java_error(&error))?;
     let mut topic_partitions: BTreeSet<TopicAndPartition> = committed.keys().cloned().collect();
@@ -148,7 +148,7 @@ fn table(name: &str, rows: &[Row], verbose: bool) -> Vec<String> {
     lines
 }
 
-/// The partitions of each topic: `t:0,1;u:2`.
+/// Formats partitions grouped by topic, such as `t:0,1;u:2`.
 fn assignment(topic_partitions: &[TopicAndPartition]) -> String {
     let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
     for (topic, partition) in topic_partitions {
@@ -188,7 +188,7 @@ fn members(name: &str, group: &Group, verbose: bool) -> Vec<String> {
         if has_member(true) && has_member(false) {
             column("UPGRADED", 0, &|one| or_dash(one.upgraded));
         }
-        // Kafka's tool ends only the short lines with a space.
+        // Remove the trailing space, which Kafka's tool prints only without --verbose.
         lines.iter_mut().for_each(|line| line.truncate(line.len() - 1));
     }
     lines.insert(0, String::new());

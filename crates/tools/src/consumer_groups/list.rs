@@ -11,12 +11,12 @@ use crate::admin::{Admin, capitalized};
 use crate::options::Parsed;
 use crate::output::say;
 
-/// The states of groups, in the order in which Kafka's message lists them.
+/// The group states, in the order in which Kafka's error message lists them.
 const STATES: [&str; 7] =
     ["PreparingRebalance", "Stable", "Dead", "Reconciling", "Assigning", "CompletingRebalance", "Empty"];
 const TYPES: [&str; 2] = ["Consumer", "Classic"];
 
-/// Checks the filters before a connection is opened.
+/// Validates the --state and --type filters before a connection is opened.
 pub fn check(parsed: &Parsed) -> Result<(), ToolExit> {
     if parsed.has("list") {
         states(parsed)?;
@@ -37,8 +37,8 @@ fn types(parsed: &Parsed) -> Result<Vec<&'static str>, ToolExit> {
     })
 }
 
-/// The words of an option's list in their canonical spelling. If a word is not in `known`, the error contains the whole
-/// list.
+/// Converts each word in an option's list to its canonical spelling in `known`. If a word is unknown, the error
+/// contains the whole list.
 pub fn canonical_words(
     parsed: &Parsed,
     option: &str,

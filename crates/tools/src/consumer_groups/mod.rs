@@ -66,7 +66,7 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     }
 }
 
-/// The cluster, with --timeout as its request timeout.
+/// A client for the cluster, with --timeout as its request timeout.
 pub fn cluster(parsed: &Parsed) -> Result<client::Cluster, ToolExit> {
     let mut properties = crate::connecting::client_properties(parsed)?;
     let timeout = parsed.number::<i64>("timeout").map_err(|stop| match stop {
@@ -88,7 +88,7 @@ pub fn java_error(error: &Error) -> ToolExit {
     ToolExit::error(crate::admin::java_text(error))
 }
 
-/// The groups of all --group options, or every group for --all-groups.
+/// The groups given with --group, or every group for --all-groups.
 pub async fn selected_groups(admin: &Admin, parsed: &Parsed) -> Result<Vec<String>, ToolExit> {
     if parsed.has("all-groups") {
         return list::names(admin).await;

@@ -78,7 +78,7 @@ pub const RESET_OPTIONS: &[OptionDefinition] = &[
 const ACTIONS: [&str; 6] =
     ["list", "describe", "delete", "reset-offsets", "delete-offsets", "validate-regex"];
 
-/// The ways to choose the new offsets of a reset. They exclude each other.
+/// The options that choose the new offsets of a reset. They are mutually exclusive.
 pub const SCENARIOS: [&str; 8] = [
     "to-offset",
     "to-earliest",
@@ -121,7 +121,7 @@ pub fn check(parsed: &Parsed) -> Result<(), ToolExit> {
     Ok(())
 }
 
-/// Refuses an option that is only valid together with another option, if the other one is missing.
+/// Refuses an option if another option that it depends on is missing.
 pub fn check_dependent_options(parsed: &Parsed) -> Result<(), ToolExit> {
     let rows: [(&str, &[&str]); 5] = [
         ("verbose", &["describe"]),

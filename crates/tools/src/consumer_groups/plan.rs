@@ -1,5 +1,5 @@
-//! Computes the new offsets of a reset by the rule of a scenario, such as --to-earliest. An offset outside of the log
-//! is replaced by the log's start or end.
+//! Computes the new offsets for a reset according to the chosen option, such as --to-earliest. An offset outside the
+//! log is clamped to the log's start or end.
 
 use std::collections::BTreeMap;
 
@@ -78,7 +78,7 @@ fn failed((topic, partition): &TopicAndPartition, sentinel: i64, error: &Error) 
     ToolExit::error(format!("{which}: {topic}-{partition}: {}", java_text(error)))
 }
 
-/// Limits offsets to the range from the log's first offset to its end.
+/// Clamps each offset to the range between its partition's log start offset and log end offset.
 pub async fn limit_to_log(admin: &Admin, wanted: Plan) -> Result<Plan, ToolExit> {
     let topic_partitions: Vec<TopicAndPartition> =
         wanted.iter().map(|(topic_partition, _)| topic_partition.clone()).collect();

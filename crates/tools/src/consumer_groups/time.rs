@@ -1,7 +1,8 @@
 //! Parses points in time and durations as users write them for `--to-datetime` and `--by-duration` (ISO
 //! 8601). Results are in milliseconds.
 
-/// Parses `2017-09-01T12:30:45.123`, which `Z` or a time zone offset may follow. Without either, the time is in UTC.
+/// Parses a time such as `2017-09-01T12:30:45.123`, optionally followed by `Z` or a time zone offset. The default time
+/// zone is UTC.
 pub fn datetime(text: &str) -> Result<i64, String> {
     let wrong = |why: &str| format!("java.text.ParseException: {why}");
     let Some((date, time)) = text.split_once('T') else {

@@ -29,13 +29,14 @@ pub struct Member {
     /// The epoch of the member. None in the classic protocol.
     pub epoch: Option<i32>,
     pub assigned: Vec<TopicAndPartition>,
-    /// The partitions that the member is going to have. None in the classic protocol.
+    /// The member's target assignment. None in the classic protocol.
     pub target: Option<Vec<TopicAndPartition>>,
-    /// Whether the member uses the consumer protocol. None in a classic group, and if the broker does not say it.
+    /// Whether the member uses the consumer protocol. None in a classic group, or if the broker does not report it.
     pub upgraded: Option<bool>,
 }
 
-/// Describes a group. Its coordinator is first asked for a group of the consumer protocol, then for a classic group.
+/// Describes a group. The coordinator is first asked to describe it as a consumer-protocol group and, if that fails, as
+/// a classic group.
 pub async fn group(admin: &Admin, name: &str) -> Result<Group, Error> {
     let connection = admin.cluster.coordinator(CoordinatorKind::Group, name).await?;
     let brokers = admin.metadata(Some(&[])).await?.brokers;
@@ -61,7 +62,7 @@ pub async fn group(admin: &Admin, name: &str) -> Result<Group, Error> {
                         coordinator,
                     });
                 }
-                // The group uses the classic protocol or does not exist. The request below finds out which.
+                // The group uses the classic protocol or does not exist. Fall back to DescribeGroups to find out which.
                 ErrorCode::GroupIdNotFound | ErrorCode::UnsupportedVersion => {}
                 _ => Error::check(found.error_code, found.error_message.as_ref())?,
             }

@@ -10,10 +10,11 @@ use crate::admin::screaming_snake_case;
 use crate::options::Parsed;
 
 pub enum Decoder {
-    /// Records whose key starts with its type and whose value starts with its version. `consumer` holds the schemas of
-    /// the messages that the members of a classic group contain.
+    /// Coordinator records, in which the key starts with the record type and the value starts with its version.
+    /// `consumer` holds the schemas of the consumer protocol messages that are embedded in the members of a classic
+    /// group.
     Coordinator { messages: Vec<Message>, consumer: Vec<Message> },
-    /// Records whose value is a frame: its version, the type and version of the message, then the message.
+    /// Records whose value consists of a frame version, the message's type and version, and then the message itself.
     Framed { messages: Vec<Message> },
 }
 
@@ -38,7 +39,7 @@ impl Decoder {
         }
     }
 
-    /// The text of the key and that of the value. None for a text that is not printed.
+    /// Formats the record's key and value. Either result is None if that part is not printed.
     pub fn texts(&self, record: &Record<'_>) -> (Option<String>, Option<String>) {
         match self {
             Decoder::Framed { messages } => (None, Some(framed(messages, record.value.unwrap_or_default()))),

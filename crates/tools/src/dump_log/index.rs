@@ -32,7 +32,8 @@ pub fn offsets(path: &Path, parsed: &Parsed) -> Result<(), ToolExit> {
     let mut first = true;
     while let (Some(relative), Some(position)) = (source.int32(), source.int32()) {
         let offset = base.saturating_add(i64::from(relative));
-        // An entry with the base offset after the first one is preallocated space, which has no more entries.
+        // Only the first entry can have the segment's base offset. In a later entry, that offset marks the start of
+        // unused, preallocated space.
         if offset == base && !first {
             break;
         }
@@ -117,7 +118,7 @@ pub fn transactions(path: &Path) -> Result<(), ToolExit> {
 pub fn producers(path: &Path) -> Result<(), ToolExit> {
     let bytes = read(path, NO_LIMIT)?;
     let mut source = Source(&bytes);
-    // The file starts with version, checksum and count.
+    // Skip the file header: version, checksum and entry count.
     source.take(10);
     while let Some(line) = producer(&mut source) {
         say!("{line}");

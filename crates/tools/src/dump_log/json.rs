@@ -6,7 +6,7 @@ use types::Uuid;
 
 use super::schema::{Field, Message};
 
-/// The bytes that are still to be decoded. Every length is checked against them.
+/// The bytes that remain to be decoded. Every length field is checked against the number of remaining bytes.
 pub struct Source<'a>(pub &'a [u8]);
 
 impl<'a> Source<'a> {
@@ -44,7 +44,7 @@ impl<'a> Source<'a> {
         None
     }
 
-    /// A length or a count. The inner None stands for null.
+    /// Reads a length or a count. `Some(None)` means null.
     fn length(&mut self, flexible: bool, wide: bool) -> Option<Option<usize>> {
         if flexible {
             return Some(self.uvarint()?.checked_sub(1).map(|length| length as usize));
@@ -147,8 +147,8 @@ fn value(field: &Field, kind: &str, version: i16, flexible: bool, source: &mut S
             None => Value::Null,
         },
         _ => {
-            // A byte precedes a struct that may be null: 1 if it is present. For null it is -1, or 0 in a
-            // tagged field.
+            // A nullable struct is preceded by one byte, which is 1 if the struct is present. For null, the byte is -1,
+            // or 0 in a tagged field.
             let nullable = field.nullable.is_some_and(|versions| versions.contains(version))
                 && !field.kind.starts_with("[]");
             if nullable && i8::from_be_bytes(source.array()?) <= 0 {

@@ -119,7 +119,7 @@ fn metadata(header: &Header<'_>, record: &Record<'_>, index: usize) -> String {
     let size = |bytes: Option<&[u8]>| bytes.map_or(-1, |bytes| bytes.len() as i64);
     let sequence = match header.base_sequence() {
         base if base < 0 => base,
-        // Sequence numbers start again at 0 after the largest one.
+        // Sequence numbers wrap to 0 after `i32::MAX`.
         base => ((i64::from(base) + index as i64) % (1 << 31)) as i32,
     };
     let keys = record.headers.iter().map(|header| String::from_utf8_lossy(header.key).into_owned());

@@ -1,5 +1,5 @@
-//! Parses the schemas of internal records, which the protocol crate keeps, for the decoders of
-//! kafka-dump-log.
+//! Parses the schemas of internal records for the decoders of kafka-dump-log. The schema files are part of the protocol
+//! crate.
 
 /// An inclusive range of versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,7 +23,7 @@ impl Versions {
 #[derive(Clone, Debug)]
 pub struct Message {
     pub name: String,
-    /// The record's type.
+    /// The number that identifies this record type.
     pub key: i16,
     pub versions: Versions,
     pub flexible: Option<Versions>,
@@ -33,7 +33,7 @@ pub struct Message {
 #[derive(Clone, Debug)]
 pub struct Field {
     pub name: String,
-    /// The type; that of an array starts with `[]`.
+    /// The name of the field's type. Array types start with `[]`.
     pub kind: String,
     pub versions: Versions,
     pub nullable: Option<Versions>,
@@ -82,8 +82,8 @@ fn message(head: &str, body: &[(usize, &str)]) -> Option<Message> {
     }
     let mut structs = Vec::new();
     found.fields = fields(body, 1, &mut structs);
-    // The schema defines structs that several fields share after the fields. One shared struct may contain another, so
-    // they are filled in several times.
+    // Structs that are shared by several fields are defined after the fields, so they can only be filled in now. This
+    // takes several rounds, because one shared struct may contain another.
     for _ in 0..4 {
         fill_shared_structs(&mut found.fields, &structs);
     }

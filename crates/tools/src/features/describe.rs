@@ -1,4 +1,4 @@
-//! `describe`: prints the levels that a node supports, and the finalized ones.
+//! `describe`: prints the feature levels that a node supports, and the finalized levels.
 
 use protocol::Str;
 use protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};

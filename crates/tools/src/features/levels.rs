@@ -1,5 +1,5 @@
-//! Feature levels that are known without a cluster: those of a release, and the levels of other features that a
-//! feature level requires.
+//! Information about feature levels that needs no cluster: which levels belong to a release, and which levels of other
+//! features a feature level depends on.
 
 use metadata::features::{
     ELIGIBLE_LEADER_REPLICAS_VERSION, FEATURES, GROUP_VERSION, KRAFT_VERSION, METADATA_VERSION,
@@ -67,7 +67,7 @@ pub fn dependencies(arguments: &Arguments) -> Result<(), ToolExit> {
     Ok(())
 }
 
-/// Prints dependencies for kafka-storage, whose error messages differ from those of kafka-features.
+/// Prints feature dependencies for kafka-storage, whose error messages differ from those of kafka-features.
 pub fn print_storage_dependencies<'a>(features: impl Iterator<Item = &'a str>) -> Result<(), ToolExit> {
     for text in features {
         for line in storage_dependency_lines(text)? {

@@ -110,7 +110,7 @@ pub fn main(arguments: Vec<String>) -> ExitCode {
     subcommands::main("kafka-features", COMMANDS, arguments)
 }
 
-/// Refuses a command line that names neither brokers nor controllers.
+/// Refuses a command line that has neither --bootstrap-server nor --bootstrap-controller.
 fn check_servers(arguments: &Arguments) -> Result<(), ToolExit> {
     match arguments.has("--bootstrap-server") || arguments.has("--bootstrap-controller") {
         true => Ok(()),

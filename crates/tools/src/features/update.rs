@@ -38,7 +38,8 @@ impl Verb {
         }
     }
 
-    /// The upgrade type of the protocol: upgrade, safe downgrade, or a downgrade that may lose metadata.
+    /// The `upgrade_type` code for UpdateFeatures: 1 is an upgrade, 2 a safe downgrade, and 3 a downgrade that may lose
+    /// metadata.
     fn upgrade_type(self, is_unsafe: bool) -> i8 {
         match (self, is_unsafe) {
             (Verb::Upgrade, _) => 1,
@@ -83,7 +84,8 @@ pub fn disable(arguments: &Arguments) -> Result<(), ToolExit> {
     update(arguments, Verb::Disable, levels)
 }
 
-/// The levels that --release-version, or --metadata and --feature, request.
+/// Returns the feature levels that the user has requested, either with --release-version or with --metadata and
+/// --feature.
 fn requested_levels(arguments: &Arguments, verb: Verb) -> Result<Levels, ToolExit> {
     let mut levels = Levels::new();
     if let Some(text) = arguments.value("--release-version") {
@@ -93,7 +95,8 @@ fn requested_levels(arguments: &Arguments, verb: Verb) -> Result<Levels, ToolExi
         let version = release(text)?;
         for feature in feature_names() {
             let level = level_at(feature, version);
-            // Level 0 means that the release lacks the feature. An upgrade to level 0 does not exist.
+            // Level 0 means that the release does not have the feature. An upgrade skips such a feature, because it is
+            // impossible to upgrade to level 0.
             if level > 0 || verb != Verb::Upgrade {
                 levels.insert(feature.to_owned(), level);
             }

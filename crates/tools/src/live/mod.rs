@@ -34,12 +34,12 @@ pub struct Options {
 const INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout for the query of the whole state.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// Timeout for the answer of the controllers, and for that of each broker. A node that has not answered by then is
+/// How long to wait for a response from the controllers, and from each broker. A node that has not responded by then is
 /// most likely down.
 const NODE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Prints the state of the cluster behind these servers (`host:port,…`). Returns a failure if the cluster has a
-/// problem.
+/// Prints the state of the cluster at these bootstrap servers (`host:port,…`). Returns a failure exit code if the
+/// cluster has a problem.
 pub fn print_status(servers: &str, options: Options) -> ExitCode {
     match block_on(run(servers, options)) {
         Ok(true) => ExitCode::SUCCESS,
@@ -67,7 +67,7 @@ async fn run(servers: &str, options: Options) -> Result<bool, ToolExit> {
     };
     tokio::select! {
         outcome = watch => outcome,
-        // Ctrl-C is the normal way to end `watch`.
+        // Ctrl-C is the normal way to leave watch mode, so it counts as success.
         _ = crate::interrupted::interrupted() => Ok(true),
     }
 }
@@ -76,8 +76,8 @@ async fn run(servers: &str, options: Options) -> Result<bool, ToolExit> {
 fn show(text: &str, redraw: bool) -> std::io::Result<()> {
     let mut out = std::io::stdout().lock();
     if redraw {
-        // The output starts at the top left, and clears the rest of each line and then the rest of the screen. If the
-        // whole screen was cleared first, it would flicker.
+        // Move the cursor to the top left and overwrite the old text, clearing the rest of each line and finally the
+        // rest of the screen. Clearing the whole screen first would cause flicker.
         write!(out, "\x1b[H{}\x1b[J", text.replace('\n', "\x1b[K\n"))?;
     } else {
         out.write_all(text.as_bytes())?;
@@ -85,14 +85,14 @@ fn show(text: &str, redraw: bool) -> std::io::Result<()> {
     out.flush()
 }
 
-/// Queries the state of brokers and controllers. If the controllers do not answer, the view lacks only their part. If
-/// no broker answers within `timeout_total`, the error is a text for the operator.
+/// Queries the state of the brokers and controllers. If the controllers do not respond, the view is still returned,
+/// without their information. If no broker responds within `timeout_total`, returns an error message for the operator.
 pub(crate) async fn query(servers: &str, timeout_total: Duration) -> Result<View, ToolExit> {
     let properties = Properties::from([("bootstrap.servers".to_owned(), servers.to_owned())]);
     let config = ClientConfig::from_properties(&properties)?;
     let brokers = Admin::new(Cluster::new(config.clone()));
-    // A broker answers the requests of a connection in order. The request that waits for the controllers has its own
-    // connection, so that it does not delay the others.
+    // Use a separate connection for the request that has to wait for the controllers. A broker answers the requests on
+    // one connection in order, so this request would otherwise delay the others.
     let controllers = Admin::new(Cluster::new(config));
     let timeout_node = timeout_total.min(NODE_TIMEOUT);
     let (metadata, quorum) = tokio::join!(
@@ -175,7 +175,8 @@ fn add_partitions(metadata: &MetadataResponse, view: &mut View) {
         let name = topic.name.as_deref().unwrap_or_default();
         for one in &topic.partitions {
             view.partitions += 1;
-            // A broker that is offline is not in the list of brokers, only among the replicas.
+            // An offline broker is missing from the list of brokers, so it can only be discovered from the partitions'
+            // replica lists.
             for id in &one.replica_nodes {
                 let node = view.nodes.entry(*id).or_default();
                 node.replicas += 1;

@@ -7,24 +7,24 @@ use serde_json::{Value, json};
 
 use crate::admin::joined;
 
-/// Maximum number of unhealthy partitions in the text.
+/// The maximum number of unhealthy partitions listed in the text output.
 const UNHEALTHY_PARTITIONS_SHOWN: usize = 12;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct View {
-    /// Milliseconds since 1970.
+    /// When this state was observed, in milliseconds since 1970.
     pub at: i64,
     /// The error if no broker answered.
     pub error: Option<String>,
-    /// The error if the controllers did not answer, although a broker did. The other fields are then the last state
-    /// that this broker received.
+    /// The error that occurred if a broker responded but the controllers did not. The other fields then show the last
+    /// state that this broker received.
     pub controllers_error: Option<String>,
     pub cluster_id: String,
     /// The active controller; -1 if there is none.
     pub leader: i32,
     pub leader_epoch: i32,
     pub controllers: Vec<Controller>,
-    /// All brokers by node id. Those that are offline are only known from their replicas.
+    /// All brokers, by node id. An offline broker is included only if some partition lists it as a replica.
     pub nodes: BTreeMap<i32, Node>,
     pub partitions: usize,
     pub unhealthy_partitions: Vec<UnhealthyPartition>,
@@ -42,13 +42,13 @@ pub struct Controller {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Node {
-    /// None while the broker is offline.
+    /// The broker's address, or None while it is offline.
     pub address: Option<String>,
     pub rack: Option<String>,
     pub leads: usize,
     pub replicas: usize,
     pub in_sync: usize,
-    /// How many records below the high watermark the replicas of this broker lack.
+    /// How many records the replicas on this broker are behind the high watermark.
     pub lag: i64,
     pub bytes: i64,
     /// Whether the broker answered the request about its log directories.
@@ -112,7 +112,8 @@ impl View {
         all
     }
 
-    /// Says what works without the controllers, and what does not.
+    /// Returns a message that explains which operations still work while the controllers are unreachable, and which do
+    /// not.
     fn without_controllers(&self) -> String {
         let answering: Vec<i32> =
             self.nodes.iter().filter(|(_, node)| node.answers).map(|(id, _)| *id).collect();

@@ -1,5 +1,5 @@
-//! `add-controller`: adds the controller that a properties file describes to the voters. The id of its
-//! directory is in `meta.properties`.
+//! `add-controller`: adds a controller to the voters. The controller is described by its properties file, and its
+//! directory id is read from `meta.properties`.
 
 use std::path::Path;
 
@@ -45,8 +45,8 @@ pub fn run(arguments: &Arguments) -> Result<(), ToolExit> {
     })
 }
 
-/// The cluster to connect to. Only its address is used, because --command-config is the file of a controller and not of
-/// a client.
+/// The cluster to connect to. Only the bootstrap address is used to configure the client, because for this command
+/// --command-config holds the controller's configuration rather than client properties.
 fn cluster(arguments: &Arguments) -> Result<Cluster, ToolExit> {
     let mut properties = Properties::new();
     for (argument, key) in
@@ -64,7 +64,7 @@ fn cluster(arguments: &Arguments) -> Result<Cluster, ToolExit> {
 struct Controller {
     id: i32,
     directory: Uuid,
-    /// Name, host and port.
+    /// The name, host and port of each listener.
     listeners: Vec<(String, String, u16)>,
 }
 
@@ -96,7 +96,7 @@ impl Controller {
             port: *port,
         };
         AddRaftVoterRequest {
-            // Without an id, the request is valid for every cluster. An empty id would be refused.
+            // Leave out the cluster id, so that any cluster accepts the request. An empty id would be refused.
             cluster_id: None,
             timeout_ms: TIMEOUT_MS,
             voter_id: self.id,
@@ -140,7 +140,8 @@ fn directory_id(directory: &str) -> Result<Uuid, String> {
     crate::uuid::parse(id)
 }
 
-/// The advertised address of each controller listener, or the address that it listens on.
+/// Returns the address of each controller listener: its advertised address if it has one, and otherwise the address
+/// that it listens on.
 fn listeners(properties: &Properties) -> Result<Vec<(String, String, u16)>, String> {
     let names = properties.get("controller.listener.names");
     let names = names.ok_or_else(|| format!("controller.listener.names was not found. {VALID}"))?;

@@ -7,7 +7,7 @@ use super::{COMMANDS, endpoints, query};
 use crate::ToolExit;
 use crate::argparse::Arguments;
 
-/// `arguments` are those of the subcommand `describe`.
+/// Runs the `describe` subcommand with these arguments, and returns its result as JSON.
 pub fn describe(arguments: &[String]) -> Result<Value, ToolExit> {
     let arguments = Arguments::parse(COMMANDS[0].line.arguments, arguments)?;
     if arguments.has("--human-readable") {

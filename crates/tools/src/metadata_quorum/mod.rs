@@ -93,7 +93,8 @@ fn describe(arguments: &Arguments) -> Result<(), ToolExit> {
     Ok(())
 }
 
-/// Returns the cluster's id, the state of the metadata log and the controllers. Only `--status` asks for the id.
+/// Returns the cluster id, the state of the metadata log, and the controllers. The cluster id is fetched only for
+/// `--status`.
 fn query(arguments: &Arguments) -> Result<(Option<String>, PartitionData, Vec<Node>), ToolExit> {
     let (status, replication) = (arguments.has("--status"), arguments.has("--replication"));
     let human = arguments.has("--human-readable");

@@ -1,9 +1,10 @@
-//! The commands of the shell. Each turns a line of words into text about the tree.
+//! The commands of the metadata shell. Each command takes its arguments, looks at the metadata tree, and returns the
+//! text to print.
 
 use super::tree::Node;
 use super::walk::{self, absolute};
 
-/// The result of a line.
+/// The result of running one command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
     Output(String),
@@ -17,7 +18,7 @@ pub struct Shell {
     pub history: Vec<String>,
 }
 
-/// How many words may follow a command.
+/// How many arguments a command accepts.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Words {
     None,
@@ -31,7 +32,7 @@ struct Command {
     name: &'static str,
     about: &'static str,
     words: Words,
-    /// Name and description of the words that may follow.
+    /// The name and the description of the command's arguments.
     word: (&'static str, &'static str),
 }
 
@@ -97,7 +98,7 @@ impl Command {
         out
     }
 
-    /// The error if the command does not accept these words, with the text of argparse4j.
+    /// Returns an error message, worded as in argparse4j, if the command does not accept these arguments.
     fn refuse(&self, words: &[String]) -> Option<String> {
         if let Some(option) = words.iter().find(|word| word.len() > 1 && word.starts_with('-')) {
             return Some(format!("unrecognized arguments: '{option}'"));
@@ -132,7 +133,7 @@ fn help() -> String {
     out
 }
 
-/// The words of a line. Quotes keep blanks, and a backslash keeps the letter after it.
+/// Splits a line into words. Spaces inside quotes do not split a word, and a backslash escapes the next character.
 pub fn split(line: &str) -> Vec<String> {
     let mut words = Vec::new();
     let mut word: Option<String> = None;

@@ -58,7 +58,7 @@ pub fn main(arguments: Vec<String>) -> ExitCode {
     };
     if options.help {
         println!("{}", argparse::help(&COMMAND_LINE));
-        // After the help, Kafka's shell ends with the exit code of an error.
+        // Kafka's shell also exits with a failure code after printing the help.
         return ExitCode::FAILURE;
     }
     match run(&options, &command) {
@@ -80,7 +80,8 @@ impl Options {
     }
 }
 
-/// Separates the options from the command. The words of the command may stand before, between or after the options.
+/// Separates the tool's options from the shell command to run, whose words may appear before, between or after the
+/// options.
 fn split_command(arguments: &[String]) -> Result<(Options, Vec<String>), String> {
     let (mut options, mut command) = (Options::default(), Vec::new());
     let mut rest = arguments.iter();
@@ -201,7 +202,8 @@ impl Lines {
         std::io::stdout().flush().ok()?;
         let mut line = String::new();
         if std::io::stdin().lock().read_line(&mut line).ok()? == 0 {
-            // The input has ended on the line of the prompt. The terminal continues on a new line.
+            // The input ended while the cursor was still on the prompt's line, so print a newline if this is a
+            // terminal.
             if std::io::stdin().is_terminal() {
                 say!("");
             }
@@ -290,8 +292,8 @@ mod tests {
         loader.head().clone()
     }
 
-    /// `GOLDEN` holds typed lines, each after `>> `, and the output of the shell. Kafka's shell prints the same for
-    /// such a log.
+    /// `GOLDEN` is the transcript of a session: each typed command, prefixed with `>> `, followed by the shell's
+    /// output. Kafka's shell prints the same output for such a metadata log.
     #[test]
     fn session_prints_the_same_as_kafkas_shell() {
         let provenance = Provenance { offset: 9, epoch: 1, timestamp: 1_795_286_599_399 };

@@ -48,7 +48,7 @@ impl Replayed {
                 break;
             }
             let last = header.last_offset().0;
-            // The header and the footer of a snapshot contain no metadata.
+            // Skip control batches, such as a snapshot's header and footer, because they contain no metadata.
             if !header.is_control() {
                 self.replay_records(&batch)?;
                 self.provenance = Provenance {
@@ -113,8 +113,8 @@ impl Replayed {
             return self.load(leader, snapshot.end_offset, snapshot.epoch).await;
         }
         if partition.diverging_epoch.end_offset >= 0 {
-            // The leader's log differs, so some replayed records were never committed. The next fetch starts at the
-            // beginning.
+            // The leader's log has diverged, so some replayed records were never committed. Discard everything and
+            // fetch again from the beginning.
             *self = Replayed::default();
             return Ok(());
         }
@@ -148,7 +148,8 @@ impl Replayed {
         }
         let mut replayed = Replayed::default();
         replayed.replay(&whole, i64::MAX).map_err(Error::Malformed)?;
-        // The offsets in a snapshot are not those of the log, so the position comes from the snapshot's id.
+        // The record offsets inside a snapshot are unrelated to the log's offsets, so take the position from the
+        // snapshot's id.
         replayed.provenance.offset = end_offset.saturating_sub(1);
         replayed.provenance.epoch = epoch;
         (replayed.next_offset, replayed.last_epoch) = (end_offset, epoch);
@@ -200,7 +201,7 @@ fn fetch(epoch: i32, offset: i64, last_epoch: i32) -> FetchRequest {
         ..FetchPartition::default()
     };
     FetchRequest {
-        // The tool fetches as an observer without a node id, which the leader does not track.
+        // Fetch as an observer without a node id, so that the leader does not track this tool as a replica.
         replica_id: -1,
         replica_state: ReplicaState { replica_id: -1, replica_epoch: -1 },
         max_wait_ms: 0,

@@ -103,7 +103,7 @@ fn quotas(image: &MetadataImage) -> Node {
         parts.into_iter().flatten().collect::<Vec<_>>().join("_")
     };
     Node::directory(image.client_quotas.iter().map(|(of, quotas)| {
-        // Java prints the shortest decimal of a double, always with a fraction.
+        // `{:?}` formats a double as Java does: the shortest decimal, always with a fractional part.
         let quotas = quotas.iter().map(|(key, value)| (key.to_string(), file(format!("{value:?}"))));
         (entity(of), Node::directory(quotas))
     }))
@@ -119,7 +119,7 @@ fn configs(image: &MetadataImage) -> Node {
             ConfigResource::GROUP => "GROUP",
             _ => "UNKNOWN",
         };
-        // The resource with the defaults of all brokers has an empty name.
+        // The config resource for the cluster-wide broker defaults has an empty name, so only its type is shown.
         let name = match resource.name.as_str() {
             "" => kind.to_owned(),
             name => format!("{kind}:{name}"),

@@ -10,7 +10,7 @@ pub struct Found<'a> {
 }
 
 impl Found<'_> {
-    /// The last name; the root has none.
+    /// The last component of the path. The root has no name.
     pub fn name(&self) -> &str {
         self.path.last().map_or("", String::as_str)
     }
@@ -20,7 +20,8 @@ pub fn absolute(path: &[String]) -> String {
     format!("/{}", path.join("/"))
 }
 
-/// The names and patterns of a path, from the root.
+/// Resolves a path against the current directory. Returns its components, which may be names or patterns, starting from
+/// the root.
 fn components(directory: &[String], text: &str) -> Vec<String> {
     let mut path = if text.starts_with('/') { Vec::new() } else { directory.to_vec() };
     for part in text.split('/') {

@@ -42,7 +42,7 @@ impl Parsed {
         Ok(parsed)
     }
 
-    /// Refuses a command line without the options that the table marks as required.
+    /// Refuses a command line that lacks any option marked as required in `options`.
     pub fn check_required(&self, options: &[OptionDefinition]) -> Result<(), ToolExit> {
         let missing = options.iter().filter(|option| option.required && !self.has(option.name));
         let mut missing: Vec<&str> = missing.map(|option| option.name).collect();
@@ -73,8 +73,8 @@ impl Parsed {
         }
     }
 
-    /// The value of an option as a number. An error is printed without the help, because joptsimple finds an invalid
-    /// number only when the tool reads the value.
+    /// Parses the value of an option as a number. If it is invalid, the error is printed without the help text. Kafka's
+    /// tools behave the same way, because joptsimple notices an invalid number only when the tool reads the value.
     pub fn number<T: FromStr>(&self, name: &str) -> Result<Option<T>, ToolExit> {
         let Some(text) = self.value(name)? else { return Ok(None) };
         text.parse().map(Some).map_err(|_| cannot_parse(name, text))
@@ -99,8 +99,8 @@ impl Parsed {
         }
     }
 
-    /// The name that was used for an option with a new and an old name. The old one prints a warning, and both together
-    /// are refused.
+    /// For an option that has a new and a deprecated name, returns the name that the command line uses. Using the old
+    /// name prints a warning, and using both is an error.
     pub fn spelling<'a>(&self, new: &'a str, old: &'a str) -> Result<&'a str, ToolExit> {
         if !self.has(old) {
             return Ok(new);
@@ -127,7 +127,7 @@ fn find<'a>(
     let unknown = if long { name } else { name.get(..1).unwrap_or(name) };
     let known = options.iter().map(|option| option.name).chain(["help", "version"]);
     let known: Vec<String> = known.map(|name| format!("--{name}")).collect();
-    // Old instructions name the cluster with options that Kafka has removed.
+    // Old tutorials use `--zookeeper` or `--broker-list`, which Kafka has removed. Suggest `--bootstrap-server`.
     let name = if matches!(name, "zookeeper" | "broker-list") { "bootstrap-server" } else { name };
     let hint = crate::spelling::hint(name, known.iter().map(String::as_str));
     Err(ToolExit::Error(format!("{unknown} is not a recognized option {hint}")))
@@ -155,8 +155,8 @@ fn take_value(
     }
 }
 
-/// Whether the word can be the value of an option whose argument is optional. A word with a dash is another option,
-/// except a negative number where a number is expected.
+/// Whether this word can be the value of an option whose argument is optional. A word that starts with a dash is taken
+/// to be the next option, unless it is a negative number and the option expects a number.
 fn is_argument(text: &str, kind: Kind) -> bool {
     let is_number = text.parse::<f64>().is_ok();
     text.len() < 2 || !text.starts_with('-') || (kind != Kind::Text && is_number)

@@ -13,8 +13,8 @@ use crate::argparse::Arguments;
 const ID: &str = "transactional.id";
 const DURATION_MS_DEFAULT: i64 = 3000;
 
-/// The duration of each transaction, if the arguments or the properties ask for transactions. The properties then get
-/// the transactional id.
+/// Returns the duration of each transaction, if the arguments or the properties enable transactions. In that case it
+/// also adds the transactional id to `properties`.
 pub fn configure(arguments: &Arguments, properties: &mut Properties) -> Result<Option<Duration>, ToolExit> {
     let ms = arguments.long("--transaction-duration-ms")?;
     if ms.is_some_and(|ms| ms <= 0) {

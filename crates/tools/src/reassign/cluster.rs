@@ -1,5 +1,5 @@
-//! The requests of kafka-reassign-partitions: reassignments in progress, replicas and their log directories,
-//! and changes.
+//! The requests that kafka-reassign-partitions sends. They list the reassignments in progress, look up replicas and
+//! their log directories, and change assignments.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,7 +27,7 @@ pub struct Ongoing {
     pub removing: Vec<i32>,
 }
 
-/// The reassignments in progress, of the partitions in `only` or of all.
+/// Lists the reassignments in progress. If `only` is given, the list is limited to these partitions.
 pub async fn ongoing(
     admin: &Admin,
     only: Option<&BTreeSet<TopicAndPartition>>,
@@ -156,7 +156,7 @@ pub struct Location {
     pub offline: bool,
 }
 
-/// The locations of replicas. Brokers that do not answer are skipped.
+/// The current and future log directories of these replicas. Brokers that do not respond are skipped.
 pub async fn directories(
     admin: &Admin,
     replicas: &BTreeSet<Replica>,

@@ -90,7 +90,7 @@ async fn reassign(admin: &Admin, assignment: &Assignment, same_factor: bool) -> 
     Ok(())
 }
 
-/// One line for each refused partition.
+/// One line for each partition whose reassignment was refused, with the error.
 fn reasons(refused: &BTreeMap<TopicAndPartition, Error>) -> String {
     let lines: Vec<String> = refused
         .iter()
@@ -139,8 +139,8 @@ pub async fn cancel(
     }
 }
 
-/// The replicas that are moving to another log directory, with their current directories. A move to the current
-/// directory cancels the move in progress.
+/// Returns the replicas that are moving to another log directory, each with its current directory. The caller can
+/// cancel such a move by requesting a move to the current directory.
 async fn directory_moves(admin: &Admin, directories: &Directories) -> Result<Directories, Failed> {
     if directories.is_empty() {
         return Ok(Directories::new());

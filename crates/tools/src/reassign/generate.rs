@@ -66,7 +66,8 @@ fn propose(current: &Assignment, usable: &[UsableBroker], random: &mut Random) -
         let factor = partitions.first().map_or(0, |(_, replicas)| *replicas);
         let factor = i16::try_from(factor).unwrap_or(i16::MAX);
         let placed = place(usable, partitions.len(), factor, random).map_err(|words| {
-            // Leaves out the beginning of the message of `place`: "Unable to replicate the partition … time(s): ".
+            // Strip the prefix "Unable to replicate the partition … time(s): " from the error message that `place`
+            // returned.
             let why = words.split_once(" time(s): ").map_or(words.as_str(), |(_, why)| why);
             let error = Error::Broker(ErrorCode::InvalidReplicationFactor, Some(why.to_owned()));
             Failed::Error(error.to_string())

@@ -51,7 +51,7 @@ pub async fn start(admin: &Admin, moves: &Directories, timeout: Duration) -> Res
     }
 }
 
-/// Sends all moves and removes those that have started from `pending`.
+/// Requests all moves in `pending`, and removes from `pending` each move that has started.
 async fn try_all(admin: &Admin, pending: &mut Directories) -> Result<(), Failed> {
     let brokers: BTreeSet<i32> = pending.keys().map(|(_, broker)| *broker).collect();
     for broker in brokers {

@@ -32,7 +32,7 @@ pub fn main(arguments: Vec<String>) -> ExitCode {
     crate::options::main(&COMMAND_LINE, arguments, run)
 }
 
-/// Why an action failed. Both texts are printed on standard output.
+/// Why an action failed. The message of either variant is printed on standard output.
 enum Failed {
     /// Printed as it is.
     Plain(String),
@@ -118,7 +118,7 @@ fn names<'a>(topic_partitions: impl IntoIterator<Item = &'a TopicAndPartition>) 
     topic_partitions.into_iter().map(name).collect::<Vec<_>>().join(",")
 }
 
-/// The ending of a noun after this count: nothing after 1, otherwise `s`.
+/// The plural suffix for this count: empty for 1, and otherwise `s`.
 fn plural(count: usize) -> &'static str {
     if count == 1 { "" } else { "s" }
 }

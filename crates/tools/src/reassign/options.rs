@@ -90,7 +90,7 @@ const ACTIONS: &[(&str, &[&str], &[&str])] = &[
     ("list", &[], &["bootstrap-server", "bootstrap-controller", "command-config"]),
 ];
 
-/// Checks the options and returns the only action.
+/// Validates the options, which must include exactly one action, and returns that action.
 pub fn check(parsed: &Parsed) -> Result<&'static str, ToolExit> {
     let given: Vec<_> = ACTIONS.iter().filter(|(action, ..)| parsed.has(action)).collect();
     let [(action, needs, allows)] = given.as_slice() else {

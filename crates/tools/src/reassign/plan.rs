@@ -32,7 +32,7 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// Reads a plan without a check whether it can be executed.
+    /// Parses a plan without checking that it can be executed.
     pub fn read(json: &str) -> Result<Plan, String> {
         let json = parse(json)?;
         check_version(&json)?;

@@ -1,5 +1,6 @@
-//! Limits the bandwidth of moves. Dynamic configs of brokers hold the rate, and dynamic configs of topics hold the
-//! replicas that it applies to. These configs are set when a reassignment starts and removed when it is complete.
+//! Throttles the bandwidth of replica moves. The rate is set in the brokers' dynamic configs, and the throttled
+//! replicas are listed in the topics' dynamic configs. These configs are set when a reassignment starts and removed
+//! when it is complete.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +26,7 @@ const FOLLOWER_REPLICAS: &str = "follower.replication.throttled.replicas";
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
 
-/// Bytes per second; a negative number means no limit.
+/// The throttle rates of a reassignment in bytes per second. A negative number means no limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     pub between_brokers: i64,
@@ -48,7 +49,8 @@ pub struct Move {
     pub destinations: BTreeSet<i32>,
 }
 
-/// All moves that are in progress once a plan has started: those of the plan and those of earlier reassignments.
+/// Returns all moves that will be in progress once the plan has started. This includes both the plan's own moves and
+/// the moves of earlier reassignments.
 pub fn moves(
     ongoing: &BTreeMap<TopicAndPartition, Ongoing>,
     wanted: &Assignment,
@@ -70,8 +72,8 @@ pub fn moves(
     moves
 }
 
-/// The replicas of each topic whose bandwidth is limited, as `partition:broker,…`. `side` selects the sources or the
-/// destinations of the moves.
+/// Returns the throttled replicas of each topic, formatted as `partition:broker,…`. `side` selects either the sources
+/// or the destinations of the moves.
 fn throttled(
     moves: &BTreeMap<TopicAndPartition, Move>,
     side: fn(&Move) -> &BTreeSet<i32>,
@@ -85,7 +87,7 @@ fn throttled(
     topics.into_iter().map(|(topic, all)| (topic, joined(all))).collect()
 }
 
-/// Limits the moves between brokers.
+/// Throttles the moves between brokers.
 pub async fn limit_moves(
     admin: &Admin,
     moves: &BTreeMap<TopicAndPartition, Move>,
@@ -109,14 +111,14 @@ pub async fn limit_moves(
     Ok(())
 }
 
-/// Limits the moves between the log directories of these brokers.
+/// Throttles the moves between the log directories of these brokers.
 pub async fn limit_directories(admin: &Admin, brokers: &BTreeSet<i32>, rate: i64) -> Result<(), Failed> {
     alter(admin, broker_resources(brokers, &[set(DIRECTORIES_RATE, &rate.to_string())])).await?;
     say!("The replica-alter-dir throttle limit was set to {rate} B/s");
     Ok(())
 }
 
-/// Removes the limits from all brokers in the cluster and in the plan, and from the plan's topics.
+/// Removes the throttles from all brokers in the cluster and in the plan, and from the plan's topics.
 pub async fn clear(admin: &Admin, assignment: &Assignment) -> Result<(), Failed> {
     let mut brokers: BTreeSet<i32> = super::cluster::brokers(admin).await?.into_keys().collect();
     brokers.extend(assignment.values().flatten());
@@ -160,7 +162,8 @@ async fn alter(admin: &Admin, resources: Vec<AlterConfigsResource>) -> Result<()
         let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
         let response = match admin.cluster.node(types::NodeId(id)).await {
             Ok(broker) => broker.call(&request).await?,
-            // The broker is not available. A controller accepts the change in its place, but another broker refuses it.
+            // The broker is not available, so send the request to any node. This succeeds if that node is a controller,
+            // but another broker refuses it.
             Err(_) => admin.call(&request).await?,
         };
         for one in response.responses {
@@ -195,7 +198,7 @@ mod tests {
             Assignment::from([(topic_partition(0), vec![1, 2]), (topic_partition(1), vec![3, 1, 2])]);
         let moves = moves(&ongoing, &wanted, &current);
         assert_eq!(throttled(&moves, |one| &one.sources)["t"], "0:1,0:2,1:1,1:2");
-        // The new plan replaces the replica that was being added.
+        // For partition 1, the new plan's broker 4 replaces broker 3, which the ongoing reassignment was adding.
         assert_eq!(throttled(&moves, |one| &one.destinations)["t"], "0:3,1:4");
     }
 }

@@ -1,4 +1,4 @@
-//! The help of the short forms, with or without `--help`.
+//! The help texts of the short forms. They are printed for `--help`, and also when the verb is missing or unknown.
 
 use std::fmt::Write;
 use std::process::ExitCode;
@@ -6,8 +6,9 @@ use std::process::ExitCode;
 use super::{FORMS, Form};
 use crate::{TOOLS, ToolArguments, options};
 
-/// Prints the help if a short form asks for it, or if a noun has no verb or an unknown one. None if there is a command
-/// to run. Calls such as `kafka-topics --help` and `topics --list` are also left to the tool of that name.
+/// Prints the help if it was requested for a short form, or if the verb after a noun is missing or unknown. Returns
+/// None if there is a command to run instead. That includes calls such as `kafka-topics --help` and `topics --list`,
+/// which the tool of that name handles itself.
 pub fn print_help(called: &str, arguments: &[String]) -> Option<ExitCode> {
     let noun = called.strip_prefix("kafka-").unwrap_or(called);
     let is_help = |word: &String| word == "--help" || word == "-h";
@@ -21,7 +22,8 @@ pub fn print_help(called: &str, arguments: &[String]) -> Option<ExitCode> {
     }
     let is_tool = TOOLS.iter().any(|(name, ..)| *name == noun);
     let asks_for_help = arguments.is_empty() || is_help(&arguments[0]);
-    // Kafka's tool ignores a word that is no option, so a line with one of its actions is valid.
+    // Kafka's tool ignores words that are not options, so a command line with one of its actions (such as `--list`) is
+    // valid and is passed on to the tool.
     let has_action = forms.iter().any(|form| arguments.iter().any(|word| word == form.options[0]));
     let is_for_tool = called != noun || !asks_for_help && (first.starts_with('-') || has_action);
     if forms.is_empty() || is_tool && is_for_tool {
@@ -141,7 +143,7 @@ For the other flags of that tool, see: barnabas kafka-reassign-partitions --help
             ("topics", "create t --help", Some(ExitCode::SUCCESS)),
             ("topics", "--help", Some(ExitCode::SUCCESS)),
             ("groups", "", Some(ExitCode::FAILURE)),
-            // These calls are left to the tool.
+            // For these command lines `print_help` returns None, and the tool handles them itself.
             ("kafka-topics", "--help", None),
             ("topics", "--list --help", None),
             ("nonsense", "--help", None),

@@ -16,7 +16,7 @@ pub async fn groups(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
     let listed = list::listed(admin, parsed).await?;
     let (mut deleted, mut failed, mut topic_outcomes) = (Vec::new(), Vec::new(), Vec::new());
     for name in list::selected(admin, parsed).await? {
-        // DeleteGroups takes groups of every type, so the type is checked here.
+        // DeleteGroups would delete a group of any type, so check first that this is a streams group.
         let Some(group) = listed.iter().find(|group| group.group_id == name) else {
             let reason = format!("Group '{name}' does not exist or is not a streams group.");
             failed.push((name, format!("java.lang.IllegalArgumentException: {reason}")));

@@ -86,7 +86,7 @@ fn print_members(group: &DescribedGroup, verbose: bool) {
     }
 }
 
-/// For example `ACTIVE: 0:[0,1]; 1:[0]; STANDBY: 1:[1]; `.
+/// Formats a task assignment, for example `ACTIVE: 0:[0,1]; 1:[0]; STANDBY: 1:[1]; `.
 fn tasks_text(Assignment { active_tasks, standby_tasks, warmup_tasks }: &Assignment, prefix: &str) -> String {
     let mut text = String::new();
     for (role, list) in [("ACTIVE", active_tasks), ("STANDBY", standby_tasks), ("WARMUP", warmup_tasks)] {

@@ -1,4 +1,4 @@
-//! `--list`, and the groups that the other actions work on.
+//! Implements `--list`, and selects the groups that the other actions work on.
 
 use protocol::messages::list_groups_response::ListedGroup;
 
@@ -21,18 +21,18 @@ pub async fn run(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
     Ok(())
 }
 
-/// The streams groups in the states of --state. The states are filtered here, because Kafka's brokers do not understand
-/// `NotReady` in a filter.
+/// The streams groups whose state matches --state. The tool does the filtering itself, because Kafka's brokers do not
+/// understand `NotReady` in a state filter.
 pub async fn listed(admin: &Admin, parsed: &Parsed) -> Result<Vec<ListedGroup>, ToolExit> {
     let states = options::states(parsed)?;
     let mut groups = list_groups(admin, &[], &["Streams"]).await.map_err(|error| java_error(&error))?;
-    // An old broker lists its classic groups without a type.
+    // Drop groups without a type. They are classic groups listed by an old broker.
     groups.retain(|group| !group.group_type.is_empty());
     groups.retain(|group| states.is_empty() || states.contains(&group.group_state.as_str()));
     Ok(groups)
 }
 
-/// The groups of all --group options, or every streams group for --all-groups.
+/// The groups given with --group, or every streams group for --all-groups.
 pub async fn selected(admin: &Admin, parsed: &Parsed) -> Result<Vec<String>, ToolExit> {
     if !parsed.has("all-groups") {
         return selected_groups(admin, parsed).await;

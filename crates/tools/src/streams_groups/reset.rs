@@ -44,7 +44,7 @@ async fn reset_group(admin: &Admin, parsed: &Parsed, name: &str) -> Result<Plan,
         Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => None,
         Err(error) => return Err(java_error(&error)),
     };
-    // If the reset is refused, the internal topics stay. The application could not rebuild its state otherwise.
+    // If the reset is refused, keep the internal topics: without a reset, the application could not rebuild its state.
     let Some(plan) = plan_group(admin, parsed, name).await? else { return Ok(Plan::new()) };
     if parsed.has("execute") {
         offsets::commit(admin, name, &plan).await.map_err(|error| java_error(&error))?;
@@ -55,7 +55,8 @@ async fn reset_group(admin: &Admin, parsed: &Parsed, name: &str) -> Result<Plan,
     Ok(plan)
 }
 
-/// Prints an error and returns `None` if the command line does not fit the group.
+/// Computes the new offsets of one group. Prints an error and returns `None` if the command line cannot be applied to
+/// that group.
 async fn plan_group(admin: &Admin, parsed: &Parsed, name: &str) -> Result<Option<Plan>, ToolExit> {
     if let Some(path) = parsed.value("from-file")? {
         let Some(wanted) = read_file(path, parsed)?.remove(name) else {

@@ -1,4 +1,4 @@
-//! `--create`, and the replica assignments that `--alter` accepts too.
+//! Implements `--create`, and parses replica assignments, which `--alter` uses too.
 
 use protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,

@@ -73,7 +73,7 @@ pub fn existing(metadata: &MetadataResponse, parsed: &Parsed) -> Result<Vec<Stri
     let names = names(metadata, parsed)?;
     match parsed.value("topic")? {
         Some(topic) if names.is_empty() && !parsed.has("if-exists") => {
-            // `barnabas topics` has escaped the dots of the name.
+            // Undo the escaping of dots that the short form `barnabas topics` has applied to the name.
             let topic = topic.replace("\\.", ".");
             Err(ToolExit::error(format!("Topic '{topic}' does not exist as expected")))
         }

@@ -1,4 +1,5 @@
-//! `find-hanging`: transactions that are open in a partition, but that no coordinator will end there.
+//! `find-hanging`: finds transactions that are still open in a partition although no coordinator is going to write a
+//! marker to that partition.
 
 use client::Error;
 use protocol::ErrorCode;
@@ -52,7 +53,8 @@ pub fn find(arguments: &Arguments) -> Result<(), ToolExit> {
     })
 }
 
-/// The partitions of one topic or of all, that have a replica on `broker`, or else a leader.
+/// Lists the partitions of `topic`, or of all topics if it is None. If `broker` is given, only partitions with a
+/// replica on that broker are included. Otherwise all partitions that have a leader are included.
 async fn partitions(
     admin: &Admin,
     topic: Option<&str>,

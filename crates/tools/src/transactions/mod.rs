@@ -139,7 +139,7 @@ fn with_admin(
     block_on(async { command(&connect_to(cluster, call).await?).await })
 }
 
-/// The error of Kafka's tool, without its advice to turn on Java's debug log.
+/// Builds the same error message as Kafka's tool, but without its advice to turn on Java's debug logging.
 fn failed(action: &str, reason: impl Display) -> ToolExit {
     ToolExit::error(format!("Failed to {action}: {}.", reason.to_string().trim_end_matches('.')))
 }
@@ -149,7 +149,7 @@ fn print_table<const N: usize>(head: [&str; N], rows: impl IntoIterator<Item = [
     print_tabbed(&rows.map(Vec::from).collect::<Vec<_>>());
 }
 
-/// A cell for a number that is negative if there is none.
+/// Formats a number for a table cell. A negative number stands for a missing value.
 fn or_none(number: i64) -> String {
     if number < 0 { "None".to_owned() } else { number.to_string() }
 }

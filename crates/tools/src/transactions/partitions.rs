@@ -55,7 +55,8 @@ async fn leader(admin: &Admin, partition: &TopicPartition) -> Result<i32, Error>
     Ok(admin.cluster.leader(&partition.topic, partition.partition).await?.0)
 }
 
-/// The producers that the replica on `broker` knows, or else the leader.
+/// Asks a replica of the partition for its producers. The request goes to `broker` if it is given, and otherwise to the
+/// leader.
 pub async fn producers(
     admin: &Admin,
     broker: Option<i32>,
@@ -84,7 +85,7 @@ pub fn abort(arguments: &Arguments) -> Result<(), ToolExit> {
         let ProducerState { producer_id, producer_epoch, .. } = producer;
         let producer_epoch = i16::try_from(producer_epoch)
             .map_err(|_| ToolExit::error(format!("{producer_epoch} is not a valid producer epoch")))?;
-        // The epoch is -1 if the producer has no marker in this partition yet.
+        // The coordinator epoch is -1 if the producer has no marker in this partition yet. Use 0 in that case.
         let coordinator_epoch = producer.coordinator_epoch.max(0);
         let marker = WritableTxnMarker {
             producer_id,

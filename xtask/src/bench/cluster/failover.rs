@@ -14,7 +14,7 @@ use crate::node_log;
 use crate::shell::root;
 use crate::subject::Kind;
 
-/// The fault of the leader.
+/// The fault that is injected into the partition's leader.
 #[derive(Clone, Copy, Debug)]
 pub enum Fault {
     Kill,
@@ -38,7 +38,8 @@ impl Fault {
             Fault::Hang(Patience::Session(ms)) => (Some(ms), None),
             Fault::Hang(Patience::All(ms)) => (Some(ms), Some(ms)),
         };
-        // Kafka does not send heartbeats more often when only the session is shorter, so the interval is set as well
+        // Set the heartbeat interval too, because Kafka does not shorten it automatically when the session timeout is
+        // reduced.
         let heartbeat = session.map(|ms| ms / 5);
         [
             ("broker.session.timeout.ms", session),
@@ -50,8 +51,8 @@ impl Fault {
         .collect()
     }
 
-    /// Number of faults that are also measured with clients in their default configuration. Those clients retry
-    /// slowly, and even more slowly if the connection does not end.
+    /// How many of the faults are also measured with clients in their default configuration. The number is small
+    /// because these clients are slow to retry, especially when the node hangs and their connection stays open.
     fn measured_with_default_clients(self) -> usize {
         match self {
             Fault::Kill => 10,
@@ -63,11 +64,11 @@ impl Fault {
 /// For each fault, the microseconds without an acknowledged record.
 #[derive(Default)]
 struct Gaps {
-    /// Faults of nodes that led the partition, but were not the active controller.
+    /// The gaps when the failed node led the partition but was not the active controller.
     leader: Vec<i64>,
-    /// Faults of nodes that led the partition, and were also the active controller.
+    /// The gaps when the failed node both led the partition and was the active controller.
     with_controller: Vec<i64>,
-    /// The same faults, measured with clients in their default configuration.
+    /// The gaps that the franz-go and Java clients saw for the same faults, in their default configuration.
     franz_go: Vec<i64>,
     java: Vec<i64>,
     victims: Vec<Victim>,
@@ -96,7 +97,7 @@ pub fn measure(bench: &Bench, party: MeasuredSystem, partitions: u64, fault: Fau
         Kind::Barnabas => Some(fencings(&cluster, &gaps.victims)?),
         Kind::Kafka => None,
     };
-    // the nodes are killed and not stopped, because the last one that had a fault has only just started again
+    // Kill the nodes instead of shutting them down, because the node with the last fault has only just restarted.
     drop((probe, java, cluster));
     let mut figures = percentiles("leader, p50", "leader, p99", &mut gaps.leader);
     let both = ("leader and controller, p50", "leader and controller, p99");
@@ -137,21 +138,23 @@ fn fencings(cluster: &Cluster, victims: &[Victim]) -> Result<usize> {
     Ok(unexplained)
 }
 
-/// Every third fault hits a leader that is also the active controller; the others hit one that is not.
+/// Every third fault hits a partition leader that is also the active controller. The other faults hit a leader that is
+/// not.
 const EACH_WITH_CONTROLLER: usize = 3;
 
-/// No session is as short as this. If the gap is even shorter, the node was not the leader.
+/// A time that is shorter than any session timeout. If clients recover from a hang faster than this, the suspended node
+/// was not actually the leader.
 const TOO_SOON_US: i64 = 100_000;
 
 struct Round<'a> {
-    /// The clients in their default configuration, if this fault is measured with them too.
+    /// The probe that runs clients in their default configuration, if they also measure this fault.
     clients: Option<&'a mut Probe>,
     /// The fault hits the active controller as well.
     with_controller: bool,
     fault: Fault,
 }
 
-/// Measures one fault, from a healthy cluster until the node is started or resumed.
+/// Measures one fault. Begins with a healthy cluster, and ends when the failed node is restarted or resumed.
 fn measure_fault(cluster: &mut Cluster, probe: &mut Probe, round: Round<'_>, gaps: &mut Gaps) -> Result<()> {
     let Round { mut clients, with_controller, fault } = round;
     let settle = if clients.is_some() { "settle all" } else { "settle" };
@@ -195,8 +198,8 @@ fn measure_fault(cluster: &mut Cluster, probe: &mut Probe, round: Round<'_>, gap
     }
 }
 
-/// Measures a rolling restart: each node is stopped in order and started, and is back in sync before the next one
-/// stops.
+/// Measures a rolling restart. Each node is shut down cleanly and restarted, and must be back in sync before the next
+/// node is stopped.
 pub fn rolling(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
     let Some(kind) = party.kind() else { return Ok(Vec::new()) };
     let mut cluster = Cluster::start(bench, kind, &[])?;

@@ -1,5 +1,5 @@
-//! Ten thousand partitions with three replicas: time to create them, memory and open files under load, and the time
-//! until a new controller is active.
+//! A benchmark with ten thousand partitions of three replicas each. It measures the time to create them, the memory and
+//! open files under load, and the time that a controller failover takes.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::subject::{Kind, Subject};
 
 const PARTITIONS: u64 = 1000;
 const BYTES_A_TOPIC: u64 = 32 << 20;
-/// If a new controller takes longer than this, the logs of all nodes are printed.
+/// If a controller failover takes longer than this, the logs of all nodes are printed.
 const WORTH_A_LOOK_MS: i64 = 250;
 
 pub fn measure(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
@@ -48,7 +48,8 @@ pub fn measure(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
     figures.push(less("CPU of three idle nodes", cpu, "cores"));
     let times = if kind == Kind::Barnabas { bench.sizes.controllers } else { bench.sizes.kafka_faults };
     figures.extend(controllers(bench, &mut cluster, times)?);
-    // the nodes are killed and not stopped, because a controlled stop would sync the files of each partition
+    // dropping the cluster kills the nodes; a controlled shutdown is avoided because it would sync the files of every
+    // partition
     Ok(figures)
 }
 

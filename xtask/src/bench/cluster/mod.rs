@@ -1,5 +1,5 @@
-//! Loads for three nodes of Barnabas and three of Apache Kafka: the cost of replication, and the pause of a
-//! client when a node dies, hangs or restarts.
+//! Benchmarks for three-node clusters of Barnabas and of Apache Kafka. They measure the cost of replication, and how
+//! long a client is stalled when a node dies, hangs or restarts.
 
 mod failover;
 mod many;

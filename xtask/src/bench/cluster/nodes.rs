@@ -56,7 +56,7 @@ impl Cluster {
         self.subjects().map(Subject::cpu_seconds).sum()
     }
 
-    /// Creates the topics of the loads. Returns how long that took, in seconds.
+    /// Creates the topics for the benchmarks. Returns how long that took, in seconds.
     pub fn create(&self, bench: &Bench, topics: u64, partitions: u64) -> Result<f64> {
         let options = [("count", topics.to_string()), ("partitions", partitions.to_string())];
         bench.load_anywhere(&self.bootstrap(), "replicated", &options)?.number("seconds")
@@ -72,13 +72,13 @@ impl Cluster {
     }
 
     pub fn stop(mut self) -> Result<()> {
-        // only one is stopped in order: Kafka's last nodes would wait for a quorum that no longer exists, so they are
-        // killed
+        // Shut down only one node cleanly and kill the others. With Kafka, the last nodes to shut down would wait for a
+        // quorum that no longer exists.
         self.nodes.0.first_mut().map_or(Ok(()), |node| node.stop())
     }
 }
 
-/// A program that reads one command a line and answers each with one line of figures.
+/// A measuring program. It reads one command per line, and answers each command with one line of numbers.
 pub struct Probe {
     process: Process,
     input: ChildStdin,
@@ -98,7 +98,7 @@ impl Probe {
         Ok(writeln!(self.input, "{line}")?)
     }
 
-    /// The numbers in the next line of the probe. The first word of that line must be `name`.
+    /// Reads the probe's next line of output and returns its numbers. The line's first word must be `name`.
     pub fn receive(&mut self, name: &str) -> Result<Vec<i64>> {
         let Ok(line) = self.answers.recv_timeout(PATIENCE) else {
             bail!("the probe ({}) gave no answer within {} s", self.process.id(), PATIENCE.as_secs());
@@ -116,7 +116,7 @@ impl Probe {
     }
 }
 
-/// Nanoseconds since 1970, the unit of the probes.
+/// The current time in nanoseconds since 1970, which is the unit that the probe programs use.
 pub fn now_nanos() -> Result<i64> {
     Ok(i64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_nanos())?)
 }

@@ -34,8 +34,8 @@ pub fn produce(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
     ])
 }
 
-/// The least work for this load: each byte comes from a socket, is checked and written three times, and is sent to a
-/// socket twice.
+/// Measures the minimum work that this benchmark requires of any broker. Each byte is read from a socket, checked and
+/// written three times, and is sent to a socket twice.
 fn floor(bench: &Bench, bytes: u64) -> Result<Vec<Figure>> {
     let sink = Floor::start(bench, "sink")?;
     let (_, written) =

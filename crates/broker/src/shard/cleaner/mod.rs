@@ -1,5 +1,5 @@
-//! The log cleaner of a shard: it finds the compacted logs that are due, and cleans one at a time. The reads, writes and
-//! syncs of a pass run on a worker. A shard without compacted logs has no timer for this.
+//! A shard's log cleaner. It finds the compacted logs that are due for cleaning and cleans them one at a time. The
+//! reads, writes and syncs of a pass run on a worker thread. A shard with no compacted logs sets no cleaner timer.
 //!
 //! Idle -> AwaitsPermit -> Cleaning -> Idle.
 
@@ -31,16 +31,18 @@ pub(crate) struct Cleaner {
     state: State,
     /// The partitions whose `cleanup.policy` contains `compact`.
     compacted: BTreeSet<TopicIdPartition>,
-    /// Partitions whose last pass had more keys than memory. They are due whatever their dirty ratio is.
+    /// Partitions whose last pass could not fit all keys in memory. They are due for another pass regardless of their
+    /// dirty ratio.
     unfinished: BTreeSet<TopicIdPartition>,
-    /// Partitions with a damaged batch, each with its dirty bytes. They are not cleaned until the next start.
+    /// Partitions that contain a corrupt batch, mapped to their number of dirty bytes. They are not cleaned again until
+    /// the node restarts.
     uncleanable: BTreeMap<TopicIdPartition, u64>,
-    /// The partitions that the last search found due. The most urgent one is last.
+    /// The partitions that the last search found to need cleaning, ordered with the most urgent last.
     due: Vec<TopicIdPartition>,
-    /// Monotonic times in microseconds.
+    /// When to search for logs to clean next, and when the cleaner last ran, both in monotonic microseconds.
     next_search_us: u64,
     last_run_us: Option<u64>,
-    /// Used by shard 0 only.
+    /// The permits that limit how many logs the node cleans at once. Only shard 0 uses this field.
     permits: permits::Permits,
     metrics: CleanerMetrics,
 }
@@ -75,7 +77,7 @@ impl Cleaner {
 }
 
 impl Shard {
-    /// Called at the end of each turn.
+    /// Advances the log cleaner if its deadline has passed. Called at the end of each turn.
     pub(crate) fn run_cleaner(&mut self, turn: &mut Turn) {
         if self.cleaner.next_deadline().is_some_and(|due| due <= turn.now.monotonic_us) {
             self.cleaner.last_run_us = Some(turn.now.monotonic_us);
@@ -90,7 +92,8 @@ impl Shard {
         }
     }
 
-    /// Ends all cleaning for a shutdown, which does not wait for the worker. Closing a log removes the files of its pass.
+    /// Stops cleaning at shutdown, without waiting for the worker. The files of an unfinished pass are removed when its
+    /// log is closed.
     pub(crate) fn stop_cleaner(&mut self) {
         self.cleaner = Cleaner::default();
     }

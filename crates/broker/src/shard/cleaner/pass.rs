@@ -1,4 +1,5 @@
-//! Drives one pass: hands it to the worker step by step, pauses it to keep the rate, and reports its end.
+//! Drives one cleaning pass. It hands the pass to the worker one step at a time, pauses between steps to stay within
+//! the I/O rate limit, and reports when the pass has finished.
 
 use actor::event::{Effect, Level};
 use actor::message::PermitMessage;
@@ -8,25 +9,27 @@ use types::{Offset, TopicIdPartition};
 use super::{Cleaner, State};
 use crate::shard::{Shard, Turn};
 
-/// A pass that waits for a flush looks again after this time, and then after twice as long each time.
+/// The initial polling interval of a pass that is waiting for a flush. The interval doubles after each check.
 const FLUSH_WAIT_MS_MIN: i64 = 1;
-/// The pass gives up before a longer wait, so that a full disk does not stop the cleaning of other log directories.
+/// A pass is abandoned once its polling interval would exceed this limit, so that one full disk does not block cleaning
+/// in the other log directories.
 const FLUSH_WAIT_MS_MAX: i64 = 60_000;
-/// The checkpoint is written this long after a pass, once for all passes of that time.
+/// The delay between the end of a pass and the checkpoint write. All passes that finish during the delay share that one
+/// write.
 const CHECKPOINT_DELAY_MS: i64 = 1000;
 
 pub(super) struct Pass {
     id: TopicIdPartition,
-    /// `None` while the worker has it.
+    /// The state of the pass, or `None` while it has been handed to the worker.
     cleaning: Option<Box<Cleaning>>,
-    /// The pass cleans up to this offset if all keys fit into its memory.
+    /// The offset up to which this pass cleans, provided that all keys fit into its key map.
     end: Offset,
-    /// The worker only frees what the pass holds.
+    /// True if the pass has been abandoned. The worker's last step then only releases the resources of the pass.
     is_abandoned: bool,
-    /// The statistics after the last step.
+    /// The statistics of this pass as of its most recent step.
     statistics: CleaningStatistics,
     flush_wait_ms: i64,
-    /// Monotonic times in microseconds: the beginning of the pass, and that of its running or next step.
+    /// When the pass began, and when its current step began or its next step is due, in monotonic microseconds.
     began_us: u64,
     step_us: u64,
 }
@@ -44,7 +47,7 @@ impl Cleaner {
         }
     }
 
-    /// Called when the worker has done a step.
+    /// Called when the cleaner's worker has finished one step of the current pass.
     pub fn on_step_done(&mut self, cleaning: Box<Cleaning>) {
         let State::Cleaning(pass) = &mut self.state else { return };
         let before = std::mem::replace(&mut pass.statistics, cleaning.statistics());
@@ -58,7 +61,8 @@ impl Cleaner {
 }
 
 impl Shard {
-    /// Called with a permit. Begins to clean the most urgent log that can still be cleaned.
+    /// Called once the shard has been granted a cleaner permit. Starts a pass on the most urgent log that can still be
+    /// cleaned.
     pub(super) fn begin_pass(&mut self, turn: &mut Turn) {
         while let Some(id) = self.cleaner.due.pop() {
             if let Some(pass) = self.new_pass(turn, id) {
@@ -144,7 +148,7 @@ impl Shard {
     }
 
     fn end_pass(&mut self, turn: &mut Turn, pass: &Pass) {
-        // Retention skips a log while it is being cleaned.
+        // Apply retention now, because it was skipped for this log while the pass was running.
         if let Some(slot) = self.partitions.slot(&pass.id) {
             self.apply_retention_to(turn, slot);
         }

@@ -1,5 +1,5 @@
-//! `log.cleaner.threads` limits the passes of the whole node. A shard needs a permit for each pass. Shard 0 grants the
-//! permits in the order of the requests.
+//! Enforces `log.cleaner.threads`, which limits the number of concurrent cleaning passes on the whole node. A shard
+//! needs a permit for each pass, and shard 0 grants permits in the order in which they are requested.
 
 use std::collections::VecDeque;
 

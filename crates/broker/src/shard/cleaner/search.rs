@@ -7,7 +7,8 @@ use crate::partition::Partition;
 use crate::shard::{Shard, Turn};
 
 impl Partition {
-    /// A log that moves to another log directory is not cleaned, because its copy could miss a tombstone or a marker.
+    /// Whether the cleaner may work on this log. A log that is moving to another log directory is skipped, because the
+    /// copy could miss a tombstone or a transaction marker.
     pub(super) fn may_be_cleaned(&self) -> bool {
         self.config.cleanup_policy.compact
             && !self.offline
@@ -41,7 +42,7 @@ impl Shard {
         cleaner.metrics.max_compaction_delay_ms = overdue_ms_max.unsigned_abs();
     }
 
-    /// What a pass could clean in this partition now.
+    /// Returns the part of this partition's log that a pass could clean right now.
     pub(super) fn cleanable(&mut self, turn: &mut Turn, id: &TopicIdPartition) -> Option<Cleanable> {
         let (slot, now_ms) = (self.partitions.slot(id)?, turn.now.wall_ms);
         let partition = self.partitions.at_mut(slot).filter(|partition| partition.may_be_cleaned())?;

@@ -1,12 +1,14 @@
-//! The broker configs of the cleaner. Memory and rate are divided among the passes that may run at the same time.
+//! The broker configs of the log cleaner. The memory and I/O rate limits are divided among the passes that may run
+//! concurrently.
 
 use metadata::configs::{ConfigLayers, Scope, lookup};
 
 use crate::shard::{Shard, Turn};
 
-/// `log.cleaner.backoff.ms=0` must not keep a shard busy with searches.
+/// A lower bound on the backoff, so that `log.cleaner.backoff.ms=0` does not make a shard search for dirty logs in a
+/// busy loop.
 const BACKOFF_MS_MIN: i64 = 10;
-/// A step of the worker fills its buffer this many times.
+/// The size of one worker step, as a multiple of the I/O buffer size.
 const BUFFERS_PER_STEP: u64 = 32;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -33,25 +35,27 @@ impl Settings {
             backoff_ms: integer("log.cleaner.backoff.ms").max(BACKOFF_MS_MIN),
             map_bytes: (integer("log.cleaner.dedupe.buffer.size") / shares) as u64,
             map_load_factor: double("log.cleaner.io.buffer.load.factor"),
-            // A pass has one buffer to read and one to write.
+            // Divide by two, because each pass has both a read buffer and a write buffer.
             buffer_bytes: (integer("log.cleaner.io.buffer.size") / shares / 2) as usize,
             bytes_per_second: double("log.cleaner.io.max.bytes.per.second").max(1.0) / shares as f64,
         }
     }
 
-    /// The bytes to read and write in one step: at most those of a tenth of a second.
+    /// The number of bytes to read and write in one step. It is capped at the amount that the rate limit allows in 100
+    /// ms.
     pub fn step_bytes(&self) -> u64 {
         (self.buffer_bytes as u64 * BUFFERS_PER_STEP).min((self.bytes_per_second / 10.0) as u64)
     }
 
-    /// The least time that a pass must take to read and write this many bytes.
+    /// The minimum time that reading and writing this many bytes must take to stay within the rate limit.
     pub fn duration_us(&self, bytes: u64) -> u64 {
         (bytes as f64 * 1e6 / self.bytes_per_second) as u64
     }
 }
 
 impl Shard {
-    /// Called when broker configs may have changed. A running pass keeps its memory, but takes the new rate.
+    /// Called when broker configs may have changed. A running pass keeps its current memory allocation, but switches to
+    /// the new rate limit.
     pub(crate) fn configure_cleaner(&mut self, turn: &mut Turn) {
         let settings = Settings::new(self.cluster.layers());
         if self.stopping || settings == self.cleaner.settings {

@@ -1,6 +1,7 @@
-//! Acknowledges metadata images to the quorum. If an image deletes topics, the acknowledgement waits until the renames
-//! of their directories and the checkpoint files without them are on the disk. A topic of the same name may be created
-//! right after the acknowledgement, and must not inherit records or offsets, even after a power failure.
+//! Acknowledges metadata images to the quorum. If an image deletes topics, the acknowledgement is delayed until two
+//! things are durable: the renames of the topics' directories, and checkpoint files that no longer list the topics.
+//! This is necessary because a topic with the same name may be created right after the acknowledgement, and it must not
+//! inherit the old records or offsets, even after a power failure.
 
 use std::collections::BTreeSet;
 
@@ -9,23 +10,24 @@ use actor::message::Message;
 
 use crate::shard::{Shard, Turn};
 
-/// The images that this shard has not acknowledged yet, and the work that delays the acknowledgement.
+/// Tracks metadata images that this shard has not yet acknowledged to the quorum actor, and the work that must finish
+/// first.
 #[derive(Default)]
 pub(crate) struct PendingAck {
-    /// The newest image that is applied and not acknowledged yet.
+    /// The offset of the latest metadata image that has been applied but not yet acknowledged.
     offset: Option<i64>,
-    /// The newest image that has deleted topics and is not acknowledged yet.
+    /// The offset of the newest unacknowledged image in which topics were deleted.
     deletions: Option<i64>,
     /// Pending syncs of log directories after renames.
     pub directory_syncs: BTreeSet<DiskToken>,
-    /// Log directories in which the current image renamed partitions.
+    /// Log directories in which partition directories were renamed while applying the current metadata image.
     pub renamed_in: BTreeSet<DirectoryIndex>,
     /// True if the current image deletes topics.
     pub deletes_topics: bool,
 }
 
 impl Shard {
-    /// Called when the logs of this shard match the image of this offset.
+    /// Called once this shard's logs match the metadata image at `offset`.
     pub(crate) fn on_image_applied(&mut self, turn: &mut Turn, offset: i64) {
         for directory in std::mem::take(&mut self.image.ack.renamed_in) {
             let token = self.sync_names(turn, directory);
@@ -38,8 +40,8 @@ impl Shard {
         self.acknowledge_image_if_durable(turn);
     }
 
-    /// Sends the acknowledgement if nothing delays it any more. A checkpoint file that cannot be written for
-    /// lack of disk space does not delay it, because deleting topics is what frees space.
+    /// Sends the acknowledgement once nothing is delaying it. It does not wait for a checkpoint file that cannot be
+    /// written because the disk is full, since deleting topics is the way to free up space.
     pub(crate) fn acknowledge_image_if_durable(&mut self, turn: &mut Turn) {
         let writes_checkpoints = self.id == ShardId(0);
         let is_durable = || {
@@ -56,8 +58,8 @@ impl Shard {
         }
     }
 
-    /// Syncs the renames in all log directories directly, because the disk workers may stop before they reach the
-    /// pending syncs. Returns the directories that could not be synced.
+    /// Syncs all log directories on the calling thread to make renames durable, because the disk workers may stop
+    /// before they get to the pending syncs. Returns the directories that could not be synced.
     pub(crate) fn sync_names_before_stop(&mut self, turn: &mut Turn) -> Vec<DirectoryIndex> {
         let mut failed = Vec::new();
         if !std::mem::take(&mut self.image.ack.directory_syncs).is_empty() {

@@ -61,8 +61,8 @@ impl Shard {
         }
     }
 
-    /// Warns of configs of topics and other resources that have no effect. Names each config only once, with
-    /// the first resource that has it, because programs may create thousands of topics.
+    /// Warns about configs that have no effect, on topics and other resources. Each config is reported only once, for
+    /// the first resource that sets it, because applications may create thousands of topics.
     fn warn_of_configs(&mut self, turn: &mut Turn, scope: Scope, resource: &ConfigResource) {
         let properties = self.cluster.image.properties(resource);
         for (why, mut names) in unsupported::ignored(scope, properties) {

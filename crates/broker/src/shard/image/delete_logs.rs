@@ -1,5 +1,5 @@
-//! Deletes the logs of replicas that the metadata no longer assigns to this node. Logs that are unknown at the start
-//! are renamed and kept.
+//! Deletes the logs of replicas that the metadata no longer assigns to this node. Logs that are found at startup but
+//! are unknown to the metadata are renamed instead of deleted.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -16,7 +16,7 @@ impl Shard {
         let Some(slot) = self.partitions.slot(id) else { return self.delete_unopened(turn, id) };
         self.unfollow(slot);
         if let Some(partition) = self.partitions.at_mut(slot) {
-            // Without a leader, the calls below refuse all waiting requests.
+            // Clear the leader, so that the calls below fail all requests that are waiting for this partition.
             partition.replica.leader = types::NodeId::NONE;
         }
         self.complete_produces(turn, slot);
@@ -38,8 +38,8 @@ impl Shard {
         self.remove_later(turn, partition.directory, renamed, delay_ms);
     }
 
-    /// Deletes the log of a partition that could not be opened, because the next topic of the same name needs
-    /// the name of its directory.
+    /// Deletes a partition's log even though it could not be opened. Its directory name has to be free in case a topic
+    /// with the same name is created.
     fn delete_unopened(&mut self, turn: &mut Turn, id: &TopicIdPartition) {
         self.logs.missing.remove(id);
         let Some(log) = self.logs.found.remove(id) else { return };
@@ -75,9 +75,9 @@ impl Shard {
         }
     }
 
-    /// Renames the logs of partitions that have no replica on this node, and keeps them, as Kafka does. This runs
-    /// before any log is created: if a topic was deleted and created again before a crash, the new topic must not find
-    /// the old records under its name.
+    /// Renames stray logs, whose partitions have no replica on this node. As in Kafka, they are kept on disk. This must
+    /// run before any log is created. Otherwise, a topic that was deleted and recreated before a crash would find the
+    /// old topic's records under its name.
     pub(super) fn rename_strays(&mut self, turn: &mut Turn) {
         self.choose_originals(turn);
         let node = self.node.node_id.0;

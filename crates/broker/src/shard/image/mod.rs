@@ -27,8 +27,8 @@ pub(crate) struct ImageState {
     /// Messages from shards that have a newer image than this shard, in order of arrival.
     pub from_newer_images: Vec<(ShardId, Message)>,
     pub ack: ack::PendingAck,
-    /// The configuration that was read last, with its topic: partitions of a topic are usually configured one
-    /// after the other.
+    /// Caches the most recently read topic configuration, with its topic id, because the partitions of a topic are
+    /// usually configured one after another.
     pub topic_configs: Option<(Uuid, TopicConfigs)>,
     pub warned_configs: config_warnings::WarnedConfigs,
 }
@@ -162,7 +162,8 @@ impl Shard {
         self.follow(slot);
         self.resume_move(turn, &id);
         self.check_recorded_directory(id, directory);
-        // With `flush.messages=1`, the records that the log already has count as stored only after a flush.
+        // Schedule a flush, because with `flush.messages=1` the records already in the log do not count as stored until
+        // they have been flushed.
         self.schedule_flush(turn, slot, 0, false);
         self.assign_coordinator(turn, slot, begins, leads);
     }

@@ -21,8 +21,8 @@ impl Shard {
         name: &str,
         directory: Uuid,
     ) -> bool {
-        // During the shutdown, no log is opened: it would not be synced any more, and the next start would not recover
-        // it after a clean shutdown.
+        // Do not open logs during shutdown. Such a log would never be synced, and the next startup would skip its
+        // recovery because the shutdown was marked as clean.
         if self.stopping {
             return false;
         }
@@ -71,8 +71,8 @@ impl Shard {
                     );
                     turn.log(Level::Warning, text);
                 }
-                // If the log is created now, an offset in the checkpoint file can only belong to an earlier partition
-                // of the same name, so it is ignored.
+                // Ignore checkpointed offsets for a newly created log. They can only belong to an earlier partition
+                // with the same name.
                 let checkpointed =
                     was_found.then(|| started.points.high_watermarks.get(&partition).copied()).flatten();
                 let high_watermark = checkpointed.unwrap_or(Offset::ZERO);
@@ -99,7 +99,8 @@ impl Shard {
                 if error.is_directory_failed() {
                     self.fail_directory(turn, index, error.to_string());
                 } else {
-                    // The log stays in `found`, so that a later attempt uses the same checkpointed offsets.
+                    // Put the log back into `found`, so that the next attempt to open it uses the same checkpointed
+                    // offsets.
                     self.logs.found.extend(found.map(|found| (id, found)));
                     let first = self.logs.missing.insert(id);
                     if first {
@@ -114,7 +115,7 @@ impl Shard {
         }
     }
 
-    /// Tries again to open or create the logs for which this failed, for example because the disk was full.
+    /// Retries the logs that could not be opened or created earlier, for example because the disk was full.
     pub(crate) fn add_missing_partitions(&mut self, turn: &mut Turn) {
         for id in std::mem::take(&mut self.logs.missing) {
             self.assign_partition(turn, id);
@@ -122,16 +123,16 @@ impl Shard {
                 Some(partition) => {
                     turn.log(Level::Info, format!("{} is online again: its log is open", partition.name()))
                 }
-                // The log still cannot be opened, which is already logged. The next round tries again, unless the topic
-                // is deleted.
+                // The log still cannot be opened, and the error has already been reported. Try again in the next round,
+                // unless the topic has been deleted.
                 None if self.cluster.topic_by_id(id.topic_id).is_some() => drop(self.logs.missing.insert(id)),
                 None => {}
             }
         }
     }
 
-    /// The log directory that the controller has assigned. If it has assigned none, the available directory with the
-    /// fewest logs; cordoned directories are chosen last.
+    /// Returns the log directory that the controller has assigned. If there is no assignment, picks the available
+    /// directory with the fewest logs, using a cordoned directory only as a last resort.
     fn directory_for(&self, id: Uuid) -> Option<DirectoryIndex> {
         let count = |index: DirectoryIndex| self.partitions.iter().filter(|at| at.directory == index).count();
         let usable = |index: &DirectoryIndex| !self.logs.disk.failed.contains(index);

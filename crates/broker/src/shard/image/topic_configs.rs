@@ -9,7 +9,7 @@ use crate::log::storage_config;
 use crate::partitions::Slot;
 use crate::shard::{Shard, Turn};
 
-/// The configuration in force for a topic, in the form for the broker and in the form for its logs.
+/// A topic's effective configuration in two forms: one used by the broker and one used by the topic's logs.
 #[derive(Clone)]
 pub(crate) struct TopicConfigs {
     pub config: Arc<TopicConfig>,

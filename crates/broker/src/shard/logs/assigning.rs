@@ -1,6 +1,6 @@
-//! Reports the log directory of a replica to the controller if the controller's record differs (KIP-858).
-//! When a log directory fails, the controller can move leaderships away only from the replicas that it has on
-//! record there.
+//! Tells the controller which log directory a replica is in, whenever that differs from the directory in the
+//! controller's metadata (KIP-858). This matters when a directory fails, because the controller only moves leadership
+//! away from the replicas that it believes to be in that directory.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ use crate::purgatory::NEVER;
 use crate::shard::{ControllerWait, Shard, Turn};
 
 const VERSION: i16 = 0;
-/// The largest number of partitions in one request, as in Kafka.
+/// The maximum number of partitions in one AssignReplicasToDirs request, as in Kafka.
 const PARTITIONS_MAX: usize = 2250;
 const RETRY_MS: i64 = 1000;
 
@@ -23,7 +23,7 @@ const RETRY_MS: i64 = 1000;
 pub(crate) struct Assignments {
     wanted: BTreeMap<TopicIdPartition, DirectoryIndex>,
     is_pending: bool,
-    /// Monotonic time before which no request is sent.
+    /// The earliest time to send the next AssignReplicasToDirs request, in monotonic microseconds.
     retry_at_us: u64,
 }
 
@@ -38,7 +38,8 @@ impl Shard {
         self.logs.assignments.wanted.insert(id, directory);
     }
 
-    /// Reports the directory of this replica if the controller's record is missing or wrong.
+    /// Reports this replica's log directory to the controller if the one in the metadata, `recorded`, is missing or
+    /// wrong.
     pub(crate) fn check_recorded_directory(&mut self, id: TopicIdPartition, recorded: Uuid) {
         let Some(partition) = self.partitions.get(&id).filter(|partition| !partition.offline) else { return };
         let actual = self.directory_id(partition.directory);
@@ -117,8 +118,8 @@ impl Shard {
         for (id, directory) in reported {
             match result_of(&response, id) {
                 Ok(()) => self.on_directory_assigned(turn, &id, directory),
-                // The controller has no such replica any more, or does not record log directories. The next metadata
-                // image shows that, so the report is not repeated.
+                // These errors mean that the replica no longer exists, or that the controller does not track log
+                // directories. The next metadata image will reflect that, so do not retry.
                 Err(
                     ErrorCode::UnknownTopicId
                     | ErrorCode::UnknownTopicOrPartition

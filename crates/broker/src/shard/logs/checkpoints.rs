@@ -1,8 +1,9 @@
 //! The checkpoint files of the log directories: recovery points, log start offsets, high watermarks and first dirty
 //! offsets. Each shard sends its entries to shard 0, which writes a file once it has the entries of all shards.
 //!
-//! A log gets no records while a file may have a recovery point above its own, which a truncation or an earlier log of
-//! the same name has left. Otherwise the start after a crash would take unsynced records as synced.
+//! After a log is truncated, or recreated under the same name, the checkpoint file may still contain a recovery point
+//! that is too high for it. Appends to the log are blocked until the file has been rewritten. Otherwise, recovery after
+//! a crash would treat unsynced records as synced.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,27 +19,29 @@ use crate::shard::{Shard, Turn};
 
 #[derive(Default)]
 pub(crate) struct Checkpoints {
-    /// For shard 0: the entries of all shards.
+    /// Only used on shard 0: the latest checkpoint entries received from each shard.
     parts: BTreeMap<(CheckpointKind, ShardId), CheckpointPart>,
-    /// For shard 0: the shards that wait until the recovery points are written.
+    /// Only used on shard 0: the shards to notify once the recovery point checkpoint has been written.
     awaiting: BTreeSet<ShardId>,
     /// The `CheckpointPart::sequence` of the last recovery points that this shard has sent.
     sent: u64,
-    /// The last recovery points of this shard that are known to be on the disk.
+    /// For each directory, the sequence number of this shard's latest recovery point checkpoint that is known to be on
+    /// disk.
     written: BTreeMap<DirectoryIndex, u64>,
-    /// The first recovery points after the last truncation or removal of a log. This shard waits until they are written.
+    /// The sequence number of the first recovery point checkpoint after the most recent truncation or removal of a log.
+    /// This shard waits until that checkpoint has been written.
     required: u64,
-    /// The names of removed logs, each with the first recovery points after the removal. A name is forgotten when these
-    /// are written. All shards know the names of deleted topics, because the next topic of the same name may be on
-    /// other shards.
+    /// Maps the name of each removed log to the sequence number of the first recovery point checkpoint after its
+    /// removal. The entry is dropped once that checkpoint is written. Every shard tracks the names of deleted topics,
+    /// because a new topic with the same name may be placed on different shards.
     removed: BTreeMap<TopicPartition, u64>,
-    /// The offset of the last image that has deleted topics.
+    /// The offset of the most recent metadata image in which topics were deleted.
     pub deletions_offset: i64,
 }
 
 impl Checkpoints {
-    /// Called when the file may have a recovery point that is too high. Returns the `CheckpointPart::sequence` of the
-    /// recovery points that replace it.
+    /// Called when the checkpoint file may contain a recovery point that is too high. Returns the
+    /// `CheckpointPart::sequence` of the checkpoint that will correct it.
     pub fn require_recovery_points(&mut self) -> u64 {
         self.required = self.sent + 1;
         self.required
@@ -50,7 +53,7 @@ impl Checkpoints {
     }
 }
 
-/// Delay until checkpoint files that shards wait for are written again after a failure.
+/// How long to wait before retrying a failed checkpoint write that shards are waiting for.
 const RETRY_MS: i64 = 1000;
 
 /// Shards that wait until recovery points are written, each with the `CheckpointPart::sequence` of its entries.
@@ -59,10 +62,10 @@ pub(crate) type WaitingShards = BTreeMap<ShardId, u64>;
 /// An entry of a `CheckpointPart`: directory, topic, partition, offset.
 type CheckpointEntry = (DirectoryIndex, Arc<str>, i32, i64);
 
-/// Why a shard sends its entries, which decides when shard 0 writes the file.
+/// The reason why a shard is sending its checkpoint entries. It determines when shard 0 writes the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Occasion {
-    /// Shard 0 writes the file with the next periodic round.
+    /// Shard 0 writes the file the next time its own checkpoint timer fires.
     Periodic,
     /// Shard 0 writes the file immediately.
     Change,
@@ -70,7 +73,8 @@ enum Occasion {
     Shutdown,
 }
 
-/// In the order in which a shard sends them. Shards wait for the recovery points, which are written last.
+/// The kinds of checkpoint, in the order in which a shard sends them. The recovery points, which shards wait for, are
+/// written last.
 pub(crate) const KINDS: [CheckpointKind; 4] = [
     CheckpointKind::FirstDirty,
     CheckpointKind::LogStart,
@@ -79,12 +83,13 @@ pub(crate) const KINDS: [CheckpointKind; 4] = [
 ];
 
 impl Shard {
-    /// Sends this shard's entries to shard 0. Shard 0 writes the files in its own periodic round.
+    /// Sends this shard's checkpoint entries to shard 0, which writes the files the next time its own checkpoint timer
+    /// fires.
     pub(crate) fn checkpoint(&mut self, turn: &mut Turn, kind: CheckpointKind) {
         self.send_checkpoint_part(turn, kind, Occasion::Periodic);
     }
 
-    /// Sends this shard's entries to shard 0, which writes the files immediately.
+    /// Sends this shard's checkpoint entries to shard 0, which writes the files immediately.
     pub(crate) fn checkpoint_at_once(&mut self, turn: &mut Turn, kind: CheckpointKind) {
         self.send_checkpoint_part(turn, kind, Occasion::Change);
     }
@@ -96,17 +101,18 @@ impl Shard {
         }
     }
 
-    /// Removes the entries of removed logs from all checkpoint files, if this is not done yet. Otherwise a new log of the
-    /// same name would take over their offsets. After the start, the files may have entries of logs that were removed
-    /// while the node was down.
+    /// Drops the entries of removed logs from all checkpoint files, unless that has been done already. Otherwise a new
+    /// log with the same name would inherit the old offsets. Right after startup, the files may also list logs that
+    /// were removed while the node was down.
     pub(crate) fn remove_old_checkpoints(&mut self, turn: &mut Turn) {
         if self.logs.checkpoints.required.max(1) > self.logs.checkpoints.sent {
             self.rewrite_checkpoints(turn);
         }
     }
 
-    /// The recovery points that must be written to this directory before a new log of this name gets records. `None` if
-    /// the file has no recovery point of an earlier log.
+    /// Returns the sequence number of the recovery point checkpoint that must be written to this directory before a new
+    /// log with this name may accept records. Returns `None` if the file contains no stale recovery point for that
+    /// name.
     pub(crate) fn awaited_recovery_points(
         &self,
         directory: DirectoryIndex,
@@ -116,7 +122,8 @@ impl Shard {
         let removed = removed.get(name).copied();
         match written.get(&directory) {
             Some(written) => removed.filter(|needed| needed > written),
-            // The directory still has the file of the last run.
+            // No checkpoint has been written to this directory since startup, so its file is still the one from the
+            // previous run.
             None => removed.or_else(|| {
                 let points = self.logs.directories.at(directory).points.recovery_points.as_ref();
                 points.is_some_and(|points| points.contains_key(name)).then_some(1)
@@ -124,7 +131,8 @@ impl Shard {
         }
     }
 
-    /// The last recovery points of this shard that are known to be on the disk in all usable directories.
+    /// Returns the sequence number of this shard's latest recovery point checkpoint that is known to be on disk in all
+    /// usable directories.
     fn written_everywhere(&self) -> u64 {
         let usable = self.logs.directories.indexes().filter(|index| !self.logs.disk.failed.contains(index));
         let written = usable.map(|index| self.logs.checkpoints.written.get(&index).copied().unwrap_or(0));
@@ -153,7 +161,7 @@ impl Shard {
         }
     }
 
-    /// Sends this shard's final entries to shard 0, after the shard has closed its logs.
+    /// Sends this shard's final checkpoint entries to shard 0, after the shard has closed its logs.
     pub(crate) fn send_final_checkpoint_parts(&mut self, turn: &mut Turn) {
         for kind in KINDS {
             self.send_checkpoint_part(turn, kind, Occasion::Shutdown);
@@ -161,7 +169,7 @@ impl Shard {
     }
 
     fn send_checkpoint_part(&mut self, turn: &mut Turn, kind: CheckpointKind, occasion: Occasion) {
-        // During the shutdown, timers still fire, but a periodic checkpoint must not replace the final one.
+        // Timers still fire during shutdown. Skip their checkpoints, which must not replace the final one.
         if self.stopping && occasion != Occasion::Shutdown {
             return;
         }
@@ -184,8 +192,8 @@ impl Shard {
         let entries = self.partitions.iter().filter_map(entry).chain(self.unopened_entries(kind)).collect();
         let has_recovery_points = kind == CheckpointKind::RecoveryPoint;
         self.logs.checkpoints.sent += u64::from(has_recovery_points);
-        // The file of the last run may have recovery points of logs that were removed meanwhile, so the first recovery
-        // points are always awaited.
+        // Always wait for the first checkpoint after startup, because the file from the previous run may contain
+        // recovery points of logs that have since been removed.
         let required = self.logs.checkpoints.required.max(1);
         let part = CheckpointPart {
             kind,
@@ -204,8 +212,8 @@ impl Shard {
         }
     }
 
-    /// Offsets from the checkpoint files for logs that are not open yet or could not be opened. They stay valid, so
-    /// they are written again.
+    /// Returns the checkpointed offsets of logs that are not open yet or could not be opened. These offsets are still
+    /// valid, so they are carried over into the new file.
     fn unopened_entries(&self, kind: CheckpointKind) -> impl Iterator<Item = CheckpointEntry> {
         self.logs.found.values().filter_map(move |found| {
             let (points, partition) =
@@ -234,8 +242,8 @@ impl Shard {
         self.finish_stopping(turn);
     }
 
-    /// Called when a checkpoint file could not be written for lack of space. All are written again soon if shards wait
-    /// for them.
+    /// Called when a checkpoint file could not be written because the disk is full. If any shards are waiting,
+    /// schedules an early rewrite of all checkpoint files.
     pub(crate) fn retry_awaited_checkpoints(&mut self, turn: &Turn, waiting: WaitingShards) {
         if !waiting.is_empty() {
             self.logs.checkpoints.awaiting.extend(waiting.into_keys());
@@ -243,7 +251,8 @@ impl Shard {
         }
     }
 
-    /// Called when no write of a checkpoint file in this directory is pending that these shards wait for.
+    /// Notifies the waiting shards that their recovery points have been written. Called once none of the checkpoint
+    /// writes that they need in this directory is still pending.
     pub(crate) fn report_recovery_points(
         &mut self,
         turn: &mut Turn,
@@ -263,8 +272,8 @@ impl Shard {
         }
     }
 
-    /// The shards that are notified when the current entries are written. A shard that knows of deleted topics waits
-    /// until all shards have sent entries without them.
+    /// Removes and returns the shards to notify once the current entries have been written. A shard that has applied a
+    /// topic deletion keeps waiting until every shard has sent entries that exclude the deleted topics.
     fn take_waiting_shards(&mut self) -> WaitingShards {
         let Checkpoints { parts, awaiting, .. } = &mut self.logs.checkpoints;
         let of = |shard: ShardId| parts.get(&(CheckpointKind::RecoveryPoint, shard));
@@ -279,8 +288,8 @@ impl Shard {
         waiting
     }
 
-    /// For shard 0: true if no shard's entries contain topics that the image at `image_offset` deletes, and no
-    /// checkpoint file is being written.
+    /// For shard 0: true if the topics deleted by the image at `image_offset` are gone from every shard's entries, and
+    /// no checkpoint write is in progress.
     pub(crate) fn are_deletions_checkpointed(&self, image_offset: i64) -> bool {
         let shards = (0..self.node.shards.max(1)).map(ShardId);
         let mut parts = shards.flat_map(|shard| KINDS.map(|kind| (kind, shard)));
@@ -289,7 +298,7 @@ impl Shard {
         parts.all(is_current) && !self.logs.disk.writes_files()
     }
 
-    /// For shard 0: true if every shard has closed its logs and sent its final entries.
+    /// Only called on shard 0. True if every shard has closed its logs and sent its final checkpoint entries.
     pub(crate) fn has_all_final_checkpoint_parts(&self) -> bool {
         let mut shards = (0..self.node.shards.max(1)).map(ShardId);
         let is_last =
@@ -318,8 +327,8 @@ impl Shard {
         Some(all)
     }
 
-    /// Passes the files to a disk worker, which syncs them. Does nothing until the entries of all shards are
-    /// known.
+    /// Hands the checkpoint files of this kind to a disk worker, which writes and syncs them. Does nothing until every
+    /// shard has sent its entries.
     fn write_checkpoint(&mut self, turn: &mut Turn, kind: CheckpointKind) {
         let Some(of_directories) = self.checkpoint_entries(kind) else { return };
         let waiting = match kind {
@@ -330,7 +339,8 @@ impl Shard {
             let started = self.logs.directories.at(directory);
             let path = started.directory.path().join(file_name(kind));
             let content = Bytes::from(storage::format_offsets(&entries));
-            // A file with unchanged content is not written again, but writes of this directory's files may be pending.
+            // Skip the write if the content is unchanged. Earlier checkpoint writes in this directory may still be
+            // pending, in which case the waiting shards are notified when the last of them completes.
             if self.logs.checkpoints_written.get(&(kind, directory)) == Some(&content) {
                 match self.logs.disk.last_file_write(directory) {
                     Some(others) => others.extend(&waiting),
@@ -344,8 +354,8 @@ impl Shard {
         }
     }
 
-    /// Called after a failed write, when the content of this directory's checkpoint files is unknown. The next round
-    /// writes them again.
+    /// Forgets the cached content of this directory's checkpoint files, so that the next checkpoint rewrites them.
+    /// Called after a failed write, which leaves their content unknown.
     pub(crate) fn forget_written_checkpoints(&mut self, directory: DirectoryIndex) {
         self.logs.checkpoints_written.retain(|(_, of), _| *of != directory);
     }

@@ -19,8 +19,8 @@ const RECOVERY_POINTS_SOON_MS: i64 = 1000;
 const FLUSH_RETRY_MS: i64 = 100;
 
 enum Job {
-    /// `is_large` is true if many bytes are synced. The new recovery points are then written soon, so that a recovery
-    /// does not have to read these bytes.
+    /// A flush of logs in one log directory. `is_large` is true if it syncs many bytes. The new recovery points are
+    /// then checkpointed early, so that crash recovery does not have to read those bytes.
     Flush { directory: DirectoryIndex, parts: Vec<(TopicIdPartition, FlushedTo)>, is_large: bool },
     /// A flush of the future log of a replica that moves to another log directory.
     Future { id: TopicIdPartition, to: FlushedTo },
@@ -61,8 +61,8 @@ impl Disk {
         self.begin(Job::File { directory, waiting })
     }
 
-    /// The shards that wait for the last pending write of a checkpoint file in this directory. `None` if no write is
-    /// pending. Files are written in order.
+    /// Returns the shards that are waiting for the last pending checkpoint write in this directory, or `None` if no
+    /// write is pending. Files are written in order, so that write is the last to complete.
     pub fn last_file_write(&mut self, directory: DirectoryIndex) -> Option<&mut WaitingShards> {
         self.jobs.values_mut().rev().find_map(|job| match job {
             Job::File { directory: at, waiting } if *at == directory => Some(waiting),
@@ -126,8 +126,8 @@ impl Shard {
             }
         }
         if !without_files.is_empty() {
-            // This flush failed for lack of file descriptors. It is planned again when the timer fires, or in the next
-            // turn.
+            // These partitions could not be flushed for lack of file descriptors. Free some and request the flush
+            // again. It is retried in the next turn, or when the timer fires.
             self.make_room_for_files(turn);
             without_files.into_iter().for_each(|slot| self.logs.disk.request_flush(directory, slot));
             self.timers.flush_by(turn.after_ms(FLUSH_RETRY_MS));
@@ -203,7 +203,7 @@ impl Shard {
         }
         self.image.ack.directory_syncs.remove(&token);
         self.acknowledge_image_if_durable(turn);
-        // A shutdown waits for disk jobs of every kind.
+        // A shutdown waits for all disk jobs, whatever their kind, so check whether it can finish now.
         self.finish_stopping(turn);
     }
 
@@ -240,7 +240,8 @@ impl Shard {
         }
     }
 
-    /// Takes the log directory offline and reports it to the other shards and the quorum, once.
+    /// Takes the log directory offline and notifies the other shards and the quorum actor. Does nothing if the
+    /// directory is already offline.
     pub(crate) fn on_directory_failed(&mut self, turn: &mut Turn, failure: &DiskFailure) {
         if !self.take_directory_offline(failure.directory) {
             return;

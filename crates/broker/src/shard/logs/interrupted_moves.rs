@@ -1,9 +1,9 @@
-//! Moves between log directories that were interrupted by a crash or by the failure of a directory. At the start, a
-//! replica may have several logs: originals, which have the normal directory name, and future logs, which are copies
-//! that moves have begun.
+//! Recovers moves between log directories that were interrupted by a crash or a directory failure. At startup, a
+//! replica may have several logs of two kinds. An *original* has the normal directory name. A *future log* is a copy
+//! that was started by a move.
 //!
-//! The controller's record decides which log is the replica. If it has no directory on record (KIP-858
-//! requires metadata.version 3.7-IV2), the epochs and end offsets of the logs decide.
+//! The directory recorded by the controller determines which log becomes the replica. If none is recorded (KIP-858
+//! requires metadata.version 3.7-IV2), the logs are compared by epoch and end offset.
 
 use actor::event::{DirectoryIndex, Level};
 use metadata::image::{MIGRATING, UNASSIGNED, is_reserved_directory};
@@ -15,10 +15,10 @@ use crate::log::storage_config;
 use crate::shard::{Shard, Turn};
 
 impl Shard {
-    /// Chooses between two originals of the same replica. They exist after a crash during the swap at the end of a
-    /// move, or if a directory failed during the swap and works again. The one in the directory that the controller has
-    /// on record is used. If the controller has neither on record, the log with the newer last epoch is used; if the
-    /// epochs are equal, the longer log. The other log is then kept as a stray.
+    /// Chooses between two original logs of the same replica. Two can exist if the swap at the end of a move was
+    /// interrupted, either by a crash or by a directory that failed and has since recovered. The log in the directory
+    /// recorded by the controller wins. If neither directory is recorded, the log with the higher last epoch wins, or
+    /// the longer log if the epochs are equal, and the other log is kept as a stray.
     pub(crate) fn choose_originals(&mut self, turn: &mut Turn) {
         let directories = self.logs.directories.clone();
         for mut duplicate in std::mem::take(&mut self.logs.moves.duplicates) {
@@ -55,9 +55,9 @@ impl Shard {
         }
     }
 
-    /// Decides about the future logs that were found at the start. If the original is present, the move continues when
-    /// the partition is opened. If the original is gone, a future log that is surely the replica takes the replica's
-    /// name. A future log that cannot be the replica is deleted.
+    /// Decides what to do with each future log found at startup. If the original log exists, the move resumes when the
+    /// partition is opened. If the original is gone and the future log is certain to be the replica, it is renamed to
+    /// the replica's name. A future log that cannot be the replica is deleted.
     pub(crate) fn sort_out_futures(&mut self, turn: &mut Turn) {
         self.delete_duplicate_futures(turn);
         for (id, mut future) in std::mem::take(&mut self.logs.moves.found) {
@@ -74,8 +74,8 @@ impl Shard {
             } else if self.has_all_directories() || !self.may_be_replica(&id, future.directory) {
                 self.delete_future(turn, &future);
             } else {
-                // The original may be in an unavailable directory, or this may be the only copy, so the future log is
-                // kept. If the original is created again, the move continues.
+                // Keep the future log: the replica's original log may be in an unavailable directory, or this may be
+                // the only copy. If the original log is recreated, the move resumes.
                 self.logs.moves.found.insert(id, future);
             }
         }
@@ -94,17 +94,17 @@ impl Shard {
         self.node.unusable_log_directories.is_empty()
     }
 
-    /// True if a future log without an original is the replica. The controller may record the target
-    /// directory before the future log is complete, so this is only certain if all log directories are
-    /// available and none of them has the original.
+    /// Whether a future log whose original was not found is certain to be the replica. The controller's record is not
+    /// enough, because it may name the target directory before the copy is complete. All log directories must therefore
+    /// be available, to prove that none of them holds the original.
     fn is_surely_replica(&self, id: &TopicIdPartition, at: DirectoryIndex) -> bool {
         self.has_all_directories() && self.may_be_replica(id, at)
     }
 
-    /// True if the controller's record allows this future log to be the replica. If no directory is on
-    /// record, one of two things happened: the crash came between the two renames of the swap, and the future
-    /// log is complete; or a power failure removed the name of the original before it was synced, and the
-    /// future log is the only copy left, though perhaps incomplete.
+    /// Whether this future log could be the replica, given the directory recorded by the controller. If no directory is
+    /// recorded, there are two possibilities. Either the node crashed between the two renames of the swap, and the
+    /// future log is complete. Or a power failure lost the original's unsynced directory entry, and the future log is
+    /// the only remaining copy, although it may be incomplete.
     fn may_be_replica(&self, id: &TopicIdPartition, at: DirectoryIndex) -> bool {
         self.is_unrecorded(id) || self.is_recorded(id, at)
     }
@@ -120,7 +120,7 @@ impl Shard {
         recorded == Some(started.directory.id())
     }
 
-    /// True if `one` is to be used rather than `other`, which is a log of the same replica.
+    /// Given two logs of the same replica, returns true if `one` should be used rather than `other`.
     fn is_preferred(&self, turn: &mut Turn, one: &FoundLog, other: &FoundLog) -> bool {
         match (self.is_recorded(&one.id, one.directory), self.is_recorded(&one.id, other.directory)) {
             (false, false) if self.recorded_directory(&one.id).is_some() => {
@@ -130,8 +130,8 @@ impl Shard {
         }
     }
 
-    /// The last epoch and the end offset of a log, to choose between two logs of a replica if the controller has no
-    /// directory on record. Opens the log. `None`, which sorts lowest, if that fails.
+    /// Opens a log and returns its last epoch and end offset. They are used to choose between two logs of a replica
+    /// when the controller has no directory recorded. Returns `None`, which sorts lowest, if the log cannot be opened.
     fn last_epoch_and_end(&self, turn: &mut Turn, one: &FoundLog) -> Option<(Option<LeaderEpoch>, Offset)> {
         let started = self.logs.directories.at(one.directory);
         let config = self.cluster.topic_config(&one.found.partition.topic);
@@ -152,8 +152,8 @@ impl Shard {
         }
     }
 
-    /// Keeps one future log for each replica. A replica has several if moves were cancelled and a crash undid the
-    /// deletion of their future logs. One of them may be the only copy of the replica.
+    /// Deletes all but one future log of each replica. A replica can have several if moves were cancelled and a crash
+    /// then undid the deletion of their future logs. One is kept because it may be the only copy of the replica.
     fn delete_duplicate_futures(&mut self, turn: &mut Turn) {
         for mut duplicate in std::mem::take(&mut self.logs.moves.duplicate_futures) {
             let is_preferred = self

@@ -13,8 +13,8 @@ use crate::shard::{Shard, Turn};
 #[derive(Default)]
 pub(crate) struct Lost {
     partitions: BTreeSet<TopicIdPartition>,
-    /// False until the first image is applied. Partitions that first appear in a later image are new, so their
-    /// logs cannot be in the unavailable directory.
+    /// False until the first metadata image has been applied. Partitions that first appear in a later image are new, so
+    /// their logs cannot be in a directory that was unavailable at startup.
     has_image: bool,
 }
 
@@ -43,13 +43,14 @@ impl Shard {
             // The log is in an unavailable directory. If another directory has a log too, that one is an old copy.
             recorded if !is_online && !is_reserved_directory(recorded) => true,
             _ if is_found => false,
-            // The log may be in the unavailable directory nevertheless: the node may have stopped before it could tell
-            // the controller that it had created the replica there, or that it had cancelled a move away from there.
+            // Despite the controller's record, the log may be in the unavailable directory. The node may have created
+            // the replica there, or cancelled a move out of there, and then stopped before it could tell the
+            // controller.
             recorded if is_online || recorded == UNASSIGNED => {
                 let is_old = !self.logs.lost.has_image || self.logs.lost.partitions.contains(&id);
                 is_old && may_be_elected(state, self.node.node_id.0)
             }
-            // The controller has no usable directory on record, so the log may be in the unavailable one.
+            // The metadata names no usable directory for this replica, so assume that its log is in an unavailable one.
             _ => true,
         };
         match is_lost {
@@ -72,7 +73,8 @@ impl Shard {
     }
 }
 
-/// True if this replica may be elected leader because of the records that it had.
+/// True if this replica could be elected leader on the assumption that it still has its records: it is in the ISR, the
+/// eligible leader replicas (ELR), or the last known ELR.
 fn may_be_elected(state: &Partition, node: i32) -> bool {
     let lists = [&state.in_sync_replicas, &state.eligible_leader_replicas, &state.last_known_elr];
     lists.into_iter().any(|list| list.contains(&node))

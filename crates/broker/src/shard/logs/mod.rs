@@ -29,20 +29,21 @@ pub(crate) struct Logs {
     pub directories: Arc<Directories>,
     pub disk: flushes::Disk,
     pub checkpoints: checkpoints::Checkpoints,
-    /// The last content of each checkpoint file. Unchanged files are not written again.
+    /// The content most recently written to each checkpoint file, used to skip writes that would change nothing.
     pub checkpoints_written: BTreeMap<(CheckpointKind, DirectoryIndex), Bytes>,
     pub moves: moving::Moves,
-    /// Directories of replicas that are to be reported to the controller.
+    /// Replica-to-directory assignments that still have to be reported to the controller.
     pub assignments: assigning::Assignments,
-    /// Logs that were found at the start and are not open yet.
+    /// Logs that were found on disk at startup and are not open yet.
     pub found: BTreeMap<TopicIdPartition, FoundLog>,
-    /// Logs that were found at the start without a topic id.
+    /// Logs that were found on disk at startup and have no topic id.
     pub without_topic_id: Vec<FoundLog>,
     /// Replicas whose log could be neither created nor opened. `add_missing_partitions` tries again.
     pub missing: BTreeSet<TopicIdPartition>,
     /// Replicas whose log may be in an unavailable directory.
     pub lost: lost::Lost,
-    /// Directories of deleted partitions: wall-clock time in ms of their removal, log directory, path.
+    /// Directories of deleted partitions that are waiting to be removed. Each entry holds the scheduled removal time
+    /// (wall clock, in ms), the log directory and the path.
     pub deleted_directories: Vec<(i64, DirectoryIndex, PathBuf)>,
     /// Monotonic time before which `log_resource_error` logs nothing.
     pub next_resource_error_log_us: u64,
@@ -75,7 +76,7 @@ impl Logs {
     }
 }
 
-/// Returns the first log that was found for each replica, and the further logs of the same replicas.
+/// Splits the logs found at startup into the first log of each replica and any duplicates.
 fn split_duplicates(found: Vec<FoundLog>) -> (BTreeMap<TopicIdPartition, FoundLog>, Vec<FoundLog>) {
     let mut first = BTreeMap::new();
     let mut duplicates = Vec::new();

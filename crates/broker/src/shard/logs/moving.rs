@@ -1,6 +1,6 @@
-//! Moves of replicas to another log directory of this broker (KIP-113). A future log in the target directory
-//! copies the replica's log in chunks. It replaces that log when it is complete and the controller has
-//! recorded the new directory (KIP-858).
+//! Moves replicas between this broker's log directories (KIP-113). The replica's log is copied, chunk by chunk, into a
+//! *future log* in the target directory. The future log replaces the original once it has caught up and the controller
+//! has recorded the new directory (KIP-858).
 //!
 //! Copying -> Flushing -> Assigning -> Assigned -> swapped. New records are copied in every stage.
 
@@ -18,9 +18,9 @@ use crate::directories::FoundLog;
 use crate::log::ReplicaLog;
 use crate::shard::{Shard, Turn};
 
-/// Size of one chunk. It is small because the shard also serves clients.
+/// How many bytes a move between log directories copies at a time. Kept small because the shard also serves clients.
 const CHUNK_BYTES: u64 = 512 << 10;
-/// Pause between two chunks.
+/// How long a move pauses after copying each chunk.
 const PAUSE_US: u64 = 1000;
 /// Delay until a move is tried again if the directory name that it needs is still in use.
 const NAME_RETRY_US: u64 = 200_000;
@@ -35,7 +35,8 @@ pub(crate) enum Stage {
     Assigned,
 }
 
-/// The log that replaces the replica's log at the end of a move.
+/// The copy of a replica's log that is built in the target directory during a move. It replaces the original when the
+/// move completes.
 #[derive(Debug)]
 pub(crate) struct FutureLog {
     pub directory: DirectoryIndex,
@@ -43,21 +44,21 @@ pub(crate) struct FutureLog {
     pub stage: Stage,
 }
 
-/// The moves of a shard.
+/// A shard's ongoing replica moves between log directories.
 pub(crate) struct Moves {
     ids: BTreeSet<TopicIdPartition>,
-    /// Monotonic time of the next chunk.
+    /// When to copy the next chunk, in monotonic microseconds.
     next_chunk_at: Option<u64>,
-    /// The replica whose log was copied last. The moves take turns.
+    /// The replica from which the last chunk was copied. It is used to serve the moves in round-robin order.
     last_copied: Option<TopicIdPartition>,
     pub throttle: Throttle,
-    /// Future logs that were found at the start.
+    /// Future logs found on disk at startup, left by interrupted moves.
     pub found: BTreeMap<TopicIdPartition, FoundLog>,
-    /// Further future logs of the replicas in `found`.
+    /// Any additional future logs that were found for the replicas in `found`.
     pub duplicate_futures: Vec<FoundLog>,
-    /// Further logs of replicas that were found in several directories.
+    /// The extra logs of replicas that were found in more than one directory.
     pub duplicates: Vec<FoundLog>,
-    /// Directories that a client chose for replicas before they were created.
+    /// The log directories that clients have requested for replicas that do not exist yet.
     chosen_directories: BTreeMap<TopicIdPartition, DirectoryIndex>,
 }
 
@@ -79,7 +80,7 @@ impl Moves {
         self.next_chunk_at
     }
 
-    /// The directory that a client chose for this new replica.
+    /// Takes the log directory that an AlterReplicaLogDirs request chose for this replica before the replica existed.
     pub fn take_chosen_directory(&mut self, id: &TopicIdPartition) -> Option<DirectoryIndex> {
         self.chosen_directories.remove(id)
     }
@@ -113,8 +114,8 @@ impl Shard {
         if self.logs.disk.failed.contains(&to) {
             return Err(ErrorCode::KafkaStorageError);
         }
-        // A cordoned directory is refused first, as in Kafka, because a refused request must not cancel a move to
-        // another directory.
+        // Check for a cordoned target first, as Kafka does, so that a rejected request does not cancel an ongoing move
+        // to another directory.
         if self.partitions.get(id).is_some() && self.is_cordoned(to) {
             return Err(ErrorCode::InvalidReplicaAssignment);
         }
@@ -124,7 +125,8 @@ impl Shard {
         if partition.offline {
             return Err(ErrorCode::KafkaStorageError);
         }
-        // The suffix of a future log needs up to 40 bytes: a dot, a unique id and its kind.
+        // The directory name of a future log has a suffix of up to 40 bytes, made up of a dot, a unique id and the kind
+        // of directory.
         if partition.name().len() + 40 > NAME_BYTES_MAX {
             return Err(ErrorCode::InvalidTopicException);
         }
@@ -241,7 +243,8 @@ impl Shard {
         };
         match cut {
             Ok(()) => {}
-            // The future log is unchanged and unusable, but its log directory still works.
+            // The truncation changed nothing, so the future log is unusable. Its log directory still works, so only the
+            // move fails.
             Err(error @ (ReadError::Corrupt(_) | ReadError::OutOfRange { .. })) => {
                 self.fail_move(turn, id, &format!("the copy cannot be truncated to {end}: {error}"));
             }
@@ -249,14 +252,15 @@ impl Shard {
         }
     }
 
-    /// Called when the partition has changed, because there may be new records to copy.
+    /// If the partition is being moved, schedules the next copy step. Called when the partition has changed, because it
+    /// may have new records.
     pub(crate) fn wake_move(&mut self, turn: &Turn, id: &TopicIdPartition) {
         if self.logs.moves.ids.contains(id) {
             self.logs.moves.wake(turn.now.monotonic_us.saturating_add(PAUSE_US));
         }
     }
 
-    /// Copies one chunk for one of the moves.
+    /// If a copy step is due, copies one chunk for one of the replicas that are moving between log directories.
     pub(crate) fn run_moves(&mut self, turn: &mut Turn) {
         let now_us = turn.now.monotonic_us;
         if self.stopping || self.logs.moves.next_chunk_at.is_none_or(|at| at > now_us) {
@@ -330,8 +334,8 @@ impl Shard {
         self.logs.moves.throttle.record(turn.now.monotonic_us, bytes.len() as u64);
         match appended {
             Ok(followed) if followed.bytes > 0 => {
-                // While producers keep writing, the future log is complete only right after a chunk, so the next stage
-                // has to begin here.
+                // Advance to the next stage right away. While producers keep writing, the only moment at which the
+                // future log is caught up is just after a chunk has been copied.
                 if followed.end_offset >= partition.log.log_end_offset() {
                     self.advance_stage(turn, id);
                 }
@@ -371,7 +375,7 @@ impl Shard {
         self.fail_move(turn, id, &error.to_string());
     }
 
-    /// Continues with the next stage of a move, because the future log has all records of the replica.
+    /// Advances a move to its next stage. Called when the future log has caught up with the replica.
     fn advance_stage(&mut self, turn: &mut Turn, id: &TopicIdPartition) -> bool {
         let Some(future) = self.partitions.get_mut(id).and_then(|partition| partition.future.as_mut()) else {
             return false;
@@ -421,7 +425,7 @@ impl Shard {
         }
     }
 
-    /// Called when the controller has recorded the target directory.
+    /// Called when the controller has recorded that the replica is in `to`, the target directory of its move.
     pub(crate) fn on_directory_assigned(
         &mut self,
         turn: &mut Turn,
@@ -437,8 +441,8 @@ impl Shard {
         }
     }
 
-    /// Makes the directory name of the replica available in the target directory. Returns false if another
-    /// topic of the same name is still being deleted there.
+    /// Frees up the replica's directory name in the target log directory. Returns false if another topic with the same
+    /// name is still being deleted there.
     fn make_name_available(&mut self, turn: &mut Turn, id: &TopicIdPartition) -> bool {
         let unique = self.unique_name();
         let directories = self.logs.directories.clone();
@@ -467,8 +471,8 @@ impl Shard {
         }
     }
 
-    /// Replaces the replica's log with the future log. The last records of the future log are synced first,
-    /// because the old log is deleted.
+    /// Replaces the replica's log with the future log. The tail of the future log is synced first, because the old log
+    /// is about to be deleted.
     fn swap(&mut self, turn: &mut Turn, id: &TopicIdPartition) {
         if !self.make_name_available(turn, id) {
             return;
@@ -520,14 +524,16 @@ impl Shard {
         for directory in [from, to] {
             self.sync_names(turn, directory);
         }
-        // The new log has another checkpoint file, so the partition stops waiting for the file of the old log.
+        // The log is now covered by the checkpoint file of the target directory, so the partition no longer has to wait
+        // for the checkpoint of the old directory.
         let awaited = self.awaited_recovery_points(to, &log_name);
         self.logs.checkpoints.on_log_removed(log_name);
         self.rewrite_checkpoints(turn);
         if let Some(slot) = self.partitions.slot(id) {
             if let Some(partition) = self.partitions.at_mut(slot) {
                 partition.awaits_recovery_points = awaited;
-                // More of the new log may be flushed than of the old one, so the high watermark may advance.
+                // The new log may be flushed to a higher offset than the old log was, which can advance the high
+                // watermark.
                 partition.advance_high_watermark(turn.now);
             }
             self.partitions.mark_changed(slot);
@@ -548,7 +554,7 @@ impl Shard {
         match started.directory.open_future_log(&found.found, config, turn.now.wall_ms) {
             Ok(log) => {
                 self.begin_move(turn, id, found.directory, log);
-                // After a crash, the future log may have more records than the replica.
+                // After a crash, the future log may have more records than the replica's log, so truncate it to match.
                 self.truncate_future(turn, id);
                 self.truncate_future_at_divergence(turn, id);
             }
@@ -556,10 +562,10 @@ impl Shard {
         }
     }
 
-    /// Truncates the future log at the first offset where it may differ from the replica, so that the rest is
-    /// copied again. If its directory had failed, the future log missed truncations of the replica, which may
-    /// have appended records of other leaders since. A power failure may have removed the end of one segment
-    /// of the future log and left the next one.
+    /// Truncates the future log at the first offset where it may differ from the replica, so that the rest is copied
+    /// again. The logs can differ for two reasons. If the target directory was offline, the replica may meanwhile have
+    /// been truncated and received different records from another leader. And a power failure may have left a gap in
+    /// the future log, by losing the end of one segment while keeping the next segment.
     fn truncate_future_at_divergence(&mut self, turn: &mut Turn, id: &TopicIdPartition) {
         let Some(partition) = self.partitions.get_mut(id) else { return };
         let (log, Some(future)) = (&partition.log.stored, &mut partition.future) else { return };

@@ -1,4 +1,4 @@
-//! A shard's connections and the files of its logs share one limit of file descriptors.
+//! A shard's connections and its log files count against the same file descriptor limit.
 
 use actor::event::DirectoryIndex;
 
@@ -7,11 +7,11 @@ use crate::partitions::Slot;
 use crate::shard::{Shard, Turn};
 
 impl Shard {
-    /// Closes idle files, and requests a flush for those that cannot be closed unsynced. Runs before the
-    /// flushes of this turn are planned.
+    /// Closes idle files, and requests a flush for idle files that must be synced before they can be closed. Runs
+    /// before this turn's flushes are planned.
     pub(crate) fn limit_open_files(&mut self, turn: &mut Turn) {
         let all = self.node.limits.open_files;
-        // An eighth of the limit is left to logs, however many connections are open.
+        // Always leave at least an eighth of the file descriptors for logs, no matter how many connections are open.
         let share = all.saturating_sub(self.requests.connections.len()).max(all / 8).max(1);
         for slot in self.partitions.free_files_ahead(share) {
             self.flush_to_close(slot);
@@ -19,9 +19,9 @@ impl Shard {
         self.fail_unsynced_directories(turn);
     }
 
-    /// Takes log directories offline in which a sync failed before a file was closed to make room for others.
-    /// The system reports a lost write only once, so this must run before later syncs count as successful.
-    /// Returns the directories.
+    /// A file is synced before it is closed to free a descriptor. This function takes offline, and returns, the log
+    /// directories in which such a sync has failed. It must run before a later sync is treated as successful, because
+    /// the operating system reports a write error only once.
     pub(crate) fn fail_unsynced_directories(&mut self, turn: &mut Turn) -> Vec<DirectoryIndex> {
         let failed = self.partitions.take_unsynced_directories();
         failed.iter().for_each(|(directory, error)| self.fail_directory(turn, *directory, error.to_string()));
@@ -40,16 +40,17 @@ impl Shard {
         }
     }
 
-    /// Called after a flush: closes the idle files that could not be closed before they were synced.
+    /// Called after a flush. If the shard is near its limit of open files, closes the partition's idle files, which had
+    /// to stay open until they were synced.
     pub(crate) fn close_flushed_files(&mut self, slot: Slot) {
         if self.partitions.files.is_nearly_full() {
             self.partitions.close_idle_files(slot);
         }
     }
 
-    /// Runs `work` on a partition's files. If no file can be opened, closes idle files and runs it again: the
-    /// process may have reached its limit although the shard has not. Returns `None` if the partition does
-    /// not exist.
+    /// Runs `work` on a partition's files. If it fails for lack of file descriptors, closes idle files and retries.
+    /// This can happen even when the shard is within its own limit, because the process as a whole may have reached its
+    /// limit. Returns `None` if the partition does not exist.
     pub(crate) fn with_files<T, E>(
         &mut self,
         turn: &mut Turn,

@@ -1,6 +1,6 @@
-//! One quota holds for the whole broker, although shards share no memory. Each shard has a copy of every bucket. It
-//! charges its own clients at once, and reports the amounts to the other shards, which charge their copies. A late
-//! report only lets a client run into a larger debt, so the rate stays the same.
+//! Each quota applies to the whole broker, although shards share no memory. Every shard therefore keeps a copy of every
+//! token bucket. A shard charges its own clients' usage immediately and reports it to the other shards, which charge
+//! their copies. A late report only lets a client build up a larger debt, so its average rate is unaffected.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,8 +14,8 @@ use quota::{Account, Ledger, Limit};
 use crate::shard::Turn;
 use crate::shard::timers::Timers;
 
-/// A report waits this long for each other shard. So a shard gets at most 500 reports in a second, however many shards
-/// the broker has.
+/// A shard delays its usage report by this much times the number of other shards. Each shard thus receives at most 500
+/// reports per second, however many shards there are.
 const REPORT_DELAY_US: u64 = 2000;
 
 pub(crate) struct Accounts {
@@ -33,7 +33,8 @@ impl Accounts {
         }
     }
 
-    /// Charges an amount, and plans its report. Returns the milliseconds that the client must wait.
+    /// Charges `amount` to a quota and schedules a usage report to the other shards. Returns the client's throttle time
+    /// in milliseconds.
     pub fn charge(&mut self, turn: &Turn, timers: &mut Timers, limit: &Limit, amount: f64) -> i32 {
         let now_us = turn.now.monotonic_us;
         if !self.other_shards.is_empty() && !is_planted(Planted::QuotaUsageNotShared) {

@@ -1,6 +1,6 @@
-//! Charges the requests of a connection that has a quota. A debt mutes the connection: the server reads no further
-//! request until the debt is paid. A response never waits for that. It tells the client how long the mute lasts
-//! (KIP-219).
+//! Charges requests to their connection's quotas. A client that exceeds a quota is muted: the server reads no further
+//! requests from the connection until the throttle time has passed. Responses are never delayed; they tell the client
+//! how long it will be muted (KIP-219).
 
 use std::sync::Arc;
 
@@ -17,8 +17,8 @@ use crate::dispatch::dispatch;
 use crate::handlers;
 use crate::shard::{Answer, Shard, Turn};
 
-/// The time that is charged for receiving a request and sending its response. The server does that work, so a shard
-/// cannot measure it.
+/// A fixed amount of CPU time charged for receiving a request and sending its response. The server does that work, so a
+/// shard cannot measure it.
 const TRANSPORT_NS: u64 = 10_000;
 /// One percent of a second, which is the unit of `Kind::Request`.
 const PERCENT_NS: f64 = 1e7;
@@ -30,7 +30,7 @@ pub(crate) struct Meter {
     client_id: Option<Arc<str>>,
     /// The limit of each `Kind`.
     limits: [Option<Arc<Limit>>; Kind::ALL.len()],
-    /// True if no quota applies to the last request that has started.
+    /// True if the most recently started request is exempt from quotas.
     is_exempt: bool,
     muted_until_us: u64,
 }
@@ -62,7 +62,8 @@ impl Shard {
         match &mut request {
             Request::Produce(produce) => {
                 self.charge(turn, &call, Kind::Produce, request_bytes as f64);
-                // As in Kafka, only the bytes of a request without a response count.
+                // As in Kafka, a request with acks=0 counts against the byte quota only, not against
+                // `request_percentage`.
                 payer = payer.filter(|_| produce.acks != 0);
             }
             Request::Fetch(fetch) => {
@@ -98,21 +99,24 @@ impl Shard {
         (result, self.quotas.accounts.charge(turn, &mut self.timers, &payer, used_ns as f64 / PERCENT_NS))
     }
 
-    /// Charges a Fetch response, and sets the throttle time of any response.
+    /// Charges the size of a Fetch response to the fetch quota. Also fills in the throttle time, for responses of any
+    /// API.
     #[cold]
     pub(crate) fn meter_response(&mut self, turn: &mut Turn, call: &Call, response: &mut Response) {
         if matches!(response, Response::Fetch(_)) && self.has_fetch_quota(call) {
-            // The encoding copies no records, because they are slices of files.
+            // Encode the response to measure its size. This copies no records, because they are file slices.
             let bytes: u64 = encode(call, response).iter().flatten().map(Chunk::size).sum();
             self.charge(turn, call, Kind::Fetch, bytes as f64);
         }
         if let Some(throttle_ms) = response.throttle_time_ms_mut() {
-            // The controller may have set a throttle time for `controller_mutation_rate`.
+            // The controller may already have set a throttle time for `controller_mutation_rate`. Mute the connection
+            // for at least that long.
             *throttle_ms = self.extend_mute(turn, call, *throttle_ms);
         }
     }
 
-    /// Looks up the quotas if the connection is new or the client has changed. Returns the size of the request.
+    /// Looks up the connection's quotas if the connection is new or its principal or client id has changed. Returns the
+    /// size of the request.
     fn update_meter(&mut self, call: &Call) -> usize {
         let Some(connection) = self.requests.connections.get_mut(&call.connection) else { return 0 };
         let meter = self.quotas.meters.entry(call.connection).or_default();
@@ -122,7 +126,8 @@ impl Shard {
         }
         if meter.limits.iter().all(Option::is_none) {
             self.quotas.meters.remove(&call.connection);
-            // A login will change the principal.
+            // Keep checking for quotas until the client has authenticated, because authentication changes the
+            // principal.
             connection.may_have_quota = connection.authentication != Authentication::Complete;
         }
         connection.request_bytes
@@ -137,8 +142,8 @@ impl Shard {
         }
     }
 
-    /// Limits a fetch to the quota of one window, so that the consumer gets an even flow. Returns an answer without
-    /// records if the debt is large. Otherwise a client could escape its quota by opening new connections.
+    /// Caps a fetch at the bytes allowed in one quota window, so that the consumer gets a steady flow. If the consumer
+    /// is far over its quota, returns an empty response: otherwise it could evade the quota by opening new connections.
     fn limit_fetch(&mut self, turn: &mut Turn, call: &Call, request: &mut FetchRequest) -> Option<Answer> {
         let limit = self.limit(call, Kind::Fetch)?;
         let windows = self.node.settings.quota_windows;
@@ -165,7 +170,8 @@ impl Shard {
         }
     }
 
-    /// Mutes the connection, unless it is muted for longer already. Returns the milliseconds that the mute still lasts.
+    /// Mutes the connection for `throttle_ms`, unless it is already muted for longer. Returns how many more
+    /// milliseconds it stays muted.
     fn extend_mute(&mut self, turn: &mut Turn, call: &Call, throttle_ms: i32) -> i32 {
         let Some(meter) = self.quotas.meters.get_mut(&call.connection) else { return throttle_ms };
         let mut until_monotonic_us = turn.after_ms(throttle_ms.into());

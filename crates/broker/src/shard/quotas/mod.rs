@@ -1,5 +1,5 @@
-//! Client quotas in a shard. `metering` charges requests and mutes their connections. `accounts` keeps the buckets of
-//! all shards in step. A connection without a quota comes here only for its first request.
+//! Client quotas in a shard. `metering` charges requests and mutes their connections. `accounts` keeps the token
+//! buckets of all shards in sync. A connection without a quota bypasses this module after its first request.
 
 mod accounts;
 mod metering;
@@ -18,7 +18,8 @@ pub(crate) struct Quotas {
     pub accounts: accounts::Accounts,
     /// The connections that have a quota.
     pub meters: BTreeMap<ConnectionId, metering::Meter>,
-    /// The `request_percentage` quota of the request that is being handled. Its parts take it to other shards.
+    /// The `request_percentage` quota of the request being handled. It is sent along with each `Message::Part`, so that
+    /// other shards charge their work to it too.
     pub payer: Option<Arc<Limit>>,
 }
 
@@ -29,7 +30,7 @@ impl Quotas {
 }
 
 impl Shard {
-    /// Applies the quotas of a new metadata image, also to open connections.
+    /// Applies the quotas from a new metadata image, including to connections that are already open.
     pub(crate) fn on_quotas_changed(&mut self, turn: &mut Turn, old: &MetadataImage) {
         let table = Table(&self.cluster.image.client_quotas);
         self.quotas.accounts.report(turn);

@@ -1,6 +1,6 @@
-//! Followers: one fetcher for each leader copies the partitions that this shard follows from that leader.
-//! `replication::fetcher` decides what to request; this module sends the requests and applies the responses to the
-//! logs. A log is truncated by epoch only, never to the high watermark.
+//! The follower side of replication. The shard runs one fetcher per leader broker, covering all partitions that it
+//! replicates from that broker. `replication::fetcher` decides what to request, and this module sends the requests and
+//! applies the responses to the logs. Logs are only truncated based on leader epochs, never to the high watermark.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +19,8 @@ use crate::partitions::Slot;
 use crate::shard::replication::reset_follower_log::ends_within_first_batch;
 use crate::shard::{Shard, Turn};
 
-/// Distinguishes connections to other brokers from other connections that the shard opens.
+/// The lane (range of connection ids) for fetching from leaders. It distinguishes these connections from others that
+/// the shard opens.
 const LANE: u8 = 1;
 /// Minimum time between two restarts of the connection to a leader.
 const RESTART_INTERVAL_MS: i64 = 250;
@@ -32,9 +33,9 @@ pub(crate) struct Following {
     fetchers: BTreeMap<NodeId, Fetcher>,
     settings: FetcherSettings,
     request_timeout_ms: u64,
-    /// Leaders whose fetcher got new partitions while a request was pending.
+    /// Leaders to reconnect to, because partitions were added to their fetcher while a request was pending.
     to_restart: BTreeSet<NodeId>,
-    /// Monotonic time before which the connection to a leader is not restarted again.
+    /// For each leader, the earliest time at which its connection may be restarted again, in monotonic microseconds.
     next_restart_us: BTreeMap<NodeId, u64>,
 }
 
@@ -62,7 +63,8 @@ impl Following {
 
     pub fn next_deadline(&self, now: platform::Time) -> Option<u64> {
         let of = |fetcher: &Fetcher| {
-            // Without an address of the leader, the fetcher waits for the next metadata image.
+            // A fetcher has no deadline while its leader's address is unknown. It waits for the next metadata image
+            // instead.
             self.peers.address(fetcher.leader)?;
             let wanted = fetcher.next_deadline_us()?;
             Some(wanted.max(self.peers.paused_until(now, fetcher.leader).unwrap_or(0)))
@@ -75,7 +77,7 @@ impl Following {
 }
 
 impl Shard {
-    /// Handles events of connections to other brokers. Returns all other events.
+    /// Handles the event if it concerns a connection to another broker. Otherwise returns it to the caller.
     pub(crate) fn on_peer_event(&mut self, turn: &mut Turn, event: Event) -> Option<Event> {
         self.replication.following.peers.on_event(turn.now, event, turn.effects)
     }
@@ -133,8 +135,8 @@ impl Shard {
         }
     }
 
-    /// Called when a condition that kept a partition from being fetched may no longer hold. If the partition is
-    /// followed, it is fetched again.
+    /// Resumes fetching a partition if this node follows it. Called when the condition that was blocking its fetches
+    /// may have cleared.
     pub(crate) fn resume_following(&mut self, slot: Slot) {
         let follows = self.partitions.at(slot).is_some_and(|at| at.following.is_some());
         if follows {
@@ -150,7 +152,7 @@ impl Shard {
         }
     }
 
-    /// Applies responses and sends requests until every fetcher waits.
+    /// Handles fetch responses and sends new requests until no fetcher can make progress.
     pub(crate) fn run_fetchers(&mut self, turn: &mut Turn) {
         self.restart_fetchers(turn);
         loop {
@@ -162,9 +164,10 @@ impl Shard {
         }
     }
 
-    /// Restarts fetchers that got new partitions while a request was pending. The leader may delay its response by up
-    /// to `replica.fetch.wait.max.ms`, while producers wait for the new partitions. So the request is repeated on a new
-    /// connection, but only once in `RESTART_INTERVAL_MS`.
+    /// Restarts the fetchers that were given new partitions while a request was in flight. The leader may hold that
+    /// request for up to `replica.fetch.wait.max.ms`, which would stall producers that are waiting for the new
+    /// partitions to be replicated. The request is therefore sent again on a new connection, at most once per
+    /// `RESTART_INTERVAL_MS`.
     fn restart_fetchers(&mut self, turn: &mut Turn) {
         let Following { peers, fetchers, to_restart, next_restart_us, .. } = &mut self.replication.following;
         if to_restart.is_empty() {
@@ -190,7 +193,7 @@ impl Shard {
         done.into_iter().for_each(|done| self.on_fetcher_answer(turn, done));
     }
 
-    /// Returns true if a request was sent.
+    /// Lets each fetcher send its next request if it is ready. Returns true if any request was sent.
     fn poll_fetchers(&mut self, turn: &mut Turn) -> bool {
         if self.stopping {
             return false;
@@ -215,7 +218,8 @@ impl Shard {
     }
 
     fn on_fetcher_answer(&mut self, turn: &mut Turn, done: Done<()>) {
-        // The next request contains the new partitions, so the connection need not be restarted for them.
+        // Partitions that were added while this request was pending go into the next request, so `restart_fetchers` no
+        // longer needs to reconnect for them.
         self.replication.following.to_restart.remove(&done.peer);
         let Some(fetcher) = self.replication.following.fetchers.get_mut(&done.peer) else { return };
         let now_us = turn.now.monotonic_us;
@@ -301,7 +305,7 @@ impl Shard {
         }
     }
 
-    /// Pauses throttled partitions that are out of sync until the rate is below the limit again.
+    /// Pauses the fetching of throttled, out-of-sync partitions until the replication rate drops below the limit again.
     fn pause_throttled(&mut self, turn: &Turn) {
         let Some(until) = self.replication.throttles.follower.exceeded_until(turn.now.monotonic_us) else {
             return;
@@ -319,8 +323,8 @@ impl Shard {
         }
     }
 
-    /// Called when a metadata image may have raised the limit, ended the throttle or restarted a partition. Resumes all
-    /// paused partitions and pauses those that are still throttled.
+    /// Resumes all partitions that the replication throttle has paused, then pauses those that are still throttled.
+    /// Called when a metadata image may have raised the rate, removed the throttle or restarted a partition.
     pub(crate) fn recheck_throttled(&mut self, turn: &Turn) {
         let held = std::mem::take(&mut self.replication.throttles.held);
         if held.is_empty() {
@@ -370,8 +374,8 @@ impl Shard {
         self.truncate_follower_log(turn, slot, cut, DIVERGED);
     }
 
-    /// Truncates as Kafka did before KIP-101, to prove that the simulator finds the defect. Only used with
-    /// the feature `planted`.
+    /// A deliberate bug that truncates to the high watermark, as Kafka did before KIP-101. It exists to prove that the
+    /// simulator detects the defect, and is only used with the `planted` feature.
     pub(crate) fn truncate_to_high_watermark(&mut self, turn: &mut Turn, slot: Slot) {
         let Some(partition) = self.partitions.at(slot) else { return };
         let high_watermark = partition.replica.high_watermark();
@@ -392,8 +396,8 @@ impl Shard {
         let (Some(cut), Some(partition)) = (cut, self.partitions.at_mut(slot)) else { return };
         match cut {
             Ok(_) => {}
-            // The log is unchanged, and its directory still works. Only this replica cannot follow the leader until a
-            // truncation succeeds.
+            // The log is unchanged and its directory still works, so only this replica is affected. It cannot follow
+            // the leader until a truncation succeeds.
             Err(ReadError::Corrupt(reason)) => {
                 let name = partition.name();
                 let text =
@@ -415,7 +419,7 @@ impl Shard {
         let changed = now < end || partition.log.stored.latest_epoch() != epoch;
         self.on_log_replaced(turn, slot, recovery_point);
         if !changed {
-            // The log is unchanged, so the leader would answer an immediate fetch in the same way.
+            // The truncation changed nothing, so an immediate fetch would get the same response again. Back off first.
             self.retry_later(turn, slot);
         }
     }
@@ -429,8 +433,9 @@ impl Shard {
         self.truncate_future(turn, &id);
         let Some(partition) = self.partitions.at_mut(slot) else { return };
         if partition.log.stored.recovery_point() < recovery_point {
-            // The checkpoint file still has the old recovery point. If the node crashed, the next start would take
-            // records below that point as synced, also those that were appended after the truncation.
+            // Block appends until the lowered recovery point has been checkpointed. The file still contains the old,
+            // higher value, so recovery after a crash would treat records appended after the truncation as already
+            // synced.
             partition.awaits_recovery_points = Some(self.logs.checkpoints.require_recovery_points());
             if partition.config.cleanup_policy.compact {
                 self.checkpoint_at_once(turn, CheckpointKind::FirstDirty);

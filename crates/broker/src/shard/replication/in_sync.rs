@@ -1,5 +1,5 @@
-//! Changes of in-sync sets that are requested from the controller. The changes of one turn are sent in one
-//! AlterPartition request. The next request waits for the response, so that changes arrive in order.
+//! Asks the controller to change ISRs. All changes from one turn are batched into a single AlterPartition request. Only
+//! one request is in flight at a time, so that the changes arrive in order.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,17 +19,17 @@ use crate::shard::{ControllerWait, Shard, Turn};
 
 /// The version of AlterPartition that sends broker epochs with the in-sync replicas (KIP-903).
 const VERSION: i16 = 3;
-/// Delay before a request that the controller could not decide is repeated.
+/// How long to wait before retrying a request on which the controller could not make a decision.
 const RETRY_MS: i64 = 50;
 
-/// A partition and the number of its proposed change.
+/// Identifies a proposed change to an in-sync set: the partition and the proposal's number.
 pub(crate) type AskedAlteration = (TopicIdPartition, u64);
 
 #[derive(Default)]
 pub(crate) struct Alterations {
     wanted: BTreeSet<TopicIdPartition>,
     is_pending: bool,
-    /// Monotonic time before which no request is sent.
+    /// The earliest time to send the next AlterPartition request, in monotonic microseconds.
     retry_at_us: u64,
 }
 
@@ -40,7 +40,7 @@ impl Alterations {
 }
 
 impl Shard {
-    /// Requests the proposed change of this partition from the controller at the end of the turn.
+    /// Queues this partition's proposed ISR change, to be sent to the controller at the end of the turn.
     pub(crate) fn request_alteration(&mut self, id: TopicIdPartition) {
         self.replication.alterations.wanted.insert(id);
     }
@@ -102,7 +102,8 @@ impl Shard {
         }
     }
 
-    /// Returns true if the change must be requested again.
+    /// Applies the controller's answer to a proposed change of the in-sync set. Returns true if the change must be
+    /// requested again.
     fn on_altered(
         &mut self,
         turn: &mut Turn,
@@ -117,8 +118,8 @@ impl Shard {
         let after = partition.replica.on_altered(number, answer);
         if after == AlterationOutcome::Settled {
             partition.advance_high_watermark(turn.now);
-            // Followers that caught up while the request was pending are proposed now. A follower that the controller
-            // has refused is proposed again at its next fetch.
+            // On success, propose adding the followers that caught up while the AlterPartition request was pending. A
+            // follower that the controller rejected is proposed again at its next fetch.
             if error.is_none() && partition.propose_any_expansion() {
                 self.request_alteration(id);
             }
@@ -146,7 +147,7 @@ impl Shard {
         turn.log(Level::Info, format!("{}: the in-sync replicas are now {}", partition.name(), join(now)));
     }
 
-    /// Asks the controller to remove from the in-sync sets the followers that have not kept up.
+    /// Asks the controller to remove lagging followers from the in-sync sets.
     pub(crate) fn shrink_in_sync_sets(&mut self, turn: &mut Turn) {
         for slot in self.partitions.all_slots() {
             let Some(partition) = self.partitions.at_mut(slot).filter(|partition| !partition.offline) else {
@@ -165,15 +166,15 @@ impl Shard {
                 turn.log(Level::Warning, text);
                 self.request_alteration(id);
             } else if partition.advance_high_watermark(turn.now) {
-                // A follower outside the in-sync set may no longer count as caught up, so the high watermark can
-                // advance.
+                // The high watermark can advance here even without an ISR change. A follower outside the ISR holds it
+                // back only for as long as that follower counts as recently caught up.
                 self.partitions.mark_changed(slot);
             }
         }
     }
 
-    /// Updates the brokers that may be in in-sync sets, because a broker may have been registered, unregistered, fenced
-    /// or unfenced.
+    /// Refreshes the set of brokers that are eligible to be in an ISR. Called when a broker may have been registered,
+    /// unregistered, fenced or unfenced.
     pub(crate) fn update_active_brokers(&mut self, turn: &Turn) {
         let active = self.cluster.active_brokers();
         if *self.replication.active_brokers == active {

@@ -26,9 +26,10 @@ pub(crate) struct Replication {
     pub throttles: throttles::Throttles,
     /// Fetch sessions of followers that are connected to this shard, by session id.
     pub replica_fetch_sessions: BTreeMap<i32, ReplicaFetchSession>,
-    /// Waiting fetches of these sessions.
+    /// The waiting fetches of the sessions in `replica_fetch_sessions`.
     pub replica_fetches: Purgatory<ReplicaWait>,
-    /// This shard's partitions in the fetch sessions of followers, which may be connected to other shards.
+    /// For each follower fetch session, the state of the partitions that this shard owns. The follower itself may be
+    /// connected to a different shard.
     pub replica_sessions: BTreeMap<SessionKey, ReplicaSession>,
     /// Sessions with changed partitions. Their waiting fetches are completed at the end of the turn.
     pub replica_sessions_to_wake: BTreeSet<SessionKey>,

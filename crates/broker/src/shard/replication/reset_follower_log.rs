@@ -1,6 +1,6 @@
-//! Resets a follower's log that ends before the leader's log starts. The log restarts at the leader's log
-//! start offset. That offset may lie within a batch, because DeleteRecords deletes single records and logs
-//! store batches; the log then starts at the beginning of that batch.
+//! Resets a follower's log when its end is below the leader's log start offset. The log normally restarts at that
+//! offset. However, DeleteRecords can leave the start offset in the middle of a batch. Logs store only whole batches,
+//! so the log then restarts at the beginning of that batch.
 
 use actor::event::Level;
 use bytes::Bytes;
@@ -11,8 +11,8 @@ use crate::partition::Partition;
 use crate::partitions::Slot;
 use crate::shard::{Shard, Turn};
 
-/// True if the log is empty or ends before the leader's log starts, and its end lies within the first batch
-/// that the leader has sent.
+/// True if this log's end offset falls inside the first batch that the leader sent. Only applies to a log that is empty
+/// or has no records at or beyond the leader's log start offset.
 pub(crate) fn ends_within_first_batch(partition: &Partition, bytes: &Bytes, leader_start: Offset) -> bool {
     let log = &partition.log;
     let end = log.log_end_offset();
@@ -27,9 +27,9 @@ impl Shard {
         self.reset_log_to(turn, slot, offset, Offset::ZERO, "the leader's log start offset");
     }
 
-    /// The leader's log starts within a batch: resets the log to the beginning of the batch. The records are
-    /// fetched again in the next round, from the leader's log start offset, because the checkpointed recovery
-    /// point must be corrected first.
+    /// Handles a leader whose log starts in the middle of a batch, by resetting this log to the beginning of that
+    /// batch. The fetched records cannot be appended yet, because the checkpointed recovery point has to be corrected
+    /// first. They are fetched again in the next round, from the leader's log start offset.
     pub(crate) fn reset_follower_log_to_batch(
         &mut self,
         turn: &mut Turn,

@@ -1,6 +1,6 @@
-//! Replication quotas (KIP-73). They apply to partitions listed in `*.replication.throttled.replicas` of a
-//! topic while the follower is out of sync. The rate is a limit of the broker; the shards with such
-//! partitions share it evenly.
+//! Replication quotas (KIP-73). They apply to the partitions listed in a topic's `*.replication.throttled.replicas`
+//! while the follower is out of sync. The configured rate is for the whole broker, and is divided evenly among the
+//! shards that have throttled partitions.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ const FOLLOWER_REPLICAS: &str = "follower.replication.throttled.replicas";
 pub(crate) struct Throttles {
     pub leader: Throttle,
     pub follower: Throttle,
-    /// Partitions that are paused because of the follower's limit.
+    /// Partitions whose fetching is paused by the follower throttle.
     pub held: BTreeSet<TopicIdPartition>,
 }
 
@@ -63,8 +63,8 @@ pub(crate) fn is_listed(list: &[String], partition: i32, node: i32) -> bool {
 }
 
 impl Shard {
-    /// Updates the rates after a metadata change, because a rate or the shards that share it may have
-    /// changed.
+    /// Recomputes this shard's throttle rates after a metadata change, which may have changed a configured rate or the
+    /// set of shards that share it.
     pub(crate) fn update_throttles(&mut self) {
         let image = &self.cluster.image;
         let node = self.node.node_id.0;
@@ -73,7 +73,8 @@ impl Shard {
             let given = layers.iter().find_map(|layer| image.properties(layer).get(name));
             given.and_then(|value| value.trim().parse::<i64>().ok())
         };
-        // A shard does not know which other shards have moves, so all shards share this rate.
+        // Divide the rate for directory moves among all shards, because a shard cannot tell which other shards have
+        // moves in progress.
         let moves = rate(MOVE_RATE).and_then(|rate| u64::try_from(rate).ok());
         let shards = u64::from(self.node.shards.max(1));
         let move_rate = moves.filter(|rate| *rate < replication::UNLIMITED).map(|rate| rate.div_ceil(shards));
@@ -97,7 +98,7 @@ impl Shard {
     }
 }
 
-/// The shards of this node that have throttled partitions as leader, and those that have some as follower.
+/// Finds the shards of this node that lead throttled partitions, and the shards that follow throttled partitions.
 fn throttled_shards(image: &MetadataImage, node: i32, shards: u16) -> (BTreeSet<ShardId>, BTreeSet<ShardId>) {
     let (mut leading, mut following) = (BTreeSet::new(), BTreeSet::new());
     for (resource, properties) in image.configs.iter() {

@@ -14,7 +14,7 @@ pub(crate) enum Answer {
     /// The client expects no response (acks=0).
     Silence,
     Close,
-    /// The work goes on. `Shard::answer` is called when it is done.
+    /// The request is still being processed. `Shard::answer` is called when it is done.
     Later,
 }
 
@@ -58,7 +58,7 @@ impl Shard {
         self.requests.ready.push(call.connection);
     }
 
-    /// Sends a response to the gather that waits for it, on this shard or on another one.
+    /// Sends a response to the `Gather` that is collecting the request's results, on this shard or on another one.
     pub(crate) fn answer_origin(&mut self, turn: &mut Turn, origin: Origin, response: Response) {
         self.reply_part(turn, origin, PartReply::Response(Box::new(response)));
     }

@@ -48,8 +48,8 @@ impl Shard {
         self.metrics.bytes_received += bytes.len() as u64;
         if let Some(connection) = self.requests.connections.get_mut(&id) {
             connection.push_frame(bytes);
-            // The server stops reading a connection long before this. The limit bounds the memory if the server has
-            // miscounted.
+            // This is a safety net. The server stops reading from a connection long before this limit, but if its
+            // accounting is ever wrong, the limit keeps memory use bounded.
             if connection.unanswered() > self.node.limits.queued_requests.saturating_mul(2) {
                 self.on_connection_closed(turn, id);
                 turn.effects.push(Effect::Close { connection: id });
@@ -59,7 +59,7 @@ impl Shard {
         }
     }
 
-    /// Sends finished responses and starts frames until every connection has to wait.
+    /// Sends completed responses and starts queued requests until no connection can make further progress.
     pub(crate) fn pump(&mut self, turn: &mut Turn) {
         while let Some(id) = self.requests.ready.pop() {
             self.pump_connection(turn, id);

@@ -17,8 +17,8 @@ pub(crate) enum ControllerWait {
     Configs(Call, Vec<LocallyAnsweredResource>),
     /// Apply the response to the proposed changes of in-sync sets.
     Alterations(Vec<AskedAlteration>),
-    /// Apply the response to the reported log directories of replicas.
+    /// The response confirms or rejects these assignments of replicas to log directories.
     Assignments(Vec<(TopicIdPartition, DirectoryIndex)>),
-    /// These topics were created automatically, and no client waits for the response. Log its errors.
+    /// The request creates these topics automatically. No client waits for the response, so log any errors in it.
     Topics(Vec<Str>),
 }

@@ -9,7 +9,7 @@ use crate::partition::Waiter;
 use crate::partitions::Slot;
 use crate::shard::{Origin, Shard, Turn};
 
-/// A response that is complete except for the partitions in `open`.
+/// A waiting DeleteRecords request. Its results are complete except for the partitions in `open`.
 pub(crate) struct DeleteWait {
     origin: Origin,
     results: Vec<(PartitionPlace, DeleteRecordsPartitionResult)>,
@@ -57,7 +57,8 @@ impl Shard {
         self.requests.deletions.insert(id, deadline, DeleteWait { origin, results, open });
     }
 
-    /// Completes requests for which all live replicas of this partition have deleted the records.
+    /// Completes waiting DeleteRecords requests once all live replicas of this partition have deleted the requested
+    /// records.
     pub(crate) fn complete_deletions(&mut self, turn: &mut Turn, slot: Slot) {
         let low_watermark = match self.partitions.at(slot) {
             Some(partition) if !partition.deletions.is_empty() => self.low_watermark(slot),

@@ -1,5 +1,6 @@
-//! Requests that concern partitions of several shards. Each shard gets its part and replies; the response is
-//! sent when all replies are merged into it. A part has no timeout here, because its owner always replies.
+//! Scatter-gather for requests whose partitions are spread over several shards. Each shard receives its part of the
+//! request and replies, and the response is sent once all replies have been merged. No timeout is needed here, because
+//! a shard always replies to a part.
 
 use actor::call::Call;
 use actor::event::ShardId;
@@ -11,12 +12,12 @@ use crate::purgatory::NEVER;
 use crate::shard::{Answer, Origin, Shard, Turn};
 use types::TopicIdPartition;
 
-/// A response that is not complete yet.
+/// A response that is being assembled from the partial results of shards.
 #[derive(Debug)]
 pub(crate) struct Gather {
     pub call: Call,
     pub response: Response,
-    /// The number of parts without a reply.
+    /// The number of partial results that have not arrived yet.
     pub missing: usize,
     /// The `acks` of a Produce request; 1 for all other requests.
     pub acks: i16,
@@ -26,7 +27,8 @@ pub(crate) struct Gather {
 pub(crate) type Scattered = Vec<(ShardId, Vec<(PartitionPlace, TopicIdPartition, PartitionOperation)>)>;
 
 impl Shard {
-    /// Waits for the replies to `missing` parts.
+    /// Registers a `Gather` that merges `missing` partial results into `response` and then answers the call. Returns
+    /// its id.
     pub(crate) fn begin_gather(&mut self, call: Call, response: Response, missing: usize) -> WorkId {
         let id = self.new_work();
         self.requests.gathers.insert(id, NEVER, Gather { call, response, missing, acks: 1 });
@@ -111,7 +113,8 @@ impl Shard {
             other => other,
         };
         let Some(gather) = self.requests.gathers.get_mut(id) else {
-            // No client waits for this reply: the shard has sent the part for a transaction.
+            // No `Gather` has this id, so the reply is not for a client request. It answers a part that this shard sent
+            // while handling a transaction.
             return self.transactions.on_part_reply(id, reply);
         };
         handlers::fill(&mut gather.response, reply);

@@ -26,7 +26,7 @@ pub(crate) struct Requests {
     pub connections: BTreeMap<ConnectionId, ClientConnection>,
     /// Connections with a response to send or a frame to handle.
     pub ready: Vec<ConnectionId>,
-    /// Listeners that were opened after the start.
+    /// Listeners that were added while the node was running.
     pub later_listeners: BTreeMap<ListenerId, Arc<Listener>>,
     pub last_work: u64,
     pub gathers: Purgatory<gather::Gather>,

@@ -10,7 +10,7 @@ use crate::partition::Waiter;
 use crate::partitions::Slot;
 use crate::shard::{Origin, Shard, Turn};
 
-/// A response that is complete except for the partitions in `open`.
+/// A waiting Produce request. Its results are complete except for the partitions in `open`.
 pub(crate) struct ProduceWait {
     origin: Origin,
     results: Vec<(PartitionPlace, PartitionProduceResponse)>,
@@ -20,8 +20,8 @@ pub(crate) struct ProduceWait {
 }
 
 impl Shard {
-    /// Waits until all of `pending` is acknowledged, then replies with `results`. The response of the gather
-    /// already contains the partitions that are not in `results`.
+    /// Waits until all appends in `pending` are acknowledged, then replies with `results`. Partitions that are missing
+    /// from `results` are already in the `Gather`'s response.
     pub(crate) fn wait_for_acks(
         &mut self,
         turn: &mut Turn,
@@ -43,8 +43,8 @@ impl Shard {
         self.requests.produces.insert(id, deadline, ProduceWait { origin, results, open });
     }
 
-    /// Called when a waiting request needs to wait no longer for one of its partitions: without an error if the records
-    /// are acknowledged, and with an error if they cannot be acknowledged any more.
+    /// Completes one partition of a waiting Produce request. `error` is `ErrorCode::None` if the records are
+    /// acknowledged, and otherwise says why they no longer can be.
     pub(crate) fn acknowledge(&mut self, turn: &mut Turn, waiter: Waiter, error: ErrorCode) {
         let Some(wait) = self.requests.produces.get_mut(waiter.id) else { return };
         wait.close(waiter.place, error);

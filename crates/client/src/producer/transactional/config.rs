@@ -13,7 +13,8 @@ pub struct TransactionalConfig {
     pub transactional_id: String,
     /// `transaction.timeout.ms`: the coordinator aborts a transaction that is open for longer.
     pub transaction_timeout: Duration,
-    /// Its `max_block` also limits each request to a coordinator, with all retries.
+    /// The settings of the underlying producer. `max_block` also limits the time for each coordinator request,
+    /// including its retries.
     pub producer: ProducerConfig,
 }
 

@@ -4,13 +4,15 @@ use protocol::ErrorCode;
 
 use crate::Error;
 
-/// The transaction cannot be committed. After its abort, the same producer can do the work again in a new one.
+/// An error after which the transaction cannot be committed. Once it has been aborted, the same producer can retry the
+/// work in a new transaction.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error(transparent)]
 pub struct AbortableError(pub Error);
 
-/// The producer cannot continue, and each later call returns this error. A new producer with the same transactional id
-/// completes the last transaction. If `commit` returned this error, the transaction may be committed or aborted.
+/// An error after which the producer cannot be used; every later call returns the same error. Creating a new producer
+/// with the same transactional id completes the last transaction. If `commit` returned this error, it is unknown
+/// whether the transaction was committed or aborted.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error(transparent)]
 pub struct FatalError(pub Error);
@@ -18,17 +20,18 @@ pub struct FatalError(pub Error);
 /// An error inside a transaction.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum TransactionError {
-    /// The program aborts the transaction, and can then repeat it.
+    /// The application must abort the transaction, and can then retry it.
     #[error(transparent)]
     Abortable(#[from] AbortableError),
-    /// The program needs a new producer.
+    /// The producer is no longer usable. The application must create a new one.
     #[error(transparent)]
     Fatal(#[from] FatalError),
 }
 
 impl TransactionError {
-    /// Classifies the error of a record or of offsets. INVALID_PRODUCER_EPOCH is abortable, because a partition cannot
-    /// tell a transaction that timed out from a producer that was replaced. The coordinator decides that at the abort.
+    /// Classifies an error from sending records or offsets as abortable or fatal. INVALID_PRODUCER_EPOCH is treated as
+    /// abortable, because a partition leader cannot tell whether the transaction timed out or the producer was fenced.
+    /// The coordinator's response to the abort settles which it was.
     pub(super) fn of(error: Error) -> TransactionError {
         match error {
             Error::Unsupported(_)

@@ -1,5 +1,5 @@
-//! The state of one transaction, which the program's calls share with the sending task. The first failure of a
-//! transaction is final: from then on no batch is sent.
+//! The state of one transaction, shared between the application's calls and the sending task. The first failure is
+//! final, and no more batches of the transaction are sent after it.
 
 use std::sync::{Arc, OnceLock};
 
@@ -8,12 +8,13 @@ use tokio::sync::{Notify, watch};
 
 use crate::{Completion, Error};
 
-/// The rules of `transaction.version`. Brokers recognize them by the versions of requests.
+/// The transaction protocol, which depends on `transaction.version`. Brokers infer from the request versions which
+/// protocol a producer is using.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocol {
-    /// Levels 0 and 1: the producer adds each partition to the transaction before it writes there.
+    /// `transaction.version` 0 and 1: the producer adds each partition to the transaction before writing to it.
     Explicit,
-    /// Level 2 (KIP-890): brokers add the partitions, and each transaction has its own epoch.
+    /// `transaction.version` 2 (KIP-890): brokers add the partitions, and each transaction has its own producer epoch.
     Implicit,
 }
 
@@ -25,7 +26,7 @@ impl Protocol {
         }
     }
 
-    /// The highest version of EndTxn and TxnOffsetCommit.
+    /// The highest version of EndTxn and TxnOffsetCommit that may be used with this transaction protocol.
     pub fn commit_version_max(self) -> i16 {
         match self {
             Protocol::Explicit => 4,
@@ -40,7 +41,7 @@ pub struct Ongoing {
     /// Notified when batches wait for a partition that is not in the transaction yet.
     pub lacks_partitions: Notify,
     failure: OnceLock<Error>,
-    /// Number of acknowledged records. Its receivers are also notified of the failure.
+    /// The number of acknowledged records. Receivers of this channel are also woken when the transaction fails.
     acknowledged: watch::Sender<u64>,
 }
 
@@ -64,7 +65,7 @@ impl Ongoing {
         self.acknowledged.send_modify(|_| ());
     }
 
-    /// Wraps the completion of a record, so that the transaction learns the outcome first.
+    /// Wraps a record's completion callback, so that the transaction sees the outcome before the callback runs.
     pub fn observe(self: &Arc<Self>, completion: Completion) -> Completion {
         let ongoing = Arc::clone(self);
         Box::new(move |outcome| {

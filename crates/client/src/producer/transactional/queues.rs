@@ -1,5 +1,5 @@
-//! What a transaction does to the producer's queues. Only the coordinator chooses epochs here, and the queues change
-//! their epoch only between two transactions, when no batch waits or is in flight.
+//! How transactions interact with the producer's queues. A transactional producer gets all of its epochs from the
+//! coordinator. The queues only switch to a new epoch between transactions, when no batch is queued or in flight.
 
 use std::sync::Arc;
 
@@ -13,7 +13,8 @@ use crate::producer::accumulator::Queue;
 use crate::producer::batch::Identity;
 
 impl Ongoing {
-    /// Whether the batches of this queue may be sent. Requests that the partition is added if they wait for that.
+    /// Whether this queue's batches may be sent. If they are blocked because the partition is not in the transaction
+    /// yet, wakes the task that adds partitions.
     pub(in crate::producer) fn admits(&self, queue: &Queue) -> bool {
         let is_added = self.protocol == Protocol::Implicit || queue.is_in_transaction;
         if !is_added && !queue.batches.is_empty() {
@@ -42,8 +43,8 @@ impl Inner {
         self.wake.notify_one();
     }
 
-    /// Waits until no batch waits or is in flight. This includes batches in flight whose records have expired, because
-    /// their responses must not reach the queues of the next epoch.
+    /// Waits until no batch is queued or in flight. It also waits for in-flight batches whose records have already
+    /// expired, because their responses must not be applied to the queues after the epoch has changed.
     pub(super) async fn drain(&self) {
         self.wait_until(|state| {
             let mut queues = state.topics.values().flat_map(|topic| topic.queues.values());

@@ -20,7 +20,7 @@ use crate::coordinator::Coordinator;
 use crate::producer::batch::Identity;
 use crate::{Committed, Error, GroupMetadata};
 
-/// Later versions are for brokers.
+/// The highest AddPartitionsToTxn version for clients. Later versions are only sent by brokers.
 const ADD_PARTITIONS_VERSION_MAX: i16 = 3;
 
 /// A producer as its transaction coordinator knows it.
@@ -56,7 +56,7 @@ impl Registration {
         Ok(())
     }
 
-    /// Adds partitions, which are sorted by topic, to the transaction.
+    /// Adds partitions to the transaction. `partitions` must be sorted by topic.
     pub async fn add_partitions(&self, partitions: &[TopicPartition]) -> Result<(), Error> {
         let topics = partitions.chunk_by(|a, b| a.topic == b.topic).map(|of_topic| AddPartitionsToTxnTopic {
             name: (&*of_topic[0].topic).into(),
@@ -107,7 +107,8 @@ impl Registration {
         group_coordinator.call(&request, self.protocol.commit_version_max(), error_code).await.map(drop)
     }
 
-    /// Commits or aborts, and takes over the epoch of the next transaction if the response has one.
+    /// Commits or aborts the transaction. If the response contains a new producer epoch, it is used for the next
+    /// transaction.
     pub async fn end(&mut self, committed: bool) -> Result<(), Error> {
         let request = EndTxnRequest {
             transactional_id: self.coordinator.key.clone(),
@@ -146,8 +147,8 @@ fn by_topic(offsets: &BTreeMap<TopicPartition, Committed>) -> Vec<TxnOffsetCommi
     topics.into_iter().map(topic).collect()
 }
 
-/// The error code that decides a request for several partitions. OPERATION_NOT_ATTEMPTED only points to the error of
-/// another partition.
+/// Picks the most severe of the per-partition error codes as the result of the whole request. OPERATION_NOT_ATTEMPTED
+/// ranks below all other errors, because it only means that another partition failed.
 fn worst(codes: impl Iterator<Item = i16>) -> i16 {
     let rank = |code: &i16| match ErrorCode::from(*code) {
         ErrorCode::None => 0,

@@ -1,5 +1,5 @@
-//! Transactions against a broker that refuses, delays and loses what a test tells it to. The tests with real nodes are
-//! in the crate `barnabas`.
+//! Tests transactions against a mock broker that can be told to reject, delay or drop requests. The tests with real
+//! nodes are in the `barnabas` crate.
 
 use std::time::Duration;
 
@@ -84,7 +84,7 @@ async fn a_dropped_commit_is_fatal() {
 #[tokio::test]
 async fn empty_transactions_send_nothing_and_dropped_ones_are_aborted() {
     let (broker, mut producer) = start().await;
-    // The task shows that the futures can move between threads.
+    // Running this in a spawned task also checks that the futures are `Send`.
     let task = tokio::spawn(async move {
         producer.begin().await.unwrap().commit().await.unwrap();
         producer.begin().await.unwrap().abort().await.unwrap();

@@ -18,8 +18,8 @@ impl ClassicGroup {
                 self.restart_session(&request.member_id, turn);
                 Err(ErrorCode::RebalanceInProgress)
             }
-            // No error in CompletingRebalance either: clients send heartbeats as soon as they have joined, before their
-            // SyncGroup.
+            // A heartbeat also succeeds in CompletingRebalance, because clients start sending heartbeats as soon as
+            // they have joined, before they send SyncGroup.
             State::CompletingRebalance | State::Stable => {
                 self.restart_session(&request.member_id, turn);
                 Ok(())
@@ -35,7 +35,8 @@ impl ClassicGroup {
         }
     }
 
-    /// Ends a member's session at this time. Only planted bugs do this.
+    /// Forces a member's session to expire at the given time. Only used by the deliberate bugs of the `planted`
+    /// feature.
     pub fn end_session(&mut self, member_id: &str, at: u64) {
         if let Some(member) = self.members.get_mut(member_id) {
             member.session_deadline = at;

@@ -14,7 +14,7 @@ pub(crate) const MEMBER_ID_REQUIRED_SINCE: i16 = 4;
 /// The first JoinGroup version whose reply may have null as the protocol name.
 const NULL_PROTOCOL_SINCE: i16 = 7;
 
-/// The reply to a join that fails. It has no generation.
+/// Builds a JoinGroup error response, which carries no generation.
 pub(crate) fn refused(member_id: &str, error: ErrorCode) -> JoinGroupResponse {
     JoinGroupResponse {
         error_code: error.code(),
@@ -43,8 +43,8 @@ impl ClassicGroup {
         }
     }
 
-    /// Whether the group has room for the member. While members join, only those that have joined count, so a group
-    /// that is too large drops the last ones to join. In other states all members count.
+    /// Whether the group has room for this member. During the join phase, only members that have already rejoined are
+    /// counted, so an oversized group drops the members that join last. In all other states, every member is counted.
     fn has_room_for(&self, member_id: &str, turn: &GroupTurn) -> bool {
         let limit = turn.config.max_size;
         match self.state {
@@ -104,16 +104,18 @@ impl ClassicGroup {
         let member = self.members.get(member_id).ok_or(ErrorCode::UnknownMemberId)?;
         let unchanged = member.matches(request);
         let is_leader = self.is_leader(member_id);
-        // The node may have been stopped for longer than a session, and the timers run after this request.
+        // Restart the session now. The node may have been suspended for longer than the session timeout, and the timers
+        // that run after this request would then expire the member.
         self.restart_session(member_id, turn);
         match self.state {
             State::Empty => return Err(ErrorCode::UnknownMemberId),
-            // The member joins again because the reply to its first join was lost, so the reply is repeated.
+            // The member is retrying because the response to its earlier JoinGroup was lost, so send the same response
+            // again.
             State::CompletingRebalance if unchanged => {
                 self.reply_with_generation(caller, member_id, is_leader, turn)
             }
-            // Only the leader may start a rebalance with unchanged metadata. It does so, for example, when a topic
-            // has got more partitions.
+            // A follower that rejoins with unchanged metadata does not trigger a rebalance. Only the leader can do
+            // that, for example after partitions have been added to a topic.
             State::Stable if unchanged && !is_leader => {
                 self.reply_with_generation(caller, member_id, false, turn)
             }
@@ -133,7 +135,8 @@ impl ClassicGroup {
     ) {
         let mut member = Member::new(id, caller, request);
         member.waiting_join = Some(WaitingJoin { token: caller.token, version: caller.version });
-        // The client cannot send heartbeats before it knows its member id, so its first join has a time limit instead.
+        // A new client cannot send heartbeats until it knows its member id, so its first join is covered by a separate
+        // timeout instead of the session timeout.
         member.session_deadline = turn.after_ms(turn.config.new_member_join_timeout_ms);
         self.schedule_timer(member.session_deadline);
         if self.state == State::PreparingRebalance && self.previous_state == State::Empty {
@@ -154,8 +157,8 @@ impl ClassicGroup {
         self.rebalance_or_complete_join(turn);
     }
 
-    /// Stores the member's new metadata and keeps its join waiting. If an older join of the member still waits, that
-    /// one gets REBALANCE_IN_PROGRESS.
+    /// Stores the member's new metadata and parks its JoinGroup request. If an earlier JoinGroup from the same member
+    /// is still parked, it is answered with REBALANCE_IN_PROGRESS.
     pub fn park_join(
         &mut self,
         caller: &Caller,
@@ -183,7 +186,7 @@ impl ClassicGroup {
         turn.reply(caller.token, Response::JoinGroup(response));
     }
 
-    /// The current generation, as the reply to one member.
+    /// Builds the JoinGroup response that tells one member about the current generation.
     pub fn generation_response(
         &self,
         member_id: &str,
@@ -207,7 +210,7 @@ pub(crate) fn protocol_name(name: Option<Str>, version: i16) -> Option<Str> {
     if version < NULL_PROTOCOL_SINCE { Some(name.unwrap_or_default()) } else { name }
 }
 
-/// Makes random bytes a UUID (RFC 4122 version 4), in Java's format.
+/// Turns random bytes into a version 4 UUID (RFC 4122), formatted as Java does.
 fn uuid_text(mut bytes: [u8; 16]) -> String {
     bytes[6] = bytes[6] & 0x0f | 0x40;
     bytes[8] = bytes[8] & 0x3f | 0x80;

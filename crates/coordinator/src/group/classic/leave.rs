@@ -10,7 +10,7 @@ use super::{ClassicGroup, Member};
 use crate::group::io::Response;
 use crate::group::turn::GroupTurn;
 
-/// The part of the reply that is about one member.
+/// Builds one member's entry in the LeaveGroup response.
 pub(crate) fn result(identity: &MemberIdentity, result: Result<(), ErrorCode>) -> MemberResponse {
     MemberResponse {
         member_id: identity.member_id.clone(),
@@ -36,7 +36,7 @@ impl ClassicGroup {
 
     fn leave_one(&mut self, identity: &MemberIdentity, turn: &mut GroupTurn) -> Result<(), ErrorCode> {
         let member_id = if identity.member_id.is_empty() {
-            // An administrator removes the member that has this instance id.
+            // There is no member id: an administrator is removing a static member by its instance id.
             let instance_id = identity.group_instance_id.as_ref().ok_or(ErrorCode::UnknownMemberId)?;
             self.static_members.get(instance_id).cloned().ok_or(ErrorCode::UnknownMemberId)?
         } else if self.pending_members.remove(&identity.member_id).is_some() {
@@ -51,7 +51,7 @@ impl ClassicGroup {
         Ok(())
     }
 
-    /// Answers the JoinGroup and the SyncGroup that a removed member still waits for.
+    /// Answers any JoinGroup or SyncGroup request that a removed member still has pending.
     pub fn reply_to_removed_member(&self, member: Member, error: ErrorCode, turn: &mut GroupTurn) {
         if let Some(waiting) = member.waiting_join {
             turn.reply(waiting.token, Response::JoinGroup(join::refused("", error)));
@@ -61,8 +61,9 @@ impl ClassicGroup {
         }
     }
 
-    /// Tells the waiting members to join again, because a consumer group replaces this group. Their sessions start
-    /// again, because this group continues if the replacement cannot be written.
+    /// Tells the waiting members to rejoin, because this classic group is being converted to a consumer group. Also
+    /// restarts their session timeouts, because the classic group stays in use if the conversion cannot be written to
+    /// the log.
     pub fn interrupt_rebalance(&mut self, turn: &mut GroupTurn) {
         let waiting = self.members.values().filter(|member| member.is_waiting());
         let ids: Vec<Str> = waiting.map(|member| member.id.clone()).collect();

@@ -26,11 +26,11 @@ pub(crate) struct Member {
     /// Name and metadata of each protocol that the member supports, the preferred one first.
     pub protocols: Vec<(Str, Bytes)>,
     pub assignment: Bytes,
-    /// Whether the member waits in its first join. Only then may a waiting member time out: its client does not know
-    /// the member id yet and cannot send heartbeats.
+    /// True while the member's first JoinGroup is pending. This is the only case in which a member can time out while
+    /// it has a request pending, because its client does not know the member id yet and so cannot send heartbeats.
     pub is_new: bool,
-    /// When the member's session ends, in monotonic microseconds. It does not count while a JoinGroup or SyncGroup
-    /// of the member waits, except in the first join.
+    /// When the member's session expires, in monotonic microseconds. The deadline is ignored while the member has a
+    /// JoinGroup or SyncGroup pending, except during its first join.
     pub session_deadline: u64,
     pub waiting_join: Option<WaitingJoin>,
     pub waiting_sync: Option<Token>,
@@ -93,7 +93,7 @@ pub(crate) fn protocols(request: &JoinGroupRequest) -> Vec<(Str, Bytes)> {
     distinct.map(|protocol| (protocol.name.detached(), Bytes::copy_from_slice(&protocol.metadata))).collect()
 }
 
-/// In version 0 the session timeout is also the rebalance timeout.
+/// JoinGroup v0 has no rebalance timeout, so the session timeout is used instead.
 pub(crate) fn rebalance_timeout_ms(version: i16, request: &JoinGroupRequest) -> i32 {
     if version == 0 { request.session_timeout_ms } else { request.rebalance_timeout_ms }
 }

@@ -1,4 +1,5 @@
-//! Adds, changes and removes members. Also counts how many members support each protocol, and how many wait in a join.
+//! Adds, changes and removes members. Also counts how many members support each protocol, and how many are waiting for
+//! a JoinGroup response.
 
 use bytes::Bytes;
 use protocol::Str;
@@ -53,7 +54,7 @@ impl ClassicGroup {
         Some(member)
     }
 
-    /// Updates a member that joins again. Returns its older join, if that still waits.
+    /// Updates a member that is rejoining. Returns its previous JoinGroup request if that is still pending.
     pub fn update_member(
         &mut self,
         member_id: &str,
@@ -95,8 +96,8 @@ impl ClassicGroup {
         Some(waiting)
     }
 
-    /// Each member votes for the first of its protocols that all members support. The protocol with the most votes
-    /// wins. If several have the most votes, the first of them by name wins.
+    /// Selects the group's protocol by vote. Each member votes for its most preferred protocol among those that all
+    /// members support. Ties are broken in favour of the name that sorts first.
     pub fn select_protocol(&self) -> Option<Str> {
         let candidates: Vec<&Str> =
             self.members_by_protocol.keys().filter(|name| self.is_supported_by_all(name)).collect();
@@ -112,7 +113,7 @@ impl ClassicGroup {
         candidates.get(winner).map(|name| (*name).clone())
     }
 
-    /// The members with the metadata that the leader needs for the assignment.
+    /// The member list for the group leader's JoinGroup response, with the metadata needed to compute the assignment.
     pub fn response_members(&self) -> Vec<JoinGroupResponseMember> {
         let protocol = self.protocol.clone().unwrap_or_default();
         self.members

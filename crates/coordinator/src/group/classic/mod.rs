@@ -50,7 +50,8 @@ impl State {
 pub(crate) struct JoinDeadline {
     /// In monotonic microseconds.
     pub at: u64,
-    /// Set in the first rebalance of a group, whose join phase gets longer while more members join.
+    /// Set during a group's first rebalance, in which the join phase is extended for as long as new members keep
+    /// arriving.
     pub initial: Option<InitialDelay>,
 }
 
@@ -77,8 +78,8 @@ pub(crate) struct ClassicGroup {
     pub members: BTreeMap<Str, Member>,
     /// From instance id to member id.
     pub static_members: BTreeMap<Str, Str>,
-    /// Member ids that the coordinator has given out, but no client has joined with yet (KIP-394), and their deadlines
-    /// in monotonic microseconds.
+    /// Member ids that the coordinator has handed out but that have not been used to join yet (KIP-394). Each is mapped
+    /// to its deadline in monotonic microseconds.
     pub pending_members: BTreeMap<Str, u64>,
     /// Members of this generation that have not sent their SyncGroup.
     pub pending_syncs: BTreeSet<Str>,
@@ -134,7 +135,7 @@ impl ClassicGroup {
         self.state_timestamp_ms = Some(now.wall_ms);
     }
 
-    /// Whether no join has had any effect on the group.
+    /// Whether the group is still in its initial state: empty, at generation 0, and without pending members.
     pub fn is_untouched(&self) -> bool {
         self.state == State::Empty && self.pending_members.is_empty() && self.generation == 0
     }
@@ -147,8 +148,8 @@ impl ClassicGroup {
         self.protocol_type.as_ref().is_some_and(|name| name == CONSUMER)
     }
 
-    /// Whether a member subscribes to the topic. If the subscriptions are not known, every topic counts as
-    /// subscribed in a group of consumers, and none in any other group.
+    /// Whether any member subscribes to the topic. If the subscriptions are unknown, returns true for a consumer group
+    /// and false for any other kind of group.
     pub fn is_subscribed_to(&self, topic: &str) -> bool {
         match &self.subscribed_topics {
             Some(topics) => topics.contains(topic),
@@ -198,7 +199,7 @@ impl ClassicGroup {
         self.timer_us = Some(self.timer_us.map_or(at, |timer_us| timer_us.min(at)));
     }
 
-    /// The earliest deadline. To find it, all members are looked at, so this is only called when a timer has fired.
+    /// Returns the group's earliest deadline. This scans all members, so it is only called after a timer has fired.
     pub fn earliest_deadline(&self) -> Option<u64> {
         let sessions =
             self.members.values().filter(|member| member.can_expire()).map(|member| member.session_deadline);

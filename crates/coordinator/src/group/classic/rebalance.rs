@@ -38,7 +38,8 @@ impl ClassicGroup {
         let is_first = self.state == State::Empty;
         self.transition(State::PreparingRebalance, turn.now);
         if is_first {
-            // An empty group waits for more members after the first, so that it does not rebalance for each of them.
+            // When the first member joins an empty group, wait for more members to arrive instead of rebalancing once
+            // for each of them.
             let delay = turn.config.initial_rebalance_delay_ms;
             let remaining_ms = self.rebalance_timeout_ms().saturating_sub(delay).max(0);
             self.new_member_added = false;
@@ -50,8 +51,8 @@ impl ClassicGroup {
         }
     }
 
-    /// Ends the join phase if all members have joined. The first rebalance of a group always lasts until its delay
-    /// has passed.
+    /// Ends the join phase if all members have joined. A rebalance of a previously empty group never ends early: it
+    /// waits for `group.initial.rebalance.delay.ms`.
     pub fn complete_join_if_all_joined(&mut self, turn: &mut GroupTurn) {
         if self.state == State::PreparingRebalance
             && self.previous_state != State::Empty
@@ -88,7 +89,8 @@ impl ClassicGroup {
         } else if self.elect_joined_leader() {
             self.start_generation(turn);
         } else {
-            // Only static members are left and none of them has joined. They stay until their sessions end.
+            // Only static members are left, and none of them has rejoined. They remain in the group until their
+            // sessions expire, so extend the join phase.
             self.set_join_deadline(self.rebalance_timeout_ms(), None, turn);
         }
     }
@@ -130,7 +132,7 @@ impl ClassicGroup {
         self.generation = next_generation_id(self.generation);
         self.protocol = None;
         self.pending_syncs.clear();
-        // A map keeps its last node when its entries are removed one by one. `clear` frees that memory.
+        // A `BTreeMap` that is emptied entry by entry keeps one node allocated. `clear` frees that memory.
         self.members.clear();
         self.members_by_protocol.clear();
         self.static_members.clear();
@@ -183,8 +185,7 @@ impl ClassicGroup {
     }
 }
 
-/// The number of the next generation. After the largest number comes 1, because Kafka's would overflow and become
-/// negative.
+/// Returns the next generation id. It wraps from `i32::MAX` to 1, whereas Kafka's would overflow and become negative.
 fn next_generation_id(generation: i32) -> i32 {
     generation.checked_add(1).unwrap_or(1)
 }

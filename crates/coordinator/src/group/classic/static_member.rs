@@ -13,7 +13,7 @@ use crate::group::records;
 use crate::group::turn::GroupTurn;
 use crate::runtime::{Caller, append_error};
 
-/// The first version in which the reply can tell the leader to skip the assignment (KIP-814).
+/// The first JoinGroup version whose response can tell the group leader to skip computing an assignment (KIP-814).
 const SKIP_ASSIGNMENT_SINCE: i16 = 9;
 
 impl ClassicGroup {
@@ -48,15 +48,15 @@ impl ClassicGroup {
                 let record = records::group_metadata(self, |member| member.assignment.clone());
                 turn.write(vec![(record, Change::Nothing)], Completion::StaticMember(Box::new(replacement)));
             }
-            // The group rebalances: the member may have changed the protocol, or the leader may be assigning
-            // partitions to the old member id right now.
+            // A rebalance is needed, because the member may have changed the group's protocol, or the leader may
+            // currently be assigning partitions to the old member id.
             State::Stable | State::CompletingRebalance | State::Empty => self.prepare_rebalance(turn),
             State::PreparingRebalance => self.complete_join_if_all_joined(turn),
         }
     }
 
-    /// Gives a member a new id. Requests that wait under the old id get FENCED_INSTANCE_ID. Returns the member as it
-    /// was.
+    /// Gives a member a new id. Requests still waiting under the old id get FENCED_INSTANCE_ID. Returns the member's
+    /// state from before the change.
     fn rename_member(&mut self, old_id: &str, new_id: Str, turn: &mut GroupTurn) -> Option<Member> {
         let was_leader = self.is_leader(old_id);
         let had_not_synced = self.pending_syncs.contains(old_id);
@@ -97,7 +97,8 @@ impl ClassicGroup {
         let mut response = self.generation_response(id, waiting.version, skip_assignment);
         response.skip_assignment = skip_assignment;
         if waiting.version < SKIP_ASSIGNMENT_SINCE {
-            // An old client would assign again if it saw itself as leader, so the reply names the leader's old id.
+            // Report the leader's old member id. An older client cannot be told to skip the assignment, and would
+            // compute a new one if it recognized itself as the leader.
             response.leader = replacement.old_leader.unwrap_or_default();
         }
         turn.reply(waiting.token, Response::JoinGroup(response));
@@ -117,8 +118,8 @@ impl ClassicGroup {
             // The rebalance that has begun since then answers the join.
             return;
         }
-        // If the join does not wait any more, a rebalance has answered it. The member then knows its new id and keeps
-        // it.
+        // If the JoinGroup is no longer pending, a rebalance has already answered it. The member then knows its new id,
+        // so the id must not be rolled back.
         let Some(waiting) = self.take_waiting_join(id) else { return };
         let response = refused("", append_error(error));
         turn.reply(waiting.token, Response::JoinGroup(response));

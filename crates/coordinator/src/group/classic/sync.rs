@@ -121,8 +121,8 @@ impl ClassicGroup {
         })
     }
 
-    /// Answers all waiting SyncGroups. The members' sessions start again, because they could not time out while the
-    /// requests waited.
+    /// Answers all pending SyncGroup requests. Also restarts the members' session timers, which were suspended while
+    /// the requests were pending.
     pub fn answer_syncs(&mut self, error: ErrorCode, turn: &mut GroupTurn) {
         let waiting: Vec<(Str, Token)> = self
             .members

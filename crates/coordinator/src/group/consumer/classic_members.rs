@@ -1,8 +1,8 @@
 //! Members of a consumer group that use the classic protocol, as during a rolling upgrade of an application.
 //!
-//! Their JoinGroup does the work of a ConsumerGroupHeartbeat, and their generation is their member epoch. The reply
-//! names no leader, so no client computes an assignment. SyncGroup returns the member's partitions. Heartbeat asks
-//! the member to join again whenever it can take a step towards its target.
+//! A classic member's JoinGroup does the work of a ConsumerGroupHeartbeat, and its generation is its member epoch. The
+//! reply names no leader, so no client computes an assignment. SyncGroup returns the member's partitions. Heartbeat
+//! asks the member to rejoin whenever it can move closer to its target assignment.
 
 use std::collections::BTreeSet;
 
@@ -106,7 +106,8 @@ impl ConsumerGroup {
             return Err(ErrorCode::InconsistentGroupProtocol);
         }
         let current = self.current(id);
-        // A member that must give up partitions keeps its old epoch. It learns from this reply which ones they are.
+        // A member that is behind the target epoch must rejoin, unless it still has partitions to revoke. Such a member
+        // keeps its old epoch, and needs this SyncGroup response to learn which partitions to give up.
         if current.epoch < self.target_epoch() && current.progress != Progress::Unrevoked {
             return Err(self.ask_to_join(id, turn));
         }
@@ -126,8 +127,9 @@ impl ConsumerGroup {
         let id = &request.member_id;
         self.find_classic(id, request.group_instance_id.as_ref(), request.generation_id)?;
         self.restart_session(id, turn);
-        // If the migration policy forbids a downgrade, only classic members may be left. Nothing else would then
-        // notice new partitions, or assign those of a member that has left.
+        // If the migration policy forbids downgrades, a consumer group can be left with only classic members. Update
+        // the epoch and the assignment here in that case, because nothing else would notice new partitions or reassign
+        // those of a departed member.
         if self.members.values().all(|member| is_classic(member)) {
             self.update_epoch(false, edit, turn);
             self.assign_if_due(edit, turn);

@@ -1,4 +1,4 @@
-//! ConsumerGroupDescribe: the members of consumer groups, with what they hold and what they will get.
+//! ConsumerGroupDescribe: lists the members of consumer groups with their current and target assignments.
 
 use protocol::messages::consumer_group_describe_response::{
     Assignment, DescribedGroup, Member, TopicPartitions,
@@ -75,7 +75,7 @@ impl ConsumerGroup {
     }
 }
 
-/// Adds the names of the topics. Deleted topics are left out.
+/// Converts partitions into an `Assignment` that includes topic names. Deleted topics are left out.
 fn named(partitions: &Partitions, topics: &dyn Topics) -> Assignment {
     let existing = by_topic(partitions).filter_map(|(topic_id, partitions)| {
         Some(TopicPartitions { topic_id, topic_name: topics.name(topic_id)?, partitions })

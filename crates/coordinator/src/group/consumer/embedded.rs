@@ -15,7 +15,8 @@ use crate::group::classic;
 use crate::group::records::{STRING_MAX, prefixed};
 use crate::runtime::Topics;
 
-/// The newest version of both messages. A later version may only add fields, so it is read as this one.
+/// The highest known version of the embedded subscription and assignment formats. Later versions can only add fields,
+/// so they are decoded as this version.
 const VERSION_MAX: i16 = 3;
 
 fn version(bytes: &[u8]) -> Option<i16> {
@@ -28,8 +29,8 @@ pub(super) fn decode<M: Message>(bytes: &Bytes) -> Option<M> {
     M::decode(&mut Reader::new(bytes.slice(2..)), version).ok()
 }
 
-/// A classic member as a member of a consumer group, and the partitions that it says it owns. `None` if its
-/// subscription cannot be decoded.
+/// Converts a classic member into a consumer group member. Also returns the partitions that it claims to own. Returns
+/// `None` if its subscription cannot be decoded.
 pub(super) fn convert_member(member: &classic::Member, topics: &dyn Topics) -> Option<(Member, Partitions)> {
     let subscription: ConsumerProtocolSubscription = decode(&member.protocols.first()?.1)?;
     if subscription.topics.iter().chain(&subscription.rack_id).any(|text| text.len() > STRING_MAX) {

@@ -38,11 +38,12 @@ pub(crate) fn heartbeat(groups: &mut Groups, caller: &Caller, request: &Request,
     });
     let reply = result.unwrap_or_else(|Refusal { error, message }| {
         groups.revert(&request.group_id, std::mem::take(&mut edit));
-        // The message quotes strings of the request, which together may be too long for a response.
+        // Truncate the message: it quotes strings from the request, which together may be too long for a response.
         let message = &message[..message.floor_char_boundary(STRING_MAX)];
         Reply { error_message: Some(Str::from(message)), ..refused_heartbeat(error) }
     });
-    // If the heartbeat has replaced a classic group, the members that wait in that group must join again.
+    // If this heartbeat converted a classic group to a consumer group, tell the members that were waiting in the
+    // classic rebalance to rejoin.
     for step in &mut edit.undo {
         if let Undo::Membership(Membership::Classic(replaced)) = step {
             replaced.interrupt_rebalance(turn);
@@ -52,7 +53,7 @@ pub(crate) fn heartbeat(groups: &mut Groups, caller: &Caller, request: &Request,
     groups.write_edit(&request.group_id, edit, Some(reply), turn);
 }
 
-/// The checks that need no group. The texts are Kafka's, because clients show them.
+/// Runs the checks that do not depend on group state. The error messages match Kafka's, because clients display them.
 fn validate(caller: &Caller, request: &Request, turn: &GroupTurn) -> Result<(), Refusal> {
     let is_blank = |text: &Str| text.trim().is_empty();
     let (epoch, joins) = (request.member_epoch, request.member_epoch == JOIN_EPOCH);
@@ -158,7 +159,8 @@ impl ConsumerGroup {
         self.resolve_regexes(&caller.principal, edit, turn);
         self.restart_session(&id, turn);
 
-        // A client sends all fields when it joins and after an error, because it may have missed a reply.
+        // A client sends all fields when it joins and after an error. It may have missed a reply, so send it the
+        // assignment even if that has not changed.
         let has_all_fields = request.rebalance_timeout_ms != UNCHANGED_TIMEOUT
             && (request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some())
             && owned.is_some();
@@ -200,7 +202,8 @@ impl ConsumerGroup {
             if id == old_id && self.current(&id).epoch != STATIC_LEAVE_EPOCH {
                 return Ok(id);
             }
-            // A classic member does not announce that it stops, so it is replaced at once.
+            // The old holder of the instance id must have left before it can be replaced, unless it is a classic
+            // member: those do not announce that they are stopping.
             let may_be_replaced = self.current(&old_id).epoch == STATIC_LEAVE_EPOCH
                 || is_classic(self.find_member(&old_id, None)?);
             if !may_be_replaced || (id != old_id && self.members.contains_key(&id)) {
@@ -215,7 +218,8 @@ impl ConsumerGroup {
         Ok(id)
     }
 
-    /// The member with the fields of the request, if it is new or any field differs. A null field means no change.
+    /// Returns the member updated with the request's fields, or `None` if it already exists and nothing differs. A null
+    /// field in the request means no change.
     fn changed_member(&self, id: &Str, caller: &Caller, request: &Request) -> Option<Member> {
         let mut member =
             self.members.get(id).map_or_else(|| Cow::Owned(new_member()), |old| Cow::Borrowed(&**old));
@@ -270,8 +274,8 @@ impl ConsumerGroup {
     }
 }
 
-/// A member may be one epoch behind, because the reply with its new epoch can get lost. It must then own nothing that
-/// it has given up.
+/// Checks the epoch in a heartbeat. The member's previous epoch is accepted too, because the reply with the new one can
+/// get lost, but only if every partition that it claims to own is still assigned to it.
 fn validate_epoch(current: &Current, epoch: i32, owned: Option<&Partitions>) -> Result<(), Refusal> {
     let has_missed_reply = epoch < current.epoch
         && epoch == current.previous_epoch

@@ -12,7 +12,7 @@ use crate::group::modern::Refusal;
 use crate::group::topic_hash::metadata_hash;
 use crate::group::turn::GroupTurn;
 
-/// A member that has told nothing about itself yet.
+/// A member with default values, before any fields from its request are applied.
 pub(super) fn new_member() -> Member {
     Member {
         instance_id: None,
@@ -42,7 +42,7 @@ impl ConsumerGroup {
         member.ok_or_else(|| unknown(format!("Member {id} is not a member of group {}.", self.id)))
     }
 
-    /// Refuses a new member if the group is full. A static member that returns needs no new place.
+    /// Rejects a new member if the group is full. A returning static member does not count as new.
     pub(super) fn validate_room(
         &self,
         id: &str,
@@ -78,7 +78,8 @@ impl ConsumerGroup {
             old.map_or(&[][..], |old| &old.subscribed_topic_names) != new.subscribed_topic_names;
         let (old_regex, new_regex) = (old.and_then(regex_of), regex_of(&new));
         let has_new_regex = old_regex != new_regex;
-        // A member's first regular expression changes nothing until it is resolved. That raises the epoch by itself.
+        // If the member had no regex before and its new one is not resolved yet, do not raise the group epoch for it.
+        // Resolving the regex will do that.
         let awaits_matches =
             old_regex.is_none() && new_regex.is_some_and(|regex| !self.matches.contains_key(regex));
         self.change(Update::Member(id.clone(), Some(Box::new(new))), edit);
@@ -102,7 +103,7 @@ impl ConsumerGroup {
         self.hashed_version = version;
     }
 
-    /// Gives the place and the partitions of a static member to its next incarnation.
+    /// Transfers a static member's state and partitions from its old member id to its new one.
     pub(super) fn replace_static(&mut self, old_id: &Str, new_id: &Str, edit: &mut Edit) {
         let (member, target) = (self.members.get(old_id).cloned(), self.target(old_id).clone());
         let current =
@@ -124,7 +125,7 @@ impl ConsumerGroup {
         self.update_epoch(true, edit, turn);
     }
 
-    /// Deletes everything about a member. Kafka refuses to load the tombstones in any other order.
+    /// Deletes all state of a member. Keep this order: Kafka refuses to load the resulting tombstones in any other.
     fn erase(&mut self, id: &Str, edit: &mut Edit) {
         self.change(Update::Current(id.clone(), None), edit);
         self.change(Update::Target(id.clone(), None), edit);
@@ -133,7 +134,8 @@ impl ConsumerGroup {
         self.change(Update::RebalanceDeadline(id.clone(), None), edit);
     }
 
-    /// Starts the member's session again. A failed write does not undo this, because the member is alive all the same.
+    /// Restarts the member's session timeout. This is not undone if a write fails, because the member is alive
+    /// regardless.
     pub(super) fn restart_session(&mut self, id: &Str, turn: &GroupTurn) {
         let timeout_ms = match self.members.get(id).and_then(|member| member.classic_member_metadata.as_ref())
         {

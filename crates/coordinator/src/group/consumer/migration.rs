@@ -1,5 +1,5 @@
-//! Converts a group with members between the classic and the consumer protocol. Every member keeps the partitions that
-//! it holds. One batch has the tombstones of the old group and the records of the new one.
+//! Converts a non-empty group between the classic and the consumer protocol. Every member keeps its partitions. The old
+//! group's tombstones and the new group's records are written in a single batch.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,8 @@ use crate::group::turn::GroupTurn;
 
 const MALFORMED: &str = "the embedded consumer protocol is malformed";
 
-/// The updates that make a new consumer group continue a classic group. The generation becomes the epoch.
+/// Returns the updates that copy a classic group's state into a new consumer group. The generation becomes the group
+/// epoch.
 pub(super) fn upgrade(group: &ClassicGroup, turn: &GroupTurn) -> Result<Vec<Update>, Refusal> {
     let result = if group.members.is_empty() {
         Ok(Vec::new())
@@ -47,12 +48,14 @@ fn upgrade_members(group: &ClassicGroup, turn: &GroupTurn) -> Result<Vec<Update>
     for old in group.members.values() {
         let (member, owned) = convert_member(old, turn.topics).ok_or(MALFORMED)?;
         let mut held = assigned(&old.assignment, turn)?;
-        // A client's assignor may have given a partition to two members. Kafka cannot load such a consumer group.
+        // A client-side assignor may have given one partition to two members. Let only the first keep it, because Kafka
+        // cannot load a consumer group with such duplicates.
         held.retain(|partition| taken.insert(*partition));
         names.extend(member.subscribed_topic_names.iter().cloned());
         members.push((old, member, held, owned));
     }
-    // A rebalance that is under way must still happen. A hash that does not fit the topics causes a new assignment.
+    // If the classic group was rebalancing or has unassigned partitions, force a new assignment by storing a metadata
+    // hash that does not match the topics.
     let counts = names.iter().filter_map(|name| turn.topics.partition_count(name));
     let is_settled = group.state == State::Stable && taken.len() == counts.map(|count| count as usize).sum();
     let metadata_hash = if is_settled { metadata_hash(names.iter(), turn.topics) } else { 0 };
@@ -88,7 +91,8 @@ fn assigned(bytes: &Bytes, turn: &GroupTurn) -> Result<Partitions, &'static str>
         return Ok(Partitions::new());
     }
     let assignment: ConsumerProtocolAssignment = decode(bytes).ok_or(MALFORMED)?;
-    // The broker's assignors cannot produce the data that the clients of such an assignor expect.
+    // User data in an assignment indicates a custom assignor. Refuse the upgrade, because the broker's assignors cannot
+    // produce the data that those clients expect.
     if assignment.user_data.is_some_and(|data| !data.is_empty()) {
         return Err(
             "an unsupported custom assignor is in use. Please refer to the documentation or switch to a default \
@@ -106,8 +110,8 @@ impl ConsumerGroup {
             && self.members.values().all(|member| is_classic(member))
     }
 
-    /// Makes a classic group the successor of this group. If the group needs a rebalance, `departed` is the id of a
-    /// member that has gone.
+    /// Builds the classic group that replaces this consumer group. If it needs a rebalance, `departed` is the id of a
+    /// member that has left.
     pub(super) fn downgrade(&self, departed: Option<&Str>, edit: &mut Edit, turn: &mut GroupTurn) {
         let mut group = Box::new(ClassicGroup::new(self.id.clone(), turn.now));
         (group.state, group.generation) = (State::Stable, self.metadata.epoch);
@@ -117,8 +121,9 @@ impl ConsumerGroup {
         }
         group.protocol = group.select_protocol();
         group.update_subscribed_topics();
-        // A record cannot say that a rebalance is due. So it lists the departed member, as the last record of any
-        // classic group would. If another coordinator loads it, that member's session ends and starts the rebalance.
+        // A classic group's record cannot express that a rebalance is due, so include the departed member in it, as the
+        // last record of any classic group would. If another coordinator loads the record, that member's session
+        // expires and triggers the rebalance.
         if let (Some(id), Some(other)) = (departed, group.members.values().next()) {
             let absent = classic::Member {
                 id: id.clone(),

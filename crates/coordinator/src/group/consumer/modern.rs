@@ -1,5 +1,5 @@
-//! What the coordinator asks of a consumer group besides heartbeats: its state, its timeouts, and which member may
-//! commit and fetch offsets.
+//! The consumer group operations that the coordinator needs besides heartbeats: reporting the state, running timeouts,
+//! and checking who may commit and fetch offsets.
 
 use std::collections::BTreeSet;
 
@@ -84,7 +84,7 @@ impl ModernGroup for ConsumerGroup {
     }
 
     fn on_timer(&mut self, edit: &mut Edit, turn: &mut GroupTurn) {
-        // A join whose write has failed leaves a session without a member.
+        // Drop session deadlines that have no member. A join leaves one behind if its records could not be written.
         self.session_deadlines.retain(|id, _| self.members.contains_key(id));
         let deadlines = self.session_deadlines.iter().chain(&self.rebalance_deadlines);
         let (mut expired, mut id_bytes) = (BTreeSet::new(), 0);

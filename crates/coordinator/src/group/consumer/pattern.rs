@@ -29,7 +29,8 @@ pub(super) fn compile(text: &str) -> Result<Regex, Refusal> {
 
 /// Compiles the regular expression of a subscription, or returns why it is invalid.
 pub fn compile_subscription(text: &str) -> Result<Regex, String> {
-    // Topic names are ASCII, and ASCII classes compile to far less. Only forms such as `\pL` need Unicode.
+    // Try without Unicode support first: topic names are ASCII, and ASCII classes compile to much smaller programs.
+    // Only forms such as `\pL` need Unicode.
     let is_short = text.len() <= UNICODE_TEXT_MAX;
     let build = |text: &str| {
         let with = |unicode| {
@@ -38,7 +39,8 @@ pub fn compile_subscription(text: &str) -> Result<Regex, String> {
         with(false).or_else(|error| if is_short { with(true) } else { Err(error) })
     };
     let rewritten = rewrite(text);
-    // The expression is compiled alone first, so that `a)(b` is an error.
+    // Compile the expression on its own before wrapping it in a group, which would make an invalid one such as `a)(b`
+    // valid.
     build(&rewritten).and_then(|_| build(&format!(r"\A(?:{rewritten})\z"))).map_err(|error| {
         let error = error.to_string();
         let reason =
@@ -79,7 +81,7 @@ fn rewrite(mut rest: &str) -> String {
             // RE2 has no flags `u` and `x`, and `u` would lift the limit on Unicode. An unknown flag makes the expression invalid.
             '(' if sets_foreign_flag(rest) => out += "(?z)",
             '[' | '&' | '~' if is_in_class => out.push('\\'),
-            // After a class such as `\w`, a dash cannot be part of a range.
+            // A dash after a class such as `\w` cannot be part of a range, so escape it.
             '-' if is_in_class
                 && [r"\w", r"\d", r"\s", r"\W", r"\D", r"\S"].iter().any(|class| out.ends_with(class)) =>
             {

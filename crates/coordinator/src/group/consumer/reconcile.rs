@@ -1,5 +1,5 @@
-//! Moves one member a step towards its target. A member gets a partition only while no other member holds it, so a
-//! partition never has two owners.
+//! Moves one member a step towards its target assignment. A member gets a partition only when no other member holds it,
+//! so a partition never has two owners.
 
 use platform::{Planted, is_planted};
 use protocol::Str;
@@ -10,8 +10,9 @@ use crate::group::journal::Edit;
 use crate::group::turn::GroupTurn;
 
 impl ConsumerGroup {
-    /// Takes the member's next step and returns whether its assigned partitions have changed. `owned` has the
-    /// partitions that the member reports. A member that reports nothing still owns all that it had.
+    /// Moves the member one step towards its target assignment, and returns whether its assigned partitions changed.
+    /// `owned` lists the partitions that the member reports owning. `None` means that it still owns everything that it
+    /// had.
     pub(super) fn reconcile(
         &mut self,
         id: &Str,
@@ -47,8 +48,9 @@ impl ConsumerGroup {
         has_new_assignment
     }
 
-    /// The member first gives up what is not in its target, and keeps its epoch until it has done so. It then gets the
-    /// target's epoch and the partitions that are free.
+    /// Computes a member's next state. The member first gives up the partitions that are not in `target`, and keeps its
+    /// epoch until it has done so. It then moves to the target epoch and gets those partitions of `target` that no
+    /// other member holds.
     fn towards(&self, target: &Partitions, old: &Current, owned: Option<&Partitions>) -> Current {
         let (mut assigned, revoking) = split(&old.assigned, |partition| target.contains(partition));
         let previous_epoch = old.epoch;
@@ -79,7 +81,8 @@ impl ConsumerGroup {
     }
 }
 
-/// Takes the topics from a member that it does not subscribe to any more. This need not wait for a new target.
+/// Revokes the partitions of topics that the member no longer subscribes to. This need not wait for a new target
+/// assignment.
 fn without_unsubscribed(
     old: &Current,
     owned: Option<&Partitions>,
@@ -97,7 +100,7 @@ fn without_unsubscribed(
     Current { epoch: old.epoch, previous_epoch: old.epoch, progress, assigned, revoking }
 }
 
-/// The partitions that the member keeps, and the others.
+/// Splits `granted` into the partitions for which `keeps` is true and the rest.
 fn split(granted: &Granted, keeps: impl Fn(&Partition) -> bool) -> (Granted, Granted) {
     granted.iter().partition(|(partition, _)| keeps(partition))
 }

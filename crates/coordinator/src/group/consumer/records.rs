@@ -14,7 +14,8 @@ use crate::group::replay::{check_length, versioned};
 use crate::runtime::{ReplayError, WriteRecord};
 
 const EPOCH: i16 = 3;
-/// Kafka 4.0 stored the subscribed topics in this record. The metadata hash has replaced it, so it is only deleted.
+/// The record type in which Kafka 4.0 stored the subscribed topics. The metadata hash has replaced it, so only
+/// tombstones are written for it.
 const TOPICS: i16 = 4;
 const MEMBER: i16 = 5;
 const TARGET_EPOCH: i16 = 6;
@@ -26,7 +27,7 @@ pub(crate) fn is_record_type(record_type: i16) -> bool {
     matches!(record_type, EPOCH..=CURRENT | MATCHES)
 }
 
-/// The key of a record that a group has once. All such keys have the same layout.
+/// Builds the key for a record type that exists once per group. All such keys have the same layout.
 fn group_key(record_type: i16, group: &Str) -> Bytes {
     prefixed(record_type, &ConsumerGroupMetadataKey { group_id: group.clone() }, 0)
 }
@@ -42,7 +43,7 @@ fn encoded(value: &impl Message) -> Bytes {
 }
 
 impl Update {
-    /// The record of the update. Deadlines have none.
+    /// The record that persists this update. `None` for deadline updates, which are not persisted.
     pub fn record(&self, group: &Str) -> Option<WriteRecord> {
         let (key, value) = match self {
             Update::Epoch(value) => (group_key(EPOCH, group), Some(encoded(value))),
@@ -105,8 +106,9 @@ fn encode_current(current: &Current) -> Bytes {
     })
 }
 
-/// Replays one record. `key` stands after the record type. Compaction may have removed any earlier record, so each
-/// value creates the group, and a tombstone without a group is ignored.
+/// Replays one record. The `key` reader is positioned just after the record type. Compaction may have removed any
+/// earlier record, so any record with a value creates the group if it is missing, and a tombstone for an unknown group
+/// is ignored.
 pub(crate) fn replay(
     groups: &mut Groups,
     record_type: i16,
@@ -142,7 +144,8 @@ pub(crate) fn replay(
 }
 
 fn decode_member(value: &Bytes) -> Result<Box<Member>, ReplayError> {
-    // The member's strings point into these bytes. The copy lets go of the rest of the batch.
+    // Copy the value before decoding it. The member's strings point into these bytes, and would otherwise keep the
+    // whole batch in memory.
     let mut member: Member = versioned(&Bytes::copy_from_slice(value))?;
     member.subscribed_topic_names = sorted_names(&member.subscribed_topic_names);
     let protocols = member.classic_member_metadata.iter().flat_map(|classic| &classic.supported_protocols);
@@ -166,7 +169,7 @@ fn decode_current(value: &Bytes) -> Result<Current, ReplayError> {
     let granted = |topics: &[TopicPartitions]| {
         let mut granted = Granted::new();
         for topic in topics {
-            // Records before Kafka 4.3 have no epoch for each partition.
+            // Records written before Kafka 4.3 have no per-partition epochs, so fall back to the member epoch.
             let given = topic.assignment_epochs.iter().flatten().copied();
             let epochs = given.chain(std::iter::repeat(value.member_epoch.max(0)));
             granted.extend(of_topic(topic.topic_id, &topic.partitions).zip(epochs));

@@ -8,7 +8,8 @@ use super::state::*;
 use crate::group::journal::Edit;
 use crate::group::turn::GroupTurn;
 
-/// The shortest time between two searches for one expression. Many new topics then cause only one rebalance.
+/// The minimum time before a regular expression is matched against the topics again, so that a burst of new topics
+/// causes only one rebalance.
 const SEARCH_PAUSE_MS: u64 = 10_000;
 /// The most searches in one heartbeat, because they block the shard. Later heartbeats do the rest.
 const SEARCHES_MAX: usize = 4;
@@ -26,7 +27,7 @@ impl ConsumerGroup {
         unused.into_iter().for_each(|regex| self.change(Update::Matches(regex, None), edit));
     }
 
-    /// Searches the topics of the expressions that are new, or whose matches may be out of date.
+    /// Finds the matching topics for each regular expression that is new or whose matches may be out of date.
     pub(super) fn resolve_regexes(&mut self, principal: &str, edit: &mut Edit, turn: &GroupTurn) {
         let is_due = |regex: &&Str| self.matches.get(*regex).is_none_or(|matches| is_outdated(matches, turn));
         let due: Vec<Str> = self.regexes.keys().filter(is_due).take(SEARCHES_MAX).cloned().collect();
@@ -35,7 +36,8 @@ impl ConsumerGroup {
             let old = self.matches.get(&regex).map_or(&[][..], |matches| &matches.topics);
             let topics = match pattern::compile(&regex) {
                 Ok(pattern) => turn.topics.find(principal, &|name| pattern.is_match(name.as_bytes())),
-                // Kafka has accepted this expression and written it to the log. Its members keep their topics.
+                // The expression does not compile here, but Kafka accepted it and wrote it to the log. Keep its
+                // previous matches.
                 Err(_) => old.to_vec(),
             };
             has_changed |= topics != old;
@@ -46,7 +48,8 @@ impl ConsumerGroup {
     }
 }
 
-/// Matches are out of date when a topic was created. They also expire, because permissions may have changed.
+/// Whether a regular expression must be resolved again, because a topic was created since the last time or because the
+/// matches have expired. They expire because permissions may have changed.
 fn is_outdated(matches: &Matches, turn: &GroupTurn) -> bool {
     let age_ms = turn.now.wall_ms.abs_diff(matches.timestamp);
     age_ms > turn.config.regex_refresh_interval_ms

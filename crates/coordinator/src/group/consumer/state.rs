@@ -15,7 +15,7 @@ pub(crate) type Partition = (Uuid, i32);
 pub(crate) type Partitions = BTreeSet<Partition>;
 /// Partitions, each with the member epoch in which the member got it.
 pub(crate) type Granted = BTreeMap<Partition, i32>;
-/// What a member has told about itself. The topic names are sorted and distinct.
+/// The metadata that a member has sent about itself. Its topic names are sorted and distinct.
 pub(crate) type Member = ConsumerGroupMemberMetadataValue;
 /// The topics that match a regular expression. They are sorted and distinct.
 pub(crate) type Matches = ConsumerGroupRegularExpressionValue;
@@ -27,13 +27,14 @@ pub(super) const LEAVE_EPOCH: i32 = -1;
 /// A static member sends this epoch when it stops and will return. It keeps its partitions until its session ends.
 pub(super) const STATIC_LEAVE_EPOCH: i32 = -2;
 
-/// What a member waits for. The numbers are those of the record.
+/// What, if anything, keeps a member from reaching its target assignment. The discriminants are the values stored in
+/// `__consumer_offsets`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Progress {
     Stable = 0,
     /// The member must confirm that it has given up the partitions in `revoking`.
     Unrevoked = 1,
-    /// Other members still hold partitions of the member's target.
+    /// Other members still hold partitions in this member's target assignment.
     Unreleased = 2,
     /// A later release has written a state that this one does not know.
     Unknown = 127,
@@ -50,13 +51,14 @@ pub(crate) struct Current {
 }
 
 impl Current {
-    /// The partitions that no other member may get.
+    /// The partitions that this member is assigned or is still revoking. No other member may get them.
     pub fn held(&self) -> impl Iterator<Item = &Partition> {
         self.assigned.keys().chain(self.revoking.keys())
     }
 }
 
-/// A new value for one part of the group. A key is a member id or a regular expression, and `None` removes its value.
+/// A new value for one part of a group's state. Where a variant has a `Str`, it is a member id or a regular expression,
+/// and a `None` value removes that entry.
 #[derive(Debug)]
 pub(crate) enum Update {
     Epoch(ConsumerGroupMetadataValue),
@@ -81,16 +83,19 @@ pub(crate) struct ConsumerGroup {
 
     /// When each member's session ends, in monotonic microseconds.
     pub(super) session_deadlines: BTreeMap<Str, u64>,
-    /// When a member must have given up its partitions. A classic member must have joined or synced by then.
+    /// For each member, the deadline for giving up its revoked partitions. For a classic member, this is the deadline
+    /// for its next JoinGroup or SyncGroup.
     pub(super) rebalance_deadlines: BTreeMap<Str, u64>,
-    /// This is never later than the earliest deadline.
+    /// When the group's timer is due, in monotonic microseconds. Never later than the earliest session or rebalance
+    /// deadline.
     pub(super) timer_us: Option<u64>,
 
     /// From instance id to member id.
     pub(super) static_members: BTreeMap<Str, Str>,
     /// How many members hold each partition. While a compacted log is replayed, there can be more than one.
     pub(super) holders: BTreeMap<Partition, u32>,
-    /// How many members and regular expressions name each topic.
+    /// For each topic, the number of members that subscribe to it by name plus the number of regular expressions that
+    /// match it.
     pub(super) subscribed_topics: BTreeMap<Str, u32>,
     /// How many members use each regular expression.
     pub(super) regexes: BTreeMap<Str, u32>,
@@ -135,13 +140,13 @@ impl ConsumerGroup {
             && self.currents.values().all(|current| self.is_reconciled(current))
     }
 
-    /// Applies an update, and adds its record and its opposite to the edit.
+    /// Applies an update, and adds to `edit` both the record to write and the update that undoes it.
     pub(super) fn change(&mut self, update: Update, edit: &mut Edit) {
         edit.records.extend(update.record(&self.id));
         edit.undo.push(Undo::Consumer(self.apply(update)));
     }
 
-    /// Applies an update and returns the update that takes it back.
+    /// Applies an update and returns the update that undoes it.
     pub fn apply(&mut self, update: Update) -> Update {
         match update {
             Update::Epoch(new) => {
@@ -232,7 +237,8 @@ pub(super) fn of_topic(topic_id: Uuid, indexes: &[i32]) -> impl Iterator<Item = 
     indexes.iter().map(move |index| (topic_id, *index))
 }
 
-/// Sets or removes a value and returns the old one. A new key is copied, so that it keeps no request in memory.
+/// Sets or removes a value and returns the old one. A new key is copied, so that it does not keep the request's buffer
+/// alive.
 fn set<V>(map: &mut BTreeMap<Str, V>, key: &Str, value: Option<V>) -> Option<V> {
     match (map.get_mut(key), value) {
         (Some(old), Some(new)) => Some(replace(old, new)),
@@ -241,7 +247,8 @@ fn set<V>(map: &mut BTreeMap<Str, V>, key: &Str, value: Option<V>) -> Option<V> 
     }
 }
 
-/// Removes an entry. A map that has become empty would keep its last node, and most groups are empty most of the time.
+/// Removes an entry, and frees the map's memory if it is now empty. An emptied `BTreeMap` would keep one node
+/// allocated, and most groups are empty most of the time.
 fn remove<K: Ord, V>(map: &mut BTreeMap<K, V>, key: &K) -> Option<V> {
     let old = map.remove(key);
     if map.is_empty() {
@@ -250,7 +257,8 @@ fn remove<K: Ord, V>(map: &mut BTreeMap<K, V>, key: &K) -> Option<V> {
     old
 }
 
-/// Counts the `new` keys instead of the `old` ones. Returns whether a key has appeared or disappeared.
+/// Increments the counts of the `new` keys and decrements those of the `old` keys. Returns whether any key was added to
+/// or removed from `counts`.
 fn recount<'a, K: Ord + Clone + 'a>(
     counts: &mut BTreeMap<K, u32>,
     old: impl IntoIterator<Item = &'a K>,

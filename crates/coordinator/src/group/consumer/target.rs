@@ -1,4 +1,4 @@
-//! Computes the target of every member when the group epoch has risen.
+//! Computes every member's target assignment after the group epoch has increased.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +34,7 @@ impl ConsumerGroup {
         self.change(Update::TargetEpoch(metadata), edit);
     }
 
-    /// The assignor that most members ask for. Of assignors with equal votes, the first configured one wins.
+    /// The assignor requested by the most members. On a tie, the one listed first in `group.consumer.assignors` wins.
     pub(super) fn assignor(&self, turn: &GroupTurn) -> Assignor {
         let votes = |assignor: &Assignor| {
             self.members

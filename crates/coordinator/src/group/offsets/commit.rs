@@ -38,13 +38,14 @@ pub(crate) struct Committer<'a> {
 }
 
 impl Committer<'_> {
-    /// Whether the request names a member. Tools and clients that assign their own partitions name none.
+    /// Whether the request identifies a group member. Admin tools and consumers with manually assigned partitions do
+    /// not.
     pub fn is_member(&self) -> bool {
         self.generation >= 0 || !self.member_id.is_empty() || self.instance_id.is_some()
     }
 
-    /// Checks that a member of a modern group may commit these partitions of a topic. Partitions that do not exist get
-    /// an error of their own.
+    /// Checks that a member of a consumer or streams group may commit offsets for these partitions of a topic.
+    /// Partitions that do not exist get their own error separately.
     fn validate_topic(
         &self,
         group: Option<&Group>,
@@ -60,8 +61,8 @@ impl Committer<'_> {
             .try_for_each(|index| modern.validate_commit_of(self, (&name, id), index))
     }
 
-    /// Checks that the member may commit. `group` is None if the group does not exist. A commit without a generation
-    /// then creates a group that has only offsets.
+    /// Checks that the member may commit offsets. `group` is `None` if the group does not exist. In that case, a commit
+    /// without a generation is allowed, and creates a simple group that only stores offsets.
     pub fn validate(&self, group: Option<&Group>, version: i16) -> Result<(), ErrorCode> {
         match group {
             Some(group) if let Some(modern) = group.modern() => modern.validate_commit(self, version),
@@ -165,7 +166,8 @@ pub(crate) fn commit(
     }
 }
 
-/// Whether the same offset is in a write that is not committed yet. Only a planted bug asks this.
+/// Whether an uncommitted write already contains the same offset. Only used by a deliberate bug of the `planted`
+/// feature.
 fn is_under_way(change: &Change, turn: &GroupTurn) -> bool {
     let committed = |change: &Change| match change {
         Change::Offset { group, topic, partition, offset } => {

@@ -1,5 +1,5 @@
-//! OffsetDelete removes offsets of topics that the group does not subscribe to. The offsets of deleted topics are
-//! removed without a request.
+//! OffsetDelete removes the offsets of topics that the group does not subscribe to. The offsets of deleted topics are
+//! removed automatically.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ use crate::group::records;
 use crate::group::turn::GroupTurn;
 use crate::runtime::{Token, WriteRecord};
 
-/// Returns the number of offsets that it deletes.
+/// Handles OffsetDelete. Returns the number of offsets deleted.
 pub(crate) fn delete(
     group: Option<&Group>,
     token: Token,
@@ -98,8 +98,8 @@ pub(crate) fn partitions_with_offsets<'a>(
     stored.chain(unreplicated).collect()
 }
 
-/// Tombstones of the offsets for which `is_deleted` is true, including those of open transactions and of commits that
-/// are not replicated yet.
+/// Returns tombstones for the offsets that match `is_deleted`. This includes offsets in open transactions and offset
+/// commits that are still being replicated.
 pub(crate) fn tombstones_of_deleted_topics(
     groups: &BTreeMap<Str, Group>,
     writes: &PendingWrites,
@@ -107,8 +107,9 @@ pub(crate) fn tombstones_of_deleted_topics(
 ) -> Vec<(WriteRecord, Change)> {
     let mut removed = BTreeSet::new();
     for (id, group) in groups {
-        // A tombstone removes all offsets of its partition. It must not remove one that a transaction has for a new topic
-        // of the same name.
+        // A tombstone removes both the committed and the pending transactional offsets of a partition. Write it only if
+        // all of them belong to the deleted topic, because a transaction may already hold an offset for a new topic
+        // with the same name.
         let are_all_deleted = |topic: &Str, partition: i32| {
             let mut offsets = stored(group).filter_map(|offsets| offsets.get(topic, partition));
             offsets.all(|offset| is_deleted(topic, offset))

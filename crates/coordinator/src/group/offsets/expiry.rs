@@ -12,7 +12,7 @@ use crate::group::pending::Change;
 use crate::group::turn::GroupTurn;
 use crate::runtime::WriteRecord;
 
-/// The progress of the sweep.
+/// The progress of the periodic sweep that checks all groups for expired offsets.
 #[derive(Debug, Default)]
 pub(crate) struct Sweep {
     /// When the sweep runs next, in monotonic microseconds. An unfinished sweep continues at once. None if there are no
@@ -22,8 +22,8 @@ pub(crate) struct Sweep {
     pub resume_after: Option<Str>,
 }
 
-/// The moment from which the retention time of an offset counts: its commit, or the time at which its group became
-/// empty (in milliseconds).
+/// The point from which an offset's retention time is measured: either when the offset was committed, or when its group
+/// became empty (in milliseconds).
 #[derive(Clone, Copy)]
 enum RetentionStart {
     Commit,
@@ -47,7 +47,8 @@ impl Group {
         all_expired && self.pending_transactional_offsets.is_empty() && self.is_idle()
     }
 
-    /// None if no offset may expire now, because the group rebalances or its members' subscriptions are not known.
+    /// The point from which the retention time of this group's offsets is counted. `None` if no offset may expire now,
+    /// because the group is rebalancing or its members' subscriptions are unknown.
     fn retention_start(&self) -> Option<RetentionStart> {
         let classic = match &self.membership {
             Membership::Classic(classic) => classic,

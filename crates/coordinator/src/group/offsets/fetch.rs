@@ -1,4 +1,4 @@
-//! OffsetFetch: returns committed offsets, in the three formats that the request has had.
+//! OffsetFetch: returns committed offsets. Supports all three request formats used across the API's versions.
 
 use platform::{Planted, is_planted};
 use protocol::messages::offset_fetch_response::*;
@@ -16,8 +16,9 @@ const GROUPS_SINCE: i16 = 8;
 /// The first OffsetFetch version that names topics only by id.
 const TOPIC_IDS_SINCE: i16 = 10;
 
-/// The write that the fetch must wait for, if it asks for stable offsets: the last uncommitted one with offsets of a
-/// transaction. Later writes do not delay the fetch, because a busy partition may always have one.
+/// If the fetch requires stable offsets, returns the write that it must wait for: the newest transactional write that
+/// is currently uncommitted. The fetch does not wait for writes that start later, because a busy partition may always
+/// have a write in flight.
 pub(crate) fn awaited_write(request: &OffsetFetchRequest, writes: &PendingWrites) -> Option<WriteId> {
     if request.require_stable { writes.last_transactional() } else { None }
 }
@@ -139,8 +140,9 @@ fn stored<'a>(
     })
 }
 
-/// Whether the offset belongs to the topic with this id. The offsets of a deleted topic may still be stored, because
-/// their tombstones are not written yet, or could not be written. They must not apply to a new topic of the same name.
+/// Whether the offset was committed for the topic with this id. A deleted topic's offsets may still be stored if their
+/// tombstones are pending or could not be written. This check keeps them from being applied to a new topic with the
+/// same name.
 fn belongs_to_topic(committed: &CommittedOffset, topic_id: Option<Uuid>) -> bool {
     is_planted(Planted::DeletedTopicsLoaded) || committed.belongs_to(topic_id)
 }

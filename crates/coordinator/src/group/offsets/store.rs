@@ -21,15 +21,16 @@ pub struct CommittedOffset {
 }
 
 impl CommittedOffset {
-    /// Whether the offset was committed for the topic that now has its topic's name. `topic_id` is the id of that topic.
-    /// A topic that was deleted and created again has another id than before. An offset without a topic id counts for
-    /// every topic of the name.
+    /// Whether this offset was committed for the current incarnation of its topic, whose id is `topic_id`. A topic gets
+    /// a new id when it is deleted and recreated. An offset stored without a topic id matches any topic with the same
+    /// name.
     pub(crate) fn belongs_to(&self, topic_id: Option<Uuid>) -> bool {
         self.topic_id.is_zero() || topic_id == Some(self.topic_id)
     }
 }
 
-/// The offsets are kept in sorted vectors. Most groups have only a few, and the smallest tree has room for eleven.
+/// A group's offsets, kept in sorted vectors to save memory: most groups have only a few, and even the smallest
+/// `BTreeMap` allocates room for eleven entries.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Offsets {
     topics: Vec<(Str, Vec<(i32, CommittedOffset)>)>,

@@ -59,7 +59,8 @@ impl StreamsGroup {
         }
     }
 
-    /// Internal topics have their real partition counts once the group is ready, and the requested counts before.
+    /// Describes a subtopology. Internal topics show their actual partition counts once the group is ready, and the
+    /// requested counts until then.
     fn describe_subtopology(&self, subtopology: &stored::Subtopology, topics: &dyn Topics) -> Subtopology {
         let topic = |topic: &stored::TopicInfo| TopicInfo {
             name: topic.name.clone(),

@@ -10,7 +10,8 @@ use super::topology::{Topology, inputs};
 use crate::runtime::Topics;
 
 impl StreamsGroup {
-    /// Called when a member or its tasks change. If it has an endpoint, all members get the list again.
+    /// Called when a member or its tasks change. If that member has an endpoint, raises `endpoints_epoch` so that all
+    /// members are sent the endpoint list again.
     pub(super) fn outdate_endpoints(&mut self, member_id: &Str) {
         if self.members.get(member_id).is_some_and(|member| member.user_endpoint.is_some()) {
             self.endpoints_epoch = self.endpoints_epoch.checked_add(1).unwrap_or(1);

@@ -1,5 +1,5 @@
-//! The state of one streams group. All state that is stored changes through `apply`, whether a request changes it, the
-//! log is replayed, or a failed write is taken back.
+//! The state of one streams group. Every change to persistent state goes through `apply`, whether it comes from a
+//! request, from replaying the log, or from undoing a failed write.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::replace;
@@ -17,7 +17,8 @@ use super::tasks::{Role, Task, Tasks};
 use super::topology::Topology;
 use crate::group::journal::{Edit, Undo};
 
-/// The epoch of a new group and of its empty target. It is not 0, because a heartbeat with epoch 0 is a join.
+/// The epoch of a new group and of its empty target assignment. It is not 0, because a heartbeat with epoch 0 is a
+/// join.
 const FIRST_EPOCH: i32 = 1;
 
 pub(super) type Member = StreamsGroupMemberMetadataValue;
@@ -25,7 +26,7 @@ pub(super) type Member = StreamsGroupMemberMetadataValue;
 #[derive(Debug, Default)]
 pub(crate) struct StreamsGroup {
     pub(super) id: Str,
-    /// The group epoch, and the topics and configs that it stands for.
+    /// The group epoch, and the state of the topics and configs at that epoch.
     pub(super) metadata: StreamsGroupMetadataValue,
     pub(super) topology: Option<Arc<Topology>>,
     pub(super) members: BTreeMap<Str, Member>,
@@ -40,7 +41,7 @@ pub(crate) struct StreamsGroup {
     pub(super) deadlines_by_time: BTreeSet<(u64, (Str, Timeout))>,
     /// After a removal, further members expire only from this time on, when the outcome of its append is known.
     pub(super) next_expiry_us: u64,
-    /// Until this time, a group that was empty waits for more members.
+    /// When the initial rebalance delay ends. Until then, a previously empty group waits for more members.
     pub(super) initial_delay_end_us: Option<u64>,
     /// Members that have reported other tasks than they were given, and from when on they get their tasks again.
     pub(super) repetitions_us: BTreeMap<Str, u64>,
@@ -51,7 +52,7 @@ pub(crate) struct StreamsGroup {
     pub(super) endpoints_epoch: i32,
 }
 
-/// The reasons for which a member is removed when its time is over.
+/// The timeouts whose expiry removes a member from the group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Timeout {
     Session,
@@ -70,7 +71,8 @@ pub(super) enum Update {
     Deadline((Str, Timeout), Option<u64>),
 }
 
-/// The old value of a part, which the journal keeps until the new value is committed.
+/// The previous value of one part of a group's state. The journal keeps it for rollback until the new value is
+/// committed.
 #[derive(Debug)]
 pub(crate) struct UndoStep(Box<Update>);
 
@@ -82,7 +84,8 @@ impl StreamsGroup {
         group
     }
 
-    /// Changes a part, and adds its record and its old value to the edit.
+    /// Changes one part of the group's state, and adds to `edit` both the record to write and the old value for
+    /// rollback.
     pub(super) fn change(&mut self, part: Update, edit: &mut Edit) {
         edit.records.extend(records::encode(&self.id, &part));
         edit.undo.push(Undo::Streams(UndoStep(Box::new(self.apply(part)))));
@@ -92,7 +95,7 @@ impl StreamsGroup {
         self.apply(*old);
     }
 
-    /// Sets a part, and returns its old value.
+    /// Sets one part of the group's state, and returns its old value.
     pub(super) fn apply(&mut self, part: Update) -> Update {
         match part {
             Update::Metadata(new) => Update::Metadata(replace(&mut self.metadata, new)),
@@ -131,7 +134,7 @@ impl StreamsGroup {
         }
     }
 
-    /// Whether all topics of the topology existed and fitted when the group epoch began.
+    /// Whether all topics of the topology existed, with suitable partition counts, when the current group epoch began.
     pub(super) fn is_ready(&self) -> bool {
         self.topology
             .as_ref()

@@ -1,5 +1,5 @@
-//! StreamsGroupHeartbeat, the only request of a member. With it the member joins (epoch 0), leaves (epoch -1), reports
-//! the tasks that it runs, and gets the tasks that it is to run.
+//! Handles StreamsGroupHeartbeat. A member uses this one request to join (epoch 0), to leave (epoch -1), to report the
+//! tasks that it is running, and to receive the tasks that it should run.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,7 +28,8 @@ use crate::runtime::Caller;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct StreamsHeartbeatReply {
     pub response: StreamsGroupHeartbeatResponse,
-    /// The missing internal topics. The broker creates them with the rights of the member.
+    /// The missing internal topics. The broker creates them using the permissions of the member that sent the
+    /// heartbeat.
     pub topics_to_create: Arc<[CreatableTopic]>,
 }
 
@@ -55,7 +56,8 @@ pub(crate) fn heartbeat(groups: &mut Groups, caller: &Caller, request: &Request,
     groups.write_edit(&request.group_id, edit, Some((caller.token, response)), turn);
 }
 
-/// A join creates the group. It also replaces a classic group without members, and keeps that group's offsets.
+/// Finds the streams group, or creates it if the heartbeat is a join. A new group replaces an empty classic group with
+/// the same id, and keeps that group's offsets.
 fn find_or_create<'a>(
     groups: &'a mut Groups,
     request: &Request,
@@ -137,7 +139,8 @@ impl StreamsGroup {
                 }
             }
         }
-        // Only a damaged log has members without a topology. A fenced member joins again and brings its topology.
+        // A group can have members but no topology only if the log is damaged. Fence the member, so that it rejoins and
+        // sends its topology.
         let no_topology = || {
             Refusal::new(ErrorCode::FencedMemberEpoch, "The group has no topology. The member must rejoin.")
         };
@@ -148,7 +151,8 @@ impl StreamsGroup {
         Ok(topics)
     }
 
-    /// The application starts again, so an old request to shut down is over, and more members are likely to follow.
+    /// Called when a member joins an empty group, which means that the application is starting up. Clears any old
+    /// shutdown request, and starts the initial rebalance delay because more members are likely to follow.
     fn on_first_member(&mut self, turn: &GroupTurn) {
         self.shutdown_requester = None;
         let delay_ms = turn.config.streams.of(&self.id).initial_rebalance_delay_ms;
@@ -163,7 +167,8 @@ impl StreamsGroup {
         }
     }
 
-    /// Returns whether the member is new or has changed. A field that the request leaves out keeps its value.
+    /// Updates the member from a heartbeat, and returns whether it is new or has changed. Fields that the request omits
+    /// keep their values.
     fn update_member(&mut self, id: &Str, caller: &Caller, request: &Request, edit: &mut Edit) -> bool {
         let new_member = || Member { instance_id: None, rack_id: None, ..Default::default() };
         let mut member = self.members.get(id).cloned().unwrap_or_else(new_member);
@@ -196,7 +201,7 @@ impl StreamsGroup {
         true
     }
 
-    /// Takes the member's next step towards its target, and puts its epoch and its tasks into the response.
+    /// Moves the member one step towards its target assignment, and puts its epoch and tasks into the response.
     fn reconcile(
         &mut self,
         request: &Request,

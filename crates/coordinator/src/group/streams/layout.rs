@@ -1,4 +1,5 @@
-//! Compares a topology with the topics that exist. The result is either its tasks or the reason why it cannot run yet.
+//! Checks a topology against the topics that exist. The result is either the topology's tasks or the reason why it
+//! cannot run yet.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,11 +13,12 @@ use super::partition_counts::{Existing, PartitionCounts};
 use super::status::StatusCode;
 use super::topology::{Topology, inputs};
 
-/// The most tasks of one group. A short topology can ask for far more, and the assignor would block its shard.
+/// The maximum number of tasks in one group. Even a small topology could demand far more, and assigning them would
+/// block the shard.
 const TASKS_MAX: i64 = 100_000;
 /// The most pairs of a task and a topic that it reads. The list of endpoints in a reply grows with this number.
 const TASK_INPUTS_MAX: i64 = 1_000_000;
-/// The most topics that a status names.
+/// The maximum number of topic names to list in a status message.
 const NAMES_MAX: usize = 3;
 
 /// The tasks of each subtopology, by its id.
@@ -108,7 +110,7 @@ fn creatable(topic: &TopicInfo, num_partitions: i32) -> CreatableTopic {
     CreatableTopic {
         name: topic.name.clone(),
         num_partitions,
-        // A topology asks for the cluster's default with 0, and CreateTopics asks for it with -1.
+        // The cluster's default replication factor is written as 0 in a topology, but as -1 in CreateTopics.
         replication_factor: if topic.replication_factor == 0 { -1 } else { topic.replication_factor },
         configs: topic.topic_configs.iter().map(config).collect(),
         ..Default::default()

@@ -85,7 +85,8 @@ impl ModernGroup for StreamsGroup {
                 self.apply(Update::Deadline((id, Timeout::Revocation), Some(deadline)));
             }
         }
-        // Members remember an endpoints epoch of the previous coordinator. Counting from 0 again could repeat it.
+        // Members still hold an endpoints epoch from the previous coordinator. Start from the wall clock, because
+        // counting from 0 again could repeat that value.
         if self.members.values().any(|member| member.user_endpoint.is_some()) {
             self.endpoints_epoch = turn.now.wall_ms as i32 & i32::MAX;
         }
@@ -111,7 +112,8 @@ impl ModernGroup for StreamsGroup {
             && !self.members.is_empty()
             && let Some(topics) = self.refresh_layout(turn.topics)
         {
-            // Internal topics are usually created during the delay. The first target can then use them.
+            // Internal topics are usually created during the initial rebalance delay. Update the epoch now, so that the
+            // first target assignment can use them.
             self.update_epoch(false, &topics, edit, turn);
             self.update_target(&topics, edit, turn);
         }
@@ -119,7 +121,8 @@ impl ModernGroup for StreamsGroup {
 }
 
 impl StreamsGroup {
-    /// A heartbeat shows that the member is alive even if its write fails, so this change is never taken back.
+    /// Restarts the member's session timeout. This is never undone: a heartbeat shows that the member is alive even if
+    /// its write fails.
     pub(super) fn restart_session(&mut self, id: &Str, turn: &GroupTurn) {
         let deadline = turn.after_ms(turn.config.streams.of(&self.id).session_timeout_ms);
         self.apply(Update::Deadline((id.clone(), Timeout::Session), Some(deadline)));
@@ -136,7 +139,8 @@ impl StreamsGroup {
             for timeout in [Timeout::Session, Timeout::Revocation] {
                 self.change(Update::Deadline((id.clone(), timeout), None), edit);
             }
-            // A join whose write has failed leaves a session without a member.
+            // Write tombstones only if the member has stored state. A join whose write failed leaves a session deadline
+            // but no member.
             if self.members.contains_key(id)
                 || self.targets.contains_key(id)
                 || self.assignments.contains_key(id)
@@ -150,7 +154,8 @@ impl StreamsGroup {
         }
     }
 
-    /// All member ids that have a record. In a damaged log, an assignment may have no member. It must expire too.
+    /// The ids of all members that have any stored record. This includes ids that a damaged log has left with an
+    /// assignment but no member record, because those must expire too.
     fn stored_member_ids(&self) -> BTreeSet<Str> {
         self.members.keys().chain(self.targets.keys()).chain(self.assignments.keys()).cloned().collect()
     }

@@ -1,9 +1,9 @@
 //! Streams groups (KIP-1071): the coordinator assigns the tasks of a Kafka Streams application to its members.
 //!
-//! A change of the members, the topics or the configs raises the group epoch. The assignor then computes a target for
-//! that epoch, and each member moves towards its part of the target with its own heartbeats. The group's state is the
-//! first of these that applies: Empty, NotReady (topics are missing or do not fit), Assigning (the target is older than
-//! the group epoch), Reconciling (a member has not reached the target), Stable.
+//! A change to the members, topics or configs raises the group epoch. The assignor then computes a target assignment
+//! for that epoch, and each member moves towards its share of it through its own heartbeats. The group's state is the
+//! first of these that applies: Empty, NotReady (topics are missing or do not match the topology), Assigning (the
+//! target is older than the group epoch), Reconciling (a member has not reached the target), Stable.
 
 mod describe;
 mod endpoints;

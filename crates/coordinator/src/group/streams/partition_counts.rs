@@ -13,12 +13,13 @@ pub(super) type Existing<'a> = &'a dyn Fn(&str) -> Option<i32>;
 
 pub(super) struct PartitionCounts<'a> {
     existing: Existing<'a>,
-    /// The count that each internal topic must have.
+    /// The number of partitions that each internal topic must have.
     pub needed: BTreeMap<Str, i32>,
 }
 
 impl<'a> PartitionCounts<'a> {
-    /// All source topics must exist. The error names joined topics whose counts differ.
+    /// Computes the partition counts of the internal topics. All source topics must exist. Fails, naming the topics, if
+    /// copartitioned topics have different counts.
     pub fn decide(topology: &Topology, existing: Existing<'a>) -> Result<PartitionCounts<'a>, String> {
         let mut counts = PartitionCounts { existing, needed: repartition_counts(topology, existing) };
         for subtopology in &topology.subtopologies {
@@ -44,8 +45,9 @@ impl<'a> PartitionCounts<'a> {
         (self.existing)(topic).or_else(|| self.needed.get(topic).copied()).unwrap_or(0)
     }
 
-    /// Gives the repartition topics of a join one count. The source topics decide it if there are any, and otherwise
-    /// the topics whose count the application has fixed. Without either, the largest count wins.
+    /// Gives all repartition topics in a copartition group the same partition count. The count comes from the group's
+    /// source topics if there are any, and otherwise from topics whose count the application has fixed. If there are
+    /// neither, the largest count is used.
     fn copartition(&mut self, subtopology: &Subtopology, group: &CopartitionGroup) -> Result<(), String> {
         let repartitions =
             || select(&subtopology.repartition_source_topics, &group.repartition_source_topics);
@@ -84,11 +86,12 @@ impl<'a> PartitionCounts<'a> {
     }
 }
 
-/// The counts of repartition topics before copartitioning. A topic without a fixed count gets the largest known count
-/// among the inputs of its writer. A topic that no count reaches is left out.
+/// The partition counts of repartition topics before copartitioning. A topic without a fixed count gets the largest
+/// known count among the inputs of the subtopology that writes to it. Topics whose count cannot be derived are left
+/// out.
 ///
-/// The subtopologies are visited in rounds and in the order of their ids, and the first writer of a topic decides.
-/// Kafka does the same, so topics that Kafka has created keep fitting.
+/// Subtopologies are visited in rounds, in id order, and the first one that writes to a topic determines its count.
+/// Kafka does the same, so topics that Kafka created still have the expected counts.
 pub(super) fn repartition_counts(topology: &Topology, existing: Existing) -> BTreeMap<Str, i32> {
     let mut counts = BTreeMap::new();
     let mut readers: BTreeMap<&Str, Vec<usize>> = BTreeMap::new();
@@ -102,7 +105,8 @@ pub(super) fn repartition_counts(topology: &Topology, existing: Existing) -> BTr
     }
     let mut visits: BTreeSet<(usize, usize)> =
         (0..topology.subtopologies.len()).map(|index| (0, index)).collect();
-    // These subtopologies had no input with a count at their first visit. Each gets one more visit when it has one.
+    // Subtopologies that had no input with a known partition count when they were first visited. Each is visited once
+    // more when such a count becomes known.
     let mut waiting = BTreeSet::new();
     while let Some((round, index)) = visits.pop_first() {
         let writer = &topology.subtopologies[index];

@@ -1,5 +1,6 @@
-//! Moves one member towards its target. The member first gives up the tasks that it must lose. It then enters the
-//! target's epoch, and gets each new task as soon as no other member is in the way. So no task is ever active twice.
+//! Moves one member towards its target assignment. The member first gives up the tasks that are not in its target. It
+//! then moves to the target epoch, and gets each new task as soon as no other member holds a conflicting copy. A task
+//! is therefore never active on two members at once.
 
 use platform::{Planted, is_planted};
 use protocol::Str;
@@ -8,7 +9,8 @@ use protocol::messages::StreamsGroupHeartbeatRequest;
 use super::group::StreamsGroup;
 use super::tasks::{self, HeldTasks, Role, Task, Tasks};
 
-/// The numbers are those of the record.
+/// How far a member has got towards its target assignment. The discriminants are the values stored in
+/// `__consumer_offsets`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum MemberState {
     #[default]
@@ -40,7 +42,7 @@ impl CurrentAssignment {
 }
 
 impl StreamsGroup {
-    /// The member's next step towards its target. `None` if it cannot take one now.
+    /// The member's assignment after one more step towards its target assignment. `None` if it cannot advance now.
     pub(super) fn next_assignment(
         &self,
         request: &StreamsGroupHeartbeatRequest,
@@ -56,7 +58,8 @@ impl StreamsGroup {
         let (mut assigned, revoking): (HeldTasks, HeldTasks) =
             current.assigned.clone().into_iter().partition(|(task, _)| target.contains(task));
         if may_run_any(request, &revoking) {
-            // A finished revocation raises the epoch, so that late commits for its tasks are refused.
+            // If the member has just completed an earlier revocation, raise its epoch, so that late commits for those
+            // revoked tasks are rejected.
             let epoch = current.epoch.saturating_add(i32::from(current.state == MemberState::UnrevokedTasks));
             let state = MemberState::UnrevokedTasks;
             return Some(CurrentAssignment { epoch, previous_epoch, state, assigned, revoking });
@@ -80,8 +83,9 @@ impl StreamsGroup {
         })
     }
 
-    /// A task can be active on only one member. The members of one process cannot have the same task in any roles,
-    /// because they would lock the same state directory.
+    /// Whether the member can take this task without conflicting with another member. A task can be active on only one
+    /// member. Two members of the same process cannot share a task in any roles, because they would lock the same state
+    /// directory.
     fn is_free_for(&self, member_id: &Str, (role, task): &(Role, Task)) -> bool {
         let process_of = |id: &Str| self.members.get(id).map(|member| &member.process_id);
         let is_exclusive = *role == Role::Active && !is_planted(Planted::TaskWithTwoOwners);
@@ -93,7 +97,7 @@ impl StreamsGroup {
     }
 }
 
-/// Whether the member may still run one of these tasks. A heartbeat without task lists confirms nothing.
+/// Whether the member might still be running one of `tasks`. If the heartbeat has no task lists, assume that it is.
 fn may_run_any(request: &StreamsGroupHeartbeatRequest, tasks: &HeldTasks) -> bool {
     !tasks.is_empty()
         && tasks::reported(request).is_none_or(|mut running| running.any(|task| tasks.contains_key(&task)))

@@ -30,7 +30,7 @@ const ASSIGNMENT: i16 = 22;
 const TOPOLOGY: i16 = 23;
 pub(crate) const RECORD_TYPES: RangeInclusive<i16> = METADATA..=TOPOLOGY;
 
-/// The record of a part. `None` if the part is not stored.
+/// Encodes one part of a streams group's state as a record. `None` for parts that are not persisted.
 pub(super) fn encode(group: &Str, part: &Update) -> Option<WriteRecord> {
     let (record_type, member, value) = match part {
         Update::Metadata(metadata) => (METADATA, None, Some(value(metadata))),
@@ -50,8 +50,9 @@ pub(super) fn group_tombstones(group: &Str) -> [WriteRecord; 3] {
         .map(|record_type| WriteRecord { key: key(record_type, group, None), value: None })
 }
 
-/// Replays one record. `key` stands behind the record type. Compaction may have removed earlier records of the group, so
-/// every value creates the group, and a tombstone without a group is ignored.
+/// Replays one record. The `key` reader is positioned just after the record type. Compaction may have removed the
+/// group's earlier records, so any record with a value creates the group if it is missing, and a tombstone for an
+/// unknown group is ignored.
 pub(crate) fn replay(
     groups: &mut Groups,
     record_type: i16,
@@ -70,7 +71,8 @@ pub(crate) fn replay(
     Ok(())
 }
 
-/// The group id and the part in a record. `None` if Kafka does not use the record type any more.
+/// Decodes a record into its group id and the `Part` of the group's state that it sets. `None` if Kafka no longer uses
+/// the record type.
 fn decode(
     record_type: i16,
     key: &mut Reader,
@@ -100,7 +102,8 @@ fn decode_value<M: Message>(value: Option<&Bytes>) -> Result<Option<M>, ReplayEr
     value.map(|value| versioned(&Bytes::copy_from_slice(value))).transpose()
 }
 
-/// All keys of a group have the same fields, and so have all keys of a member.
+/// Builds a record key. Two key types suffice, because all per-group keys share one layout and all per-member keys
+/// share another.
 fn key(record_type: i16, group: &Str, member: Option<&Str>) -> Bytes {
     let group_id = group.clone();
     match member.cloned() {
@@ -155,7 +158,8 @@ fn decode_assignment(value: AssignmentValue) -> CurrentAssignment {
         value.warmup_tasks_pending_revocation,
     ];
     let revoking = decode_held(revoking, epoch);
-    // A state of a later release counts as unfinished, so the member's next heartbeat computes its step again.
+    // Treat an unknown state, written by a later release, as not yet stable, so that the member's next heartbeat
+    // reconciles it again.
     let state = match value.state {
         _ if !revoking.is_empty() => MemberState::UnrevokedTasks,
         state if state == MemberState::Stable as i8 => MemberState::Stable,
@@ -194,7 +198,8 @@ mod tests {
     use super::*;
     use crate::group::golden::golden;
 
-    /// Kafka 4.3.1 wrote these records while two instances of a word count with a standby joined, and a member left.
+    /// Kafka 4.3.1 wrote the golden records for a word count application with one standby replica, while two instances
+    /// joined and one member left.
     #[test]
     fn the_records_of_kafka_are_encoded_to_the_same_bytes() {
         for index in 0..24 {

@@ -25,7 +25,7 @@ pub(super) fn assign(layout: &Layout, candidates: &[Candidate], standbys: usize)
     for (id, subtopology) in layout {
         tasks.extend((0..subtopology.count).map(|partition| Task { subtopology: id.clone(), partition }));
     }
-    // In this order, a member that must give tasks away keeps some of each subtopology.
+    // Sort by partition, so that a member that must give up tasks keeps some from each subtopology.
     tasks.sort_by_key(|task| task.partition);
     let mut placement = Placement::new(candidates);
     placement.place(tasks.iter().collect(), Role::Active);
@@ -45,13 +45,13 @@ struct Placement<'a> {
     previous_holders: BTreeMap<(Role, &'a Task), Vec<usize>>,
 }
 
-/// The number of tasks of the idlest member of a process, and then the average number of tasks of its members in
-/// thousandths.
+/// The load of a process: the task count of its least loaded member, then its average number of tasks per member, times
+/// 1000.
 type Load = (usize, usize);
 
 #[derive(Default)]
 struct Process<'a> {
-    /// The number of tasks and the index of each member, so the idlest member comes first.
+    /// `(task count, member index)` for each member of the process, so the least loaded member sorts first.
     members: BTreeSet<(usize, usize)>,
     tasks: BTreeSet<&'a Task>,
 }
@@ -87,13 +87,13 @@ impl<'a> Placement<'a> {
         }
     }
 
-    /// Places each task once in this role. A task goes to its previous owner, or else to a previous standby, as long as
-    /// that member has less than its fair share. The remaining tasks go to the idlest members.
+    /// Assigns one copy of each task in `role`. A task goes to its previous owner, or else to a previous standby, as
+    /// long as that member has less than its fair share. The remaining tasks go to the least loaded members.
     fn place(&mut self, mut tasks: Vec<&'a Task>, role: Role) {
         let total = tasks.len() + self.assignments.iter().map(Tasks::len).sum::<usize>();
         let share = total / self.assignments.len();
         let above_share = self.assignments.iter().filter(|tasks| tasks.len() > share).count();
-        // The tasks do not divide evenly, so this many members may still take one task more than `share`.
+        // If the tasks do not divide evenly, this many members may still take one task more than `share`.
         let mut extras = (total % self.assignments.len()).saturating_sub(above_share);
         for previous_role in [Role::Active, Role::Standby] {
             tasks.retain(|task| {
@@ -107,7 +107,7 @@ impl<'a> Placement<'a> {
                 !has_room
             });
         }
-        // In this order, the tasks of each subtopology are dealt out over all members.
+        // Sort by subtopology, so that each subtopology's tasks are spread over all members.
         tasks.sort();
         for task in tasks {
             if let Some(member) = self.idlest_member(task) {
@@ -123,7 +123,7 @@ impl<'a> Placement<'a> {
         allowed.min_by_key(|member| self.assignments[*member].len())
     }
 
-    /// The idlest member among the processes that do not have the task yet.
+    /// The least loaded member among the processes that do not have the task yet.
     fn idlest_member(&self, task: &Task) -> Option<usize> {
         let mut processes = self.processes_by_load.iter().map(|(_, index)| &self.processes[*index]);
         processes.find(|process| !process.tasks.contains(task))?.members.first().map(|(_, member)| *member)

@@ -31,7 +31,8 @@ pub(super) struct CheckedTopics {
 }
 
 impl StreamsGroup {
-    /// Returns the last result again unless topics have changed since. `None` if the group has no topology.
+    /// Checks the topology against the cluster's topics. The result is cached until the topics change. `None` if the
+    /// group has no topology.
     pub(super) fn refresh_layout(&mut self, topics: &dyn Topics) -> Option<Arc<CheckedTopics>> {
         if self.checked_topics.as_ref().is_none_or(|checked| checked.topics_version != topics.version()) {
             let topology = self.topology.clone()?;
@@ -72,7 +73,8 @@ impl StreamsGroup {
         self.change(Update::Metadata(StreamsGroupMetadataValue { epoch, ..metadata }), edit);
     }
 
-    /// Computes a new target if the old one is outdated. Returns a status if the group must wait for it.
+    /// Computes a new target assignment if the current one is outdated. Returns an `AssignmentDelayed` status if the
+    /// computation has to wait.
     pub(super) fn update_target(
         &mut self,
         topics: &CheckedTopics,
@@ -89,7 +91,8 @@ impl StreamsGroup {
             return None;
         }
         let settings = turn.config.streams.of(&self.id);
-        // A negative age means that the clock was set back. The group does not wait until the clock has caught up.
+        // A negative age means that the clock was set back. In that case, assign immediately instead of waiting for the
+        // clock to catch up.
         let age_ms = turn.now.wall_ms.saturating_sub(self.target_metadata.assignment_timestamp);
         if (0..i64::from(settings.assignment_interval_ms)).contains(&age_ms) {
             return Some(delayed("assignment interval"));

@@ -29,7 +29,8 @@ pub(super) type Tasks = BTreeSet<(Role, Task)>;
 /// Tasks of a member, each with the member epoch in which the member got it.
 pub(super) type HeldTasks = BTreeMap<(Role, Task), i32>;
 
-/// The tasks of one entry in a list of a record or message.
+/// Expands a subtopology id and its partitions, as records and messages list them, into individual tasks with this
+/// role.
 pub(super) fn of_entry(
     role: Role,
     subtopology: Str,
@@ -38,8 +39,8 @@ pub(super) fn of_entry(
     partitions.iter().map(move |&partition| (role, Task { subtopology: subtopology.clone(), partition }))
 }
 
-/// Converts tasks to the three lists of a record or message, in the order of `ROLES`. `entry` builds the entry of one
-/// subtopology from its partitions.
+/// Converts tasks into the active, standby and warmup lists of a record or message, in the order of `ROLES`. `entry`
+/// builds one subtopology's list entry from its partitions.
 pub(super) fn to_lists<'a, Entry>(
     tasks: impl IntoIterator<Item = &'a (Role, Task)>,
     entry: impl Fn(Str, Vec<i32>) -> Entry,

@@ -62,7 +62,7 @@ impl Topology {
         self.readers.keys().chain(self.internal_topics().map(|topic| &topic.name)).collect()
     }
 
-    /// Returns the reason if the topology cannot run on any cluster.
+    /// Checks for errors that would make the topology invalid on any cluster, whatever topics exist.
     pub fn check(&self) -> Result<(), String> {
         if self.epoch < 0 {
             return Err("Topology epoch must be non-negative.".to_owned());
@@ -74,7 +74,8 @@ impl Topology {
             }
             check_subtopology(subtopology)?;
         }
-        // Whether a repartition topic gets a partition count does not depend on the counts of the source topics.
+        // Pretend that every source topic has one partition. The real counts do not affect whether a count can be
+        // derived for each repartition topic.
         let counts = repartition_counts(self, &|_| Some(1));
         let mut sinks = self.subtopologies.iter().flat_map(|one| &one.repartition_sink_topics);
         let mut sources = self.subtopologies.iter().flat_map(|one| &one.repartition_source_topics);

@@ -11,7 +11,7 @@ use crate::group::records::STRING_MAX;
 
 pub(super) const JOIN_EPOCH: i32 = 0;
 pub(super) const UNCHANGED_TIMEOUT: i32 = -1;
-/// The member epoch with which a static member leaves for a while.
+/// The member epoch that a static member sends to leave the group temporarily.
 const STATIC_LEAVE_EPOCH: i32 = -2;
 
 pub(super) fn invalid(message: impl Into<String>) -> Refusal {
@@ -76,8 +76,8 @@ fn stored_texts(request: &Request) -> impl Iterator<Item = &Str> {
     ids.chain(host).chain(pairs.flat_map(|pair| [&pair.key, &pair.value]))
 }
 
-/// Checks that the tasks which the member reports exist. A task that the member was given is always accepted, because a
-/// topic may have been created again with fewer partitions since.
+/// Checks that the tasks reported by the member exist. A task that was assigned to the member is always accepted,
+/// because its topic may since have been recreated with fewer partitions.
 pub(super) fn check_tasks(group: &StreamsGroup, request: &Request, layout: &Layout) -> Result<(), Refusal> {
     for (_, task) in tasks::reported(request).into_iter().flatten() {
         let (id, partition) = (&task.subtopology, task.partition);
@@ -111,7 +111,8 @@ pub(super) fn check_member(group: &StreamsGroup, request: &Request, max_size: us
     else {
         return Ok(());
     };
-    // The reply with the new epoch may have been lost. That is harmless if the member runs only tasks that it may keep.
+    // Accept the previous epoch, because the reply with the new one may have been lost. This is safe as long as the
+    // member runs only tasks that are still assigned to it.
     if received == current.previous_epoch
         && tasks::reported(request)
             .is_some_and(|mut running| running.all(|task| current.assigned.contains_key(&task)))

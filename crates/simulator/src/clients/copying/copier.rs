@@ -1,5 +1,6 @@
-//! A transactional producer that copies the numbers of its job. It aborts some transactions, sleeps in others until they
-//! time out, and starts again when it is fenced. Each start draws the rules of `transaction.version` 1 or 2.
+//! A transactional producer that copies its job's sequence of numbers to the output topic. It aborts some transactions,
+//! sleeps in others until they time out, and restarts when it is fenced. At each start it randomly chooses between the
+//! protocols of `transaction.version` 1 and 2.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -36,16 +37,17 @@ pub struct Copier {
     identity: Identity,
     router: Router,
     dies_at: Option<u64>,
-    /// The first step is repeated until it succeeds.
+    /// The remaining steps. The step at the front is retried until it succeeds.
     steps: VecDeque<Step>,
-    /// The number of unanswered requests of the first step, and the first error of the answered ones.
+    /// The number of requests of the current step that are still unanswered. The next field holds the first error in
+    /// the responses so far.
     unanswered: usize,
     error: ErrorCode,
     offset_question: OffsetQuestion,
     transaction: i64,
-    /// The numbers of the current transaction.
+    /// The range of input numbers that the current transaction copies to the output topic.
     numbers: Range<i64>,
-    /// The next sequence number of each partition.
+    /// The next producer sequence number for each output partition.
     sequences: [i32; PARTITIONS as usize],
 }
 
@@ -74,7 +76,8 @@ impl Copier {
         self.transaction = api.model.exactly_once.last_transaction;
         self.numbers.end = self.numbers.start + 1 + api.random.below(7) as i64;
         let adds = !self.identity.raises_epochs;
-        // In a later transaction of the epoch, a deposed coordinator could confirm the partition from old state.
+        // Produce to a partition that was not added only in the first transaction of a producer epoch. In a later
+        // transaction, a deposed coordinator with stale state could wrongly confirm that the partition was added.
         if adds
             && self.sequences.iter().all(|next| *next == 0)
             && !api.model.faults_ended
@@ -178,7 +181,7 @@ impl Copier {
             api.model.exactly_once.on_committed(self.identity.job, self.numbers.end);
             api.model.exactly_once.recovered_jobs.extend(api.model.faults_ended.then_some(self.identity.job));
         }
-        // The markers are on their way now.
+        // Sometimes fetch the offset right away, while the transaction markers are still being written.
         if api.random.one_in(4) {
             self.steps.push_back(Step::FetchOffset);
         }
@@ -199,15 +202,18 @@ impl Copier {
                 self.begin_epoch(-1, -1);
                 self.restart(api);
             }
-            // A commit is refused if the transaction has timed out.
+            // INVALID_TXN_STATE is expected if the transaction timed out before it could commit. Start over with a new
+            // producer epoch.
             (Step::ProduceUnadded(_), _) | (Step::Commit | Step::Abort, ErrorCode::InvalidTxnState) => {
                 self.restart(api)
             }
-            // A deposed coordinator does not know the partitions that were added later.
+            // These errors are legitimate in a cluster, because a deposed coordinator does not know about partitions
+            // that were added after it was replaced.
             (_, ErrorCode::InvalidTxnState | ErrorCode::TransactionAbortable) if api.model.is_cluster => {
                 self.restart(api)
             }
-            // After a restart a log knows only the last batch of a producer, and not the retries of earlier ones.
+            // After a restart, a log remembers only the last batch of each producer, so it does not recognize retries
+            // of earlier batches.
             (_, ErrorCode::OutOfOrderSequenceNumber) if api.model.restarts > 0 => self.restart(api),
             (_, error) if error.is_retriable() => self.retry(api),
             (step, error) => {
@@ -220,7 +226,8 @@ impl Copier {
         }
     }
 
-    /// By the older rules, a late request could become a part of the next transaction (KIP-890). A new epoch prevents it.
+    /// Handles a lost response. With `transaction.version` 1, the delayed request could become part of the next
+    /// transaction (KIP-890). The copier prevents that by restarting with a new epoch.
     fn on_lost_answer(&mut self, api: &mut ClientContext<'_>) {
         self.unanswered = 0;
         self.retry(api);
@@ -234,7 +241,8 @@ impl Copier {
         api.wake_in_about(30_000);
     }
 
-    /// Gets a new epoch, which aborts the open transaction, and continues at the committed offset.
+    /// Starts over: requests a new producer epoch, which aborts any open transaction, and resumes copying from the
+    /// committed offset.
     fn restart(&mut self, api: &mut ClientContext<'_>) {
         self.router.forget(self.target());
         self.steps = [Step::Init, Step::FetchOffset].into();
@@ -253,7 +261,8 @@ impl Program for Copier {
         }
         let is_dead =
             self.steps.front() == Some(&Step::Commit) && self.dies_at.is_some_and(|at| at < api.now);
-        // A node may be back only shortly before producers stop, so a job continues until its first commit.
+        // A job keeps running until its first commit after the faults have ended, because a node may have come back
+        // only shortly before the producers are told to stop.
         let has_recovered = api.model.exactly_once.recovered_jobs.contains(&self.identity.job);
         if is_dead || api.model.producing_ended && (has_recovered || self.dies_at.is_some()) {
             return self.router.close(api);

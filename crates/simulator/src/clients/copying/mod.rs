@@ -1,4 +1,5 @@
-//! The clients that copy numbers with transactions, and the reader that checks the result (`invariants/exactly_once`).
+//! The exactly-once workload. Each job copies the numbers 0, 1, 2, ... to a topic in transactions, and a reader checks
+//! the result (`invariants/exactly_once`).
 
 mod copier;
 mod reader;
@@ -11,8 +12,9 @@ use super::Program;
 use crate::world::{Client, SECOND, World, WorldEvent};
 use copier::Copier;
 
-/// Adds the clients to half of the runs whose disks lose nothing, and to a quarter of the others. Two copiers of job 0
-/// fence each other. The copier of job 2 dies in a transaction, which only a timeout can end.
+/// Adds the copiers and their reader to half of the runs where disks lose no data, and to a quarter of the other runs.
+/// Job 0 has two copiers, which fence each other. The copier of job 2 dies in the middle of a transaction, so only the
+/// transaction timeout can end that transaction.
 pub fn add_clients(world: &mut World, seed: u64) {
     let mut random = Random::new(seed ^ 0x7a05_5eed_0000_0000);
     if !random.one_in(if world.model.is_lossless { 2 } else { 4 }) {
@@ -30,7 +32,7 @@ pub fn add_clients(world: &mut World, seed: u64) {
     }
 }
 
-/// The transactional id of a job, which is also the name of its group.
+/// The transactional id of a copy job, which is also its consumer group id.
 fn job_name(job: i64) -> String {
     format!("job-{job}")
 }

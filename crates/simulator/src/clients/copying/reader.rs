@@ -1,5 +1,6 @@
-//! Creates the topics of the copiers, then reads their committed records and their stable offsets in turn. Sometimes it
-//! reads a partition again from its start, so that it also sees what recovery and cleaning have left.
+//! Creates the copiers' topics, and then alternates between reading their committed records and fetching their stable
+//! offsets. Sometimes it rereads a partition from the beginning, in order to check the log after recovery and
+//! compaction as well.
 
 use std::collections::BTreeSet;
 
@@ -18,15 +19,16 @@ use crate::invariants::exactly_once::{self, CopiedNumber, JOBS, PARTITIONS, TOPI
 use crate::invariants::liveness::Progress;
 use crate::model::Model;
 
-/// How far one partition is read.
+/// The reader's progress in one output partition.
 #[derive(Clone, Copy, Default)]
 struct Position {
     offset: i64,
-    /// How many numbers of each job were read.
+    /// For each copy job, how many of its records have been read from this partition.
     counts: [i64; JOBS as usize],
     last_stable_offset: i64,
     high_watermark: i64,
-    /// The leader's epoch and `Model::restarts` while the last fetch was answered, if both are certain.
+    /// The leader epoch and the value of `Model::restarts` at the time the last fetch was served. `None` unless both
+    /// are known for certain.
     leadership: Option<(i32, u64)>,
 }
 
@@ -34,12 +36,12 @@ struct Position {
 pub struct CommittedReader {
     router: Router,
     asked: Option<Target>,
-    /// `Position::leadership` when the unanswered request was sent.
+    /// The leader epoch and `Model::restarts` at the time the in-flight request was sent, as in `Position::leadership`.
     leadership: Option<(i32, u64)>,
     turns: i64,
     offset_question: OffsetQuestion,
     positions: [Position; PARTITIONS as usize],
-    /// The last answer about the stable offset of each job.
+    /// For each copy job, the stable offset that OffsetFetch last returned for its group.
     offsets: [Option<i64>; JOBS as usize],
 }
 
@@ -78,7 +80,8 @@ impl CommittedReader {
 
     fn on_created(api: &mut ClientContext<'_>, response: &CreateTopicsResponse) {
         let exists = |code| matches!(ErrorCode::from(code), ErrorCode::None | ErrorCode::TopicAlreadyExists);
-        // A group may have caused the creation of its topic first, and that topic does not flush.
+        // The offsets topic flushes before acknowledging only if this request created it. A consumer group may have
+        // triggered its automatic creation earlier, without that setting.
         let flushes =
             response.topics.iter().any(|topic| topic.name == OFFSETS_TOPIC && topic.error_code == 0);
         let state = &mut api.model.exactly_once;
@@ -108,7 +111,7 @@ impl CommittedReader {
     }
 }
 
-/// Returns the records that a consumer shows, and moves `offset` past the batches.
+/// Returns the records that a read_committed consumer would deliver, and advances `offset` past the batches.
 fn committed_records(data: &PartitionData, offset: &mut i64) -> Vec<CopiedNumber> {
     let mut listed: Vec<_> = data.aborted_transactions.iter().flatten().collect();
     let (mut aborting, mut copies) = (BTreeSet::new(), Vec::new());

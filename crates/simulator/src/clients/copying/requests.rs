@@ -1,4 +1,4 @@
-//! The requests of copiers and of their reader.
+//! The requests sent by the exactly-once workload's transactional producers and its reader.
 
 use protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
@@ -20,13 +20,13 @@ use crate::invariants::exactly_once::{self, CopiedNumber, PARTITIONS, TOPIC};
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
 const TRANSACTION_TIMEOUT_MS: i32 = 1500;
 
-/// A transactional producer. Each function sends one request.
+/// The identity of a transactional producer. Each method sends one request as that producer.
 #[derive(Clone, Copy, Debug)]
 pub struct Identity {
     pub job: i64,
     pub producer_id: i64,
     pub epoch: i16,
-    /// True if the producer follows `transaction.version` 2.
+    /// True if the producer uses the `transaction.version` 2 protocol, which bumps its epoch with every transaction.
     pub raises_epochs: bool,
 }
 
@@ -35,7 +35,8 @@ impl Identity {
         job_name(self.job).into()
     }
 
-    /// Draws a version from `first_new` on if the producer raises epochs, and otherwise an earlier one.
+    /// Chooses the request version: `first_new` if the producer follows `transaction.version` 2, and otherwise a random
+    /// earlier version.
     fn version(&self, api: &mut ClientContext<'_>, api_key: ApiKey, first_new: i16) -> i16 {
         if self.raises_epochs { first_new } else { api.version(api_key, 0, first_new - 1) }
     }
@@ -75,7 +76,8 @@ impl Identity {
             transactional: true,
             ..Default::default()
         });
-        // An aborted copy has the key of the committed one, and the cleaner must not take it for a newer value.
+        // An aborted record has the same key as the committed record for the same number. This tests that the cleaner
+        // does not treat the aborted record as a newer value.
         let key = format!("{}/{}", copy.job, copy.number);
         batch.append(api.wall_ms, Some(key.as_bytes()), Some(&copy.encode()), &[]).expect("a small record");
         let index = (copy.number % PARTITIONS) as i32;
@@ -127,7 +129,8 @@ impl Identity {
     }
 }
 
-/// A request for the stable offset of a job, and what was known when it was sent.
+/// An OffsetFetch request for a copy job's stable offset, with the job's known committed offset (`floor`) and the
+/// coordinator epoch at the time it was sent.
 #[derive(Clone, Copy, Default)]
 pub struct OffsetQuestion {
     job: i64,
@@ -147,8 +150,9 @@ impl OffsetQuestion {
         OffsetQuestion { job, floor: api.model.exactly_once.committed_end(job), coordinator_epoch }
     }
 
-    /// Checks the answer, and returns the offset. A deposed coordinator may answer from old state, as in Kafka, so its
-    /// answer counts as an error. A real consumer cannot complete its join with such a coordinator.
+    /// Checks the response and returns the offset. As in Kafka, a deposed coordinator may answer from stale state, so
+    /// its response is treated as an error. A real consumer is not affected by this, because it cannot complete a join
+    /// with such a coordinator.
     pub fn check(self, api: &mut ClientContext<'_>, response: &OffsetFetchResponse) -> Option<i64> {
         let answer = response.topics.first()?.partitions.first()?;
         api.count_error(ApiKey::OffsetFetch, answer.error_code);
@@ -162,8 +166,8 @@ impl OffsetQuestion {
     }
 }
 
-/// Creates the output and the internal topics. Where disks lose what is not synced, all three flush before they
-/// acknowledge.
+/// Creates the output topic and the two internal topics. In runs where disks can lose unsynced data, all three are
+/// configured to flush before they acknowledge.
 pub fn create_topics(api: &mut ClientContext<'_>) {
     let replicas = api.model.nodes.min(3);
     let mut topic = |name: &str, partitions: i64, may_be_uncleaned: bool| {

@@ -1,5 +1,5 @@
-//! Connects a client to leaders and coordinators in turn. Like a real client it remembers them until a request fails,
-//! so deposed leaders get requests too.
+//! Connects a client to whichever leader or coordinator it needs next. Like a real client, it caches their locations
+//! until a request fails, so deposed leaders receive requests too.
 
 use std::collections::BTreeMap;
 
@@ -13,11 +13,11 @@ use crate::world::{MachineIndex, SECOND};
 /// How long a client waits for an answer before it closes the connection. The request may still be carried out later.
 pub const REQUEST_TIMEOUT: u64 = SECOND;
 
-/// The receiver of a request.
+/// The node to which a request must be sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Target {
     AnyNode,
-    /// The leader of this partition of the output.
+    /// The leader of this partition of the output topic.
     Leader(i64),
     /// The transaction coordinator of this job.
     Transaction(i64),
@@ -45,7 +45,7 @@ pub struct Router {
 }
 
 impl Router {
-    /// Makes the connection go to the target, or to a random node if the target has no leader.
+    /// Connects to the node that serves `target`, or to a random node if the target's partition has no leader.
     pub fn connect(&mut self, api: &mut ClientContext<'_>, target: Target) {
         let machine = *self.known.entry(target).or_insert_with(|| {
             let leader = target.partition(api.model).and_then(|id| api.model.partitions.get(&id)?.leader);
@@ -59,7 +59,7 @@ impl Router {
         api.machine = self.connected;
     }
 
-    /// The next request to this target goes to its current leader.
+    /// Forgets the cached node for this target, so that the next request goes to its current leader.
     pub fn forget(&mut self, target: Target) {
         self.known.remove(&target);
     }

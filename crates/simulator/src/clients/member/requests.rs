@@ -1,4 +1,4 @@
-//! The requests of a group member, in all versions.
+//! Builds a simulated group member's requests, for all API versions.
 
 use bytes::Bytes;
 use protocol::messages::join_group_request::JoinGroupRequestProtocol;
@@ -75,7 +75,7 @@ impl Member {
             protocols: vec![protocol("range"), protocol("roundrobin")],
             reason: None,
         };
-        // whether the join arrives or not: from now on the member needs a new assignment
+        // From now on the member needs a new assignment, whether or not the JoinGroup request reaches the coordinator.
         self.has_assignment = false;
         let epoch = coordinator::epoch(api, &self.group);
         self.send(api, version, request, AwaitedReply::Join(epoch));
@@ -129,7 +129,8 @@ impl Member {
         (self.group.clone(), topic.to_owned(), partition)
     }
 
-    /// Commits higher offsets, or the positions after the last records.
+    /// Commits the member's progress. A counting member commits higher offsets than before, and a consuming member
+    /// commits its current positions.
     pub(super) fn commit_progress(&mut self, api: &mut ClientContext<'_>) {
         let offsets: Vec<_> = match &mut self.work {
             Work::Counting(offsets) => {
@@ -177,7 +178,7 @@ impl Member {
         self.send(api, version, request, AwaitedReply::Fetch(asked_in));
     }
 
-    /// Assigns the partitions of all lasting topics to the members in turn.
+    /// Assigns partitions to `members` round-robin, using all topics that the simulation never deletes.
     pub(super) fn assign_partitions(
         &mut self,
         api: &mut ClientContext<'_>,

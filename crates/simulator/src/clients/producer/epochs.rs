@@ -1,5 +1,5 @@
-//! How an idempotent producer continues after it has given up a batch: with the next epoch, or with another producer id.
-//! Batches of earlier epochs must be refused afterwards.
+//! How a simulated idempotent producer recovers after abandoning a batch: it bumps its epoch or gets a new producer id.
+//! The broker must then reject batches from earlier epochs.
 
 use protocol::ErrorCode;
 use types::TopicIdPartition;
@@ -9,7 +9,7 @@ use crate::commands::ClientContext;
 use crate::content;
 
 impl Producer {
-    /// Sometimes sends a batch once more that was given up with its epoch. The node must refuse it.
+    /// Sometimes resends a batch that was abandoned in an earlier producer epoch. The node must refuse it.
     pub(super) fn maybe_send_late(&mut self, api: &mut ClientContext<'_>) {
         if self.given_up.is_empty() || !api.random.one_in(4) {
             return;
@@ -29,7 +29,8 @@ impl Producer {
         }
     }
 
-    /// Checks the answer to a batch of an earlier epoch, after the log has had a batch of the current one.
+    /// Checks the response to a batch of an earlier producer epoch that was sent after the log had already accepted a
+    /// batch of the current epoch.
     pub(super) fn check_late(
         &self,
         api: &mut ClientContext<'_>,
@@ -52,7 +53,8 @@ impl Producer {
         }
     }
 
-    /// A batch was refused. The producer continues with the next epoch, as Kafka's client does, or with a new id.
+    /// Recovers from a rejected batch, either by bumping the producer epoch as Kafka's client does, or by getting a new
+    /// producer id.
     pub(super) fn continue_after_refusal(&mut self, api: &mut ClientContext<'_>, id: TopicIdPartition) {
         match api.random.one_in(2) {
             true => self.raise_epoch(api, id),
@@ -67,9 +69,9 @@ impl Producer {
         self.given_up.clear();
     }
 
-    /// Begins the next epoch for a partition, as Kafka's client does after it has given up a batch. Batches that may be
-    /// in the log are given up. The others get the new epoch and new sequence numbers. Other partitions follow when
-    /// none of their batches waits.
+    /// Bumps the producer epoch for one partition, as Kafka's client does after abandoning a batch. Queued batches that
+    /// may already be in the log are abandoned, and the rest get the new epoch and new sequence numbers. Each of the
+    /// other partitions switches to the new epoch once its queue is empty.
     pub(super) fn raise_epoch(&mut self, api: &mut ClientContext<'_>, id: TopicIdPartition) {
         let (Some((_, epoch)), Some(lane)) = (&mut self.identity, self.lanes.get_mut(&id)) else { return };
         *epoch += 1;
@@ -86,7 +88,8 @@ impl Producer {
         }
     }
 
-    /// The connection was closed with batches in flight. Sometimes the producer gives up those of one partition.
+    /// Called when the connection has closed with batches in flight. Occasionally abandons one partition's batches
+    /// instead of retrying them.
     pub(super) fn maybe_give_up(&mut self, api: &mut ClientContext<'_>) {
         if !self.idempotent || !api.random.one_in(4) {
             return;

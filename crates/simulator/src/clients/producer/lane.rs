@@ -1,4 +1,4 @@
-//! The batches of a producer for one partition that are not acknowledged yet, in order.
+//! A producer's ordered queue of unacknowledged batches for one partition.
 
 use std::collections::VecDeque;
 
@@ -8,31 +8,31 @@ use super::IN_FLIGHT_MAX;
 pub(super) struct Queued {
     pub(super) number: u32,
     pub(super) in_flight: bool,
-    /// Set if the connection was closed while the batch was in flight: the time at which the producer sends the batch
-    /// again. Until then the producer does not wait for it, and sends later batches to the current leader.
+    /// When to resend the batch, if the connection closed while it was in flight. Until then, the producer keeps
+    /// sending later batches to the current leader without waiting for this one.
     pub(super) retry_at: Option<u64>,
-    /// Value of `Model::restarts` when the batch was created.
+    /// How many times a node had gone down (`Model::restarts`) when the batch was created.
     pub(super) restarts: u64,
-    /// How often the batch was sent, without the times when the node answered that it is out of order. If this is 0,
-    /// the batch is certainly not in the log.
+    /// How many times the batch was sent, not counting attempts that the node refused as out of order. If this is 0,
+    /// the batch is definitely not in the log.
     pub(super) sent: u32,
 }
 
-/// The batches for one partition.
+/// A producer's unacknowledged batches and sequence state for one partition.
 #[derive(Default)]
 pub(super) struct Lane {
     /// The producer epoch of the waiting batches.
     pub(super) epoch: i16,
     pub(super) next_sequence: i32,
     pub(super) next_place: u64,
-    /// The node has acknowledged a batch of this producer and this epoch in this partition. Until then the node may
-    /// accept any sequence number.
+    /// Whether the broker has acknowledged a batch with this producer id and epoch in this partition. Until it has, it
+    /// may accept any sequence number.
     pub(super) is_known: bool,
     pub(super) queue: VecDeque<Queued>,
 }
 
 impl Lane {
-    /// The next batch is the first one of this epoch, and has the sequence number 0.
+    /// Starts a new producer epoch, in which the next batch gets sequence number 0.
     pub(super) fn begin_epoch(&mut self, epoch: i16) {
         (self.epoch, self.next_sequence, self.is_known) = (epoch, 0, false);
     }

@@ -1,5 +1,5 @@
-//! Producers that share one `producer_byte_rate`, ignore their throttle times, and send several times as much as the
-//! quota allows (`invariants/quotas`). Their batches enter the model like all others, so a lost one is noticed.
+//! Producers that share one `producer_byte_rate` quota, ignore their throttle times, and send several times as much as
+//! it allows (`invariants/quotas`). The model tracks their batches like any others, so a lost batch is detected.
 
 use platform::Random;
 use protocol::messages::AlterClientQuotasRequest;
@@ -16,7 +16,7 @@ use crate::invariants::quotas::{BATCH_BYTES_MAX, BYTES_PER_SECOND, PRODUCERS};
 use crate::model::{Model, Sent};
 use crate::world::{Client, SECOND, World, WorldEvent};
 
-/// Adds the producers to a quarter of the runs.
+/// Adds the quota-exceeding producers to `world` in a quarter of the runs.
 pub fn add_clients(world: &mut World, seed: u64) {
     let mut random = Random::new(seed ^ 0x9007_a5ee_d000_0000);
     if !random.one_in(4) {
@@ -32,11 +32,11 @@ pub fn add_clients(world: &mut World, seed: u64) {
     }
 }
 
-/// Sets the quota, and then has one Produce request in flight at a time.
+/// A client that first sets the `producer_byte_rate` quota, and then produces with one request in flight at a time.
 struct OverQuota {
     producer: Producer,
     has_quota: bool,
-    /// True if a request was answered after the faults.
+    /// Whether a request has been answered since fault injection ended.
     is_served: bool,
 }
 
@@ -72,7 +72,7 @@ fn set_quota(api: &mut ClientContext<'_>) {
     api.send(version, AlterClientQuotasRequest { entries, validate_only: false });
 }
 
-/// All producers write to one partition, so that they meet at one broker.
+/// The partition that all quota-exceeding producers write to, so that they all use the same broker.
 fn target(model: &Model) -> Option<TopicIdPartition> {
     model.lasting_topics().next().map(|topic| TopicIdPartition { topic_id: topic.id, partition: 0 })
 }
@@ -89,7 +89,7 @@ impl Program for OverQuota {
             api.close();
             return self.on_closed(api);
         }
-        // All producers use the client id of the first one.
+        // Use the first quota-exceeding producer's client id for all of them, so that they share one quota.
         api.client = api.model.quotas.clients.start;
         match self.has_quota && !api.model.producing_ended {
             true => self.produce(api, partition),

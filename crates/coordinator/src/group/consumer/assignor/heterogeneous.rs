@@ -1,6 +1,6 @@
-//! The `uniform` assignor for members with different subscriptions. Members keep their previous targets, and free
-//! partitions go to the subscribers with the lowest load. Then each topic moves partitions from subscribers with a high
-//! load to those with a low one. The *load* of a member is its number of partitions over all topics.
+//! The `uniform` assignor for members with different subscriptions. Members keep their previous target assignments, and
+//! unassigned partitions go to the least loaded subscribers. Then, topic by topic, partitions move from subscribers
+//! with a high load to those with a low one. A member's *load* is its number of partitions across all topics.
 
 use std::collections::BTreeMap;
 
@@ -8,10 +8,12 @@ use types::Uuid;
 
 use super::{Input, Partitions};
 
-/// A move in one topic can unbalance another topic, so balancing takes several rounds. Kafka has the same limit.
+/// The maximum number of balancing rounds, as in Kafka. Several are needed because moving a partition of one topic can
+/// unbalance another topic.
 const ROUNDS_MAX: usize = 16;
 
-/// One topic. Members are given by their positions in the input.
+/// How one topic's partitions are distributed among its subscribers. Members are identified by their index in
+/// `Input::members`.
 struct Distribution {
     topic_id: Uuid,
     subscribers: Vec<usize>,
@@ -23,14 +25,14 @@ pub(super) fn assign(input: &Input) -> Vec<Partitions> {
     let mut topics = previous_distributions(input);
     let mut loads = vec![0; input.members.len()];
     topics.iter().flat_map(|topic| topic.owners.iter().flatten()).for_each(|owner| loads[*owner] += 1);
-    // Topics with many partitions for each subscriber come first. The smaller ones then fill the gaps.
+    // Assign the topics with the most partitions per subscriber first. The smaller topics then even out the loads.
     topics.sort_by(|a, b| {
         let by_density = (b.owners.len() * a.subscribers.len()).cmp(&(a.owners.len() * b.subscribers.len()));
         by_density
             .then((a.subscribers.len(), a.topic_id.halves()).cmp(&(b.subscribers.len(), b.topic_id.halves())))
     });
     topics.iter_mut().for_each(|topic| topic.assign_free(&mut loads));
-    // The work is done when all other topics have had their turn since the last move.
+    // Balance the topics in turn. Stop once every other topic has been visited since a partition last moved.
     let mut last_moved = None;
     for position in (0..topics.len()).cycle().take(ROUNDS_MAX * topics.len()) {
         if last_moved == Some(position) {
@@ -90,7 +92,7 @@ impl Distribution {
         }
         let mut receivers = receivers(&ranking);
         let mut waiting = ranking.iter().rev().peekable();
-        // The level falls from the highest load. At each level, every member with that load gives up one partition.
+        // Count `level` down from the highest load. At each level, every member with that load gives up one partition.
         let mut donors: Vec<usize> = Vec::new();
         let mut retired = 0;
         let mut has_moved = false;
@@ -102,7 +104,8 @@ impl Distribution {
             for position in active {
                 let donor = donors[position];
                 let Some(index) = owned.get_mut(&donor).and_then(Vec::pop) else {
-                    // The member has no partition of this topic left. Such members gather at the front.
+                    // This member has no partition of the topic left to give. Move it to the retired members at the
+                    // front of `donors`.
                     donors.swap(position, retired);
                     retired += 1;
                     continue;
@@ -120,8 +123,9 @@ impl Distribution {
     }
 }
 
-/// The members in the order in which they get one more partition, each with its load at that moment. The level rises
-/// from the lowest load. At each level, every member that it has reached gets one partition.
+/// Yields members in the order in which they should receive another partition, each with its load at that point.
+/// `level` counts up from the lowest load, and at each level every member whose load is at most `level` receives one
+/// partition.
 fn receivers(ranking: &[(i64, usize)]) -> impl Iterator<Item = (i64, usize)> {
     (ranking[0].0..).flat_map(move |level| {
         ranking.iter().take_while(move |(load, _)| *load <= level).map(move |(_, member)| (level, *member))

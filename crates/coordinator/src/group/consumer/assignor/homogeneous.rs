@@ -1,5 +1,5 @@
 //! The `uniform` assignor for members that all have the same subscription. Their shares differ by at most one
-//! partition, and each member keeps as much of its previous target as its share allows.
+//! partition, and each member keeps as much of its previous target assignment as its share allows.
 
 use std::collections::BTreeMap;
 
@@ -38,8 +38,8 @@ pub(super) fn assign(input: &Input) -> Vec<Partitions> {
     filled.collect()
 }
 
-/// The number of partitions for each member. If they do not divide evenly, the larger shares go to members that have
-/// that many already, or else to the last members.
+/// How many partitions each member should get. If `total` does not divide evenly, the larger shares go to members that
+/// already have that many partitions, or else to the last members in the list.
 fn shares(total: usize, kept: &[Vec<Partition>]) -> Vec<usize> {
     let members = kept.len().max(1);
     let (least, mut left_over) = (total / members, total % members);
@@ -51,7 +51,8 @@ fn shares(total: usize, kept: &[Vec<Partition>]) -> Vec<usize> {
     kept.iter().enumerate().map(share).collect()
 }
 
-/// The partitions in the order in which Kafka visits them. A member with too many gives up the last ones.
+/// Orders partitions as Kafka's Java hash tables would. The order matters because a member with too many partitions
+/// gives up the last ones.
 fn in_java_order(partitions: &Partitions) -> impl Iterator<Item = Partition> + use<> {
     let mut topics: Vec<_> = by_topic(partitions).collect();
     let size = table_size(topics.len());

@@ -1,5 +1,5 @@
-//! The assignors of consumer groups. Each is a pure function from subscriptions and previous targets to new targets.
-//! `tests` compares their results with those of Kafka's assignors.
+//! The assignors of consumer groups. Each is a pure function that computes new target assignments from the
+//! subscriptions and the previous target assignments. The `tests` module compares their results with Kafka's.
 
 mod heterogeneous;
 mod homogeneous;
@@ -18,7 +18,7 @@ use crate::group::java_order::{bucket, string_hash, table_size};
 pub enum Assignor {
     /// Gives all members about the same number of partitions, and moves as few as possible.
     Uniform,
-    /// Divides each topic into ranges, so that equal partition numbers of several topics meet on one member.
+    /// Divides each topic into ranges, so that the same partition number of different topics goes to the same member.
     Range,
 }
 
@@ -31,9 +31,9 @@ pub(super) struct Topic {
 pub(super) struct Subscriber<'a> {
     pub id: &'a Str,
     pub instance_id: Option<&'a Str>,
-    /// Positions in `Input::topics`.
+    /// The member's subscribed topics, as indexes into `Input::topics`.
     pub topics: Vec<usize>,
-    /// The member's previous target. It may have partitions that do not exist any more.
+    /// The member's previous target assignment. It may include partitions that no longer exist.
     pub previous: &'a Partitions,
 }
 
@@ -67,7 +67,7 @@ impl Assignor {
         [Assignor::Uniform, Assignor::Range].into_iter().find(|assignor| assignor.name() == name)
     }
 
-    /// The id and the new target of each member.
+    /// Runs the assignor. Returns each member's id and new target assignment.
     pub(super) fn assign(self, mut input: Input<'_>) -> Vec<(&Str, Partitions)> {
         let size = table_size(input.members.len());
         input.members.sort_by_cached_key(|member| bucket(string_hash(member.id), size));

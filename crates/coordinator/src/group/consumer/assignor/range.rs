@@ -2,8 +2,8 @@
 
 use super::{Input, Partitions};
 
-/// Sorts the members and returns their targets in that order. Static members come first and are sorted by instance id,
-/// so that a restart does not move their partitions.
+/// Sorts the members and returns their target assignments in that order. Static members come first, sorted by instance
+/// id, so that a restart does not move their partitions.
 pub(super) fn assign(input: &mut Input) -> Vec<Partitions> {
     input.members.sort_by_cached_key(|member| {
         let name: Vec<u16> = member.instance_id.unwrap_or(member.id).encode_utf16().collect();
