@@ -197,7 +197,7 @@ pub enum Planted {
 
 impl Planted {
     /// The bugs that a single node can have.
-    pub const ALONE: [Planted; 42] = [
+    pub const ALONE: [Planted; 40] = [
         Planted::AckBeforeFlush,
         Planted::TornBatchKept,
         Planted::RecoveredUnwritten,
@@ -235,15 +235,13 @@ impl Planted {
         Planted::UpgradeLosesAssignment,
         Planted::TaskWithTwoOwners,
         Planted::StaleTaskCommitAccepted,
-        Planted::CleanShutdownKept,
         Planted::StartOffsetForgotten,
-        Planted::FlushTimeIgnored,
         Planted::RetentionTimeIgnored,
         Planted::ClosedSegmentUnsynced,
     ];
 
     /// The bugs that a cluster of several nodes can have.
-    pub const AMONG_NODES: [Planted; 73] = [
+    pub const AMONG_NODES: [Planted; 72] = [
         Planted::WakeLost,
         Planted::AckBeforeInSync,
         Planted::HighWatermarkAlone,
@@ -314,7 +312,6 @@ impl Planted {
         Planted::JoiningNotAwaited,
         Planted::HeldPartitionAssigned,
         Planted::StaleEpochCommitted,
-        Planted::UpgradeLosesAssignment,
         Planted::TaskWithTwoOwners,
         Planted::StaleTaskCommitAccepted,
     ];
