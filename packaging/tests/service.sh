@@ -47,6 +47,7 @@ try_package() {
     inside $1 >install.log 2>&1
     follow_instructions
     write_records inside
+    inside test -s /usr/share/barnabas/monitoring/alerts.yml
     prints barnabas inside stat -c %U "/proc/$(node)"
     echo "num.partitions=7" >>root$config
 

@@ -18,6 +18,7 @@ read_records "${user[@]}" PATH="$PWD/home/bin"
 "${user[@]}" kafka-server-stop.sh
 wait $node
 
+diff -r "$tests/../../monitoring" "$tree/share/barnabas/monitoring"
 for script in "$tests"/../../bin/*.sh; do
     test -x "$tree/bin/${script##*/}" || fail "barnabas links does not create ${script##*/}"
 done

@@ -28,7 +28,7 @@ pub fn make(build: &Build) -> Result<()> {
         fs::create_dir_all(root.join(folder))?;
     }
     fs::set_permissions(root.join("tmp"), Permissions::from_mode(0o1777))?;
-    for name in ["bin", "config", "share/doc/barnabas/copyright"] {
+    for name in ["bin", "config", "share/barnabas", "share/doc/barnabas/copyright"] {
         files::copy(build.tree().join(name), root.join("opt/kafka").join(name))?;
     }
     add_programs(&root, &build.binary)?;

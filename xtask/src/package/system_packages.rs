@@ -60,7 +60,6 @@ fn system_root(build: &Build, name: &str) -> Result<PathBuf> {
     let root = build.work.join(name);
     files::copy(build.tree(), root.join("usr"))?;
     files::copy(root.join("usr/config/service.properties"), root.join("etc/barnabas/server.properties"))?;
-    fs::create_dir(root.join("usr/share/barnabas"))?;
     fs::rename(root.join("usr/config"), root.join("usr/share/barnabas/config"))?;
     Ok(root)
 }

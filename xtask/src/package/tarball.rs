@@ -11,11 +11,12 @@ use crate::install::quietly;
 use crate::shell::root;
 
 /// Files of the repository, and their places in the tarball.
-const COPIES: [(&str, &str); 7] = [
+const COPIES: [(&str, &str); 8] = [
     ("config", "config"),
     ("packaging/service/server.properties", "config/service.properties"),
     ("packaging/service/barnabas.service", "lib/systemd/system/barnabas.service"),
     ("packaging/service/barnabas.conf", "lib/sysusers.d/barnabas.conf"),
+    ("monitoring", "share/barnabas/monitoring"),
     ("docs", "share/doc/barnabas"),
     ("CHANGELOG.md", "share/doc/barnabas/CHANGELOG.md"),
     ("LICENSE", "share/doc/barnabas/copyright"),
