@@ -8,14 +8,13 @@ use std::path::{Path, PathBuf};
 
 use platform::OsFileSystem;
 
+use super::defaults::{ADVERTISED, Address, BOOTSTRAP_SERVERS, LISTENERS, VOTERS};
 use super::{ConfigurationValues, Invalid, ValueSource};
 use crate::directories::is_formatted;
 use crate::start_check::check_writable;
 
 const MOUNTED_FILE: &str = "mnt/shared/config/server.properties";
 const VOLUME: &str = "var/lib/kafka/data";
-const LISTENERS: &str = "listeners";
-const ADVERTISED: &str = "advertised.listeners";
 const ZOOKEEPER: &str = "KAFKA_ZOOKEEPER_CONNECT";
 /// Variables with these prefixes configure the JVM or Log4j in Kafka's image.
 const JAVA_PREFIXES: [&str; 8] = [
@@ -116,8 +115,8 @@ impl ConfigurationValues {
     fn add_single_node(&mut self) {
         let id = ["node.id", "broker.id"].iter().find_map(|key| self.values.get(*key));
         let id = id.map_or_else(|| "1".to_owned(), |(id, _)| id.clone());
-        if !self.values.contains_key("controller.quorum.bootstrap.servers") {
-            self.add_missing("controller.quorum.voters", &format!("{id}@localhost:9093"));
+        if !self.values.contains_key(BOOTSTRAP_SERVERS) {
+            self.add_missing(VOTERS, &format!("{id}@localhost:9093"));
         }
         for (key, value) in [
             ("process.roles", "broker,controller"),
@@ -140,12 +139,8 @@ impl ConfigurationValues {
 
 /// Removes the host from a listener. An invalid listener stays as it is, and `check` reports it.
 fn on_all_addresses(listener: &str) -> String {
-    match (listener.split_once("://"), listener.rsplit_once(':')) {
-        (Some((name, _)), Some((_, port))) if port.trim().parse::<u16>().is_ok() => {
-            format!("{name}://:{port}")
-        }
-        _ => listener.to_owned(),
-    }
+    Address::parse(listener)
+        .map_or_else(|| listener.to_owned(), |one| format!("{}://:{}", one.name, one.port))
 }
 
 #[cfg(test)]
