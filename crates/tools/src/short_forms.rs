@@ -160,6 +160,10 @@ impl Form {
     /// The flags of the tool, and `--json` if this form has it.
     pub fn all_flags(&self) -> Vec<Flag> {
         let mut flags = flags::of_tool(self.tool, &[self.options[0].to_owned()]);
+        // kafka-consumer-groups takes a value for `--state` only with `--list`, which no short form uses.
+        for flag in flags.iter_mut().filter(|flag| flag.name == "--state") {
+            flag.takes_value = false;
+        }
         if self.flags.contains(&"json") {
             flags.push(Flag { name: "--json".to_owned(), takes_value: false, choices: &[] });
         }

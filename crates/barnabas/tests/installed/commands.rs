@@ -89,6 +89,7 @@ fn short_forms_exit_with_1_after_a_failure() {
         ("reassignments execute plan", 1),
         ("reassignments verify plan", 1),
         ("groups describe", 0),
+        ("groups describe --state 'a $(b)'", 0),
         ("leaders elect", 0),
         // Kafka's tools keep their exit codes.
         ("kafka-consumer-groups --delete --group none", 0),
