@@ -96,7 +96,7 @@ impl Folder {
                  log.dirs={}\n\
                  default.replication.factor={replicas}\noffsets.topic.replication.factor={replicas}\n\
                  transaction.state.log.replication.factor={replicas}\n\
-                 group.initial.rebalance.delay.ms=0\n",
+                 group.initial.rebalance.delay.ms=0\ngroup.streams.initial.rebalance.delay.ms=0\n",
                 folder.data(id).display()
             );
             fs::write(self.properties(id), text)?;
