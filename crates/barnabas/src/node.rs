@@ -9,7 +9,7 @@ use std::process::ExitCode;
 
 use anyhow::Context;
 use clap::Parser;
-use server::configuration::ConfigurationValues;
+use server::configuration::{ConfigurationValues, environment_variables};
 use server::process::ProcessEnd;
 use server::start_check::{self, Startable};
 
@@ -149,7 +149,7 @@ fn given(file: Option<&PathBuf>, overrides: &Overrides) -> Result<ConfigurationV
         }
         None => ConfigurationValues::standard(&data_folder()),
     };
-    given.add_environment(std::env::vars());
+    given.add_environment(environment_variables().map_err(|error| error.to_string())?);
     for text in &overrides.values {
         given.add_override(text).map_err(|error| error.to_string())?;
     }

@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 use metadata::configs::{Scope, StaticConfig, lookup, unknown_names, unsupported};
 use text::properties;
 
+pub use environment::environment_variables;
 pub use resolve_values::resolve_variables;
 
 const METRICS_LISTENER: &str = "barnabas.metrics.listener";

@@ -11,7 +11,7 @@ use metadata::configs::StaticConfig;
 use platform::OsFileSystem;
 use storage::MetaProperties;
 
-use crate::configuration::ConfigurationValues;
+use crate::configuration::{ConfigurationValues, environment_variables};
 use crate::directories::paths;
 use crate::first_start::{FORMAT_ON_START, Formatting, formatting, is_only_controller};
 use crate::format::{self, FirstVoters, Wanted};
@@ -27,9 +27,7 @@ const READY_LINES: &str = "Transitioning from RECOVERY to RUNNING.\nKafka Server
 
 /// Runs the node until a signal stops it.
 pub fn run() -> Result<ProcessEnd> {
-    let variables = std::env::vars_os()
-        .map(|(name, value)| (name.to_string_lossy().into_owned(), value.to_string_lossy().into_owned()));
-    let given = ConfigurationValues::of_container(Path::new("/"), variables.collect())?;
+    let given = ConfigurationValues::of_container(Path::new("/"), environment_variables()?)?;
     let config = given.check()?;
     let cluster_id = std::env::var("CLUSTER_ID").ok();
     let cluster_id = cluster_id.as_deref().map(str::trim).filter(|id| !id.is_empty());

@@ -17,7 +17,7 @@ fn user_with_files() -> User {
 /// The three commands that a start has suggested, as one line that ends after the first record.
 fn suggested(output: &str) -> String {
     let lines = output.split_once("  try ").unwrap().1.lines().take(3).map(str::trim);
-    lines.collect::<Vec<_>>().join(" && ") + " --max-messages 1"
+    lines.collect::<Vec<_>>().join(" && ") + " --max-messages 1 --timeout-ms 120000"
 }
 
 #[test]
@@ -66,6 +66,14 @@ fn the_check_and_the_start_name_the_same_mistakes() {
         }
     }
     user.expect(0, "barnabas zookeeper-server-start zookeeper.properties", "Skip this step");
+}
+
+#[test]
+fn only_the_variables_of_settings_must_be_utf_8() {
+    let user = user_with_files();
+    let check = "barnabas check-config server.properties --data d";
+    user.run(0, &format!(r"OTHER=$'\xe9' KAFKA_HOME=$'\xe9' {check}"));
+    user.expect(1, &format!(r"KAFKA_LOG_DIRS=$'\xe9' {check}"), "KAFKA_LOG_DIRS: the value must be text");
 }
 
 #[test]

@@ -1,8 +1,10 @@
 //! Values from environment variables: `KAFKA_LOG_DIRS` sets `log.dirs`, as in Kafka's container image.
 
+use std::collections::BTreeMap;
+
 use metadata::configs::{Scope, did_you_mean, lookup, registry};
 
-use super::{ConfigurationValues, PROVIDER, ValueSource};
+use super::{ConfigurationValues, Invalid, PROVIDER, ValueSource};
 
 /// Variables that set no config: those of Kafka's own scripts, those that Kubernetes sets for a service named `kafka`,
 /// and those of Barnabas. A name that ends with `_` stands for all that begin with it.
@@ -29,7 +31,7 @@ impl ConfigurationValues {
     pub fn add_environment(&mut self, variables: impl IntoIterator<Item = (String, String)>) {
         for (name, value) in variables {
             let Some(key) = environment_key(&name) else { continue };
-            if lookup(Scope::Broker, &key).is_some() || key.starts_with(PROVIDER) {
+            if is_setting(&key) {
                 self.values.insert(key, (value, ValueSource::Environment(name)));
             } else if let Some(meant) = similar_setting(&name, &key) {
                 let place = ValueSource::Environment(name);
@@ -38,6 +40,25 @@ impl ConfigurationValues {
             }
         }
     }
+}
+
+/// The environment of this process. A value that is not UTF-8 is an error only if it is for a setting.
+pub fn environment_variables() -> Result<BTreeMap<String, String>, Invalid> {
+    let mut variables = BTreeMap::new();
+    for (name, value) in std::env::vars_os() {
+        let name = name.to_string_lossy().into_owned();
+        if let Ok(value) = value.into_string() {
+            variables.insert(name, value);
+        } else if environment_key(&name).is_some_and(|key| is_setting(&key)) {
+            let place = ValueSource::Environment(name).to_string();
+            return Err(Invalid { place, message: "the value must be text in UTF-8".to_owned() });
+        }
+    }
+    Ok(variables)
+}
+
+fn is_setting(key: &str) -> bool {
+    lookup(Scope::Broker, key).is_some() || key.starts_with(PROVIDER)
 }
 
 /// The setting that a variable probably means. `None` if the variable is known to mean something else.
