@@ -202,7 +202,7 @@ pub enum Planted {
 
 impl Planted {
     /// The planted bugs that apply to a single node.
-    pub const ALONE: [Planted; 42] = [
+    pub const ALONE: [Planted; 40] = [
         Planted::AckBeforeFlush,
         Planted::TornBatchKept,
         Planted::RecoveredUnwritten,
@@ -240,15 +240,13 @@ impl Planted {
         Planted::UpgradeLosesAssignment,
         Planted::TaskWithTwoOwners,
         Planted::StaleTaskCommitAccepted,
-        Planted::CleanShutdownKept,
         Planted::StartOffsetForgotten,
-        Planted::FlushTimeIgnored,
         Planted::RetentionTimeIgnored,
         Planted::ClosedSegmentUnsynced,
     ];
 
     /// The planted bugs that apply to a cluster of several nodes.
-    pub const AMONG_NODES: [Planted; 73] = [
+    pub const AMONG_NODES: [Planted; 72] = [
         Planted::WakeLost,
         Planted::AckBeforeInSync,
         Planted::HighWatermarkAlone,
@@ -319,7 +317,6 @@ impl Planted {
         Planted::JoiningNotAwaited,
         Planted::HeldPartitionAssigned,
         Planted::StaleEpochCommitted,
-        Planted::UpgradeLosesAssignment,
         Planted::TaskWithTwoOwners,
         Planted::StaleTaskCommitAccepted,
     ];

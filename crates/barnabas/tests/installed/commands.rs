@@ -90,6 +90,7 @@ fn short_forms_exit_with_1_after_a_failure() {
         ("reassignments execute plan", 1),
         ("reassignments verify plan", 1),
         ("groups describe", 0),
+        ("groups describe --state 'a $(b)'", 0),
         ("leaders elect", 0),
         // With Kafka's own command syntax, the exit codes are the same as Kafka's.
         ("kafka-consumer-groups --delete --group none", 0),
