@@ -174,6 +174,7 @@ impl Seeds<'_> {
     }
 
     fn print_summary(&self) -> bool {
+        self.coverage.lines().iter().for_each(|line| println!("  {line}"));
         let held = self.ran - self.failed.len() as u64;
         println!(
             "{held} of {} seeds passed (first seed {}), {} with enough coverage; {} events, {:.0} per second on {} \
@@ -188,7 +189,6 @@ impl Seeds<'_> {
             self.coverage.crashes,
             self.coverage.leader_changes
         );
-        self.coverage.lines().iter().for_each(|line| println!("  {line}"));
         let enough = self.counted * 2 >= self.ran;
         if !enough {
             println!("fewer than half of the seeds had enough coverage: see is_enough in coverage.rs");

@@ -14,7 +14,8 @@ use tools::health::Health;
 use super::folder::{Folder, Node};
 
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
-const START_TIMEOUT: Duration = Duration::from_secs(30);
+/// Nodes that are not ready after this time are stopped, so it must be long enough to recover large logs.
+const START_TIMEOUT: Duration = Duration::from_secs(120);
 const ABANDON_TIMEOUT: Duration = Duration::from_secs(3);
 const PORT_TIMEOUT: Duration = Duration::from_secs(2);
 

@@ -81,6 +81,9 @@ pub fn cluster(parsed: &Parsed) -> Result<client::Cluster, ToolExit> {
 pub fn print_error(text: &str) {
     crate::tool_exit::note_failure();
     say!("\nError: {text}");
+    if text.contains("is not a classic group") {
+        eprintln!("For a streams group, use: barnabas streams-groups --describe --group GROUP");
+    }
 }
 
 /// The error of a broker as Kafka's tool prints it, with the name of the exception.

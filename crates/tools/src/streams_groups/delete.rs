@@ -56,9 +56,13 @@ async fn delete_group(admin: &Admin, group: &ListedGroup, with_topics: bool) -> 
 async fn delete_topics(admin: &Admin, topics: &[String]) -> Result<(), Error> {
     let mut outcome = Ok(());
     for topic in topics {
-        if let Err(error) = admin.delete_topics(std::slice::from_ref(topic)).await {
-            say!("Failed to delete internal topic: {topic}");
-            outcome = Err(error);
+        match admin.delete_topics(std::slice::from_ref(topic)).await {
+            // A reset of the group may have deleted the topic already.
+            Ok(_) | Err(Error::Broker(ErrorCode::UnknownTopicOrPartition, _)) => {}
+            Err(error) => {
+                say!("Failed to delete internal topic: {topic}");
+                outcome = Err(error);
+            }
         }
     }
     outcome
