@@ -26,8 +26,8 @@ pub struct PowerCuts {
     left: u64,
     /// A power loss that leaves a gap in a log is still to come, see `log_gaps`.
     leaves_gap: bool,
-    /// The machines that also lose their recovery points in their power loss. This is often the case for a power loss
-    /// soon after a segment roll.
+    /// Machines whose recovery points the simulator discards when it cuts their power. Only power cuts triggered by a
+    /// segment roll can do this.
     takes_recovery_points: BTreeSet<MachineIndex>,
     seen: BTreeMap<(MachineIndex, TopicIdPartition), Seen>,
 }

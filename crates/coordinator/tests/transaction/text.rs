@@ -25,7 +25,7 @@ fn producer(words: &Words) -> (i64, i16) {
     (id.parse().expect("an id"), epoch.parse().expect("an epoch"))
 }
 
-/// Parses `foo/0,foo/1,bar/0`.
+/// Groups words such as `["foo/0", "foo/1", "bar/0"]` by topic.
 pub fn places<'a>(words: &[&'a str]) -> Vec<(&'a str, Vec<i32>)> {
     let mut topics: Vec<(&str, Vec<i32>)> = Vec::new();
     for word in words {

@@ -10,7 +10,8 @@ use super::zstd_frame::frame_sizes;
 /// Accept decompression windows of up to 128 MiB, as the Java library does. A producer at compression level 22 declares
 /// a window that large, however little data it sends.
 const WINDOW_LOG_MAX: u32 = 27;
-/// A frame may always use a window of this size. Compression levels up to 19 never need a larger one.
+/// Windows up to this size are allocated without checking that the zstd frame can fill them. This covers compression
+/// levels up to 19.
 const SMALL_WINDOW: u64 = 8 << 20;
 
 pub fn compress(input: &[u8], level: i32, out: &mut Vec<u8>) -> io::Result<()> {

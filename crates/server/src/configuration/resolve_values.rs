@@ -33,7 +33,8 @@ impl ConfigurationValues {
         surroundings: &Environment<'_>,
         file_system: &dyn FileSystem,
     ) -> Result<(), Invalid> {
-        // Java's different decoding only matters for values that come from the file.
+        // `java_values` holds the properties file's values that Java would decode differently from Barnabas. Drop those
+        // that another source has overridden.
         self.java_values.retain(|key, _| matches!(self.values.get(key), Some((_, ValueSource::File(..)))));
         let mut values = self.values();
         let mut java_values = values.clone();

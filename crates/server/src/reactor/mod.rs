@@ -66,7 +66,7 @@ pub enum Mail {
     /// Closes a listener. Sent to the thread that accepts the listener's connections, which then informs the other
     /// threads.
     StopListening(ListenerId),
-    /// New `connection_creation_rate` quotas for the connections that the receiving thread accepts.
+    /// The file range that this connection sends next is now in the page cache. A disk worker loaded it.
     AddressQuotas(Box<AddressQuotas>),
     /// A disk thread has loaded the next file range that this connection will send into the page cache.
     Warmed(ConnectionId),

@@ -45,8 +45,8 @@ pub struct Appended {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FollowerAppended {
     pub end_offset: Offset,
-    /// Size of the appended batches. It is less than the size of the input if the last batch is incomplete, or if a
-    /// batch has a leader epoch above `epoch_max`.
+    /// Size of the appended batches. It can be less than the input: appending stops before a batch that is incomplete
+    /// or whose leader epoch exceeds the caller's limit.
     pub bytes: usize,
     pub records: u64,
     pub rolled: bool,

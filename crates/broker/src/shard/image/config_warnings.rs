@@ -38,8 +38,8 @@ impl Shard {
         }
     }
 
-    /// Warns of broker configs that have no effect. Repeats the warning at every change, because broker
-    /// configs are changed rarely, and by hand.
+    /// Warns whenever a broker config that has no effect gets a new value. Unlike topic configs, these change rarely,
+    /// so repeats cannot flood the log.
     fn warn_of_broker_configs(&self, turn: &mut Turn, old: &MetadataImage, resource: &ConfigResource) {
         let (before, now) = (old.properties(resource), self.cluster.image.properties(resource));
         let is_new = |(name, value): &(&String, &String)| before.get(*name) != Some(*value);

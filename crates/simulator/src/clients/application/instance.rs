@@ -148,7 +148,7 @@ impl Instance {
             api.model.handovers.assigned(api.client, &assigned, api.now);
         }
         if self.member.used == self.member.assigned {
-            // A few members need longer than their rebalance timeout.
+            // Occasionally let the member take longer than its rebalance timeout to give up its partitions.
             let longest = if sometimes(api, 10) { 5 * SECOND } else { SECOND / 2 };
             self.member.revokes_at = api.now + api.random.below(longest);
         }

@@ -202,8 +202,8 @@ impl Copier {
                 self.begin_epoch(-1, -1);
                 self.restart(api);
             }
-            // INVALID_TXN_STATE is expected if the transaction timed out before it could commit. Start over with a new
-            // producer epoch.
+            // Two failures are expected: a Produce to a partition not added to the transaction, and INVALID_TXN_STATE
+            // when ending a timed-out transaction. Start over with a new producer epoch.
             (Step::ProduceUnadded(_), _) | (Step::Commit | Step::Abort, ErrorCode::InvalidTxnState) => {
                 self.restart(api)
             }
