@@ -14,6 +14,8 @@ use crate::invariants::sessions::SignOfLife;
 const LEAVE_EPOCH: i32 = -1;
 /// A static member leaves with this epoch if it will return.
 const STATIC_LEAVE_EPOCH: i32 = -2;
+/// A streams group repeats a lost assignment only in a later heartbeat, within this time.
+const REPEAT_US: u64 = 1_000_000;
 
 /// What a heartbeat contains.
 #[derive(Clone, Copy)]
@@ -35,6 +37,9 @@ impl Instance {
     pub fn send_heartbeat(&mut self, api: &mut ClientContext<'_>) {
         let current = (self.member.used.clone(), self.member.standbys.clone());
         let reported = self.member.reported.replace(current);
+        if reported.is_none() {
+            self.member.resent_at = api.now;
+        }
         // A stray request or a loss of records can change the assignment without an answer that says so.
         let may_be_outdated = self.has_stray_request || api.model.handovers.losses > 0;
         let has_all_fields = reported.is_none() || may_be_outdated && api.random.one_in(3);
@@ -78,7 +83,9 @@ impl Instance {
                 let is_revoking = self.member.reported.as_ref().is_none_or(|(used, standbys)| {
                     !used.is_subset(&self.member.assigned) || !standbys.is_subset(&self.member.standbys)
                 });
-                self.member.sign.take_if(|_| is_revoking || self.has_stray_request);
+                // After a lost answer, the member may not know yet that it has to give up a task.
+                let is_unaware = self.kind == Kind::Streams && sent_at < self.member.resent_at + REPEAT_US;
+                self.member.sign.take_if(|_| is_revoking || is_unaware || self.has_stray_request);
             }
             // The group is not found if it has become a classic group, or if its records are lost.
             ErrorCode::UnknownMemberId

@@ -71,6 +71,8 @@ pub(super) struct Membership {
     pub reported: Option<(Partitions, Partitions)>,
     pub late_commit: Option<LateCommit>,
     pub sign: Option<SignOfLife>,
+    /// When the member last sent its whole state because it joined, missed an answer or got an error.
+    pub resent_at: u64,
 }
 
 pub(super) struct Instance {
