@@ -13,6 +13,9 @@ use crate::partition::AckNeed;
 use crate::partitions::Slot;
 use crate::shard::{Shard, Turn};
 
+/// How long after a failed write the batches that were sent behind it can still arrive.
+const BEHIND_FAILED_WRITE_MS: i64 = 2000;
+
 /// The result of an append. For a duplicate batch, it contains the offsets of the original batch in the log.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Appended {
@@ -134,8 +137,15 @@ impl Shard {
                 if refused.directory_failed {
                     self.fail_directory_of(turn, slot, reason());
                 } else if refused.error == ErrorCode::KafkaStorageError {
+                    partition.failed_write_until_us = turn.after_ms(BEHIND_FAILED_WRITE_MS);
                     let text = format!("produce requests fail, fetches are still served: {}", reason());
                     self.log_resource_error(turn, text);
+                } else if refused.error == ErrorCode::OutOfOrderSequenceNumber
+                    && now.monotonic_us < partition.failed_write_until_us
+                {
+                    // The batch before this one could not be written, so report the same error. After a sequence error,
+                    // librdkafka starts a new producer epoch, in which its retries to other partitions are appended twice.
+                    refused.error = ErrorCode::KafkaStorageError;
                 }
                 return Err(refused);
             }

@@ -167,6 +167,24 @@ fn idempotent_producer_can_repeat_a_batch() {
 }
 
 #[test]
+fn batches_behind_a_failed_write_get_the_storage_error() {
+    let mut node = Node::new(1);
+    node.create_topic("t", 1, &[]);
+    let connection = node.connect(0);
+    let send = |node: &mut Node, sequence| {
+        let records = batch_of(&["a"], ProducerId(4), ProducerEpoch(0), sequence);
+        ErrorCode::from(produce(node, connection, "t", vec![(0, records)])[0].0)
+    };
+    assert_eq!(send(&mut node, 0), ErrorCode::None);
+    node.files.set_capacity(node.files.used());
+    assert_eq!([1, 2].map(|sequence| send(&mut node, sequence)), [ErrorCode::KafkaStorageError; 2]);
+    node.files.set_capacity(u64::MAX);
+    assert_eq!([1, 2].map(|sequence| send(&mut node, sequence)), [ErrorCode::None; 2]);
+    node.pass(2000);
+    assert_eq!(send(&mut node, 9), ErrorCode::OutOfOrderSequenceNumber);
+}
+
+#[test]
 fn waiting_fetch_completes_on_new_records_or_timeout() {
     for shards in [1, 3] {
         let mut node = Node::new(shards);
