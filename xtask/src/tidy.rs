@@ -15,6 +15,9 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("text", &[]),
     ("settings", &[]),
     ("platform", &["types"]),
+    ("tls", &["text"]),
+    ("sasl", &["text", "tls"]),
+    ("http", &["tls", "sasl"]),
     ("records", &["types"]),
     ("protocol", &["types", "platform", "records"]),
     ("storage", &["types", "text", "platform", "records", "protocol"]),
@@ -24,7 +27,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("coordinator", &["types", "platform", "records", "protocol"]),
     ("quota", &["platform", "protocol"]),
     ("telemetry", &["types", "platform", "records", "protocol"]),
-    ("actor", &["types", "platform", "protocol", "storage", "metadata", "quota", "telemetry"]),
+    ("actor", &["types", "platform", "protocol", "storage", "metadata", "quota", "telemetry", "sasl"]),
     (
         "quorum",
         &["types", "platform", "records", "protocol", "storage", "raft", "metadata", "quota", "actor"],
@@ -61,6 +64,9 @@ const LAYERS: &[(&str, &[&str])] = &[
             "actor",
             "quorum",
             "broker",
+            "tls",
+            "sasl",
+            "barnabas-http",
         ],
     ),
     (
@@ -79,7 +85,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "broker",
         ],
     ),
-    ("client", &["types", "text", "settings", "records", "protocol"]),
+    ("client", &["types", "text", "settings", "records", "protocol", "tls", "sasl"]),
     ("barnabas-client", &["client"]),
     (
         "tools",

@@ -150,6 +150,8 @@ pub struct Settings {
     /// Whether ApiVersions lists the APIs of client telemetry.
     pub offers_telemetry: bool,
     pub telemetry_max_bytes: i32,
+    /// Whether the node keeps an audit log.
+    pub is_audited: bool,
     /// Whether `replica.selector.class` names Kafka's selector that prefers replicas in the consumer's rack.
     pub replica_selector_rack_aware: bool,
     pub producer_id_expiration_ms: i32,
@@ -219,6 +221,7 @@ impl Default for Settings {
             thread_time_ns: || 0,
             offers_telemetry: true,
             telemetry_max_bytes: 1 << 20,
+            is_audited: false,
             replica_selector_rack_aware: false,
             producer_id_expiration_ms: 86_400_000,
             producer_id_expiration_check_interval_ms: 600_000,

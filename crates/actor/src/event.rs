@@ -11,6 +11,7 @@ use metadata::configs::{Properties, SecurityProtocol};
 use platform::File;
 use storage::Cleaning;
 
+use crate::audit::AuditEntry;
 use crate::config::Listener;
 use crate::loggers::Levels;
 use crate::message::Message;
@@ -113,6 +114,12 @@ pub enum Event {
         peer: SocketAddr,
         local: SocketAddr,
     },
+    /// The client has presented a valid TLS certificate, which maps to this principal (`User:…`). Follows
+    /// `ConnectionOpened` before the first frame.
+    ClientCertificate {
+        connection: ConnectionId,
+        principal: Arc<str>,
+    },
     /// The connection has ended. Nothing more is written to it.
     ConnectionClosed {
         connection: ConnectionId,
@@ -196,6 +203,12 @@ pub enum Effect {
         connection: ConnectionId,
         until_monotonic_us: u64,
     },
+    /// The client on a SASL listener has logged in. Until then the server accepts only small frames from it, one at
+    /// a time. The actor emits this before the reply that tells the client.
+    Authenticated {
+        connection: ConnectionId,
+    },
+    Audit(Box<AuditEntry>),
     /// Replace the quotas that limit the rate of new connections.
     ConnectionQuotas(quota::AddressRates, quota::Windows),
     Send {

@@ -2,6 +2,7 @@
 //! actors, the node's configuration, connections to clients and other nodes, and the requests that brokers and
 //! controllers handle identically.
 
+pub mod audit;
 pub mod authorizer;
 pub mod call;
 pub mod config;

@@ -161,6 +161,11 @@ impl Quorum {
                 let opened = ClientConnection::new(listener, peer, "User:ANONYMOUS".into());
                 self.connections.insert(connection, opened);
             }
+            Event::ClientCertificate { connection, principal } => {
+                if let Some(connection) = self.connections.get_mut(&connection) {
+                    connection.principal = principal;
+                }
+            }
             Event::ConnectionClosed { connection } => {
                 self.connections.remove(&connection);
                 self.on_broker_connection_closed(connection, turn);

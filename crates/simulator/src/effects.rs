@@ -66,6 +66,8 @@ impl World {
             Effect::Stopped => self.on_stopped(machine, actor),
             Effect::Metrics(_)
             | Effect::ConnectionQuotas(..)
+            | Effect::Authenticated { .. }
+            | Effect::Audit(_)
             | Effect::LogLevels(_)
             | Effect::Reconfigured { .. } => {}
         }

@@ -125,6 +125,11 @@ impl Shard {
             Event::ConnectionOpened { connection, listener, peer, .. } => {
                 self.on_connection_opened(&mut turn, connection, listener, peer);
             }
+            Event::ClientCertificate { connection, principal } => {
+                if let Some(connection) = self.requests.connections.get_mut(&connection) {
+                    connection.principal = principal;
+                }
+            }
             Event::ConnectionClosed { connection } => self.on_connection_closed(&mut turn, connection),
             Event::Frame { connection, bytes } => self.on_frame(&mut turn, connection, bytes),
             Event::Dialed { .. } | Event::DialFailed { .. } => {}

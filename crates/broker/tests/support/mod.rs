@@ -464,6 +464,7 @@ impl Node {
                     self.muted_until.insert(connection, until_monotonic_us);
                 }
                 Effect::ConnectionQuotas(..) | Effect::Ready | Effect::Left => {}
+                Effect::Authenticated { .. } | Effect::Audit(_) => {}
                 Effect::Dial { .. } | Effect::Request { .. } => {}
             }
         }

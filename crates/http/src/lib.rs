@@ -1,0 +1,1 @@
+//! The server under all HTTP services: HTTPS, login, limits and cross-site protection.

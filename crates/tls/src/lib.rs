@@ -1,0 +1,1 @@
+//! TLS from Kafka's `ssl.*` settings: key stores, trust, and the principals of certificates.
