@@ -14,6 +14,7 @@ const TARGETS: &[(&str, &[&str])] = &[
     ("protocol", &["--test", "robustness"]),
     ("text", &["--test", "fuzz"]),
     ("settings", &["--test", "fuzz"]),
+    ("tls", &["--test", "fuzz"]),
     ("records", &["--test", "fuzz"]),
     ("storage", &["--test", "fuzz"]),
     ("metadata", &["--test", "fuzz"]),

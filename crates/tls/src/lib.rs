@@ -1,1 +1,30 @@
 //! TLS from Kafka's `ssl.*` settings: key stores, trust, and the principals of certificates.
+//!
+//! The crate reads files and the clock when it loads settings, and yields configurations of rustls. It has no sockets.
+
+mod authority;
+mod certificate;
+mod client;
+mod error;
+mod explain;
+mod host;
+mod pattern;
+mod rules;
+mod server;
+mod settings;
+mod store;
+mod subject;
+mod suites;
+mod trial;
+mod verify;
+
+pub use authority::{Authority, Issued, Validity};
+pub use certificate::CertificateFacts;
+pub use client::ClientTls;
+pub use error::Error;
+pub use explain::explain;
+pub use host::server_name;
+pub use rules::PrincipalRules;
+pub use server::ServerTls;
+pub use settings::Properties;
+pub use trial::trial_handshake;

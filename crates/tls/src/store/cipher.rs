@@ -1,0 +1,73 @@
+//! The ciphers that stores are encrypted with. Most are obsolete, but Java 8 and OpenSSL 1 still write them.
+
+use aws_lc_rs::cipher::{
+    AES_128, AES_192, AES_256, DecryptionContext, PaddedBlockDecryptingKey, UnboundCipherKey,
+};
+use cbc::cipher::block_padding::Pkcs7;
+use cbc::cipher::{BlockCipher, BlockDecryptMut, InnerIvInit, KeyInit, StreamCipher};
+
+/// All but RC4 are in CBC mode.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Cipher {
+    Aes { key_bytes: usize },
+    TripleDes,
+    Des,
+    Rc2 { key_bytes: usize },
+    Rc4,
+}
+
+impl Cipher {
+    pub fn key_bytes(self) -> usize {
+        match self {
+            Cipher::Aes { key_bytes } | Cipher::Rc2 { key_bytes } => key_bytes,
+            Cipher::TripleDes => 24,
+            Cipher::Des => 8,
+            Cipher::Rc4 => 16,
+        }
+    }
+
+    pub fn iv_bytes(self) -> usize {
+        match self {
+            Cipher::Aes { .. } => 16,
+            Cipher::TripleDes | Cipher::Des | Cipher::Rc2 { .. } => 8,
+            Cipher::Rc4 => 0,
+        }
+    }
+
+    /// Returns `None` if the padding or a length is wrong.
+    pub fn decrypt(self, key: &[u8], iv: &[u8], data: &[u8]) -> Option<Vec<u8>> {
+        let mut data = data.to_vec();
+        let length = match self {
+            Cipher::Aes { key_bytes } => aes(key_bytes, key, iv, &mut data)?,
+            Cipher::TripleDes => chained::<des::TdesEde3>(key, iv, &mut data)?,
+            Cipher::Des => chained::<des::Des>(key, iv, &mut data)?,
+            Cipher::Rc2 { .. } => chained::<rc2::Rc2>(key, iv, &mut data)?,
+            Cipher::Rc4 => {
+                rc4::Rc4::<rc4::consts::U16>::new_from_slice(key).ok()?.apply_keystream(&mut data);
+                data.len()
+            }
+        };
+        data.truncate(length);
+        Some(data)
+    }
+}
+
+fn aes(key_bytes: usize, key: &[u8], iv: &[u8], data: &mut [u8]) -> Option<usize> {
+    let algorithm = match key_bytes {
+        16 => &AES_128,
+        24 => &AES_192,
+        _ => &AES_256,
+    };
+    let key = PaddedBlockDecryptingKey::cbc_pkcs7(UnboundCipherKey::new(algorithm, key).ok()?).ok()?;
+    let context = DecryptionContext::Iv128(iv.try_into().ok()?);
+    key.decrypt(data, context).ok().map(|plain| plain.len())
+}
+
+fn chained<C: BlockCipher + BlockDecryptMut + KeyInit>(
+    key: &[u8],
+    iv: &[u8],
+    data: &mut [u8],
+) -> Option<usize> {
+    let decryptor = cbc::Decryptor::inner_iv_slice_init(C::new_from_slice(key).ok()?, iv).ok()?;
+    decryptor.decrypt_padded_mut::<Pkcs7>(data).ok().map(<[u8]>::len)
+}

@@ -1,0 +1,106 @@
+//! Prints a distinguished name as Java's `X500Principal.getName()` does. ACLs and `super.users` contain this text, so
+//! every character counts.
+
+use std::fmt::Write;
+
+use yasna::models::{ObjectIdentifier, TaggedDerValue};
+use yasna::tags::{
+    TAG_BMPSTRING, TAG_GENERALSTRING, TAG_IA5STRING, TAG_PRINTABLESTRING, TAG_TELETEXSTRING, TAG_UTF8STRING,
+};
+
+/// The keywords of RFC 2253. Other attributes, such as the e-mail address, are printed as numbers.
+pub(crate) const KEYWORDS: &[(&str, &[u64])] = &[
+    ("CN", &[2, 5, 4, 3]),
+    ("C", &[2, 5, 4, 6]),
+    ("L", &[2, 5, 4, 7]),
+    ("ST", &[2, 5, 4, 8]),
+    ("STREET", &[2, 5, 4, 9]),
+    ("O", &[2, 5, 4, 10]),
+    ("OU", &[2, 5, 4, 11]),
+    ("DC", &[0, 9, 2342, 19200300, 100, 1, 25]),
+    ("UID", &[0, 9, 2342, 19200300, 100, 1, 1]),
+];
+
+/// Prints the last part of the encoded name first.
+pub(crate) fn print(der: &[u8]) -> Option<String> {
+    let parts = yasna::parse_ber(der, |name| {
+        name.collect_sequence_of(|part| {
+            let attributes = part.collect_set_of(|attribute| {
+                attribute.read_sequence(|fields| {
+                    Ok(attribute_text(&fields.next().read_oid()?, &fields.next().read_tagged_der()?))
+                })
+            });
+            Ok(attributes?.join("+"))
+        })
+    });
+    let mut parts = parts.ok()?;
+    parts.reverse();
+    Some(parts.join(","))
+}
+
+fn attribute_text(oid: &ObjectIdentifier, value: &TaggedDerValue) -> String {
+    let keyword =
+        KEYWORDS.iter().find(|(_, numbers)| oid.components() == numbers).map(|(keyword, _)| *keyword);
+    if let (Some(keyword), Some(text)) = (keyword, string(value)) {
+        return format!("{keyword}={}", escape(&text));
+    }
+    let mut text = keyword.map_or_else(|| oid.to_string(), str::to_owned) + "=#";
+    for byte in yasna::construct_der(|writer| writer.write_tagged_der(value)) {
+        let _ = write!(text, "{byte:02x}");
+    }
+    text
+}
+
+/// Java 17 reads Teletex and BMP strings as UTF-8 too, which makes different names equal. This function decodes them.
+fn string(value: &TaggedDerValue) -> Option<String> {
+    let bytes = value.value();
+    match value.tag() {
+        TAG_UTF8STRING | TAG_PRINTABLESTRING | TAG_IA5STRING | TAG_GENERALSTRING => {
+            Some(String::from_utf8_lossy(bytes).into_owned())
+        }
+        TAG_TELETEXSTRING => Some(bytes.iter().copied().map(char::from).collect()),
+        TAG_BMPSTRING => {
+            let units: Vec<u16> = bytes.as_chunks().0.iter().copied().map(u16::from_be_bytes).collect();
+            Some(String::from_utf16_lossy(&units))
+        }
+        _ => None,
+    }
+}
+
+fn escape(value: &str) -> String {
+    let is_padding = |character| character == ' ' || character == '\r';
+    let start = value.len() - value.trim_start_matches(is_padding).len();
+    let end = value.trim_end_matches(is_padding).len();
+    let mut escaped = String::with_capacity(value.len());
+    for (at, character) in value.char_indices() {
+        if character == '\0' {
+            escaped.push_str("\\00");
+            continue;
+        }
+        if at < start || at >= end || ",=+<>#;\"\\".contains(character) {
+            escaped.push('\\');
+        }
+        escaped.push(character);
+    }
+    escaped
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn subjects_are_printed_as_by_java() {
+        for row in include_str!("../testdata/subjects.txt").lines().filter(|row| !row.starts_with('#')) {
+            let (hex, expected) = row.split_once('\t').unwrap();
+            let byte = |at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
+            let der: Vec<u8> = (0..hex.len()).step_by(2).map(byte).collect();
+            assert_eq!(format!("[{}]", super::print(&der).unwrap().replace('\r', "<CR>")), expected);
+        }
+    }
+
+    #[test]
+    fn old_types_of_strings_are_decoded() {
+        let teletex = b"\x30\x0d\x31\x0b\x30\x09\x06\x03\x55\x04\x03\x14\x02M\xfc";
+        let bmp = b"\x30\x0f\x31\x0d\x30\x0b\x06\x03\x55\x04\x03\x1e\x04\0M\0\xfc";
+        assert_eq!([super::print(teletex).unwrap(), super::print(bmp).unwrap()], ["CN=Mü"; 2]);
+    }
+}

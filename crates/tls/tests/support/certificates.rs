@@ -1,0 +1,112 @@
+//! Makes certificates of any form, also those that no careful authority would sign.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use rcgen::{
+    BasicConstraints, CertificateParams, DistinguishedName, DnType, IsCa, Issuer, KeyPair, SigningKey,
+};
+use tls::Properties;
+
+use super::properties;
+
+/// A certificate before it is signed. It is valid from 1975 to 4096 and has no extensions.
+#[derive(Clone)]
+pub struct Draft {
+    parameters: CertificateParams,
+    is_version_1: bool,
+}
+
+#[derive(Clone)]
+pub struct Signed {
+    parameters: CertificateParams,
+    key_pem: String,
+    /// This certificate, then all its issuers.
+    pub chain: Vec<Vec<u8>>,
+}
+
+pub fn named(common_name: &str) -> Draft {
+    let mut parameters = CertificateParams::default();
+    parameters.distinguished_name = DistinguishedName::new();
+    parameters.distinguished_name.push(DnType::CommonName, common_name);
+    Draft { parameters, is_version_1: false }
+}
+
+impl Draft {
+    pub fn with(mut self, change: impl FnOnce(&mut CertificateParams)) -> Draft {
+        change(&mut self.parameters);
+        self
+    }
+
+    pub fn authority(self) -> Draft {
+        self.with(|it| it.is_ca = IsCa::Ca(BasicConstraints::Unconstrained))
+    }
+
+    pub fn hosts(self, hosts: &[&str]) -> Draft {
+        let hosts: Vec<String> = hosts.iter().map(|host| (*host).to_owned()).collect();
+        self.with(|it| it.subject_alt_names = CertificateParams::new(hosts).unwrap().subject_alt_names)
+    }
+
+    pub fn expired(self) -> Draft {
+        self.with(|it| it.not_after = rcgen::date_time_ymd(2020, 2, 3))
+    }
+
+    pub fn version_1(self) -> Draft {
+        Draft { is_version_1: true, ..self }
+    }
+
+    pub fn self_signed(self) -> Signed {
+        let key_pem = KeyPair::generate().unwrap().serialize_pem();
+        let issuer =
+            Signed { parameters: self.parameters.clone(), key_pem: key_pem.clone(), chain: Vec::new() };
+        self.sign(key_pem, &issuer)
+    }
+
+    pub fn signed_by(self, issuer: &Signed) -> Signed {
+        self.sign(KeyPair::generate().unwrap().serialize_pem(), issuer)
+    }
+
+    fn sign(self, key_pem: String, issuer: &Signed) -> Signed {
+        let signer = Issuer::from_params(&issuer.parameters, KeyPair::from_pem(&issuer.key_pem).unwrap());
+        let der =
+            self.parameters.signed_by(&KeyPair::from_pem(&key_pem).unwrap(), &signer).unwrap().der().to_vec();
+        let der = if self.is_version_1 { to_version_1(&der, signer.key()) } else { der };
+        Signed { parameters: self.parameters, key_pem, chain: [&[der], issuer.chain.as_slice()].concat() }
+    }
+}
+
+/// Removes the version and the extensions, and signs again. Newer releases of OpenSSL write only version 3.
+fn to_version_1(der: &[u8], key: &KeyPair) -> Vec<u8> {
+    let fields =
+        |der: &[u8]| yasna::parse_der(der, |all| all.collect_sequence_of(|field| field.read_der())).unwrap();
+    let sequence = |fields: &[Vec<u8>]| {
+        yasna::construct_der(|all| {
+            all.write_sequence(|all| fields.iter().for_each(|field| all.next().write_der(field)))
+        })
+    };
+    let outer = fields(der);
+    let signed = sequence(&fields(&outer[0])[1..7]);
+    let signature = key.sign(&signed).unwrap();
+    let signature = yasna::construct_der(|bits| bits.write_bitvec_bytes(&signature, 8 * signature.len()));
+    sequence(&[signed, outer[1].clone(), signature])
+}
+
+pub fn pem(label: &str, der: &[u8]) -> String {
+    format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", STANDARD.encode(der))
+}
+
+impl Signed {
+    pub fn key_store(&self) -> Properties {
+        let chain: String = self.chain.iter().map(|der| pem("CERTIFICATE", der)).collect();
+        properties(&[
+            ("ssl.keystore.type", "PEM"),
+            ("ssl.keystore.key", &self.key_pem),
+            ("ssl.keystore.certificate.chain", &chain),
+        ])
+    }
+
+    /// A trust store with this certificate alone.
+    pub fn trust_store(&self) -> Properties {
+        let own = pem("CERTIFICATE", &self.chain[0]);
+        properties(&[("ssl.truststore.type", "PEM"), ("ssl.truststore.certificates", &own)])
+    }
+}
