@@ -97,3 +97,27 @@ tests:
     promql_expr_test:
       - {eval_time: 44m, exp_samples: [], expr: *firing }
       - {eval_time: 45m, exp_samples: [{labels: '{alertname="BarnabasConsumerLag"}', value: 1}], expr: *firing }
+  - interval: 1m
+    input_series:
+      # The certificate ends 14 days and 29.5 minutes after the test begins.
+      - series: 'barnabas_tls_certificate_expiry_timestamp_seconds{job="barnabas",instance="a",listener="SSL",subject="CN=a"}'
+        values: 1211370x90
+    promql_expr_test:
+      - {eval_time: 34m, exp_samples: [], expr: *firing }
+      - {eval_time: 35m, exp_samples: [{labels: '{alertname="BarnabasCertificateEndsSoon"}', value: 1}], expr: *firing }
+  - interval: 1m
+    input_series:
+      - series: 'barnabas_audit_entries_lost_total{job="barnabas",instance="a",destination="file"}'
+        values: 5x29 6x60
+    promql_expr_test:
+      - {eval_time: 30m, exp_samples: [], expr: *firing }
+      - {eval_time: 31m, exp_samples: [{labels: '{alertname="BarnabasAuditEntriesLost"}', value: 1}], expr: *firing }
+  - interval: 1m
+    input_series:
+      - series: 'barnabas_audit_entries_waiting{job="barnabas",instance="a",destination="topic"}'
+        values: 0x29 1x60
+      - series: 'barnabas_audit_entries_written_total{job="barnabas",instance="a",destination="topic"}'
+        values: 5x90
+    promql_expr_test:
+      - {eval_time: 34m, exp_samples: [], expr: *firing }
+      - {eval_time: 35m, exp_samples: [{labels: '{alertname="BarnabasAuditStalled"}', value: 1}], expr: *firing }

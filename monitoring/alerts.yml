@@ -100,3 +100,26 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.consumergroup }} is far behind in {{ $labels.topic }}."
+
+      - alert: BarnabasCertificateEndsSoon
+        expr: barnabas_tls_certificate_expiry_timestamp_seconds{job=~"barnabas.*"} - time() < 14 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate {{ $labels.subject }} of listener {{ $labels.listener }} on {{ $labels.instance }} ends within 14 days."
+
+      - alert: BarnabasAuditEntriesLost
+        expr: increase(barnabas_audit_entries_lost_total{job=~"barnabas.*"}[15m]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has dropped entries of its audit {{ $labels.destination }}."
+
+      - alert: BarnabasAuditStalled
+        expr: |
+          barnabas_audit_entries_waiting{job=~"barnabas.*"} > 0
+          and increase(barnabas_audit_entries_written_total{job=~"barnabas.*"}[5m]) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write its audit {{ $labels.destination }}. Its log has the reason."

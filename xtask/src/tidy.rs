@@ -67,6 +67,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "tls",
             "sasl",
             "barnabas-http",
+            "client",
         ],
     ),
     (

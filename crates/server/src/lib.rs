@@ -2,6 +2,7 @@
 
 mod acceptor;
 mod address_quotas;
+pub mod audit;
 mod clock;
 pub mod configuration;
 mod connection;

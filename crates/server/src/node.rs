@@ -70,6 +70,7 @@ pub fn run_and_report(given: &ConfigurationValues, on_ready: impl FnOnce()) -> R
     let opened =
         directories::open(&config, &file_system, &mut random, clock.now()).map_err(advise_second_node)?;
     let formatted = opened.formatted;
+    crate::audit::start(&config, &listeners.ports)?;
     let config = Arc::new(config);
     let options = ActorOptions {
         config: &config,
@@ -99,8 +100,9 @@ pub fn run_and_report(given: &ConfigurationValues, on_ready: impl FnOnce()) -> R
     let end = process::run(node, |addresses| {
         announce(&config, &Announcement { addresses, formatted, http_address, shards: shard_count });
         on_ready();
-    })?;
-    Ok(end)
+    });
+    crate::audit::finish();
+    Ok(end?)
 }
 
 /// If `error` says that a port or log directory is already in use, appends advice on running a second node with

@@ -150,7 +150,7 @@ fn settings(config: &StaticConfig) -> Settings {
         thread_time_ns: crate::clock::thread_time_ns,
         offers_telemetry: config.str("barnabas.metrics.listener").is_some_and(|address| !address.is_empty()),
         telemetry_max_bytes: config.i32("telemetry.max.bytes"),
-        is_audited: false,
+        is_audited: crate::audit::is_configured(config),
         replica_lag_time_max_ms: config.i64("replica.lag.time.max.ms"),
         replica_fetch_max_bytes: config.i32("replica.fetch.max.bytes"),
         replica_fetch_response_max_bytes: config.i32("replica.fetch.response.max.bytes"),

@@ -349,6 +349,7 @@ impl Supervisor {
     fn stop(self, threads: Vec<JoinHandle<()>>) -> io::Result<ProcessEnd> {
         self.ready.store(false, std::sync::atomic::Ordering::Release);
         let shards: BTreeSet<ActorId> = self.mailboxes.actors().filter(|id| *id != ActorId::Quorum).collect();
+        crate::audit::drain();
         self.mailboxes.post(ActorId::Quorum, Mail::Event(Event::Leave));
         if let Some(failure) = self.wait_for(Awaited::LeadershipTransfer) {
             return Ok(failure);

@@ -1,5 +1,6 @@
 //! Collects the metrics of all threads on request, and writes them as text.
 
+mod audit;
 mod cleaner;
 mod client_telemetry;
 mod cluster;
@@ -45,7 +46,8 @@ impl Scrape {
         if let Some(snapshot) = &self.metrics.telemetry {
             client_telemetry::write(snapshot, out)?;
         }
-        process::write(out)
+        process::write(out)?;
+        audit::write(out)
     }
 }
 

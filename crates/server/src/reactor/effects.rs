@@ -55,7 +55,7 @@ impl<A: Actor> Reactor<A> {
             Effect::Mute { connection, until_monotonic_us } => self.mute(connection, until_monotonic_us),
             Effect::Authenticated { .. } => {}
             Effect::Send { to, message } => self.send(to, message),
-            Effect::Audit(_) => {}
+            Effect::Audit(entry) => crate::audit::record(*entry),
             Effect::ConnectionQuotas(rates, windows) => self.notify(Notice::ConnectionQuotas(rates, windows)),
             Effect::Flush { token, directory, files, directories } => {
                 self.disk.sync(self.job_context(token, directory), files, directories)

@@ -29,6 +29,20 @@ pub(crate) static ROWS: &[Definition] = &[
               node."),
     string("barnabas.metrics.listener", Text(""))
         .doc("Address at which metrics and health checks are served, as host:port; empty disables them."),
+    string("barnabas.audit.file", Text(""))
+        .doc("File to which logins, refusals and changes of metadata are written as JSON lines; empty disables it."),
+    long("barnabas.audit.file.max.bytes", Text("104857600"))
+        .at_least(1024)
+        .doc("Size at which the audit file is renamed and a new one begins."),
+    int("barnabas.audit.file.backups", Text("10"))
+        .between(1, 1000)
+        .doc("Number of full audit files that are kept."),
+    string("barnabas.audit.topic", Text(""))
+        .doc("Topic to which logins, refusals and changes of metadata are written as JSON lines; empty disables it."),
+    list("barnabas.audit.topic.bootstrap.servers", Text(""))
+        .items(&[], EMPTY_ALLOWED)
+        .doc("Inter-broker listeners, as host:port, through which the audit topic is written. A broker uses its own if \
+              this is empty."),
     list("barnabas.policy.topic.names", Text(""))
         .items(&[], EMPTY_ALLOWED)
         .doc("Allowed names of new topics, in which * stands for any characters; empty allows all names."),

@@ -1,0 +1,179 @@
+//! The audit log as a topic. The node writes it as a client of its own cluster, with the login that it uses at other
+//! brokers. Each line is the value of one record, and the node's id is the key.
+//!
+//! The writer's login is an entry too. That entry leaves through the open connection, so it causes no further entry.
+
+use std::collections::VecDeque;
+use std::fmt;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use client::messages::create_topics_request::CreatableTopic;
+use client::{
+    Admin, ClientConfig, Cluster, Error, ErrorCode, Producer, ProducerConfig, ProducerRecord, Properties,
+};
+use metadata::configs::{ConfigError, StaticConfig};
+use tokio::runtime::{Builder, Runtime};
+use tokio::time::{Instant, sleep};
+
+use super::writer::Destination;
+
+const TOPIC: &str = "barnabas.audit.topic";
+const SERVERS: &str = "barnabas.audit.topic.bootstrap.servers";
+/// How long one attempt waits for a cluster that is starting or electing.
+const PATIENCE: Duration = Duration::from_secs(30);
+
+pub fn name(config: &StaticConfig) -> Option<&str> {
+    config.str(TOPIC).filter(|name| !name.is_empty())
+}
+
+pub fn check(config: &StaticConfig) -> Result<(), ConfigError> {
+    let Some(name) = name(config) else { return Ok(()) };
+    if let Err(reason) = metadata::configs::topic::validate_name(name) {
+        return Err(ConfigError::about(TOPIC, format!("{TOPIC}: {reason}")));
+    }
+    let servers = config.list(SERVERS).join(",");
+    if servers.is_empty() && !config.roles.broker {
+        let advice = "to host:port of their inter-broker listeners, or use barnabas.audit.file";
+        let message = format!("{TOPIC}: a controller does not know the brokers. Set {SERVERS} {advice}");
+        return Err(ConfigError::about(TOPIC, message));
+    }
+    let only_servers = Properties::from([("bootstrap.servers".to_owned(), servers.clone())]);
+    if !servers.is_empty() && ClientConfig::from_properties(&only_servers).is_err() {
+        let message =
+            format!("Invalid value {servers} for configuration {SERVERS}: expected host:port,host:port");
+        return Err(ConfigError::about(SERVERS, message));
+    }
+    Ok(())
+}
+
+pub struct AuditTopic {
+    target: Target,
+    /// `None` before the first write and after a failure. A new producer reads the key stores again.
+    producer: Option<Producer>,
+    runtime: Runtime,
+}
+
+struct Target {
+    name: String,
+    replicas: i16,
+    key: String,
+    client: Properties,
+}
+
+impl AuditTopic {
+    /// Opens no connection yet. `ports` has the bound port of each entry of `listeners`.
+    pub fn new(name: &str, config: &StaticConfig, ports: &[u16]) -> Result<AuditTopic> {
+        let target = Target {
+            name: name.to_owned(),
+            replicas: config.i32("offsets.topic.replication.factor") as i16,
+            key: config.node_id.to_string(),
+            client: client_properties(config, ports),
+        };
+        ClientConfig::from_properties(&target.client).context(TOPIC)?;
+        Ok(AuditTopic {
+            target,
+            producer: None,
+            runtime: Builder::new_current_thread().enable_all().build()?,
+        })
+    }
+}
+
+/// The properties with which this node logs in at an inter-broker listener.
+fn client_properties(config: &StaticConfig, ports: &[u16]) -> Properties {
+    let listener = &config.inter_broker_listener;
+    let mut properties = Properties::new();
+    let mut servers = config.list(SERVERS).join(",");
+    let own = config.listeners.iter().zip(ports).find(|(own, _)| own.name == *listener);
+    if let Some((own, port)) = own.filter(|_| servers.is_empty()) {
+        let advertised = crate::node_config::listener(config, own, *port);
+        let (host, port) = (advertised.advertised_host, advertised.advertised_port);
+        servers = if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
+    }
+    let protocol = config.listener_security.get(listener).map_or("PLAINTEXT", |protocol| protocol.name());
+    properties.insert("security.protocol".to_owned(), protocol.to_owned());
+    properties.insert("bootstrap.servers".to_owned(), servers);
+    properties.insert("client.id".to_owned(), format!("barnabas-audit-{}", config.node_id));
+    properties
+}
+
+impl Target {
+    /// Creates the topic if it is missing, and returns a producer for it.
+    async fn connect(&self) -> Result<Producer, Error> {
+        let cluster = Cluster::new(ClientConfig::from_properties(&self.client)?);
+        let deadline = Instant::now() + PATIENCE;
+        let mut tries = 0;
+        while let Err(error) = self.find_or_create(&cluster).await {
+            let lacks_brokers = error.code() == Some(ErrorCode::InvalidReplicationFactor);
+            if !(error.is_retriable() || lacks_brokers) || Instant::now() >= deadline {
+                return Err(error);
+            }
+            sleep(cluster.config().backoff(tries)).await;
+            tries += 1;
+        }
+        Ok(Producer::new(cluster, ProducerConfig::default()))
+    }
+
+    async fn find_or_create(&self, cluster: &Cluster) -> Result<(), Error> {
+        match cluster.topic(&self.name).await {
+            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {}
+            found => return found.map(drop),
+        }
+        let topic = CreatableTopic {
+            name: self.name.as_str().into(),
+            num_partitions: 1,
+            replication_factor: self.replicas,
+            ..CreatableTopic::default()
+        };
+        match Admin::new(cluster.clone()).create_topics(vec![topic]).await?.pop() {
+            Some((_, Err(error))) if error.code() != Some(ErrorCode::TopicAlreadyExists) => Err(error),
+            _ => cluster.topic(&self.name).await.map(drop),
+        }
+    }
+
+    /// Sends the lines, and removes those that are acknowledged.
+    async fn send(&self, producer: &Producer, lines: &mut VecDeque<String>) -> Result<(), Error> {
+        let (mut deliveries, mut outcome) = (Vec::new(), Ok(()));
+        for line in lines.iter() {
+            let (key, value) = (Some(self.key.clone().into()), Some(line.clone().into()));
+            let record =
+                ProducerRecord { topic: self.name.as_str().into(), key, value, ..Default::default() };
+            match producer.send(record).await {
+                Ok(delivery) => deliveries.push(delivery),
+                Err(error) => {
+                    outcome = Err(error);
+                    break;
+                }
+            }
+        }
+        let mut acknowledged = Vec::new();
+        for delivery in deliveries {
+            let result = delivery.wait().await.map(drop);
+            acknowledged.push(result.is_ok());
+            outcome = outcome.and(result);
+        }
+        let mut acknowledged = acknowledged.into_iter();
+        lines.retain(|_| acknowledged.next() != Some(true));
+        outcome
+    }
+}
+
+impl fmt::Display for AuditTopic {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the topic {}", self.target.name)
+    }
+}
+
+impl Destination for AuditTopic {
+    fn write(&mut self, lines: &mut VecDeque<String>) -> Result<()> {
+        self.runtime.block_on(async {
+            let producer = match self.producer.take() {
+                Some(producer) => producer,
+                None => self.target.connect().await?,
+            };
+            self.target.send(&producer, lines).await?;
+            self.producer = Some(producer);
+            Ok(())
+        })
+    }
+}
