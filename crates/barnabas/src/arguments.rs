@@ -5,6 +5,7 @@ use std::ffi::OsString;
 
 use clap::Parser;
 use clap::error::{ContextKind, ErrorKind};
+use server::configuration::secrets::{suggests_secret, without_value};
 
 /// Returns the parsed arguments. After `--help` or an error, the process exits. The first argument is the name of the
 /// command.
@@ -18,10 +19,21 @@ pub fn parse<T: Parser>(arguments: impl IntoIterator<Item = OsString>) -> T {
         let root = T::command();
         let subcommand = arguments.iter().skip(1).find_map(|word| root.find_subcommand(word));
         let known: Vec<String> = [&root].into_iter().chain(subcommand).flat_map(flags).collect();
-        let hint = tools::spelling::hint(&word.to_string(), known.iter().map(String::as_str));
+        let word = shown(&word.to_string(), &arguments);
+        let hint = tools::spelling::hint(&word, known.iter().map(String::as_str));
         eprintln!("barnabas: unknown argument '{word}' {hint}");
         std::process::exit(error.exit_code())
     })
+}
+
+/// An unknown argument as the error shows it. It may be a setting without its `--override`, or a part of a secret that
+/// lacks its quotes.
+fn shown(word: &str, arguments: &[OsString]) -> String {
+    let mut before = arguments.iter().take_while(|argument| *argument != word);
+    if !word.starts_with("--") && before.any(|argument| suggests_secret(&argument.to_string_lossy())) {
+        return "...".to_owned();
+    }
+    if suggests_secret(word) { without_value(word) } else { word.to_owned() }
 }
 
 /// The flags of a command with their dashes, without those of its subcommands.

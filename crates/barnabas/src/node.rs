@@ -9,6 +9,7 @@ use std::process::ExitCode;
 
 use anyhow::Context;
 use clap::Parser;
+use server::configuration::secrets::{suggests_secret, without_value};
 use server::configuration::{ConfigurationValues, environment_variables};
 use server::process::ProcessEnd;
 use server::start_check::{self, Startable};
@@ -145,7 +146,8 @@ fn describe(file: &str, startable: &Startable) -> String {
 fn given(file: Option<&PathBuf>, overrides: &Overrides) -> Result<ConfigurationValues, String> {
     let mut given = match file {
         Some(path) => {
-            let bytes = std::fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?;
+            let bytes =
+                std::fs::read(path).map_err(|error| format!("{}: {error}", shown(path, overrides)))?;
             ConfigurationValues::file(path, &bytes).map_err(|error| error.to_string())?
         }
         None => ConfigurationValues::standard(&data_folder()),
@@ -162,6 +164,18 @@ fn given(file: Option<&PathBuf>, overrides: &Overrides) -> Result<ConfigurationV
         given.set_port(port).map_err(|error| error.to_string())?;
     }
     Ok(given)
+}
+
+/// The name of a file that cannot be read. It may be a setting without its `--override`, or a secret that a space has
+/// separated from its key.
+fn shown(path: &Path, overrides: &Overrides) -> String {
+    let name = path.display().to_string();
+    let lacks_value =
+        |text: &String| suggests_secret(text) && text.split_once('=').is_none_or(|(_, it)| it.is_empty());
+    if overrides.values.iter().any(lacks_value) {
+        return "the argument after an --override without a value".to_owned();
+    }
+    if name.contains('=') && suggests_secret(&name) { without_value(&name) } else { name }
 }
 
 /// The default folder for data: `$XDG_DATA_HOME/barnabas`, or else `~/.local/share/barnabas`, or else `barnabas-data`

@@ -3,12 +3,15 @@
 //! values.
 
 mod container;
+mod container_secrets;
 mod defaults;
 mod environment;
 mod explain;
 mod flags;
 mod likely_mistakes;
+mod open_listeners;
 mod resolve_values;
+pub mod secrets;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -18,7 +21,9 @@ use metadata::configs::{Scope, StaticConfig, lookup, unknown_names, unsupported}
 use text::properties;
 
 pub use environment::environment_variables;
+pub use open_listeners::open_listeners_warning;
 pub use resolve_values::resolve_variables;
+use secrets::{Line, StrayLines};
 
 const METRICS_LISTENER: &str = "barnabas.metrics.listener";
 /// The settings that decide which security protocol a listener has.
@@ -81,7 +86,7 @@ pub struct Invalid {
 }
 
 /// The values of a configuration, each with its source.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub struct ConfigurationValues {
     source: String,
     values: BTreeMap<String, (String, ValueSource)>,
@@ -96,14 +101,26 @@ pub struct ConfigurationValues {
     is_built_in: bool,
 }
 
+/// Shows no values, because some are passwords.
+impl fmt::Debug for ConfigurationValues {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_set().entries(self.values.keys()).finish()
+    }
+}
+
 impl ConfigurationValues {
     pub fn file(path: &Path, bytes: &[u8]) -> Result<ConfigurationValues, Invalid> {
         let source = path.display().to_string();
         let entries = properties::parse(bytes)
             .map_err(|error| Invalid { place: source.clone(), message: error.to_string() })?;
         let mut given = ConfigurationValues { source, ..ConfigurationValues::default() };
+        let mut stray_lines = StrayLines::default();
         for entry in entries {
             let place = ValueSource::File(path.to_owned(), entry.line);
+            if let Line::Stray(warning) = stray_lines.classify(&entry) {
+                given.read_warnings.extend(warning.map(|text| format!("{place}: {text}")));
+                continue;
+            }
             if entry.is_latin_1 {
                 let text = "is not valid UTF-8 and is read as Latin-1, as in Kafka. Save the file as UTF-8";
                 given.read_warnings.push(format!("{place}: {} {text}", entry.key));
@@ -120,7 +137,7 @@ impl ConfigurationValues {
     /// Adds an `--override` argument of the form `key=value`.
     pub fn add_override(&mut self, text: &str) -> Result<(), Invalid> {
         let Some((key, value)) = text.split_once('=') else {
-            let message = format!("'{text}' is not in the form key=value");
+            let message = format!("'{}' is not in the form key=value", secrets::without_value(text));
             return Err(Invalid { place: ValueSource::Override.to_string(), message });
         };
         self.values.insert(key.trim().to_owned(), (value.trim().to_owned(), ValueSource::Override));
@@ -154,6 +171,7 @@ impl ConfigurationValues {
 
     pub fn check(&self) -> Result<StaticConfig, Invalid> {
         self.refuse_zookeeper()?;
+        self.refuse_swallowed_secret()?;
         let mut config = StaticConfig::parse(&self.values()).map_err(|error| self.explain(&error))?;
         // Make the paths of log directories absolute, as Kafka does. The parent of a log directory has to be synced
         // too, and it cannot be derived from a relative path such as `data`.
@@ -165,6 +183,7 @@ impl ConfigurationValues {
             let blamed = if PROTOCOL_KEYS.contains(&name) { &PROTOCOL_KEYS[..] } else { &[name] };
             Invalid { place: self.place_set_last(blamed.iter().copied()), message: error.message.clone() }
         })?;
+        crate::audit::check(&config).map_err(|error| self.explain(&error))?;
         let listener = config.str(METRICS_LISTENER).unwrap_or_default();
         let is_address = listener.rsplit_once(':').is_some_and(|(host, port)| {
             !host.is_empty() && !host.contains("//") && port.parse::<u16>().is_ok()
@@ -236,11 +255,14 @@ impl ConfigurationValues {
         let read_warnings = self.read_warnings.iter().cloned();
         let mistakes =
             checked.iter().flat_map(|config| [self.stale_addresses(config), self.too_many_replicas(config)]);
+        let open = checked.as_ref().and_then(|config| open_listeners_warning(config, &config.listeners));
+        let open = open.map(|text| format!("{}: {text}", self.place_text(Some("listeners"))));
         read_warnings
             .chain(unknown)
             .chain(self.without_effect())
             .chain(heartbeats)
             .chain(mistakes.flatten())
+            .chain(open)
             .collect()
     }
 

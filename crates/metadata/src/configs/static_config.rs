@@ -27,7 +27,7 @@ pub struct Roles {
 }
 
 /// A complete and valid configuration. A setting that is not in the file has its default value.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct StaticConfig {
     /// The values from the file. If the file sets `node.id` or `broker.id`, this contains both, with the same value.
     pub given: BTreeMap<String, String>,
@@ -47,6 +47,13 @@ pub struct StaticConfig {
     pub log_dirs: Vec<String>,
     /// The operator's rules for topics, which the controller enforces.
     pub topic_policy: TopicPolicy,
+}
+
+/// Shows no values, because some are passwords.
+impl std::fmt::Debug for StaticConfig {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_set().entries(self.given.keys()).finish()
+    }
 }
 
 impl StaticConfig {

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use platform::OsFileSystem;
 
+use super::container_secrets::take_secret_files;
 use super::defaults::{ADVERTISED, Address, BOOTSTRAP_SERVERS, LISTENERS, VOTERS};
 use super::{ConfigurationValues, Invalid, ValueSource};
 use crate::directories::is_formatted;
@@ -33,7 +34,7 @@ impl ConfigurationValues {
     /// image's defaults. Paths in the container are resolved relative to `root`.
     pub fn of_container(
         root: &Path,
-        variables: BTreeMap<String, String>,
+        mut variables: BTreeMap<String, String>,
     ) -> Result<ConfigurationValues, Invalid> {
         let path = root.join(MOUNTED_FILE);
         let mut given = match fs::read(&path) {
@@ -46,6 +47,7 @@ impl ConfigurationValues {
                 return Err(Invalid { place: path.display().to_string(), message: error.to_string() });
             }
         };
+        let secret_files = take_secret_files(&mut variables);
         given.add_container_variables(variables);
         // Without this check, each broker of a ZooKeeper-based cluster would start as a separate single-node cluster.
         given.refuse_zookeeper()?;
@@ -62,6 +64,7 @@ impl ConfigurationValues {
             let listeners: Vec<String> = advertised.split(',').map(on_all_addresses).collect();
             given.add_missing(LISTENERS, &listeners.join(","));
         }
+        given.add_secret_files(root, &secret_files)?;
         Ok(given)
     }
 
@@ -85,6 +88,7 @@ impl ConfigurationValues {
             }
         }
         self.add_environment(variables);
+        self.unescape_security_variables();
     }
 
     /// Chooses the default log directory: this container image's volume, or the path that Kafka's image would use. A
@@ -196,6 +200,6 @@ mod tests {
     fn zookeeper_is_refused_and_options_of_the_jvm_are_named() {
         assert!(configure(&[], "ZOOKEEPER_CONNECT=z:2181").unwrap_err().place.contains(ZOOKEEPER));
         let warnings = configure(&[], "HEAP_OPTS=-Xmx1g").unwrap().warnings();
-        assert_eq!(warnings, ["KAFKA_HEAP_OPTS: no effect, because Barnabas has no JVM"]);
+        assert_eq!(warnings[0], "KAFKA_HEAP_OPTS: no effect, because Barnabas has no JVM");
     }
 }

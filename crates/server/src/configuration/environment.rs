@@ -59,7 +59,7 @@ pub fn environment_variables() -> Result<BTreeMap<String, String>, Invalid> {
 }
 
 fn is_setting(key: &str) -> bool {
-    lookup(Scope::Broker, key).is_some() || key.starts_with(PROVIDER)
+    lookup(Scope::Broker, key).is_some() || key.starts_with(PROVIDER) || key.starts_with("listener.name.")
 }
 
 /// Suggests the setting that a misspelled environment variable was meant to set. Returns `None` for variables that are

@@ -88,7 +88,8 @@ mod tests {
         let mut given = ConfigurationValues::file(Path::new("f"), text.as_bytes()).unwrap();
         overrides.iter().for_each(|text| given.add_override(text).unwrap());
         given.check().unwrap();
-        let warnings = given.warnings();
+        let mut warnings = given.warnings();
+        warnings.retain(|text| !text.contains("without a login"));
         assert_eq!(warnings.len(), expected.len(), "{warnings:?}");
         assert!(warnings.iter().zip(expected).all(|(text, start)| text.starts_with(start)), "{warnings:?}");
     }

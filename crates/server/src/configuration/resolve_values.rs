@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use platform::{FileSystem, OsFileSystem};
 use text::variables::{self, Environment};
 
+use super::secrets::unresolved_warning;
 use super::{ConfigurationValues, Invalid, ValueSource};
 use crate::log_dir_names;
 
@@ -17,7 +18,7 @@ const SURROUNDINGS: Environment<'static> =
 /// Returns a warning for each variable without a value.
 pub fn resolve_variables(values: &mut BTreeMap<String, String>) -> Result<Vec<String>, String> {
     let unresolved = variables::resolve(values, &SURROUNDINGS).map_err(|error| error.message)?;
-    Ok(unresolved.iter().map(variables::Unresolved::to_string).collect())
+    Ok(unresolved.iter().map(|one| unresolved_warning(one, values)).collect())
 }
 
 impl ConfigurationValues {
@@ -44,7 +45,7 @@ impl ConfigurationValues {
                 .map_err(|error| self.invalid(&error.key, error.message))?;
             for one in unresolved {
                 let place = self.place_text(Some(&one.key));
-                self.read_warnings.push(format!("{place}: {one}"));
+                self.read_warnings.push(format!("{place}: {}", unresolved_warning(&one, values)));
                 self.unresolved.insert(one.key, one.reason);
             }
         }
