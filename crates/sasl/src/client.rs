@@ -1,0 +1,95 @@
+//! The client's side of a login. All that may block happens in [`Login::begin`]; an [`Exchange`] only computes.
+
+use std::fmt;
+use std::sync::Arc;
+
+use base64::Engine;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+
+use crate::jaas::Jaas;
+use crate::mechanism::{CLIENT_CLASSES, Mechanism, refuse_other_classes};
+use crate::scram::{ScramExchange, ScramLogin};
+use crate::{Error, Properties, plain};
+
+/// The credentials of a client. Its connections share it, and with it the salted password or the token.
+pub struct Login {
+    mechanism: Mechanism,
+    credentials: Credentials,
+}
+
+enum Credentials {
+    Plain(Vec<u8>),
+    Scram(Arc<ScramLogin>),
+}
+
+impl Login {
+    /// Checks the `sasl.*` settings. It does not use the network.
+    pub fn new(properties: &Properties) -> Result<Login, Error> {
+        let mechanism = Mechanism::of(properties)?;
+        refuse_other_classes(properties, CLIENT_CLASSES)?;
+        let jaas = Jaas::of(properties)?;
+        let credentials = match mechanism {
+            Mechanism::Plain => Credentials::Plain(plain::message(&jaas.account(mechanism)?)),
+            Mechanism::Scram(hash) => {
+                Credentials::Scram(Arc::new(ScramLogin::new(hash, jaas.account(mechanism)?)))
+            }
+            other => return Err(Error::Config(format!("{} is not supported yet", other.name()))),
+        };
+        Ok(Login { mechanism, credentials })
+    }
+
+    pub fn mechanism(&self) -> &str {
+        self.mechanism.name()
+    }
+
+    /// Whether [`Login::begin`] may wait for a token endpoint or a KDC.
+    pub fn may_block(&self) -> bool {
+        matches!(self.mechanism, Mechanism::OAuthBearer | Mechanism::Gssapi)
+    }
+
+    /// Begins a login at the server with this host name.
+    pub fn begin(&self, _host: &str) -> Result<Exchange, Error> {
+        Ok(Exchange(match &self.credentials {
+            Credentials::Plain(message) => State::Plain(Some(message.clone())),
+            Credentials::Scram(login) => State::Scram(ScramExchange::new(login.clone(), random_text()?)),
+        }))
+    }
+}
+
+/// 144 random bits as text.
+pub(crate) fn random_text() -> Result<String, Error> {
+    let mut bytes = [0; 18];
+    aws_lc_rs::rand::fill(&mut bytes)
+        .map_err(|_| Error::Unavailable("The operating system gives no random numbers".to_owned()))?;
+    Ok(BASE64_URL_SAFE_NO_PAD.encode(bytes))
+}
+
+/// One login on one connection.
+pub struct Exchange(State);
+
+enum State {
+    Plain(Option<Vec<u8>>),
+    Scram(ScramExchange),
+}
+
+impl Exchange {
+    /// Takes the server's answer, or no bytes at first. Returns the next message, or None if the login is complete.
+    pub fn step(&mut self, from_server: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+        match &mut self.0 {
+            State::Plain(message) => Ok(message.take()),
+            State::Scram(exchange) => exchange.step(from_server),
+        }
+    }
+}
+
+impl fmt::Debug for Login {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Login({})", self.mechanism.name())
+    }
+}
+
+impl fmt::Debug for Exchange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Exchange")
+    }
+}
