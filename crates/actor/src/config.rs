@@ -9,6 +9,7 @@ use metadata::configs::unsupported::has_variable;
 use metadata::image::{ConfigResource, MetadataImage};
 use types::{NodeId, Uuid};
 
+use crate::authorizer::Authorizer;
 use crate::dynamic_configs::DynamicConfigs;
 use crate::event::{DiskFailure, ListenerId};
 use crate::loggers::Levels;
@@ -152,6 +153,8 @@ pub struct Settings {
     pub telemetry_max_bytes: i32,
     /// Whether the node keeps an audit log.
     pub is_audited: bool,
+    /// `None` if `authorizer.class.name` is not set. Every client may then do everything.
+    pub authorizer: Option<Arc<Authorizer>>,
     /// Whether `replica.selector.class` names Kafka's selector that prefers replicas in the consumer's rack.
     pub replica_selector_rack_aware: bool,
     pub producer_id_expiration_ms: i32,
@@ -222,6 +225,7 @@ impl Default for Settings {
             offers_telemetry: true,
             telemetry_max_bytes: 1 << 20,
             is_audited: false,
+            authorizer: None,
             replica_selector_rack_aware: false,
             producer_id_expiration_ms: 86_400_000,
             producer_id_expiration_check_interval_ms: 600_000,

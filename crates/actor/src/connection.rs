@@ -10,6 +10,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use protocol::{ApiKey, Chunk, Request, RequestHeader, Str};
 
+use crate::authorizer::Verdicts;
 use crate::call::{Call, NextCall};
 use crate::event::{ConnectionId, ListenerId};
 use crate::message::WorkId;
@@ -91,6 +92,8 @@ pub struct ClientConnection {
     /// The most recent fetch that had to wait. It may have been answered since. A connection has at most one waiting
     /// fetch.
     pub fetch: Option<WorkId>,
+    /// What the authorizer has allowed this connection.
+    pub verdicts: Verdicts,
     frames: VecDeque<Bytes>,
     calls: VecDeque<StartedCall>,
     /// The sequence number of the oldest call in `calls`.
@@ -111,6 +114,7 @@ impl ClientConnection {
             may_have_quota: true,
             request_bytes: 0,
             fetch: None,
+            verdicts: Verdicts::default(),
             frames: VecDeque::new(),
             calls: VecDeque::new(),
             first: 0,

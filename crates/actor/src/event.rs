@@ -245,6 +245,10 @@ pub enum Effect {
         level: Level,
         text: String,
     },
+    /// The authorizer has refused an operation. The server writes the text to `kafka.authorizer.logger`.
+    LogRefusal {
+        text: String,
+    },
     /// This broker's dynamic configs have changed. `properties` holds all effective configs, with dynamic values
     /// overriding the configuration file. The server applies the ones that it uses.
     Reconfigured {

@@ -11,6 +11,8 @@ pub const ROOT: &str = "root";
 /// Each logger with its parent. The parent's level applies if the logger has none of its own.
 const LOGGERS: &[(&str, &str)] = &[
     ("kafka", ROOT),
+    // Messages about requests that the authorizer has refused.
+    ("kafka.authorizer.logger", "kafka"),
     // Messages about connections.
     ("kafka.network", "kafka"),
     // Messages about partitions, replicas and groups.

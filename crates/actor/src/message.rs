@@ -13,6 +13,7 @@ use quota::Limit;
 use storage::Marker;
 use types::{ProducerEpoch, ProducerId, TopicIdPartition};
 
+use crate::authorizer::Client;
 use crate::call::Call;
 use crate::event::{ConnectionId, DirectoryIndex, ListenerId};
 use crate::fetch_part::{FetchPart, PartitionFetchResult, ReplicaFetchPart};
@@ -30,12 +31,18 @@ pub struct RequestContext {
     pub listener: ListenerId,
     pub peer: SocketAddr,
     pub client_id: Option<Arc<str>>,
-    /// Always `User:ANONYMOUS`, because there is no authentication yet.
     pub principal: Arc<str>,
     pub api_version: i16,
+    /// True if the node itself makes the request, and not one of its clients. Its own controller authorizes no such
+    /// request, and another node's controller authorizes it for the principal with which this node has logged in.
+    pub is_own: bool,
 }
 
 impl RequestContext {
+    pub fn client(&self) -> Client<'_> {
+        Client { principal: &self.principal, address: self.peer.ip() }
+    }
+
     /// The context of a request that this broker itself sends to the controller or to a coordinator.
     pub fn for_own_request(api_version: i16) -> RequestContext {
         RequestContext {
@@ -45,6 +52,7 @@ impl RequestContext {
             client_id: None,
             principal: Arc::from("User:ANONYMOUS"),
             api_version,
+            is_own: true,
         }
     }
 }

@@ -142,6 +142,7 @@ fn administration(response: &Response) -> Option<i16> {
             let partitions = topics.flat_map(|topic| &topic.partition_result);
             top_level_or_first(answer.error_code, partitions.map(|partition| partition.error_code))
         }
+        Response::AlterPartitionReassignments(answer) => answer.error_code,
         Response::ListPartitionReassignments(answer) => answer.error_code,
         Response::UpdateFeatures(answer) => {
             top_level_or_first(answer.error_code, answer.results.iter().map(|feature| feature.error_code))
@@ -184,6 +185,7 @@ fn node(response: &Response) -> Option<i16> {
         Response::UnregisterBroker(answer) => answer.error_code,
         Response::AllocateProducerIds(answer) => answer.error_code,
         Response::ControllerRegistration(answer) => answer.error_code,
+        Response::AssignReplicasToDirs(answer) => answer.error_code,
         Response::AlterPartition(answer) => {
             let partitions = answer.topics.iter().flat_map(|topic| &topic.partitions);
             top_level_or_first(answer.error_code, partitions.map(|partition| partition.error_code))

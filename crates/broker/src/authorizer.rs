@@ -1,23 +1,37 @@
-//! Asks the authorizer what the clients of this shard may do.
+//! Asks the authorizer what the clients of this shard may do. A request is authorized on the shard of its connection,
+//! by that shard's metadata image. When the ACLs change, the shard withdraws what it has allowed for later: the
+//! verdicts of its connections, and the fetches that wait.
 
-#[cfg(not(test))]
-use actor::authorizer::authorize_any_topic;
-use actor::authorizer::{Operation, Resource, authorized_operations};
+use actor::authorizer::{Access, Client, Operation, Resource};
 use actor::call::Call;
-use protocol::ErrorCode;
+use actor::connection::ClientConnection;
+use platform::{Planted, is_planted};
+use protocol::{ApiKey, ErrorCode, Str};
 use types::Uuid;
 
-use crate::shard::Shard;
-
-#[cfg(not(test))]
-pub(crate) use actor::authorizer::{authorize, is_configured};
-#[cfg(test)]
-use tests::authorize_any_topic;
-#[cfg(test)]
-pub(crate) use tests::{authorize, is_configured};
+use crate::handlers;
+use crate::shard::{Shard, Turn};
 
 impl Shard {
-    /// Returns the error for the client if it may not do the operation on the resource.
+    #[inline]
+    pub(crate) fn has_authorizer(&self) -> bool {
+        self.node.settings.authorizer.is_some()
+    }
+
+    /// What a client may do in a request of this API.
+    pub(crate) fn access_of<'a>(&'a self, client: Client<'a>, api_key: ApiKey) -> Access<'a> {
+        let authorizer = self.node.settings.authorizer.as_deref();
+        Access { authorizer, acls: &self.cluster.image.acls, client, api_key, refusals: &self.refusals }
+    }
+
+    /// What the client of a call may do. `None` if its connection is closed.
+    pub(crate) fn access(&self, call: &Call) -> Option<Access<'_>> {
+        let connection = self.requests.connections.get(&call.connection)?;
+        let client = Client { principal: &connection.principal, address: connection.peer.ip() };
+        Some(self.access_of(client, call.api_key))
+    }
+
+    /// Returns the error for the client, and reports the refusal, if it may not do the operation on the resource.
     #[inline]
     pub(crate) fn authorize(
         &self,
@@ -25,52 +39,123 @@ impl Shard {
         operation: Operation,
         resource: Resource<'_>,
     ) -> Result<(), ErrorCode> {
-        if !is_configured() || authorize(self.principal(call), operation, resource) {
-            Ok(())
-        } else {
-            Err(resource.refusal())
+        if !self.has_authorizer() {
+            return Ok(());
         }
+        self.access(call).ok_or(resource.refusal())?.check(operation, resource)
     }
 
-    /// Like `authorize`, but for a topic. The topic is identified by its name, or by its id if the name is empty. An
-    /// unknown id passes this check, because the handler reports its own error for that case.
+    /// Like `authorize`, but reports no refusal. This is for resources that the client has not asked for by name, and
+    /// for a permission that another one can replace.
+    #[inline]
+    pub(crate) fn is_authorized(&self, call: &Call, operation: Operation, resource: Resource<'_>) -> bool {
+        !self.has_authorizer() || self.access(call).is_some_and(|access| access.allows(operation, resource))
+    }
+
+    /// Like `authorize`, for a topic that is identified by its id, or by its name if the id is zero.
     #[inline]
     pub(crate) fn authorize_topic(
         &self,
         call: &Call,
         operation: Operation,
         id: Uuid,
-        name: &str,
+        name: &Str,
     ) -> Result<(), ErrorCode> {
-        if !is_configured() {
+        match self.has_authorizer() && id.is_zero() {
+            true => self.authorize(call, operation, Resource::Topic(name)),
+            false => self.authorize_topic_id(call, operation, id),
+        }
+    }
+
+    /// Like `authorize`, for the topic with this id. The connection remembers the verdict. With an authorizer an
+    /// unknown id fails, because another shard may have a newer image that knows the id.
+    #[inline]
+    pub(crate) fn authorize_topic_id(
+        &self,
+        call: &Call,
+        operation: Operation,
+        id: Uuid,
+    ) -> Result<(), ErrorCode> {
+        if !self.has_authorizer() {
             return Ok(());
         }
-        if !name.is_empty() {
-            return self.authorize(call, operation, Resource::Topic(name));
+        let connection =
+            self.requests.connections.get(&call.connection).ok_or(ErrorCode::TopicAuthorizationFailed)?;
+        match connection.verdicts.allow_topic(&connection.principal, id, operation) {
+            true => Ok(()),
+            false => self.decide_on_topic(call, connection, operation, id),
         }
-        match self.cluster.topic_by_id(id) {
-            Some(topic) => self.authorize(call, operation, Resource::Topic(topic.name())),
-            None => Ok(()),
+    }
+
+    #[cold]
+    fn decide_on_topic(
+        &self,
+        call: &Call,
+        connection: &ClientConnection,
+        operation: Operation,
+        id: Uuid,
+    ) -> Result<(), ErrorCode> {
+        let topic = Resource::Topic(self.cluster.topic_by_id(id).ok_or(ErrorCode::UnknownTopicId)?.name());
+        let access = self.access(call).ok_or(topic.refusal())?;
+        let permitted = access.permitted(topic);
+        if !permitted.contains(operation) {
+            return access.check(operation, topic);
         }
+        connection.verdicts.remember_topic(&connection.principal, id, permitted);
+        Ok(())
+    }
+
+    /// Checks that the client may write with this transactional id. The connection remembers the verdict.
+    #[inline]
+    pub(crate) fn authorize_transactional_write(&self, call: &Call, id: &Str) -> Result<(), ErrorCode> {
+        if !self.has_authorizer() {
+            return Ok(());
+        }
+        let connection = self.requests.connections.get(&call.connection);
+        let ClientConnection { verdicts, principal, .. } =
+            connection.ok_or(ErrorCode::TransactionalIdAuthorizationFailed)?;
+        if !verdicts.allow_transactional_id(principal, id) {
+            self.authorize(call, Operation::Write, Resource::TransactionalId(id))?;
+            verdicts.remember_transactional_id(principal, id);
+        }
+        Ok(())
     }
 
     /// Checks that the client is allowed to be an idempotent producer. This requires either IdempotentWrite on the
     /// cluster or Write on at least one topic.
     pub(crate) fn authorize_idempotent_write(&self, call: &Call) -> Result<(), ErrorCode> {
-        self.authorize(call, Operation::IdempotentWrite, Resource::Cluster).or_else(|error| {
-            if authorize_any_topic(self.principal(call), Operation::Write) { Ok(()) } else { Err(error) }
-        })
+        let (operation, cluster) = (Operation::IdempotentWrite, Resource::Cluster);
+        match self.access(call) {
+            Some(access)
+                if access.allows(operation, cluster) || access.allows_any_topic(Operation::Write) =>
+            {
+                Ok(())
+            }
+            _ => self.authorize(call, operation, cluster),
+        }
     }
 
     /// The operations that the client may do on the resource, as a bit field for its response.
     pub(crate) fn authorized_operations(&self, call: &Call, resource: Resource<'_>) -> i32 {
-        authorized_operations(self.principal(call), resource)
+        self.access(call).map_or(0, |access| access.authorized_operations(resource))
     }
 
-    fn principal(&self, call: &Call) -> &str {
-        self.requests.connections.get(&call.connection).map_or("", |connection| &connection.principal)
+    pub(crate) fn cluster_operations(&self, call: &Call) -> i32 {
+        self.access(call).map_or(0, |access| access.cluster_operations())
+    }
+
+    /// Called when a new image has changed the ACLs, before the shard acknowledges that image.
+    pub(crate) fn on_acls_changed(&mut self, turn: &mut Turn) {
+        if !self.has_authorizer() {
+            return;
+        }
+        if !is_planted(Planted::VerdictsKept) {
+            self.requests.connections.values_mut().for_each(|connection| connection.verdicts.forget());
+        }
+        if !is_planted(Planted::WaitingFetchStaysAllowed) {
+            handlers::fetch::authorize_waiting(self, turn);
+        }
+        handlers::replica_fetch::authorize_waiting(self, turn);
+        self.cluster.note_visibility_change();
     }
 }
-
-#[cfg(test)]
-mod tests;

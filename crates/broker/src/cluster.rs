@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use actor::authorizer::{Client, Operation, Resource};
 use actor::config::NodeConfig;
 use actor::dynamic_configs::{DynamicConfigs, unresolved_layers};
 use actor::event::ShardId;
@@ -82,7 +83,7 @@ pub(crate) struct Cluster {
     pub kraft_version: i16,
     /// The offset of the last image in which topics, their replicas or the racks of brokers changed.
     pub topics_changed_offset: i64,
-    /// The offset of the most recent metadata image that added a topic.
+    /// The offset of the most recent metadata image that added a topic or changed the ACLs.
     pub topic_created_offset: i64,
     offset: i64,
 }
@@ -139,6 +140,19 @@ impl Cluster {
         if !changes.topics_created.is_empty() {
             self.topic_created_offset = self.offset;
         }
+    }
+
+    /// Makes groups match their regular expressions again, because other topics may now be visible to their members.
+    pub fn note_visibility_change(&mut self) {
+        (self.topics_changed_offset, self.topic_created_offset) = (self.offset, self.offset);
+    }
+
+    /// Whether the client may describe the topic.
+    pub fn is_visible(&self, topic: &str, client: Client<'_>) -> bool {
+        let authorizer = self.node.settings.authorizer.as_ref();
+        authorizer.is_none_or(|one| {
+            one.allows(&self.image.acls, client, Operation::Describe, Resource::Topic(topic))
+        })
     }
 
     /// The last offset of the metadata log that is in the image.

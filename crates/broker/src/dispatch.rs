@@ -136,7 +136,7 @@ pub(crate) fn dispatch(shard: &mut Shard, turn: &mut Turn, call: Call, request: 
         Request::DescribeTransactions(request) => {
             handlers::transactions::describe(shard, turn, call, request)
         }
-        Request::DescribeAcls(_) => handlers::empty::describe_acls(shard, &call),
+        Request::DescribeAcls(request) => handlers::describe_acls::handle(shard, &call, &request),
         Request::FindCoordinator(request) => handlers::find_coordinator::handle(shard, turn, call, request),
         Request::ConsumerGroupHeartbeat(request) => {
             handlers::consumer_groups::heartbeat(shard, turn, call, request)

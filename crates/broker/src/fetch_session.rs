@@ -8,6 +8,7 @@
 //! only those that may have changed.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use actor::fetch_part::{PartitionFetch, TopicKey};
 use platform::Time;
@@ -39,6 +40,8 @@ struct Session {
     epoch: i32,
     uses_topic_ids: bool,
     privileged: bool,
+    /// The principal that has created the session, if the node has an authorizer.
+    owner: Option<Arc<str>>,
     created_ms: u64,
     used_ms: u64,
     /// The partitions of the session, in the order in which they are read. Partitions that returned records move to the
@@ -144,6 +147,17 @@ impl FetchSessions {
         self.sessions.contains_key(&id)
     }
 
+    pub fn set_owner(&mut self, id: i32, owner: Option<Arc<str>>) {
+        if let Some(session) = self.sessions.get_mut(&id) {
+            session.owner = owner;
+        }
+    }
+
+    /// Whether the session exists and belongs to another principal.
+    pub fn is_of_other(&self, id: i32, principal: &str) -> bool {
+        self.sessions.get(&id).is_some_and(|session| session.owner.as_deref() != Some(principal))
+    }
+
     pub fn len(&self) -> usize {
         self.sessions.len()
     }
@@ -233,6 +247,7 @@ impl FetchSessions {
             epoch: 1,
             uses_topic_ids,
             privileged,
+            owner: None,
             created_ms: now.monotonic_ms(),
             used_ms: now.monotonic_ms(),
             partitions: BTreeMap::new(),

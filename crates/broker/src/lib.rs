@@ -22,11 +22,6 @@ pub mod shard;
 mod transactions;
 mod watch;
 
-// The unit tests reuse the test node from the integration tests. That code refers to this crate as `broker`, so it
-// needs this alias.
-#[cfg(test)]
-extern crate self as broker;
-
 pub use directories::{
     Directories, FoundLog, LostDirectory, ShardLogs, Start, StartedDirectory, open_directories,
     start_directories,

@@ -63,6 +63,11 @@ impl<R> Purgatory<R> {
         self.deadlines.first().map(|&(deadline, _)| deadline)
     }
 
+    /// The ids of the requests for which `is_wanted` returns true.
+    pub fn find(&self, is_wanted: impl Fn(&R) -> bool) -> Vec<WorkId> {
+        self.rows.iter().filter(|(_, (_, row))| is_wanted(row)).map(|(id, _)| *id).collect()
+    }
+
     pub fn len(&self) -> usize {
         self.rows.len()
     }

@@ -1,6 +1,7 @@
 //! The metadata of a cluster: the state that all nodes share (`image`), the decisions of the active controller
 //! (`controller`), and the definitions of all configs (`configs`). This crate uses no clock, files or threads.
 
+pub mod acl;
 pub mod configs;
 pub mod controller;
 pub mod features;

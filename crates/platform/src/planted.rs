@@ -198,6 +198,12 @@ pub enum Planted {
     StaleEpochCommitted,
     /// A classic group that becomes a consumer group forgets which partitions its members hold.
     UpgradeLosesAssignment,
+    /// A connection keeps what the authorizer has allowed it when the ACLs change.
+    VerdictsKept,
+    /// A waiting fetch is not authorized again when the ACLs change.
+    WaitingFetchStaysAllowed,
+    /// A change of the ACLs is answered before the other brokers have applied it.
+    AclChangeAnsweredEarly,
 }
 
 impl Planted {

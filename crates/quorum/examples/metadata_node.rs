@@ -167,6 +167,7 @@ impl Node {
             client_id: None,
             principal: "User:ANONYMOUS".into(),
             api_version: 7,
+            is_own: false,
         };
         let request = Box::new(Request::CreateTopics(request));
         let message = Message::ControllerRequest { id: WorkId(1), context, request };

@@ -16,6 +16,8 @@ pub(super) struct Active {
     pub epoch: LeaderEpoch,
     /// The token buckets of the `controller_mutation_rate` quota.
     pub mutations: quota::Ledger,
+    /// The ACLs have not changed after this offset.
+    pub acls_changed_offset: i64,
 }
 
 impl Quorum {
@@ -29,10 +31,16 @@ impl Quorum {
             Some(start) if self.applied > start => {}
             _ => return,
         }
-        let controller = Controller::new(self.controller_config(), self.loader.clone());
+        let mut controller = Controller::new(self.controller_config(), self.loader.clone());
+        // An earlier controller may have confirmed a change of the ACLs at any offset so far.
+        let acls_changed_offset = self.applied.0 - 1;
+        if self.node.settings.authorizer.is_some() {
+            controller.acls_confirmed_offset = acls_changed_offset;
+        }
+        self.acls_loaded_at = Some(self.applied);
         let activated = controller.activate(&self.bootstrap);
         let mutations = quota::Ledger::new(self.node.settings.controller_quota_windows);
-        self.active = Some(Active { controller, epoch: self.raft.epoch(), mutations });
+        self.active = Some(Active { controller, epoch: self.raft.epoch(), mutations, acls_changed_offset });
         match activated {
             Ok(outcome) => drop(self.append(outcome, turn)),
             Err(error) => return self.fail(error.to_string(), turn),
@@ -101,6 +109,12 @@ impl Quorum {
         let batch = batches::data_batch(records, version, base, active.epoch, turn.now.wall_ms)
             .map_err(|error| error.to_string())?;
         for (offset, record) in (base.0..).zip(records) {
+            if matches!(
+                record,
+                MetadataRecord::AccessControlEntry(_) | MetadataRecord::RemoveAccessControlEntry(_)
+            ) {
+                active.acls_changed_offset = offset;
+            }
             let applied = active.controller.replay(record, offset);
             applied.map_err(|error| {
                 format!(

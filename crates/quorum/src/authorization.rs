@@ -1,59 +1,132 @@
 //! Authorizes requests at the controller, as Kafka's `ControllerApis` does. A client's request is checked against that
 //! client's principal, even if a broker forwarded it. If a required cluster permission is missing, the whole request is
 //! rejected. For other requests, only the topics or configs that the client may not change are removed.
+//!
+//! Until a controller has loaded the ACLs it serves only super users, so the nodes of a quorum must be super users.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
-use actor::authorizer::{Operation, Resource, owner_of_configs};
+use actor::authorizer::{Access, Authorizer, Client, Operation, Refusals, Resource, owner_of_configs};
+use metadata::image::{Acls, ConfigResource};
 use protocol::messages as m;
 use protocol::{ApiKey, ErrorCode, Request, Response};
+use types::Offset;
 
-use super::Quorum;
 use super::refusals::refusal;
 use super::reply::Caller;
+use super::{Quorum, Turn, envelope, wire};
 
-#[cfg(not(test))]
-pub(crate) use actor::authorizer::authorize;
-#[cfg(test)]
-pub(crate) use tests::authorize;
-
-/// The sender of a request: a client with this principal, or this node itself, which needs no authorization.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Principal {
-    Client(Arc<str>),
-    ThisNode,
+/// The sender of one request, with the ACLs that decide about it.
+#[derive(Debug)]
+pub(super) struct Principal {
+    pub name: Arc<str>,
+    pub address: IpAddr,
+    api_key: ApiKey,
+    /// `None` if the node has no authorizer, or if the request is the node's own.
+    authorizer: Option<Arc<Authorizer>>,
+    acls: Arc<Acls>,
+    pub refusals: Refusals,
 }
 
 impl Principal {
-    pub fn may(&self, operation: Operation, resource: Resource<'_>) -> bool {
-        match self {
-            Principal::Client(name) => authorize(name, operation, resource),
-            Principal::ThisNode => true,
+    pub fn access(&self) -> Access<'_> {
+        Access {
+            authorizer: self.authorizer.as_deref(),
+            acls: &self.acls,
+            client: Client { principal: &self.name, address: self.address },
+            api_key: self.api_key,
+            refusals: &self.refusals,
         }
     }
 
+    /// Whether the client may do the operation. A refusal is reported.
+    pub fn may(&self, operation: Operation, resource: Resource<'_>) -> bool {
+        self.access().check(operation, resource).is_ok()
+    }
+
     /// Whether the client may call the API. Some APIs need permission for an operation on the cluster.
-    pub fn may_call(&self, api_key: ApiKey) -> bool {
-        cluster_operation(api_key).is_none_or(|operation| self.may(operation, Resource::Cluster))
+    pub fn may_call(&self) -> bool {
+        cluster_operation(self.api_key).is_none_or(|operation| self.may(operation, Resource::Cluster))
     }
 }
 
 impl Quorum {
-    /// Finds out whether a request comes from a client or from this node itself.
+    /// Finds the sender of a request. The active controller also applies ACLs that are not committed yet, so no change
+    /// follows a revocation in the log that the revocation forbids.
     pub(super) fn principal(&self, caller: &Caller, api_key: ApiKey) -> Principal {
-        match caller {
-            // A request from a shard is made on behalf of a client if its API is one that brokers forward. Any other
-            // request from a shard comes from the node itself.
-            Caller::Shard { context, .. } if api_key.is_forwarded() => {
-                Principal::Client(Arc::clone(&context.principal))
-            }
-            Caller::Shard { .. } | Caller::ProducerIds(_) => Principal::ThisNode,
-            Caller::Enveloped(_, _, inner) => Principal::Client(Arc::clone(&inner.principal)),
+        let unknown = || (Arc::default(), IpAddr::from([0; 4]));
+        let (name, address) = match caller {
+            Caller::Shard { context, .. } => (Arc::clone(&context.principal), context.peer.ip()),
+            Caller::Enveloped(_, _, inner) => (Arc::clone(&inner.principal), inner.address),
             Caller::Connection(call, _) => {
                 let connection = self.connections.get(&call.connection);
-                Principal::Client(connection.map_or_else(|| Arc::from(""), |one| Arc::clone(&one.principal)))
+                connection.map_or_else(unknown, |one| (Arc::clone(&one.principal), one.peer.ip()))
             }
+            Caller::ProducerIds(_) => unknown(),
+        };
+        let authorizer = self.node.settings.authorizer.clone().filter(|_| !caller.is_this_node());
+        let image = self.active.as_ref().map_or(self.loader.head(), |active| active.controller.image());
+        Principal {
+            name,
+            address,
+            api_key,
+            authorizer,
+            acls: Arc::clone(&image.acls),
+            refusals: Refusals::default(),
         }
+    }
+
+    /// Notes the high watermark in the first successful fetch from a leader. This node's own high watermark says
+    /// nothing about what it lacks, because it is at most the end of its own log.
+    pub(super) fn note_leader_high_watermark(&mut self, response: &Response) {
+        if let (None, Response::Fetch(response)) = (self.acls_loaded_at, response) {
+            let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+            let found =
+                partitions.find(|partition| partition.error_code == 0 && partition.high_watermark > 0);
+            self.acls_loaded_at = found.map(|partition| Offset(partition.high_watermark));
+        }
+    }
+
+    /// Whether this node's ACLs may be too old for the request. That never matters for a super user, nor for a client
+    /// of this node's broker, which serves clients only with a current image. A forwarded request is left to the
+    /// leader.
+    pub(super) fn lacks_acls_for(&self, caller: &Caller, principal: &Principal) -> bool {
+        let Some(authorizer) = &principal.authorizer else { return false };
+        let is_loaded = self.acls_loaded_at.is_some_and(|offset| self.applied >= offset);
+        let is_for_leader =
+            matches!(caller, Caller::Enveloped(..)) && self.raft.leader() != Some(self.node.node_id);
+        (!is_loaded || is_for_leader) && !caller.is_own() && !authorizer.is_super_user(&principal.name)
+    }
+
+    /// Answers with an error after which the sender tries again. An authorization error would stop another node.
+    pub(super) fn refuse_without_acls(
+        &mut self,
+        caller: Caller,
+        request: &Request,
+        principal: &Principal,
+        turn: &mut Turn<'_>,
+    ) {
+        if let Caller::Enveloped(call, listener, _) = caller {
+            return self.answer(
+                Caller::Connection(call, listener),
+                envelope::refuse(ErrorCode::NotController),
+                turn,
+            );
+        }
+        if let Some(operation) = cluster_operation(principal.api_key) {
+            let reason = "this controller has not loaded the ACLs yet and serves only super.users";
+            principal.refusals.add(
+                principal.access().client,
+                principal.api_key,
+                operation,
+                Resource::Cluster,
+                reason,
+            );
+        }
+        let is_for_raft = wire::to_raft(request, caller.version(), &self.node.cluster_id).is_some();
+        let error = if is_for_raft { ErrorCode::UnknownServerError } else { ErrorCode::NotController };
+        self.answer_refusal(caller, request, error, turn);
     }
 }
 
@@ -69,14 +142,19 @@ impl RefusedParts {
         let mut refused = RefusedParts::default();
         let mut may_configure = |operation, resource_type, name: &str, part: &dyn Fn() -> Request| {
             let owner = owner_of_configs(resource_type, name);
-            let may = principal.may(operation, owner);
+            // As in Kafka, the levels of a controller's loggers are reserved for those who may act as a node.
+            let is_level =
+                (operation, resource_type) == (Operation::AlterConfigs, ConfigResource::BROKER_LOGGER);
+            let may = principal.may(if is_level { Operation::ClusterAction } else { operation }, owner);
             if !may {
                 refused.0.extend(refusal(&part(), owner.refusal()));
             }
             may
         };
         match request {
-            Request::CreateTopics(request) if !principal.may(Operation::Create, Resource::Cluster) => {
+            Request::CreateTopics(request)
+                if !principal.access().allows(Operation::Create, Resource::Cluster) =>
+            {
                 let may_not = |name: &str| !principal.may(Operation::Create, Resource::Topic(name));
                 let topics = request.topics.extract_if(.., |topic| may_not(&topic.name)).collect();
                 let part = m::CreateTopicsRequest { topics, ..Default::default() };

@@ -137,6 +137,9 @@ impl Quorum {
         if !delta.topics_deleted.is_empty() {
             self.deletion_published = Some(last);
         }
+        if delta.acls || (self.published.is_none() && self.node.settings.authorizer.is_some()) {
+            self.acls_published = last;
+        }
         let changes = self.published.map(|_| Arc::new(delta));
         self.published = Some(last);
         self.published_kraft_version = kraft_version;

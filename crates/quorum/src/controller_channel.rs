@@ -206,7 +206,9 @@ impl ControllerChannel {
 /// Returns the request to send to the controller. A forwarded client request is wrapped in an Envelope.
 fn request_on_the_wire(one: &Pending) -> Option<Request> {
     match &one.requester {
-        Requester::Caller(Caller::Shard { context, .. }) if one.request.api_key().is_forwarded() => {
+        Requester::Caller(Caller::Shard { context, .. })
+            if !context.is_own && one.request.api_key().is_forwarded() =>
+        {
             envelope::wrap(&one.request, context).ok().map(Request::Envelope)
         }
         _ => Some((*one.request).clone()),

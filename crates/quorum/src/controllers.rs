@@ -11,8 +11,9 @@ use protocol::messages::{
 use protocol::{ApiKey, ErrorCode, Request, Response, Str};
 use raft::RoleName;
 
-use super::authorization::RefusedParts;
+use super::authorization::{Principal, RefusedParts};
 use super::controller_channel::Requester;
+use super::refusals::refusal;
 use super::reply::Caller;
 use super::{Quorum, Turn, envelope};
 
@@ -23,19 +24,34 @@ impl Quorum {
     pub(super) fn on_controller_request(
         &mut self,
         caller: Caller,
-        mut request: Box<Request>,
+        request: Box<Request>,
         turn: &mut Turn<'_>,
     ) {
         if self.stopping {
             return self.refuse(caller, turn);
         }
-        let principal = self.principal(&caller, request.api_key());
-        let may_call = principal.may_call(request.api_key());
+        let mut principal = self.principal(&caller, request.api_key());
+        if self.lacks_acls_for(&caller, &principal) {
+            self.refuse_without_acls(caller, &request, &principal, turn);
+        } else {
+            self.route_request(caller, request, &principal, turn);
+        }
+        principal.refusals.report(self.node.settings.is_audited, turn.effects);
+    }
+
+    /// Authorizes a request, and passes it to raft, to the controller on this node, or to the one on another node.
+    fn route_request(
+        &mut self,
+        caller: Caller,
+        mut request: Box<Request>,
+        principal: &Principal,
+        turn: &mut Turn<'_>,
+    ) {
         if let Some(asked) = super::wire::to_raft(&request, caller.version(), &self.node.cluster_id) {
             if caller.is_own() && self.raft.role() != RoleName::Leader {
                 return self.send_to_controller(Requester::Caller(caller), request, turn);
             }
-            if !may_call {
+            if !principal.may_call() {
                 return self.answer_refusal(caller, &request, Resource::Cluster.refusal(), turn);
             }
             match (&asked, &caller) {
@@ -44,6 +60,9 @@ impl Quorum {
                 }
                 (Err(_), _) => self.on_refused_request(&caller, &request, turn),
                 _ => {}
+            }
+            if self.raft.role() == RoleName::Leader {
+                self.audit_request(&caller, principal, &request);
             }
             return self.ask_raft(caller, asked, turn);
         }
@@ -55,13 +74,13 @@ impl Quorum {
                 None => self.send_to_controller(Requester::Caller(caller), request, turn),
             };
         }
-        if !may_call {
+        if !principal.may_call() {
             return self.answer_refusal(caller, &request, Resource::Cluster.refusal(), turn);
         }
         if let Request::Envelope(envelope) = &*request {
             return self.on_envelope(caller, envelope, turn);
         }
-        let refused = RefusedParts::take_from(&mut request, &principal);
+        let refused = RefusedParts::take_from(&mut request, principal);
         if let Some(response) = self.answer_locally(&request, &caller) {
             return self.answer(caller, refused.add_to(response), turn);
         }
@@ -69,18 +88,32 @@ impl Quorum {
             return self.answer(caller, refused.add_to(response), turn);
         }
         if self.active.is_none() {
-            return self.on_request_to_standby(caller, &request, turn);
+            return self.on_request_to_standby(caller, &request, refused, turn);
         }
+        self.audit_request(&caller, principal, &request);
+        self.decide_request(caller, *request, principal, refused, turn);
+    }
+
+    /// Lets the active controller decide a request from which the `refused` parts are already removed.
+    fn decide_request(
+        &mut self,
+        caller: Caller,
+        request: Request,
+        principal: &Principal,
+        refused: RefusedParts,
+        turn: &mut Turn<'_>,
+    ) {
         let version = caller.version();
         let forwarded = caller.is_forwarded();
         let may = |operation, topic: &str| principal.may(operation, Resource::Topic(topic));
-        let sees_configs = |topic: &str| may(Operation::DescribeConfigs, topic);
-        let may_delete_all = principal.may(Operation::Delete, Resource::Cluster);
+        let sees_configs =
+            |topic: &str| principal.access().allows(Operation::DescribeConfigs, Resource::Topic(topic));
+        let may_delete_all = || principal.access().allows(Operation::Delete, Resource::Cluster);
         let permissions = TopicPermissions {
-            describe: &|topic| may_delete_all || may(Operation::Describe, topic),
-            delete: &|topic| may_delete_all || may(Operation::Delete, topic),
+            describe: &|topic| may_delete_all() || may(Operation::Describe, topic),
+            delete: &|topic| may_delete_all() || may(Operation::Delete, topic),
         };
-        match *request {
+        match request {
             Request::CreateTopics(request) => {
                 let outcome = self.decide_within_quota(&caller, ApiKey::CreateTopics, turn, |c, context| {
                     c.create_topics(&request, &sees_configs, context)
@@ -155,12 +188,21 @@ impl Quorum {
 
     /// Handles a request from another node while this node is a standby controller. The sender gets NOT_CONTROLLER and
     /// has to find the active controller. The exception is ListPartitionReassignments, which any controller can answer.
-    fn on_request_to_standby(&mut self, caller: Caller, request: &Request, turn: &mut Turn<'_>) {
+    fn on_request_to_standby(
+        &mut self,
+        caller: Caller,
+        request: &Request,
+        refused: RefusedParts,
+        turn: &mut Turn<'_>,
+    ) {
         if let Request::ListPartitionReassignments(request) = request {
             let response = list_partition_reassignments(self.loader.head(), request);
             return self.answer(caller, Response::ListPartitionReassignments(response), turn);
         }
-        self.answer_refusal(caller, request, ErrorCode::NotController, turn);
+        match refusal(request, ErrorCode::NotController) {
+            Some(response) => self.answer(caller, refused.add_to(response), turn),
+            None => self.refuse(caller, turn),
+        }
     }
 
     fn on_envelope(&mut self, caller: Caller, request: &EnvelopeRequest, turn: &mut Turn<'_>) {
@@ -241,6 +283,7 @@ impl Quorum {
     }
 
     pub(super) fn refuse(&mut self, caller: Caller, turn: &mut Turn<'_>) {
+        self.audited.forget(&caller);
         if let Caller::Connection(call, _) | Caller::Enveloped(call, _, _) = caller {
             self.close_call(&call, turn);
         }

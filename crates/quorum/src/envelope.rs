@@ -1,6 +1,7 @@
 //! Envelopes (KIP-590): a broker forwards a client's request to the active controller, and the Envelope response
 //! carries the response for the client. The controller trusts the client identity that the broker reports.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use actor::message::RequestContext;
@@ -22,6 +23,7 @@ pub(super) struct Inner {
     pub api_version: i16,
     pub correlation_id: i32,
     pub principal: Arc<str>,
+    pub address: IpAddr,
     pub client_id: Option<Arc<str>>,
 }
 
@@ -36,8 +38,8 @@ pub(super) fn wrap(request: &Request, context: &RequestContext) -> Result<Envelo
     header.encode(&mut writer)?;
     request.encode(context.api_version, &mut writer)?;
     let address = match context.peer.ip().to_canonical() {
-        std::net::IpAddr::V4(ip) => Bytes::copy_from_slice(&ip.octets()),
-        std::net::IpAddr::V6(ip) => Bytes::copy_from_slice(&ip.octets()),
+        IpAddr::V4(ip) => Bytes::copy_from_slice(&ip.octets()),
+        IpAddr::V6(ip) => Bytes::copy_from_slice(&ip.octets()),
     };
     Ok(EnvelopeRequest {
         request_data: writer.into_bytes()?,
@@ -68,14 +70,20 @@ fn read_principal(bytes: Bytes) -> Option<Arc<str>> {
     Some(format!("{}:{}", data.r#type, data.name).into())
 }
 
+fn read_address(bytes: &[u8]) -> Option<IpAddr> {
+    <[u8; 4]>::try_from(bytes)
+        .map(IpAddr::from)
+        .or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from))
+        .ok()
+}
+
 /// Returns the client's request, or an error if brokers may not forward such a request.
 pub(super) fn unwrap(request: &EnvelopeRequest) -> Result<(Inner, Request), ErrorCode> {
     let read = RequestHeader::from_frame(request.request_data.clone());
     let (header, mut reader) = read.map_err(|_| ErrorCode::UnsupportedVersion)?;
     let api_key = ApiKey::try_from(header.api_key).map_err(|()| ErrorCode::UnsupportedVersion)?;
-    if !api_key.is_forwarded() || !matches!(request.client_host_address.len(), 4 | 16) {
-        return Err(ErrorCode::InvalidRequest);
-    }
+    let address = read_address(&request.client_host_address);
+    let address = address.filter(|_| api_key.is_forwarded()).ok_or(ErrorCode::InvalidRequest)?;
     if !api_key.previous_stable_versions().contains(header.api_version) {
         return Err(ErrorCode::UnsupportedVersion);
     }
@@ -85,7 +93,7 @@ pub(super) fn unwrap(request: &EnvelopeRequest) -> Result<(Inner, Request), Erro
     let principal = principal.ok_or(ErrorCode::PrincipalDeserializationFailure)?;
     let RequestHeader { api_version, correlation_id, .. } = header;
     let client_id = header.client_id.as_deref().map(Arc::from);
-    Ok((Inner { api_key, api_version, correlation_id, principal, client_id }, decoded))
+    Ok((Inner { api_key, api_version, correlation_id, principal, address, client_id }, decoded))
 }
 
 pub(super) fn wrap_answer(inner: &Inner, response: &Response) -> Response {
@@ -136,6 +144,7 @@ mod tests {
             client_id: Some("admin".into()),
             principal: "User:ANONYMOUS".into(),
             api_version: 6,
+            is_own: false,
         }
     }
 
@@ -150,6 +159,7 @@ mod tests {
             let (inner, request) = unwrap(&envelope).expect("a valid envelope");
             assert_eq!((inner.api_key, inner.api_version), (ApiKey::DeleteTopics, 6));
             assert_eq!(&*inner.principal, "User:ANONYMOUS");
+            assert_eq!(inner.address, context(peer).peer.ip().to_canonical());
             assert!(matches!(request, Request::DeleteTopics(request) if request.timeout_ms == 7));
             let answer =
                 Response::DeleteTopics(DeleteTopicsResponse { throttle_time_ms: 9, ..Default::default() });

@@ -2,7 +2,9 @@
 //! registers this node's broker, publishes metadata images to the shards and serves the controller's
 //! listeners. An answer is sent once its records are durable, committed, and applied by every shard.
 
+mod acl_changes;
 mod active;
+mod audit;
 mod authorization;
 mod batches;
 mod commit;
@@ -110,6 +112,14 @@ pub struct Quorum {
     waiting: Vec<Waiting>,
     /// Responses from a remote controller that are held back until this node knows the topics they mention.
     delayed_answers: Vec<DelayedAnswer>,
+    /// Responses to committed changes of the ACLs that wait for the other brokers.
+    acl_changes: Vec<acl_changes::AclChange>,
+    /// The offset of the last published image in which the ACLs may have changed.
+    acls_published: i64,
+    /// When `applied` has reached this offset, the node has every ACL that existed at its start. `None` until the node
+    /// has heard from a leader or has become the active controller.
+    acls_loaded_at: Option<Offset>,
+    audited: audit::AuditedRequests,
     /// Raft's connections to the other nodes of the quorum.
     network: Network,
     /// Finds brokers whose process has died.
@@ -252,6 +262,7 @@ impl Quorum {
             self.release(turn);
             self.poll_timers(turn);
             self.poll_probes(turn);
+            has_news |= self.poll_acl_changes(turn);
             let after = (self.applied, self.published, self.waiting.len(), self.local_broker.state());
             if self.outputs.is_empty() && before == after && !has_news {
                 break;

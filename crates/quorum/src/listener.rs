@@ -1,7 +1,6 @@
 //! Serves the controller listeners: decodes incoming frames into requests, and sends the responses in request order.
 //! Requests that only controllers serve are answered here.
 
-use actor::authorizer::{Operation, Resource, authorized_operations};
 use actor::call::NextCall;
 use actor::connection::Departure;
 use actor::event::{ConnectionId, Effect};
@@ -13,7 +12,6 @@ use protocol::messages::describe_cluster_response::{DescribeClusterBroker, Descr
 use protocol::{ApiKey, ErrorCode, Listener, Request, Response, Str, Versions};
 use raft::{Answer, Input, Token};
 
-use super::authorization::{Principal, authorize};
 use super::reply::Caller;
 use super::{Quorum, Turn, wire};
 
@@ -162,7 +160,8 @@ impl Quorum {
             ..Default::default()
         };
         if request.include_cluster_authorized_operations {
-            response.cluster_authorized_operations = self.cluster_operations(caller);
+            response.cluster_authorized_operations =
+                self.principal(caller, ApiKey::DescribeCluster).access().cluster_operations();
         }
         let listener = caller.listener().unwrap_or_default();
         for voter in self.raft.voters().iter() {
@@ -177,17 +176,6 @@ impl Quorum {
             }
         }
         response
-    }
-
-    /// Returns the operations that the client is authorized to perform on the cluster. The set is empty if the client
-    /// lacks Describe permission on the cluster.
-    fn cluster_operations(&self, caller: &Caller) -> i32 {
-        match self.principal(caller, ApiKey::DescribeCluster) {
-            Principal::Client(name) if authorize(&name, Operation::Describe, Resource::Cluster) => {
-                authorized_operations(&name, Resource::Cluster)
-            }
-            _ => 0,
-        }
     }
 
     /// Passes a request to raft. For an invalid request, `asked` is an `Err` that holds the response to send instead.

@@ -86,6 +86,7 @@ impl Quorum {
         response: Response,
         turn: &mut Turn<'_>,
     ) -> Input {
+        self.note_leader_high_watermark(&response);
         match wire_answers::from_wire(response, self.raft.listener()) {
             Some(answer) => {
                 self.on_peer_answer(peer, &answer, turn);

@@ -25,6 +25,8 @@ pub(super) struct RequestTimes {
     /// The error code that was logged last. The same code is logged again only after another error or a successful
     /// heartbeat.
     last_refusal: Option<i16>,
+    /// The metadata offset in the last heartbeat.
+    reported_offset: i64,
 }
 
 impl RequestTimes {
@@ -35,6 +37,7 @@ impl RequestTimes {
             broker_at_us: 0,
             controller_at_us: 0,
             last_refusal: None,
+            reported_offset: -1,
         }
     }
 
@@ -69,6 +72,9 @@ impl Quorum {
             return;
         }
         let now = turn.now.monotonic_us;
+        if self.has_unreported_acls() {
+            self.local_broker.request_times.send_soon();
+        }
         if self.local_broker.state != State::NoBroker && self.local_broker.request_times.broker_at_us <= now {
             self.local_broker.request_times.broker_at_us = u64::MAX;
             let (requester, request) = match self.local_broker.epoch() {
@@ -76,6 +82,7 @@ impl Quorum {
                     (Requester::Registration, Request::BrokerRegistration(self.broker_registration_request()))
                 }
                 Some(epoch) => {
+                    self.local_broker.request_times.reported_offset = self.current_metadata_offset();
                     (Requester::Heartbeat, Request::BrokerHeartbeat(self.heartbeat_request(epoch)))
                 }
             };
@@ -86,6 +93,14 @@ impl Quorum {
             let request = Request::ControllerRegistration(self.controller_registration_request());
             self.send_to_controller(Requester::ControllerRegistration, Box::new(request), turn);
         }
+    }
+
+    /// Whether the shards have applied a change of the ACLs since the last heartbeat. The controller waits to hear that
+    /// (`acl_changes`).
+    fn has_unreported_acls(&self) -> bool {
+        self.local_broker.epoch().is_some()
+            && self.local_broker.request_times.reported_offset < self.acls_published
+            && self.current_metadata_offset() >= self.acls_published
     }
 
     fn wants_controller_registration(&self) -> bool {

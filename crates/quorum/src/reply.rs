@@ -39,6 +39,15 @@ impl Caller {
         matches!(self, Caller::Shard { .. } | Caller::ProducerIds(_))
     }
 
+    /// Whether this node makes the request in its own name.
+    pub fn is_this_node(&self) -> bool {
+        match self {
+            Caller::Shard { context, .. } => context.is_own,
+            Caller::ProducerIds(_) => true,
+            Caller::Connection(..) | Caller::Enveloped(..) => false,
+        }
+    }
+
     /// The listener that the request came in on.
     pub fn listener(&self) -> Option<&str> {
         match self {
@@ -78,12 +87,15 @@ impl Quorum {
             std::mem::take(&mut self.waiting).into_iter().partition(|one| one.offset <= reached);
         self.waiting = waiting;
         for one in due {
-            let Waiting { caller, response, .. } = one;
-            self.answer(caller, response, turn);
+            match one.response {
+                Response::CreateAcls(_) | Response::DeleteAcls(_) => self.answer_when_in_force(one, turn),
+                _ => self.answer(one.caller, one.response, turn),
+            }
         }
     }
 
     pub(super) fn answer(&mut self, caller: Caller, response: Response, turn: &mut Turn<'_>) {
+        self.audit_answer(&caller, &response, turn);
         match caller {
             Caller::Shard { shard, id, .. } => {
                 let message = Message::ControllerReply { id, response: Box::new(response) };

@@ -39,7 +39,7 @@ impl Quorum {
             Request::DescribeUserScramCredentials(request) => {
                 Response::DescribeUserScramCredentials(scram::describe(image, request))
             }
-            Request::DescribeAcls(_) => acls::no_acls(),
+            Request::DescribeAcls(request) => acls::describe(&self.node.settings, &image.acls, request),
             Request::CreateAcls(request) if self.refuses_acl_changes(caller) => refused_creations(request),
             Request::DeleteAcls(request) if self.refuses_acl_changes(caller) => refused_deletions(request),
             request => return without_sasl(request, caller),
@@ -60,12 +60,11 @@ impl Quorum {
         Some(alter_configs::add_local_answers(response, answered))
     }
 
-    /// Whether this node rejects CreateAcls and DeleteAcls because `authorizer.class.name` is not set. For now it is
-    /// never set, since the server refuses to start with it. If another node is the active controller, requests from
-    /// this node's clients are forwarded instead, because that node may have an authorizer.
+    /// Whether this node rejects CreateAcls and DeleteAcls because it has no authorizer. If another node is the active
+    /// controller, requests from this node's clients are forwarded instead, because that node may have one.
     fn refuses_acl_changes(&self, caller: &Caller) -> bool {
         let is_decided_elsewhere = caller.is_own() && self.active.is_none();
-        !is_decided_elsewhere && self.config.str("authorizer.class.name").unwrap_or_default().is_empty()
+        !is_decided_elsewhere && self.node.settings.authorizer.is_none()
     }
 }
 

@@ -13,7 +13,7 @@ use protocol::{ApiKey, ErrorCode, Reader, Request, RequestHeader, Response, Resp
 use super::envelope;
 use super::tests::{Node, format_directory};
 
-const CONNECTION: ConnectionId = ConnectionId(7);
+pub(super) const CONNECTION: ConnectionId = ConnectionId(7);
 const BROKER: i8 = 4;
 
 pub(super) fn started() -> Node {
@@ -96,6 +96,7 @@ fn forwarded_token_requests_are_refused_as_disabled() {
         client_id: None,
         principal: "User:a".into(),
         api_version: 2,
+        is_own: false,
     };
     let inner = Request::RenewDelegationToken(Default::default());
     let Response::Envelope(answer) = ask(&mut node, 0, envelope::wrap(&inner, &context).unwrap()) else {

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use actor::audit::AuditEntry;
+use actor::authorizer::Authorizer;
 use actor::config::{Limits, Listener, LogDirectoryConfig, NodeConfig, Settings};
 use actor::event::{ActorId, Address, ConnectionId, Effect, Event, ListenerId, ShardId};
 use actor::message::{Message, RequestContext, WorkId};
@@ -22,7 +24,7 @@ use super::format::{FormatOptions, InitialVoters, bootstrap, format};
 use super::{Quorum, QuorumOptions};
 
 const DIRECTORY: &str = "/data";
-const DYNAMIC: (&str, &str) = ("controller.quorum.bootstrap.servers", "localhost:9093");
+pub(super) const DYNAMIC: (&str, &str) = ("controller.quorum.bootstrap.servers", "localhost:9093");
 
 fn directory_id() -> Uuid {
     Uuid::from_halves(0x1234_5678_9abc_4def, 0x0123_4567_89ab_cdef)
@@ -32,7 +34,7 @@ pub(super) fn format_directory(file_system: &dyn FileSystem) {
     format_with(file_system, true);
 }
 
-fn format_with(file_system: &dyn FileSystem, dynamic: bool) {
+pub(super) fn format_with(file_system: &dyn FileSystem, dynamic: bool) {
     format_at(file_system, dynamic, MetadataVersion::LATEST_PRODUCTION);
 }
 
@@ -56,17 +58,18 @@ fn format_at(file_system: &dyn FileSystem, dynamic: bool, version: MetadataVersi
     format(file_system, &options).unwrap();
 }
 
-fn node(shards: u16, quorum: (&str, &str)) -> (Arc<NodeConfig>, Arc<StaticConfig>) {
+fn node(shards: u16, properties: &[(&str, &str)]) -> (Arc<NodeConfig>, Arc<StaticConfig>) {
     let given: BTreeMap<String, String> = [
         ("process.roles", "broker,controller"),
         ("node.id", "1"),
-        quorum,
         ("listeners", "PLAINTEXT://:9092,CONTROLLER://:9093"),
         ("controller.listener.names", "CONTROLLER"),
         ("log.dirs", DIRECTORY),
     ]
-    .map(|(name, value)| (name.to_owned(), value.to_owned()))
-    .into();
+    .iter()
+    .chain(properties)
+    .map(|&(name, value)| (name.to_owned(), value.to_owned()))
+    .collect();
     let listener = |name: &str, port, is_controller| Listener {
         name: name.into(),
         security_protocol: "PLAINTEXT".into(),
@@ -75,6 +78,7 @@ fn node(shards: u16, quorum: (&str, &str)) -> (Arc<NodeConfig>, Arc<StaticConfig
         is_controller,
     };
     let config = StaticConfig::parse(&given).unwrap();
+    let authorizer = Authorizer::from_properties(&given).map(Arc::new);
     let node = NodeConfig {
         node_id: NodeId(1),
         cluster_id: "AAAAAAAAAAAAAAAAAAAAAw".into(),
@@ -87,7 +91,7 @@ fn node(shards: u16, quorum: (&str, &str)) -> (Arc<NodeConfig>, Arc<StaticConfig
         metadata_log_directory: PathBuf::from(DIRECTORY),
         shards,
         properties: Arc::new(given),
-        settings: Settings::default(),
+        settings: Settings { is_audited: authorizer.is_some(), authorizer, ..Settings::default() },
         limits: Limits::default(),
     };
     (Arc::new(node), Arc::new(config))
@@ -101,6 +105,7 @@ pub(super) struct Node {
     kraft_version: i16,
     errors: Vec<((ApiKey, i16), u64)>,
     pub(super) replies: Vec<Response>,
+    pub(super) audit: Vec<AuditEntry>,
     pub(super) frames: Vec<bytes::Bytes>,
     pub(super) dialed: Vec<(ConnectionId, Address)>,
     ready: bool,
@@ -116,17 +121,17 @@ pub(super) struct Node {
 
 impl Node {
     pub(super) fn start(kept: &Arc<MemoryFileSystem>, shards: u16, now_ms: u64) -> Node {
-        Node::start_in(kept, shards, now_ms, DYNAMIC, usize::MAX)
+        Node::start_in(kept, shards, now_ms, &[DYNAMIC], usize::MAX)
     }
 
-    fn start_in(
+    pub(super) fn start_in(
         kept: &Arc<MemoryFileSystem>,
         shards: u16,
         now_ms: u64,
-        quorum: (&str, &str),
+        properties: &[(&str, &str)],
         effects_left: usize,
     ) -> Node {
-        let (node, config) = node(shards, quorum);
+        let (node, config) = node(shards, properties);
         let file_system: Arc<dyn FileSystem> = kept.clone();
         let random = Random::new(now_ms);
         let options = QuorumOptions { node, config, file_system, random, previous_broker_epoch: -1 };
@@ -140,6 +145,7 @@ impl Node {
             kraft_version: -1,
             errors: Vec::new(),
             replies: Vec::new(),
+            audit: Vec::new(),
             frames: Vec::new(),
             dialed: Vec::new(),
             ready: false,
@@ -169,6 +175,10 @@ impl Node {
             self.effects_left = effects_left;
             let mut follow = Vec::new();
             let event = match (effect, &mut self.held_flushes) {
+                (Effect::Audit(entry), _) => {
+                    self.audit.push(*entry);
+                    continue;
+                }
                 (effect @ Effect::Flush { .. }, Some(held)) => {
                     held.push_back(effect);
                     continue;
@@ -260,6 +270,7 @@ impl Node {
             client_id: None,
             principal: "User:ANONYMOUS".into(),
             api_version,
+            is_own: false,
         };
         self.ask_for_client(context, request);
     }
@@ -560,7 +571,7 @@ fn a_static_quorum_has_kraft_version_0() {
     format_with(&*file_system, false);
     let quorum = ("controller.quorum.voters", "1@localhost:9093");
     for start in 1..3 {
-        let mut node = Node::start_in(&file_system, 1, start, quorum, usize::MAX);
+        let mut node = Node::start_in(&file_system, 1, start, &[quorum], usize::MAX);
         assert!(node.ready);
         node.create_topic(&format!("topic-{start}"));
         assert_eq!(node.topics().len() as u64, start);
@@ -578,7 +589,7 @@ fn acknowledged_topics_survive_a_crash_after_any_effect() {
         let file_system = Arc::new(MemoryFileSystem::new(effects_left as u64));
         format_directory(&*file_system);
         let mut answered = Vec::new();
-        let mut node = Node::start_in(&file_system, 2, 1, DYNAMIC, effects_left);
+        let mut node = Node::start_in(&file_system, 2, 1, &[DYNAMIC], effects_left);
         for name in ["a", "b", "c", "d"] {
             node.create_topic(name);
             if node.replies.len() > answered.len() {

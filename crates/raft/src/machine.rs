@@ -471,7 +471,7 @@ impl Raft {
     ) -> Result<bool, Fatal> {
         match code {
             RaftErrorCode::CLUSTER_AUTHORIZATION_FAILED => Err(Fatal::Protocol(format!(
-                "this node is not authorized to send {kind:?} requests to the quorum: allow its principal ClusterAction on the cluster"
+                "this node is not authorized to send {kind:?} requests to the quorum: add its principal to super.users of the controllers"
             ))),
             // The peer does not support pre-votes, so this node asks for real votes.
             RaftErrorCode::UNSUPPORTED_VERSION

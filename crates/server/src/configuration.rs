@@ -253,8 +253,9 @@ impl ConfigurationValues {
         let place = self.place_text(Some(HEARTBEAT_INTERVAL));
         let heartbeats = heartbeats.map(|text| format!("{place}: {text}"));
         let read_warnings = self.read_warnings.iter().cloned();
-        let mistakes =
-            checked.iter().flat_map(|config| [self.stale_addresses(config), self.too_many_replicas(config)]);
+        let mistakes = checked.iter().flat_map(|config| {
+            [self.stale_addresses(config), self.too_many_replicas(config), self.authorizer_mistakes(config)]
+        });
         let open = checked.as_ref().and_then(|config| open_listeners_warning(config, &config.listeners));
         let open = open.map(|text| format!("{}: {text}", self.place_text(Some("listeners"))));
         read_warnings
@@ -388,8 +389,13 @@ mod tests {
         for (key, value, advice) in [
             (
                 "authorizer.class.name",
+                "kafka.security.authorizer.AclAuthorizer",
+                "StandardAuthorizer, which is built in",
+            ),
+            (
+                "listener.name.plaintext.authorizer.class.name",
                 "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-                "remove this setting",
+                "applies to all listeners",
             ),
             ("create.topic.policy.class.name", "com.example.Policy", "barnabas.policy.topic.*"),
             ("alter.config.policy.class.name", "com.example.Policy", "barnabas.policy.topic.configs"),
@@ -404,6 +410,7 @@ mod tests {
         }
         for harmless in [
             "authorizer.class.name=",
+            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
             "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector",
             "principal.builder.class=org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder",
             "remote.log.storage.system.enable=false",

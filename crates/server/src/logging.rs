@@ -14,6 +14,7 @@ const DEFAULT: &str = "warn";
 /// Maps Kafka's logger names to the tracing targets of the corresponding parts of Barnabas.
 const TARGETS: &[(&str, &str)] = &[
     ("kafka", "server"),
+    ("kafka.authorizer.logger", "server::authorizer"),
     ("kafka.network", "server::reactor"),
     ("kafka.server", "server::broker"),
     ("org.apache.kafka.controller", "server::quorum"),
@@ -137,6 +138,11 @@ pub fn write(of: ActorId, level: Level, text: &str) {
         ActorId::Quorum => write!("server::quorum"),
         ActorId::Shard(_) => write!("server::broker"),
     }
+}
+
+/// Writes a line about a request that the authorizer has refused.
+pub fn write_refusal(text: &str) {
+    tracing::warn!(target: "server::authorizer", "{text}");
 }
 
 #[cfg(test)]

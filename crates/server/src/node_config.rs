@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use actor::authorizer::Authorizer;
 use actor::config::{Limits, Listener, LogDirectoryConfig, NodeConfig, Settings};
 use metadata::configs::unsupported::RACK_AWARE_SELECTOR;
 use metadata::configs::{Listener as Address, StaticConfig};
@@ -151,6 +152,7 @@ fn settings(config: &StaticConfig) -> Settings {
         offers_telemetry: config.str("barnabas.metrics.listener").is_some_and(|address| !address.is_empty()),
         telemetry_max_bytes: config.i32("telemetry.max.bytes"),
         is_audited: crate::audit::is_configured(config),
+        authorizer: Authorizer::from_properties(&config.given).map(Arc::new),
         replica_lag_time_max_ms: config.i64("replica.lag.time.max.ms"),
         replica_fetch_max_bytes: config.i32("replica.fetch.max.bytes"),
         replica_fetch_response_max_bytes: config.i32("replica.fetch.response.max.bytes"),

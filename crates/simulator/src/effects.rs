@@ -68,6 +68,7 @@ impl World {
             | Effect::ConnectionQuotas(..)
             | Effect::Authenticated { .. }
             | Effect::Audit(_)
+            | Effect::LogRefusal { .. }
             | Effect::LogLevels(_)
             | Effect::Reconfigured { .. } => {}
         }

@@ -31,7 +31,7 @@ impl Shard {
             let error =
                 if is_loading { ErrorCode::CoordinatorLoadInProgress } else { ErrorCode::NotCoordinator };
             let refusal = C::refuse(command, context.api_version, error);
-            return self.answer_origin(turn, origin, C::response(refusal, options));
+            return self.answer_origin(turn, origin, C::response(refusal));
         };
         let token = set.new_token();
         set.waiting.insert(token, Waiting { origin, options });
@@ -41,6 +41,7 @@ impl Shard {
             client_id: Str::from(context.client_id.as_deref().unwrap_or_default()),
             client_host: Str::from(format!("/{}", context.peer.ip())),
             principal: context.principal.clone(),
+            address: context.peer.ip(),
         };
         self.drive::<C>(turn, slot, |coordinator, context, effects| {
             coordinator.command(&caller, command, context, effects);
@@ -77,7 +78,7 @@ impl Shard {
                     C::set(&mut self.coordinators).waiting.remove(&token)
                 {
                     C::on_reply(self, turn, &mut reply, &options);
-                    self.answer_origin(turn, origin, C::response(reply, options));
+                    self.answer_origin(turn, origin, C::response(reply));
                 }
             }
             if writes.is_empty() {

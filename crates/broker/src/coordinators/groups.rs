@@ -3,9 +3,8 @@
 //! topics.
 
 use std::convert::Infallible;
-use std::sync::Arc;
 
-use actor::authorizer::{Operation, Resource, authorized_operations};
+use actor::authorizer::{Access, Operation, Resource};
 use actor::config::Settings;
 use actor::message::{RequestContext, TransactionalProducer};
 use coordinator::group::{Command, GroupConfig, GroupCoordinator, Response as GroupResponse};
@@ -14,13 +13,12 @@ use protocol::messages::OffsetFetchResponse;
 use protocol::messages::offset_fetch_response::{
     OffsetFetchResponsePartition, OffsetFetchResponsePartitions,
 };
-use protocol::{ErrorCode, Request, Response, Str};
+use protocol::{ApiKey, ErrorCode, Request, Response, Str};
 use records::{Codec, Compression};
 use types::{ProducerEpoch, ProducerId, TopicIdPartition, Uuid};
 
 use super::partition::CoordinatorSet;
 use super::{Coordinators, HostedCoordinator, streams_topics};
-use crate::authorizer::{authorize, is_configured};
 use crate::partitions::Slot;
 use crate::shard::{Origin, Shard, Turn};
 use crate::transactions::{Payload, TransactionalWrite};
@@ -45,35 +43,31 @@ pub(super) fn compression(settings: &Settings) -> Compression {
     codec.map_or(Compression::NONE, Compression::new)
 }
 
-/// Describes how a reply must be adjusted for the permissions of the client's principal.
+/// Describes how a reply must be adjusted for the permissions of the client.
 pub(crate) enum GroupReplyOptions {
     Unchanged,
-    /// For requests that describe groups: adds the principal's authorized operations to each group in the response.
-    AuthorizedOperations(Arc<str>),
+    /// For requests that describe groups: adds the client's authorized operations to each group in the response.
+    AuthorizedOperations(Box<RequestContext>, ApiKey),
     /// StreamsGroupHeartbeat: creates missing internal topics on behalf of this client.
     CreatesTopics(Box<RequestContext>),
-    /// OffsetFetch: hides the offsets of topics that the principal may not describe.
+    /// OffsetFetch: hides the offsets of topics that the client may not describe.
     DescribedTopics {
-        principal: Arc<str>,
+        context: Box<RequestContext>,
         fetches_all: bool,
     },
 }
 
 impl GroupReplyOptions {
-    fn new(request: &Request, context: &RequestContext) -> GroupReplyOptions {
+    fn new(request: &Request, context: &RequestContext, has_authorizer: bool) -> GroupReplyOptions {
+        let context = || Box::new(context.clone());
+        let operations = || GroupReplyOptions::AuthorizedOperations(context(), request.api_key());
         match request {
-            Request::DescribeGroups(request) if request.include_authorized_operations => {
-                GroupReplyOptions::AuthorizedOperations(context.principal.clone())
-            }
-            Request::ConsumerGroupDescribe(request) if request.include_authorized_operations => {
-                GroupReplyOptions::AuthorizedOperations(context.principal.clone())
-            }
-            Request::StreamsGroupDescribe(request) if request.include_authorized_operations => {
-                GroupReplyOptions::AuthorizedOperations(context.principal.clone())
-            }
-            Request::StreamsGroupHeartbeat(_) => GroupReplyOptions::CreatesTopics(Box::new(context.clone())),
-            Request::OffsetFetch(request) if is_configured() => GroupReplyOptions::DescribedTopics {
-                principal: context.principal.clone(),
+            Request::DescribeGroups(request) if request.include_authorized_operations => operations(),
+            Request::ConsumerGroupDescribe(request) if request.include_authorized_operations => operations(),
+            Request::StreamsGroupDescribe(request) if request.include_authorized_operations => operations(),
+            Request::StreamsGroupHeartbeat(_) => GroupReplyOptions::CreatesTopics(context()),
+            Request::OffsetFetch(request) if has_authorizer => GroupReplyOptions::DescribedTopics {
+                context: context(),
                 fetches_all: match request.groups.first() {
                     Some(group) => group.topics.is_none(),
                     None => request.topics.is_none(),
@@ -101,26 +95,25 @@ impl HostedCoordinator for GroupCoordinator {
     }
 
     fn on_reply(shard: &mut Shard, turn: &mut Turn, reply: &mut GroupResponse, options: &GroupReplyOptions) {
-        if let (GroupResponse::StreamsGroupHeartbeat(reply), GroupReplyOptions::CreatesTopics(context)) =
-            (reply, options)
-        {
-            streams_topics::create_missing(shard, turn, context, reply);
+        match (reply, options) {
+            (GroupResponse::StreamsGroupHeartbeat(reply), GroupReplyOptions::CreatesTopics(context)) => {
+                streams_topics::create_missing(shard, turn, context, reply);
+            }
+            (
+                GroupResponse::OffsetFetch(reply),
+                GroupReplyOptions::DescribedTopics { context, fetches_all },
+            ) => {
+                hide_offsets(reply, shard.access_of(context.client(), ApiKey::OffsetFetch), *fetches_all);
+            }
+            (reply, GroupReplyOptions::AuthorizedOperations(context, api_key)) => {
+                add_authorized_operations(reply, shard.access_of(context.client(), *api_key));
+            }
+            _ => {}
         }
     }
 
-    fn response(reply: GroupResponse, options: GroupReplyOptions) -> Response {
-        let mut response = response(reply);
-        match (&mut response, options) {
-            (response, GroupReplyOptions::AuthorizedOperations(principal)) => {
-                add_authorized_operations(response, &principal)
-            }
-            (
-                Response::OffsetFetch(response),
-                GroupReplyOptions::DescribedTopics { principal, fetches_all },
-            ) => hide_offsets(response, &principal, fetches_all),
-            _ => {}
-        }
-        response
+    fn response(reply: GroupResponse) -> Response {
+        response(reply)
     }
 }
 
@@ -156,7 +149,7 @@ impl Shard {
         context: &RequestContext,
         request: Request,
     ) {
-        let options = GroupReplyOptions::new(&request, context);
+        let options = GroupReplyOptions::new(&request, context, self.has_authorizer());
         if let Some(command) = command(request) {
             self.run_command::<GroupCoordinator>(turn, (origin, options), partition, context, &command);
         }
@@ -176,31 +169,32 @@ impl Shard {
     }
 }
 
-fn add_authorized_operations(response: &mut Response, principal: &str) {
+fn add_authorized_operations(response: &mut GroupResponse, access: Access<'_>) {
     // This is a macro because the three responses that describe groups have the same fields but different types.
     macro_rules! add_to {
         ($response:expr) => {
             for group in $response.groups.iter_mut().filter(|group| group.error_code == 0) {
-                group.authorized_operations =
-                    authorized_operations(principal, Resource::Group(&group.group_id));
+                group.authorized_operations = access.authorized_operations(Resource::Group(&group.group_id));
             }
         };
     }
     match response {
-        Response::DescribeGroups(response) => add_to!(response),
-        Response::ConsumerGroupDescribe(response) => add_to!(response),
-        Response::StreamsGroupDescribe(response) => add_to!(response),
+        GroupResponse::DescribeGroups(response) => add_to!(response),
+        GroupResponse::ConsumerGroupDescribe(response) => add_to!(response),
+        GroupResponse::StreamsGroupDescribe(response) => add_to!(response),
         _ => {}
     }
 }
 
-/// Hides the offsets of topics that the principal may not describe. If the request asks for all offsets of a group,
+/// Hides the offsets of topics that the client may not describe. If the request asks for all offsets of a group,
 /// these topics are left out of the response. If the request names them, they get an error.
-fn hide_offsets(response: &mut OffsetFetchResponse, principal: &str, fetches_all: bool) {
+fn hide_offsets(response: &mut OffsetFetchResponse, access: Access<'_>, fetches_all: bool) {
     // Skip topics with an empty name. They were requested by an unknown topic id, so the response already has an error
     // for them.
-    let is_hidden =
-        |name: &str| !name.is_empty() && !authorize(principal, Operation::Describe, Resource::Topic(name));
+    let is_hidden = |name: &str| match fetches_all {
+        true => !access.allows(Operation::Describe, Resource::Topic(name)),
+        false => !name.is_empty() && access.check(Operation::Describe, Resource::Topic(name)).is_err(),
+    };
     let error_code = ErrorCode::TopicAuthorizationFailed.code();
     if fetches_all {
         response.topics.retain(|topic| !is_hidden(&topic.name));

@@ -15,10 +15,10 @@ pub(crate) use transactions::refuse_transaction_request;
 
 use std::sync::Arc;
 
-use actor::authorizer::{Operation, Resource};
+use actor::authorizer::Client;
 use actor::config::NodeConfig;
 use coordinator::group::GroupCoordinator;
-use coordinator::runtime::{Coordinator, Topics};
+use coordinator::runtime::{Caller, Coordinator, Topics};
 use coordinator::transaction::TransactionCoordinator;
 use metadata::features::TRANSACTION_VERSION;
 use metadata::image::MetadataImage;
@@ -26,7 +26,6 @@ use protocol::{Response, Str};
 use records::Compression;
 use types::Uuid;
 
-use crate::authorizer::authorize;
 use crate::cluster::Cluster;
 use crate::internal_topics::InternalTopic;
 use crate::partitions::Slot;
@@ -78,10 +77,11 @@ pub(crate) trait HostedCoordinator: Coordinator<Config: 'static> {
 
     fn set(coordinators: &mut Coordinators) -> &mut CoordinatorSet<Self>;
 
-    /// A hook that runs before a coordinator's reply is sent, for any work that the reply requires from the broker.
+    /// A hook that runs before a coordinator's reply is sent. It completes the reply, and does any work that the reply
+    /// requires from the broker.
     fn on_reply(_: &mut Shard, _: &mut Turn, _: &mut Self::Response, _: &Self::ReplyOptions) {}
 
-    fn response(reply: Self::Response, options: Self::ReplyOptions) -> Response;
+    fn response(reply: Self::Response) -> Response;
 
     /// Sends a message to other brokers on behalf of the partition's coordinator.
     fn send(shard: &mut Shard, turn: &mut Turn, slot: Slot, message: Self::Message);
@@ -151,12 +151,10 @@ impl Topics for Cluster {
         replicas.filter_map(|node| self.image.cluster.broker(*node)?.rack.clone()).collect()
     }
 
-    fn find(&self, principal: &str, matches: &dyn Fn(&str) -> bool) -> Vec<Str> {
-        let names = self.topics().map(|topic| topic.name()).filter(|name| matches(name));
-        names
-            .filter(|name| authorize(principal, Operation::Describe, Resource::Topic(name)))
-            .cloned()
-            .collect()
+    fn find(&self, caller: &Caller, matches: &dyn Fn(&str) -> bool) -> Vec<Str> {
+        let client = Client { principal: &caller.principal, address: caller.address };
+        let names = self.topics().map(|topic| topic.name());
+        names.filter(|name| matches(name) && self.is_visible(name, client)).cloned().collect()
     }
 
     fn version(&self) -> i64 {

@@ -4,13 +4,12 @@
 
 use std::collections::BTreeMap;
 
-use actor::authorizer::{Operation, Resource};
+use actor::authorizer::{Access, Operation, Resource};
 use actor::message::RequestContext;
 use coordinator::group::{StreamsHeartbeatReply, StreamsStatusCode};
-use protocol::Str;
 use protocol::messages::create_topics_request::CreatableTopic;
+use protocol::{ApiKey, Str};
 
-use crate::authorizer::authorize;
 use crate::handlers::topic_creation;
 use crate::shard::{Shard, Turn};
 
@@ -59,7 +58,9 @@ pub(super) fn create_missing(
     if topics.is_empty() {
         return;
     }
-    if let Some(refusal) = refuse_unauthorized(&context.principal, &topics) {
+    if let Some(refusal) =
+        refuse_unauthorized(shard.access_of(context.client(), ApiKey::StreamsGroupHeartbeat), &topics)
+    {
         return add_to_status(reply, &refusal);
     }
     let attempts = &mut shard.coordinators.streams_topics;
@@ -80,13 +81,13 @@ pub(super) fn create_missing(
     topic_creation::ask_controller(shard, turn, context.clone(), topics);
 }
 
-fn refuse_unauthorized(principal: &str, topics: &[CreatableTopic]) -> Option<String> {
-    if authorize(principal, Operation::Create, Resource::Cluster) {
+fn refuse_unauthorized(access: Access<'_>, topics: &[CreatableTopic]) -> Option<String> {
+    if access.allows(Operation::Create, Resource::Cluster) {
         return None;
     }
     let names = topics.iter().map(|topic| topic.name.as_str());
     let refused: Vec<&str> =
-        names.filter(|name| !authorize(principal, Operation::Create, Resource::Topic(name))).collect();
+        names.filter(|name| access.check(Operation::Create, Resource::Topic(name)).is_err()).collect();
     (!refused.is_empty()).then(|| format!("Unauthorized to CREATE on topics {}.", refused.join(", ")))
 }
 

@@ -43,7 +43,7 @@ impl HostedCoordinator for TransactionCoordinator {
         &mut coordinators.transactions
     }
 
-    fn response(reply: TransactionResponse, (): ()) -> Response {
+    fn response(reply: TransactionResponse) -> Response {
         match reply {
             TransactionResponse::InitProducerId(reply) => Response::InitProducerId(reply),
             TransactionResponse::AddPartitionsToTxn(reply) => Response::AddPartitionsToTxn(reply),
@@ -94,7 +94,7 @@ impl Shard {
 /// Builds the response that rejects a transaction request with this error.
 pub(crate) fn refuse_transaction_request(request: Request, api_version: i16, error: ErrorCode) -> Response {
     let refusal = TransactionCoordinator::refuse(&command(request, |_| -1), api_version, error);
-    TransactionCoordinator::response(refusal, ())
+    TransactionCoordinator::response(refusal)
 }
 
 /// Converts a request into a transaction coordinator command. `offsets_partition` maps a group id to its partition of

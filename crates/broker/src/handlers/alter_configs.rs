@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use actor::authorizer::{Operation, owner_of_configs};
+use actor::authorizer::{Operation, Resource};
 use actor::call::Call;
 use actor::event::ActorId;
 use actor::requests::alter_configs::{LocallyAnsweredResource, add_local_answers, malformed};
@@ -25,7 +25,7 @@ const DELETE: i8 = 1;
 
 pub(crate) fn handle(shard: &mut Shard, turn: &mut Turn, call: Call, mut request: Request) -> Answer {
     let repeated = repeated(&request);
-    let mut answered = take_unauthorized_loggers(shard, &call, &mut request);
+    let mut answered = take_unauthorized(shard, &call, &mut request);
     answered.extend({
         let own = (ActorId::Shard(shard.id), &*shard.node);
         broker_loggers::alter_loggers(&mut shard.loggers, &mut request, own, turn.effects)
@@ -84,28 +84,31 @@ pub(crate) fn handle(shard: &mut Shard, turn: &mut Turn, call: Call, mut request
     }
 }
 
-/// Removes from the request the logger resources that the client is not authorized to alter, and returns errors for
-/// them. All other resources are authorized by the controller.
-fn take_unauthorized_loggers(
-    shard: &Shard,
-    call: &Call,
-    request: &mut Request,
-) -> Vec<LocallyAnsweredResource> {
+/// Removes from the request the brokers and loggers that the client may not alter, and returns errors for them. The
+/// controller authorizes brokers again, but validating their configs here reads files and resolves variables, and the
+/// messages would tell a stranger about both.
+fn take_unauthorized(shard: &Shard, call: &Call, request: &mut Request) -> Vec<LocallyAnsweredResource> {
     let mut refused = Vec::new();
-    if let Request::IncrementalAlterConfigs(request) = request {
-        request.resources.retain(|one| {
-            let owner = owner_of_configs(one.resource_type, &one.resource_name);
-            let authorized = match one.resource_type {
-                ConfigResource::BROKER_LOGGER => shard.authorize(call, Operation::AlterConfigs, owner),
-                _ => Ok(()),
-            };
-            refused.extend(authorized.err().map(|error| LocallyAnsweredResource {
-                resource_type: one.resource_type,
-                name: one.resource_name.clone(),
-                error: Some((error, error.message().to_owned())),
-            }));
-            authorized.is_ok()
-        });
+    let mut keep = |resource_type: i8, name: &Str| {
+        let is_local = matches!(resource_type, ConfigResource::BROKER | ConfigResource::BROKER_LOGGER);
+        let error = is_local
+            .then(|| shard.authorize(call, Operation::AlterConfigs, Resource::Cluster).err())
+            .flatten();
+        refused.extend(error.map(|error| LocallyAnsweredResource {
+            resource_type,
+            name: name.clone(),
+            error: Some((error, error.message().to_owned())),
+        }));
+        error.is_none()
+    };
+    match request {
+        Request::AlterConfigs(request) => {
+            request.resources.retain(|one| keep(one.resource_type, &one.resource_name))
+        }
+        Request::IncrementalAlterConfigs(request) => {
+            request.resources.retain(|one| keep(one.resource_type, &one.resource_name));
+        }
+        _ => {}
     }
     refused
 }

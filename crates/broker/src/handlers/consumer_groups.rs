@@ -57,15 +57,14 @@ pub(super) fn finish_describe(
     for group in &mut response.groups {
         let assignments =
             group.members.iter().flat_map(|member| [&member.assignment, &member.target_assignment]);
-        let authorized =
-            assignments.flat_map(|assignment| &assignment.topic_partitions).try_for_each(|topic| {
-                shard.authorize(call, Operation::Describe, Resource::Topic(&topic.topic_name))
-            });
-        if let Err(error) = authorized {
+        let is_visible = assignments
+            .flat_map(|assignment| &assignment.topic_partitions)
+            .all(|topic| shard.is_authorized(call, Operation::Describe, Resource::Topic(&topic.topic_name)));
+        if !is_visible {
             let message = "The group has described topic(s) that the client is not authorized to describe.";
             *group = DescribedGroup {
                 group_id: group.group_id.clone(),
-                error_code: error.code(),
+                error_code: ErrorCode::TopicAuthorizationFailed.code(),
                 error_message: Some(Str::from_static(message)),
                 ..Default::default()
             };

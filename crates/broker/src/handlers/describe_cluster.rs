@@ -1,7 +1,6 @@
 //! DescribeCluster: the brokers that clients can reach. Only a controller's listener describes the
 //! controllers.
 
-use actor::authorizer::{Operation, Resource};
 use actor::call::Call;
 use actor::requests::describe_cluster::{EndpointType, refuse_endpoint_type};
 use protocol::messages::describe_cluster_request::DescribeClusterRequest;
@@ -35,16 +34,7 @@ pub(crate) fn handle(shard: &Shard, call: &Call, request: &DescribeClusterReques
         })
         .collect();
     if request.include_cluster_authorized_operations {
-        response.cluster_authorized_operations = cluster_operations(shard, call);
+        response.cluster_authorized_operations = shard.cluster_operations(call);
     }
     Answer::Response(Response::DescribeCluster(response))
-}
-
-/// Returns the operations that the client is authorized to perform on the cluster. The set is empty if the client lacks
-/// Describe permission on the cluster.
-pub(super) fn cluster_operations(shard: &Shard, call: &Call) -> i32 {
-    match shard.authorize(call, Operation::Describe, Resource::Cluster) {
-        Ok(()) => shard.authorized_operations(call, Resource::Cluster),
-        Err(_) => 0,
-    }
 }

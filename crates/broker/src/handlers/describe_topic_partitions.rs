@@ -39,11 +39,12 @@ pub(crate) fn handle(shard: &Shard, call: &Call, request: DescribeTopicPartition
                 std::cmp::Ordering::Greater => {}
             }
         }
-        if let Err(error) = shard.authorize(call, Operation::Describe, Resource::Topic(&name)) {
-            // A request for all topics must not reveal a topic that the client may not describe.
-            if !wants_all {
-                unauthorized.push(refuse(name, error));
-            }
+        // A request for all topics must not reveal a topic that the client may not describe.
+        if wants_all && !shard.is_authorized(call, Operation::Describe, Resource::Topic(&name)) {
+            continue;
+        }
+        if !wants_all && let Err(error) = shard.authorize(call, Operation::Describe, Resource::Topic(&name)) {
+            unauthorized.push(refuse(name, error));
             continue;
         }
         if remaining == 0 {

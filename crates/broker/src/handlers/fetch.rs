@@ -2,6 +2,8 @@
 //! shard reads its own partitions. The shard of the connection keeps the waiting fetch and assembles the
 //! response.
 
+use std::sync::Arc;
+
 use actor::authorizer::{Operation, Resource};
 use actor::call::Call;
 use actor::event::ShardId;
@@ -94,13 +96,22 @@ fn begin_session(
     call: &Call,
     request: &FetchRequest,
 ) -> Result<(FetchKind, Vec<PartitionFetch>), ErrorCode> {
+    // A session names topics, so only the principal that has created it may use it. Sessions have no id 0.
+    let is_foreign = principal(shard, call)
+        .is_some_and(|own| shard.requests.sessions.is_of_other(request.session_id, own));
     let session = SessionRequest {
-        session: request.session_id,
+        session: if is_foreign { 0 } else { request.session_id },
         epoch: request.session_epoch,
         uses_topic_ids: call.api_version >= 13,
-        privileged: replica_id(call, request) >= 0,
+        privileged: replica_id(call, request) >= 0
+            && shard.is_authorized(call, Operation::ClusterAction, Resource::Cluster),
     };
     shard.requests.sessions.begin(turn.now, session, items_of(request).collect(), &forgotten(request))
+}
+
+/// The client's principal, if the node has an authorizer.
+fn principal<'a>(shard: &'a Shard, call: &Call) -> Option<&'a Arc<str>> {
+    shard.has_authorizer().then(|| Some(&shard.requests.connections.get(&call.connection)?.principal))?
 }
 
 /// Returns a response with no partitions to a consumer that is over its quota. An existing fetch session stays valid.
@@ -142,13 +153,42 @@ fn forgotten(request: &FetchRequest) -> Vec<(TopicKey, i32)> {
 
 /// Finds the shard that owns the partition, if the client may read it.
 fn locate(shard: &Shard, call: &Call, conditions: &FetchConditions, item: &PartitionFetch) -> Location {
-    let authorized = match conditions.is_from_replica() {
-        true => shard
+    let location = shard.cluster.resolve(&item.topic, item.partition);
+    authorize(shard, call, conditions, item, &location).and(location)
+}
+
+fn authorize(
+    shard: &Shard,
+    call: &Call,
+    conditions: &FetchConditions,
+    item: &PartitionFetch,
+    location: &Location,
+) -> Result<(), ErrorCode> {
+    match location {
+        _ if conditions.is_from_replica() => shard
             .authorize(call, Operation::ClusterAction, Resource::Cluster)
             .map_err(|_| ErrorCode::TopicAuthorizationFailed),
-        false => shard.authorize_topic(call, Operation::Read, item.topic.id, &item.topic.name),
-    };
-    authorized.and_then(|()| shard.cluster.resolve(&item.topic, item.partition))
+        Ok((id, _)) => shard.authorize_topic_id(call, Operation::Read, id.topic_id),
+        Err(_) => shard.authorize_topic(call, Operation::Read, item.topic.id, &item.topic.name),
+    }
+}
+
+/// Authorizes the waiting fetches again after the ACLs have changed. A fetch that has lost a permission is answered at
+/// once, and drops what it has read of those partitions.
+pub(crate) fn authorize_waiting(shard: &mut Shard, turn: &mut Turn) {
+    for id in shard.requests.fetches.find(|_| true) {
+        let Some((deadline, mut wait)) = shard.requests.fetches.take_with_deadline(id) else { continue };
+        for ((item, location), outcome) in wait.items.iter().zip(&mut wait.locations).zip(&mut wait.outcomes)
+        {
+            if location.is_ok()
+                && let Err(error) = authorize(shard, &wait.call, &wait.conditions, item, location)
+            {
+                (*location, *outcome) = (Err(error), PartitionFetchResult::failed(error));
+            }
+        }
+        shard.requests.fetches.insert(id, deadline, wait);
+        complete_if_satisfied(shard, turn, id);
+    }
 }
 
 /// Returns the initial result for a partition that has not been read yet.
@@ -226,7 +266,10 @@ pub(crate) fn on_reply(
 ) {
     let Some(wait) = shard.requests.fetches.get_mut(id) else { return };
     for (index, outcome) in outcomes {
-        if let Some(last) = wait.outcomes.get_mut(index as usize) {
+        // The client may have lost its permission for the partition while the other shard was reading.
+        if let Some(last) = wait.outcomes.get_mut(index as usize)
+            && wait.locations.get(index as usize).is_some_and(Result::is_ok)
+        {
             *last = outcome;
         }
     }
@@ -363,7 +406,11 @@ impl FetchWait {
             FetchKind::Full { .. } => {
                 let answered: Vec<_> =
                     self.items.iter().cloned().zip(self.outcomes.iter().map(answered)).collect();
-                shard.requests.sessions.create(turn.now, &mut shard.random, self.kind, answered.into_iter())
+                let owner = principal(shard, &self.call).cloned();
+                let sessions = &mut shard.requests.sessions;
+                let session = sessions.create(turn.now, &mut shard.random, self.kind, answered.into_iter());
+                sessions.set_owner(session, owner);
+                session
             }
         };
         let mut response = FetchResponse { session_id, ..Default::default() };

@@ -26,14 +26,20 @@ pub(crate) fn handle(
         if call.api_version >= SEVERAL_KEYS_SINCE { request.coordinator_keys } else { vec![request.key] };
     let listener = shard.listener_name(&call).to_owned();
     let topic = topic_of_keys(request.key_type);
-    let authorize = |key| authorize(shard, &call, request.key_type, key);
-    let find = |key| authorize(key).and(topic).and_then(|topic| find(&shard.cluster, topic, key, &listener));
-    let coordinators: Vec<_> = keys.iter().map(|key| coordinator(key, find(key))).collect();
+    let authorized: Vec<_> = keys.iter().map(|key| authorize(shard, &call, request.key_type, key)).collect();
+    let find = |key, authorized: &Result<(), ErrorCode>| {
+        authorized.and(topic).and_then(|topic| find(&shard.cluster, topic, key, &listener))
+    };
+    let coordinators: Vec<_> = keys
+        .iter()
+        .zip(&authorized)
+        .map(|(key, authorized)| coordinator(key, find(key, authorized)))
+        .collect();
     if let Ok(topic) = topic
         && shard.cluster.topic_by_name(topic.name()).is_none()
-        && keys.iter().any(|key| authorize(key).is_ok())
+        && authorized.iter().any(Result::is_ok)
     {
-        super::topic_creation::create(shard, turn, &call, &[Str::from_static(topic.name())]);
+        super::topic_creation::create_internal(shard, turn, &call, topic);
     }
     Answer::Response(Response::FindCoordinator(response(&call, coordinators)))
 }

@@ -8,6 +8,9 @@ use actor::call::Call;
 use protocol::messages::delete_groups_request::DeleteGroupsRequest;
 use protocol::messages::describe_groups_request::DescribeGroupsRequest;
 use protocol::messages::list_groups_request::ListGroupsRequest;
+use protocol::messages::offset_commit_response::{
+    OffsetCommitResponse, OffsetCommitResponsePartition, OffsetCommitResponseTopic,
+};
 use protocol::messages::offset_delete_request::{OffsetDeleteRequest, OffsetDeleteRequestPartition};
 use protocol::messages::offset_delete_response::{
     OffsetDeleteResponse, OffsetDeleteResponsePartition, OffsetDeleteResponseTopic,
@@ -17,7 +20,6 @@ use protocol::messages::{JoinGroupResponse, ListGroupsResponse, OffsetCommitRequ
 use protocol::{ErrorCode, Request, Response, Str};
 
 use super::coordinated::CoordinatorRequests;
-use crate::authorizer::is_configured;
 use crate::coordinators::refuse_group_request;
 use crate::internal_topics::InternalTopic;
 use crate::shard::{Answer, Shard, Turn};
@@ -64,19 +66,27 @@ pub(crate) fn one(shard: &mut Shard, turn: &mut Turn, call: Call, request: Reque
 /// the client is not authorized for the group itself, nothing is removed, because the group error then applies to all
 /// topics.
 fn refuse_topics(shard: &Shard, call: &Call, request: &mut OffsetCommitRequest) -> Option<Response> {
-    if !is_configured() || shard.authorize(call, Operation::Read, Resource::Group(&request.group_id)).is_err()
+    if !shard.has_authorizer()
+        || !shard.is_authorized(call, Operation::Read, Resource::Group(&request.group_id))
     {
         return None;
     }
-    let (allowed, refused): (Vec<_>, Vec<_>) = std::mem::take(&mut request.topics)
-        .into_iter()
-        .partition(|topic| shard.authorize_topic(call, Operation::Read, topic.topic_id, &topic.name).is_ok());
-    request.topics = allowed;
-    if refused.is_empty() {
-        return None;
-    }
-    let refused = Request::OffsetCommit(OffsetCommitRequest { topics: refused, ..Default::default() });
-    refuse_group_request(refused, call.api_version, ErrorCode::TopicAuthorizationFailed)
+    let mut refused = OffsetCommitResponse::default();
+    request.topics.retain(|topic| {
+        let Err(error) = shard.authorize_topic(call, Operation::Read, topic.topic_id, &topic.name) else {
+            return true;
+        };
+        let result =
+            |partition_index| OffsetCommitResponsePartition { partition_index, error_code: error.code() };
+        let partitions = topic.partitions.iter().map(|one| result(one.partition_index)).collect();
+        refused.topics.push(OffsetCommitResponseTopic {
+            name: topic.name.clone(),
+            topic_id: topic.topic_id,
+            partitions,
+        });
+        false
+    });
+    (!refused.topics.is_empty()).then_some(Response::OffsetCommit(refused))
 }
 
 pub(crate) fn finish_join(api_version: i16, mut response: JoinGroupResponse) -> Response {
@@ -92,10 +102,10 @@ pub(crate) fn finish_join(api_version: i16, mut response: JoinGroupResponse) -> 
 
 /// A client that may not describe the cluster sees only the groups that it may describe.
 pub(crate) fn finish_list(shard: &Shard, call: &Call, mut response: ListGroupsResponse) -> Response {
-    if shard.authorize(call, Operation::Describe, Resource::Cluster).is_err() {
-        response.groups.retain(|group| {
-            shard.authorize(call, Operation::Describe, Resource::Group(&group.group_id)).is_ok()
-        });
+    if !shard.is_authorized(call, Operation::Describe, Resource::Cluster) {
+        response
+            .groups
+            .retain(|group| shard.is_authorized(call, Operation::Describe, Resource::Group(&group.group_id)));
     }
     Response::ListGroups(response)
 }

@@ -11,7 +11,6 @@ use protocol::{ErrorCode, Response, Str};
 use types::Uuid;
 
 use crate::cluster::{self, Topic};
-use crate::handlers::describe_cluster::cluster_operations;
 use crate::shard::{Answer, Shard, Turn};
 
 /// The value of the authorized operations if the client did not ask for them.
@@ -67,7 +66,7 @@ fn describe(shard: &Shard, call: &Call, request: &MetadataRequest) -> MetadataRe
         }
         None => {
             let is_authorized = |topic: &Topic<'_>| {
-                shard.authorize(call, Operation::Describe, Resource::Topic(topic.name())).is_ok()
+                shard.is_authorized(call, Operation::Describe, Resource::Topic(topic.name()))
             };
             shard.cluster.topics().filter(is_authorized).map(|topic| known_topic(shard, topic)).collect()
         }
@@ -92,7 +91,7 @@ fn describe(shard: &Shard, call: &Call, request: &MetadataRequest) -> MetadataRe
             .collect(),
         topics,
         cluster_authorized_operations: match request.include_cluster_authorized_operations {
-            true => cluster_operations(shard, call),
+            true => shard.cluster_operations(call),
             false => NOT_REQUESTED,
         },
         ..Default::default()
@@ -103,8 +102,10 @@ fn describe_topic(shard: &Shard, call: &Call, name: Option<&Str>, id: Uuid) -> M
     let by_name = name.filter(|_| id.is_zero());
     // Authorize before looking up the topic, so that a client without Describe permission cannot find out whether the
     // topic exists.
-    let authorized =
-        shard.authorize_topic(call, Operation::Describe, id, by_name.map_or("", |name| name.as_str()));
+    let authorized = match by_name {
+        Some(name) => shard.authorize(call, Operation::Describe, Resource::Topic(name)),
+        None => shard.authorize_topic_id(call, Operation::Describe, id),
+    };
     if let Err(error) = authorized {
         return refuse_topic(name, id, error);
     }
@@ -159,14 +160,17 @@ fn partition(shard: &Shard, index: i32, state: &cluster::PartitionState) -> Meta
 /// Returns the names of requested topics that do not exist and that the client may create. Topics that the client may
 /// not create get an authorization error in the response.
 fn topics_to_create(shard: &Shard, call: &Call, response: &mut MetadataResponse) -> Vec<Str> {
-    let may_create = |resource| shard.authorize(call, Operation::Create, resource);
+    let may_create = |name: &str| match shard.is_authorized(call, Operation::Create, Resource::Cluster) {
+        true => Ok(()),
+        false => shard.authorize(call, Operation::Create, Resource::Topic(name)),
+    };
     let mut names = Vec::new();
     for topic in &mut response.topics {
         let is_missing = topic.error_code == ErrorCode::UnknownTopicOrPartition.code();
         let Some(name) = topic.name.as_ref().filter(|_| is_missing && topic.topic_id.is_zero()) else {
             continue;
         };
-        match may_create(Resource::Cluster).or_else(|_| may_create(Resource::Topic(name))) {
+        match may_create(name) {
             Ok(()) => names.push(name.clone()),
             Err(error) => topic.error_code = error.code(),
         }

@@ -22,7 +22,7 @@ pub(crate) fn handle(
 ) -> Answer {
     let mut response = OffsetForLeaderEpochResponse::default();
     let mut parts = Vec::new();
-    let is_authorized_broker = shard.authorize(&call, Operation::ClusterAction, Resource::Cluster).is_ok();
+    let is_authorized_broker = shard.is_authorized(&call, Operation::ClusterAction, Resource::Cluster);
     for (t, topic) in request.topics.into_iter().enumerate() {
         let authorized = match is_authorized_broker {
             true => Ok(()),

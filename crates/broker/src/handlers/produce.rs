@@ -3,17 +3,17 @@
 //! disk. With acks=0 there is no response; after an error the connection closes instead. The first batch of a
 //! transaction in a partition waits for `transactions::admission`.
 
-use actor::authorizer::{Operation, Resource};
+use actor::authorizer::Operation;
 use actor::call::Call;
 use actor::event::ShardId;
 use actor::message::{Part, PartReply, PartitionPlace, ProduceItem, ProducePart, TransactionalProducer};
 use actor::metrics::TopicCounts;
 use platform::{Planted, is_planted};
-use protocol::messages::produce_request::ProduceRequest;
+use protocol::messages::produce_request::{ProduceRequest, TopicProduceData};
 use protocol::messages::produce_response::{PartitionProduceResponse, ProduceResponse, TopicProduceResponse};
 use protocol::{ErrorCode, Response};
 use records::Header;
-use types::{Offset, TopicIdPartition};
+use types::{Offset, TopicIdPartition, Uuid};
 
 use crate::log::AppendRefused;
 use crate::partition::AckNeed;
@@ -66,15 +66,7 @@ pub(crate) fn handle(shard: &mut Shard, turn: &mut Turn, call: Call, mut request
     let mut response = ProduceResponse::default();
     response.responses.reserve_exact(request.topic_data.len());
     for (t, topic) in request.topic_data.into_iter().enumerate() {
-        let topic_id = checked
-            .and_then(|()| shard.authorize_topic(&call, Operation::Write, topic.topic_id, &topic.name))
-            .and_then(|()| match call.api_version {
-                13.. => Ok(topic.topic_id),
-                _ => match shard.cluster.topic_by_name(&topic.name) {
-                    Some(found) => Ok(found.id()),
-                    None => Err(ErrorCode::UnknownTopicOrPartition),
-                },
-            });
+        let topic_id = checked.and_then(|()| writable_topic(shard, &call, &topic));
         let mut partition_responses = Vec::with_capacity(topic.partition_data.len());
         for (p, data) in topic.partition_data.into_iter().enumerate() {
             let mut answer = empty_answer(data.index);
@@ -95,6 +87,23 @@ pub(crate) fn handle(shard: &mut Shard, turn: &mut Turn, call: Call, mut request
         response.responses.push(TopicProduceResponse { name, topic_id, partition_responses });
     }
     progress.finish(shard, turn, call, response)
+}
+
+/// Returns the id of the topic if the client may write to it. A client that may not write gets the same error for a
+/// name whether or not the topic exists.
+#[inline]
+fn writable_topic(shard: &Shard, call: &Call, topic: &TopicProduceData) -> Result<Uuid, ErrorCode> {
+    let id = match call.api_version {
+        13.. => topic.topic_id,
+        _ => match shard.cluster.topic_by_name(&topic.name) {
+            Some(found) => found.id(),
+            None => {
+                shard.authorize_topic(call, Operation::Write, Uuid::ZERO, &topic.name)?;
+                return Err(ErrorCode::UnknownTopicOrPartition);
+            }
+        },
+    };
+    shard.authorize_topic_id(call, Operation::Write, id).map(|()| id)
 }
 
 impl ProduceState {
@@ -176,7 +185,7 @@ fn check_request(
 ) -> Result<Option<TransactionalProducer>, ErrorCode> {
     let producer = transactional_producer(request)?;
     if let Some(producer) = &producer {
-        shard.authorize(call, Operation::Write, Resource::TransactionalId(&producer.transactional_id))?;
+        shard.authorize_transactional_write(call, &producer.transactional_id)?;
     }
     match request.acks {
         -1..=1 => Ok(producer),

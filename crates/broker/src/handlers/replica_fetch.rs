@@ -67,7 +67,7 @@ pub(crate) fn handle(
     if !conditions.is_from_replica() || call.api_version < 13 {
         return None;
     }
-    if shard.authorize(&call, Operation::ClusterAction, Resource::Cluster).is_err() {
+    if !shard.is_authorized(&call, Operation::ClusterAction, Resource::Cluster) {
         // Not authorized: `handlers::fetch` takes the request over and answers each partition with the error.
         return None;
     }
@@ -284,6 +284,16 @@ pub(crate) fn on_expired(shard: &mut Shard, turn: &mut Turn, id: WorkId, mut wai
         shard.send_part(turn, owner, id, Part::ReplicaFetch(part.clone()));
     }
     complete(shard, turn, id);
+}
+
+/// Closes the connection of each follower that has lost its permission while its fetch was waiting.
+pub(crate) fn authorize_waiting(shard: &mut Shard, turn: &mut Turn) {
+    let is_refused = |call| shard.authorize(&call, Operation::ClusterAction, Resource::Cluster).is_err();
+    for id in shard.replication.replica_fetches.find(|wait| is_refused(wait.call)) {
+        if let Some(wait) = shard.replication.replica_fetches.take(id) {
+            shard.answer(turn, wait.call, Answer::Close);
+        }
+    }
 }
 
 /// Ends the sessions of a closed connection.

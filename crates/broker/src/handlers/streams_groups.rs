@@ -58,7 +58,8 @@ fn check_heartbeat(
         .map_err(|error| (error, None))?;
     let topics = topics_of!(request.topology.iter().flat_map(|topology| &topology.subtopologies));
     check_names(&topics).map_err(|message| (ErrorCode::StreamsInvalidTopology, Some(message.into())))?;
-    authorize_topics(shard, call, &topics).map_err(|error| (error, None))
+    let authorize = |name| shard.authorize(call, Operation::Describe, Resource::Topic(name));
+    topics.into_iter().try_for_each(authorize).map_err(|error| (error, None))
 }
 
 fn check_names(topics: &BTreeSet<&str>) -> Result<(), String> {
@@ -75,10 +76,6 @@ fn check_names(topics: &BTreeSet<&str>) -> Result<(), String> {
         return Err(format!("Topic names {:.1000} are not valid topic names.", invalid.join(",")));
     }
     Ok(())
-}
-
-fn authorize_topics(shard: &Shard, call: &Call, topics: &BTreeSet<&str>) -> Result<(), ErrorCode> {
-    topics.iter().try_for_each(|name| shard.authorize(call, Operation::Describe, Resource::Topic(name)))
 }
 
 pub(crate) fn describe(
@@ -104,7 +101,10 @@ pub(super) fn finish_describe(
     for group in &mut response.groups {
         let topics =
             topics_of!(group.topology.iter().flat_map(|topology| topology.subtopologies.iter().flatten()));
-        let Err(error) = authorize_topics(shard, call, &topics) else { continue };
+        if topics.iter().all(|name| shard.is_authorized(call, Operation::Describe, Resource::Topic(name))) {
+            continue;
+        }
+        let error = ErrorCode::TopicAuthorizationFailed;
         let error_message =
             Some("The described group uses topics that the client is not authorized to describe.".into());
         let group_id = group.group_id.clone();

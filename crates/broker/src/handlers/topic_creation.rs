@@ -19,7 +19,21 @@ const TIMEOUT_MS: i32 = 30_000;
 /// Asks the controller to create these topics with the defaults of the cluster. Topics that are being created already
 /// or must not be created are left out.
 pub(crate) fn create(shard: &mut Shard, turn: &mut Turn, call: &Call, names: &[Str]) {
-    let Some(context) = shard.context(call) else { return };
+    if let Some(context) = shard.context(call) {
+        create_as(shard, turn, context, names);
+    }
+}
+
+/// Creates the topic of a coordinator that the client needs. With an authorizer the broker asks in its own name, because
+/// the client needs no permission to create that topic.
+pub(crate) fn create_internal(shard: &mut Shard, turn: &mut Turn, call: &Call, topic: InternalTopic) {
+    if let Some(context) = shard.context(call) {
+        let context = RequestContext { is_own: shard.has_authorizer(), ..context };
+        create_as(shard, turn, context, &[Str::from_static(topic.name())]);
+    }
+}
+
+fn create_as(shard: &mut Shard, turn: &mut Turn, context: RequestContext, names: &[Str]) {
     let limit = shard.node.limits.auto_created_topics;
     let wanted =
         names.iter().filter(|name| may_be_created(name) && !shard.requests.creating_topics.contains(*name));

@@ -77,7 +77,7 @@ pub(crate) fn add_offsets(
         }
         // Create `__consumer_offsets` first and make the client retry. A partition must exist before it joins a
         // transaction, because an unknown partition is treated as deleted and gets no marker.
-        super::topic_creation::create(shard, turn, &call, &[Str::from_static(offsets)]);
+        super::topic_creation::create_internal(shard, turn, &call, InternalTopic::ConsumerOffsets);
         Err(ErrorCode::CoordinatorLoadInProgress)
     });
     one(shard, turn, call, id, request.into())
@@ -108,7 +108,7 @@ pub(super) fn finish_describe(
     for state in &mut response.transaction_states {
         state
             .topics
-            .retain(|one| shard.authorize(call, Operation::Describe, Resource::Topic(&one.topic)).is_ok());
+            .retain(|one| shard.is_authorized(call, Operation::Describe, Resource::Topic(&one.topic)));
     }
     Response::DescribeTransactions(response)
 }
@@ -132,9 +132,10 @@ pub(crate) fn list(
 /// Removes the transactional ids that the client may not describe. If any coordinator returned an error, the response
 /// contains only that error.
 pub(super) fn finish_list(shard: &Shard, call: &Call, mut response: ListTransactionsResponse) -> Response {
-    let may_describe = |id| authorized_id(shard, call, Operation::Describe, &id).is_ok();
+    let may_describe =
+        |id: &str| shard.is_authorized(call, Operation::Describe, Resource::TransactionalId(id));
     response
         .transaction_states
-        .retain(|state| response.error_code == 0 && may_describe(state.transactional_id.clone()));
+        .retain(|state| response.error_code == 0 && may_describe(&state.transactional_id));
     Response::ListTransactions(response)
 }

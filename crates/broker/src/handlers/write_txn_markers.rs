@@ -27,8 +27,10 @@ pub(crate) fn handle(
     call: Call,
     request: WriteTxnMarkersRequest,
 ) -> Answer {
-    let authorize = |operation| shard.authorize(&call, operation, Resource::Cluster);
-    let authorized = authorize(Operation::Alter).or_else(|_| authorize(Operation::ClusterAction));
+    let authorized = match shard.is_authorized(&call, Operation::Alter, Resource::Cluster) {
+        true => Ok(()),
+        false => shard.authorize(&call, Operation::ClusterAction, Resource::Cluster),
+    };
     let timeout_ms = shard.node.settings.request_timeout_ms;
     let mut parts: Vec<(ShardId, MarkerPart)> = Vec::new();
     let mut response = WriteTxnMarkersResponse::default();

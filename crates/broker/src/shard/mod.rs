@@ -20,6 +20,7 @@ mod turn_end;
 
 use std::sync::Arc;
 
+use actor::authorizer::Refusals;
 use actor::call::Call;
 use actor::config::NodeConfig;
 use actor::event::{Effect, Event, ShardId};
@@ -82,6 +83,8 @@ pub struct Shard {
     wake_at: u64,
     pub(crate) metrics: Metrics,
     pub(crate) loggers: Loggers,
+    /// What the authorizer has refused in this turn.
+    pub(crate) refusals: Refusals,
     stopping: bool,
     stopped: bool,
 }
@@ -110,6 +113,7 @@ impl Shard {
             wake_at: u64::MAX,
             metrics: Metrics::default(),
             loggers: Loggers::new(node.settings.log_levels.clone()),
+            refusals: Refusals::default(),
             node,
             random,
             stopping: false,
@@ -169,6 +173,7 @@ impl Shard {
         self.send_directory_assignments(&mut turn);
         self.limit_open_files(&mut turn);
         self.start_flushes(&mut turn);
+        self.refusals.report(self.node.settings.is_audited, turn.effects);
         self.schedule_wake_up(&mut turn);
     }
 
@@ -186,6 +191,7 @@ impl Shard {
             client_id: connection.client_id.clone(),
             principal: connection.principal.clone(),
             api_version: call.api_version,
+            is_own: false,
         })
     }
 

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use actor::authorizer::Authorizer;
 use actor::config::{Limits, Listener, LogDirectoryConfig, NodeConfig, Settings};
 use actor::event::{ActorId, ConnectionId, DiskToken, Effect, Event, ListenerId, ShardId};
 use actor::loggers::Levels;
@@ -23,6 +24,7 @@ use records::{BatchBuilder, BatchOptions};
 use storage::{LogDirectory, MetaProperties};
 use types::{NodeId, ProducerEpoch, ProducerId, Uuid};
 
+pub mod acls;
 pub mod frames;
 
 use frames::{bytes_of, correlation_id, decode_response, encode_request};
@@ -193,6 +195,7 @@ impl Node {
         let directories = Arc::new(directories);
         let mut node = NodeConfig { limits: self.limits.clone(), ..config(shards, properties) };
         node.settings.offsets_topic_compression_codec = self.offsets_topic_compression_codec;
+        node.settings.authorizer = Authorizer::from_properties(&node.properties).map(Arc::new);
         let node = Arc::new(node);
         self.shards = (0..shards)
             .zip(found)
@@ -453,7 +456,7 @@ impl Node {
                     self.step(shard, Event::Cleaned(cleaning));
                 }
                 Effect::WakeAt { monotonic_us } => self.wake_at[shard] = monotonic_us,
-                Effect::Log { text, .. } => self.log.push(text),
+                Effect::Log { text, .. } | Effect::LogRefusal { text } => self.log.push(text),
                 Effect::Stopped => self.stopped += 1,
                 Effect::Fatal { reason } if self.fatal_allowed => self.fatal.push(reason),
                 Effect::Fatal { reason } => panic!("{reason}"),

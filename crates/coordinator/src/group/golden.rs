@@ -197,6 +197,7 @@ fn list(coordinator: &mut GroupCoordinator, context: &mut Context<'_, GroupConfi
         client_id: Str::default(),
         client_host: Str::default(),
         principal: "".into(),
+        address: [127, 0, 0, 1].into(),
     };
     let mut effects = Effects::default();
     coordinator.command(&caller, &Command::ListGroups(Default::default()), context, &mut effects);
@@ -228,6 +229,7 @@ fn a_classic_join_converts_an_empty_consumer_group_if_its_tombstones_are_written
         client_id: Str::from("c"),
         client_host: Str::default(),
         principal: "".into(),
+        address: [127, 0, 0, 1].into(),
     };
     let config = GroupConfig::default();
     let mut random = Random::new(1);
@@ -296,6 +298,7 @@ fn offsets_without_a_topic_id_stay_valid() {
             client_id: Str::default(),
             client_host: Str::default(),
             principal: "".into(),
+            address: [127, 0, 0, 1].into(),
         };
         coordinator.command(&caller, &Command::OffsetFetch(request), context, &mut effects);
         let Some((_, Response::OffsetFetch(fetched))) = effects.replies.pop() else { panic!("offsets") };

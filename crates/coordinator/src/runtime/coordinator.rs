@@ -5,6 +5,7 @@
 //! leadership, the driver calls `abandon`.
 
 use std::convert::Infallible;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use platform::{Random, Time};
@@ -26,6 +27,7 @@ pub struct Caller {
     /// In Java's format, for example `/127.0.0.1`.
     pub client_host: Str,
     pub principal: Arc<str>,
+    pub address: IpAddr,
 }
 
 /// The topics that exist now: their names, ids and partitions.
@@ -37,8 +39,8 @@ pub trait Topics {
     /// The racks of the partition's replicas. Brokers without a rack are left out.
     fn racks(&self, name: &str, partition: i32) -> Vec<Str>;
 
-    /// The sorted names of the topics that match and that the principal may describe.
-    fn find(&self, principal: &str, matches: &dyn Fn(&str) -> bool) -> Vec<Str>;
+    /// The sorted names of the topics that match and that the caller may describe.
+    fn find(&self, caller: &Caller, matches: &dyn Fn(&str) -> bool) -> Vec<Str>;
 
     /// A number that grows whenever a topic or a rack changes. It is an offset of the metadata log.
     fn version(&self) -> i64;
@@ -73,7 +75,7 @@ impl Topics for NoTopics {
         Vec::new()
     }
 
-    fn find(&self, _principal: &str, _matches: &dyn Fn(&str) -> bool) -> Vec<Str> {
+    fn find(&self, _caller: &Caller, _matches: &dyn Fn(&str) -> bool) -> Vec<Str> {
         Vec::new()
     }
 

@@ -79,6 +79,7 @@ impl Harness {
             client_id: Str::default(),
             client_host: Str::default(),
             principal: "".into(),
+            address: [127, 0, 0, 1].into(),
         };
         let effects = self
             .call(|coordinator, context, effects| coordinator.command(&caller, command, context, effects));

@@ -38,7 +38,8 @@ impl Topics for Names {
     }
 
     /// The principal `guest` may not describe the topic `baz`.
-    fn find(&self, principal: &str, matches: &dyn Fn(&str) -> bool) -> Vec<Str> {
+    fn find(&self, caller: &Caller, matches: &dyn Fn(&str) -> bool) -> Vec<Str> {
+        let principal = &*caller.principal;
         let visible =
             self.ids.iter().map(|(name, _)| *name).filter(|name| (principal, *name) != ("guest", "baz"));
         let mut names: Vec<Str> = visible.filter(|name| matches(name)).map(Str::from).collect();
@@ -149,6 +150,7 @@ impl Driver {
             client_id: Str::from(client_id),
             client_host: Str::from_static("/127.0.0.1"),
             principal: client_id.into(),
+            address: [127, 0, 0, 1].into(),
         };
         self.turn(|coordinator, context, effects| coordinator.command(&caller, &command, context, effects));
         token

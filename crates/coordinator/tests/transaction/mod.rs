@@ -133,6 +133,7 @@ impl Driver {
             client_id: Str::default(),
             client_host: Str::default(),
             principal: "".into(),
+            address: [127, 0, 0, 1].into(),
         };
         self.turn(|coordinator, context, effects| coordinator.command(&caller, &command, context, effects));
         self.settle();

@@ -1,6 +1,7 @@
 //! All configs of brokers, topics, groups and client metrics: their definitions, parsing, effective values and typed
 //! forms. Error messages are Kafka's, because tools and users rely on them.
 
+pub mod authorizer;
 pub mod broker;
 pub mod describe;
 pub mod dynamic;

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use super::authorizer;
 use super::entry::Properties;
 use super::error::ConfigError;
 use super::listener::SecurityProtocol;
@@ -59,7 +60,6 @@ const BROKER: &[(&str, &[&str])] = &[
         &["connection.failed.authentication.delay.ms", "connections.max.reauth.ms", "sasl.*", "ssl.*"],
     ),
     ("delegation tokens are not supported yet", &["delegation.token.*"]),
-    ("authorizers are not supported yet", &["allow.everyone.if.no.acl.found", "super.users"]),
     ("Java classes are not supported", &["security.providers"]),
     (
         "metrics are served on barnabas.metrics.listener",
@@ -189,6 +189,7 @@ pub fn refuse(config: &StaticConfig) -> Result<(), ConfigError> {
             return Err(ConfigError::about(name, format!("{name} is {class}, but {advice}")));
         }
     }
+    authorizer::refuse(config)?;
     const TIERED: &str = "remote.log.storage.system.enable";
     if config.bool(TIERED) {
         let message = format!(
@@ -209,7 +210,11 @@ pub fn is_refused(name: &str) -> bool {
 /// The settings whose value is a class name. Each entry lists the built-in classes, and the advice to give if any other
 /// class is configured.
 const CLASSES: &[(&str, &[&str], &str)] = &[
-    ("authorizer.class.name", &[], "authorizers are not supported yet: remove this setting"),
+    (
+        authorizer::CLASS_NAME,
+        &[authorizer::STANDARD_AUTHORIZER],
+        "Java classes are not supported: use org.apache.kafka.metadata.authorizer.StandardAuthorizer, which is built in",
+    ),
     (
         "create.topic.policy.class.name",
         &[],

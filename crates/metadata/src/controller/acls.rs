@@ -1,21 +1,21 @@
 //! CreateAcls and DeleteAcls. The caller has already authorized the request.
 
+use std::collections::BTreeSet;
+
+use protocol::ErrorCode;
 use protocol::messages::create_acls_request::AclCreation;
 use protocol::messages::create_acls_response::AclCreationResult;
-use protocol::messages::delete_acls_request::DeleteAclsFilter;
 use protocol::messages::delete_acls_response::{DeleteAclsFilterResult, DeleteAclsMatchingAcl};
 use protocol::messages::{CreateAclsRequest, CreateAclsResponse, DeleteAclsRequest, DeleteAclsResponse};
 use protocol::records::metadata::*;
-use protocol::{ErrorCode, Str};
 use types::Uuid;
 
-use super::{ApiError, Context, Controller, Outcome};
+use super::{ApiError, Context, Controller, Outcome, RECORDS_MAX};
+use crate::acl::{self, ANY, Filter, HostPattern, MATCH};
+use crate::image::Acls;
 
-const ANY: i8 = 1;
-/// The filter pattern type that matches every ACL that applies to a name, whether it is literal, wildcard or prefixed.
-const MATCH: i8 = 2;
-const LITERAL: i8 = 3;
-const PREFIXED: i8 = 4;
+/// The most ACLs that the response to DeleteAcls may list. It lists an ACL once for each filter that matches it.
+const MATCHES_MAX: usize = 10 * RECORDS_MAX;
 
 impl Controller {
     /// Creates ACLs. Existing ones are not written again.
@@ -24,124 +24,137 @@ impl Controller {
         request: &CreateAclsRequest,
         context: &mut Context<'_>,
     ) -> Outcome<CreateAclsResponse> {
-        let mut reply = CreateAclsResponse::default();
-        let mut records: Vec<AccessControlEntryRecord> = Vec::new();
+        let mut results = Vec::new();
+        let (mut created, mut records) = (Acls::default(), Vec::new());
         for creation in &request.creations {
-            let error = check_creation(creation).err();
-            reply.results.push(AclCreationResult {
-                error_code: error.as_ref().map_or(0, |error| error.code.code()),
-                error_message: error.as_ref().and_then(ApiError::text),
-            });
-            if error.is_some() {
-                continue;
+            let checked = check_creation(creation);
+            if checked.is_ok() {
+                let record = acl_record(creation, context.random.uuid());
+                if !self.image().acls.contains_equal(&record) && !created.contains_equal(&record) {
+                    created.insert(&record);
+                    records.push(MetadataRecord::AccessControlEntry(record));
+                }
             }
-            let record = record(creation, context.random.uuid());
-            let same = |other: &AccessControlEntryRecord| {
-                AccessControlEntryRecord { id: record.id, ..other.clone() } == record
-            };
-            if !self.image().acls.values().any(same) && !records.iter().any(same) {
-                records.push(record);
+            results.push(creation_result(checked.err().as_ref()));
+            if records.len() > RECORDS_MAX {
+                let message = format!("Cannot create more than {RECORDS_MAX} acls in a single operation.");
+                let error = ApiError::new(ErrorCode::PolicyViolation, message);
+                results = vec![creation_result(Some(&error)); request.creations.len()];
+                records.clear();
+                break;
             }
         }
-        let records = records.into_iter().map(MetadataRecord::AccessControlEntry).collect();
-        Outcome::atomic(records, reply)
+        Outcome::atomic(records, CreateAclsResponse { results, ..Default::default() })
     }
 
+    /// Deletes the ACLs that match a filter. If they are too many, none is deleted.
     pub fn delete_acls(&self, request: &DeleteAclsRequest) -> Outcome<DeleteAclsResponse> {
-        let mut reply = DeleteAclsResponse::default();
-        let mut removed: Vec<Uuid> = Vec::new();
-        for filter in &request.filters {
-            let matching = self.image().acls.values().filter(|acl| matches(filter, acl));
-            let mut result =
-                DeleteAclsFilterResult { error_message: None, ..DeleteAclsFilterResult::default() };
-            for acl in matching {
-                if !removed.contains(&acl.id) {
-                    removed.push(acl.id);
-                }
-                result.matching_acls.push(DeleteAclsMatchingAcl {
-                    error_code: 0,
-                    error_message: None,
-                    resource_type: acl.resource_type,
-                    resource_name: acl.resource_name.clone(),
-                    pattern_type: acl.pattern_type,
-                    principal: acl.principal.clone(),
-                    host: acl.host.clone(),
-                    operation: acl.operation,
-                    permission_type: acl.permission_type,
-                });
+        let mut filter_results = Vec::new();
+        let (mut removed, mut matches) = (BTreeSet::new(), 0);
+        for filter in request.filters.iter().map(Filter::from) {
+            if let Err(message) = filter.check() {
+                filter_results.push(refused_filter(message));
+                continue;
             }
-            reply.filter_results.push(result);
+            let mut matching_acls = Vec::new();
+            for acl in self.image().acls.iter().filter(|acl| filter.matches(acl)) {
+                removed.insert(acl.id);
+                matching_acls.push(matching_acl(acl));
+            }
+            matches += matching_acls.len();
+            filter_results.push(DeleteAclsFilterResult { error_code: 0, error_message: None, matching_acls });
+            if removed.len() > RECORDS_MAX || matches > MATCHES_MAX {
+                let message =
+                    format!("Cannot remove more than {RECORDS_MAX} acls in a single delete operation.");
+                filter_results = vec![refused_filter(&message); request.filters.len()];
+                removed.clear();
+                break;
+            }
         }
         let record = |id| MetadataRecord::RemoveAccessControlEntry(RemoveAccessControlEntryRecord { id });
+        let reply = DeleteAclsResponse { filter_results, ..Default::default() };
         Outcome::atomic(removed.into_iter().map(record).collect(), reply)
     }
 }
 
+/// Checks a new ACL. The messages are Kafka's, except for the one about a malformed network.
 fn check_creation(creation: &AclCreation) -> Result<(), ApiError> {
     let refuse = |message: &str| Err(ApiError::new(ErrorCode::InvalidRequest, message));
-    // In every enum field of an ACL, 0 means UNKNOWN and 1 means ANY. Neither is valid when creating an ACL.
-    let word = |value: i8| if value == ANY { "ANY" } else { "UNKNOWN" };
-    if creation.resource_type <= ANY {
-        return refuse(&format!("Invalid resourceType {}", word(creation.resource_type)));
+    // The last column has the highest code that only filters may use.
+    for (field, codes, code, filters_max) in [
+        ("resourceType", acl::RESOURCE_TYPES, creation.resource_type, ANY),
+        ("patternType", acl::PATTERN_TYPES, creation.resource_pattern_type, MATCH),
+        ("operation", acl::OPERATIONS, creation.operation, ANY),
+        ("permissionType", acl::PERMISSIONS, creation.permission_type, ANY),
+    ] {
+        if code <= filters_max || !codes.contains(code) {
+            return refuse(&format!("Invalid {field} {}", codes.name(code).to_uppercase()));
+        }
     }
-    if creation.resource_pattern_type != LITERAL && creation.resource_pattern_type != PREFIXED {
-        let pattern = creation.resource_pattern_type;
+    let AclCreation { resource_name, principal, host, .. } = creation;
+    if creation.resource_type == acl::CLUSTER && *resource_name != acl::CLUSTER_NAME {
+        return refuse(&format!("The only valid name for the CLUSTER resource is {}", acl::CLUSTER_NAME));
+    }
+    if resource_name.is_empty() {
+        return refuse("Invalid empty resource name");
+    }
+    if !principal.contains(':') {
         return refuse(&format!(
-            "Invalid patternType {}",
-            if pattern == MATCH { "MATCH" } else { word(pattern) }
+            "Could not parse principal from `{principal:.1000}` (no colon is present separating the principal type \
+             from the principal name)"
         ));
     }
-    if creation.operation <= ANY {
-        return refuse(&format!("Invalid operation {}", word(creation.operation)));
+    if host.is_empty() {
+        return refuse("Host pattern cannot be null or empty");
     }
-    if creation.permission_type <= ANY {
-        return refuse(&format!("Invalid permissionType {}", word(creation.permission_type)));
-    }
-    if creation.resource_name.is_empty() {
-        return refuse("Resource name should not be empty");
-    }
-    if !creation.principal.contains(':') {
+    if host.contains('/') && HostPattern::parse(host) == HostPattern::Nothing {
         return refuse(&format!(
-            "Could not parse principal from `{}` (no colon is present separating the principal type from the principal \
-             name)",
-            creation.principal
+            "Invalid CIDR notation '{host:.100}': write an IP address and the length of its prefix, such as \
+             10.0.0.0/8 or 2001:db8::/32"
         ));
     }
     Ok(())
 }
 
-fn record(creation: &AclCreation, id: Uuid) -> AccessControlEntryRecord {
+fn creation_result(error: Option<&ApiError>) -> AclCreationResult {
+    AclCreationResult {
+        error_code: error.map_or(0, |error| error.code.code()),
+        error_message: error.and_then(ApiError::text),
+    }
+}
+
+/// The record of a requested ACL.
+pub fn acl_record(creation: &AclCreation, id: Uuid) -> AccessControlEntryRecord {
     AccessControlEntryRecord {
         id,
         resource_type: creation.resource_type,
-        resource_name: creation.resource_name.detached(),
+        resource_name: creation.resource_name.clone(),
         pattern_type: creation.resource_pattern_type,
-        principal: creation.principal.detached(),
-        host: creation.host.detached(),
+        principal: creation.principal.clone(),
+        host: creation.host.clone(),
         operation: creation.operation,
         permission_type: creation.permission_type,
     }
 }
 
-fn matches(filter: &DeleteAclsFilter, acl: &AccessControlEntryRecord) -> bool {
-    let number = |wanted: i8, value: i8| wanted == ANY || wanted == value;
-    let text = |wanted: &Option<Str>, value: &Str| wanted.as_ref().is_none_or(|wanted| wanted == value);
-    number(filter.resource_type_filter, acl.resource_type)
-        && number(filter.operation, acl.operation)
-        && number(filter.permission_type, acl.permission_type)
-        && text(&filter.principal_filter, &acl.principal)
-        && text(&filter.host_filter, &acl.host)
-        && matches_name(filter, acl)
+fn refused_filter(message: &str) -> DeleteAclsFilterResult {
+    DeleteAclsFilterResult {
+        error_code: ErrorCode::InvalidRequest.code(),
+        error_message: Some(message.into()),
+        matching_acls: Vec::new(),
+    }
 }
 
-fn matches_name(filter: &DeleteAclsFilter, acl: &AccessControlEntryRecord) -> bool {
-    let Some(name) = &filter.resource_name_filter else {
-        return filter.pattern_type_filter <= MATCH || filter.pattern_type_filter == acl.pattern_type;
-    };
-    match filter.pattern_type_filter {
-        ANY => *name == acl.resource_name,
-        MATCH if acl.pattern_type == PREFIXED => name.starts_with(acl.resource_name.as_str()),
-        MATCH => *name == acl.resource_name || acl.resource_name == "*",
-        pattern => pattern == acl.pattern_type && *name == acl.resource_name,
+fn matching_acl(acl: &AccessControlEntryRecord) -> DeleteAclsMatchingAcl {
+    DeleteAclsMatchingAcl {
+        error_code: 0,
+        error_message: None,
+        resource_type: acl.resource_type,
+        resource_name: acl.resource_name.clone(),
+        pattern_type: acl.pattern_type,
+        principal: acl.principal.clone(),
+        host: acl.host.clone(),
+        operation: acl.operation,
+        permission_type: acl.permission_type,
     }
 }

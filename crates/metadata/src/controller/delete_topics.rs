@@ -101,20 +101,23 @@ impl Controller {
             Some(name) => topics.by_name(name),
             None => topics.by_id(one.id),
         };
+        let name = one.name.clone().or_else(|| topic.map(|topic| topic.name.clone()));
+        // Authorize first, because even the error for a duplicate reveals that a name and an id belong together.
+        if let Some(name) = &name {
+            let (is_visible, is_by_name) = ((permissions.describe)(name), one.name.is_some());
+            let is_refused = match topic {
+                _ if is_by_name && !is_visible => true,
+                Some(_) => !(permissions.delete)(name),
+                None => false,
+            };
+            if is_refused {
+                let code = ErrorCode::TopicAuthorizationFailed;
+                return refuse((is_by_name || is_visible).then(|| name.clone()), code, code.message());
+            }
+        }
         if is_duplicate {
             let message = if one.name.is_some() { "Duplicate topic name." } else { "Duplicate topic id." };
             return refuse(one.name.clone(), ErrorCode::InvalidRequest, message);
-        }
-        let name = one.name.clone().or_else(|| topic.map(|topic| topic.name.clone()));
-        if let Some(name) = &name {
-            let visible = (permissions.describe)(name);
-            if !visible || !(permissions.delete)(name) {
-                // If the topic was requested by id, do not reveal its name to a client that is not allowed to see the
-                // topic.
-                let shown = if one.name.is_some() || visible { Some(name.clone()) } else { None };
-                let code = ErrorCode::TopicAuthorizationFailed;
-                return refuse(shown, code, code.message());
-            }
         }
         match topic {
             Some(topic) => match mutations.admit(topic.partitions.len()) {

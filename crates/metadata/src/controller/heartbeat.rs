@@ -33,6 +33,11 @@ impl Controller {
         self.sessions.on_metadata_offset(key, request.current_metadata_offset);
     }
 
+    /// The highest metadata offset that the broker has reported to this controller, or -1.
+    pub fn reported_offset(&self, broker: &Broker) -> i64 {
+        self.sessions.metadata_offset((broker.id, broker.epoch))
+    }
+
     pub fn broker_heartbeat(
         &mut self,
         request: &BrokerHeartbeatRequest,
@@ -48,7 +53,8 @@ impl Controller {
         let Some(broker) = self.image().cluster.broker(request.broker_id) else {
             return Outcome::without_records(response);
         };
-        let caught_up = request.current_metadata_offset >= broker.registered_at
+        let caught_up = request.current_metadata_offset
+            >= broker.registered_at.max(self.acls_confirmed_offset)
             || is_planted(Planted::UnfencedBeforeRegistrationRead);
         let next = self.next_state(broker, request, caught_up);
         let mut records = self.transition(broker, next);
@@ -93,7 +99,7 @@ impl Controller {
     fn has_informed_peers(&self, leaving: &Broker) -> bool {
         let Some(offset) = self.sessions.shutdown_offset((leaving.id, leaving.epoch)) else { return true };
         let mut active = self.image().cluster.brokers.values().filter(|broker| broker.is_active());
-        active.all(|broker| self.sessions.metadata_offset((broker.id, broker.epoch)) >= offset)
+        active.all(|broker| self.reported_offset(broker) >= offset)
     }
 
     fn transition(&self, broker: &Broker, next: State) -> Vec<MetadataRecord> {

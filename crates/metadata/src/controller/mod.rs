@@ -43,6 +43,7 @@ use crate::image::{ApplyError, ConfigResource, Delta, Loader, MetadataImage, Top
 use partition_change::PartitionContext;
 use sessions::Sessions;
 
+pub use acls::acl_record;
 pub use activation::{ActivationError, bootstrap_records};
 pub use delete_topics::TopicPermissions;
 pub use error::ApiError;
@@ -106,6 +107,9 @@ pub struct ControllerConfig {
 #[derive(Clone, Debug)]
 pub struct Controller {
     pub config: ControllerConfig,
+    /// A fenced broker stays fenced until it has applied the metadata up to this offset, so that it knows every change
+    /// of the ACLs that a client was told of.
+    pub acls_confirmed_offset: i64,
     state: Loader,
     sessions: Sessions,
 }
@@ -114,7 +118,12 @@ impl Controller {
     /// `committed` is the state after all committed records, including those of an open metadata transaction.
     pub fn new(config: ControllerConfig, committed: Loader) -> Controller {
         let timeout_ms = config.file.i64("broker.session.timeout.ms");
-        Controller { config, state: committed, sessions: Sessions::new(timeout_ms) }
+        Controller {
+            config,
+            acls_confirmed_offset: -1,
+            state: committed,
+            sessions: Sessions::new(timeout_ms),
+        }
     }
 
     /// Applies a record that this controller has just generated, at the given offset. Records from earlier controllers

@@ -88,14 +88,14 @@ impl MetadataImage {
                 Ok(())
             }
             MetadataRecord::AccessControlEntry(record) => {
-                Arc::make_mut(&mut self.acls).insert(record.id, record.clone());
+                Arc::make_mut(&mut self.acls).insert(record);
                 delta.acls = true;
                 Ok(())
             }
             MetadataRecord::RemoveAccessControlEntry(record) => {
                 delta.acls = true;
-                let removed = Arc::make_mut(&mut self.acls).remove(&record.id);
-                removed.map(drop).ok_or(ApplyError::UnknownAcl { id: record.id })
+                let removed = Arc::make_mut(&mut self.acls).remove(record.id);
+                removed.then_some(()).ok_or(ApplyError::UnknownAcl { id: record.id })
             }
             MetadataRecord::UserScramCredential(record) => {
                 let key = (record.name.detached(), record.mechanism);

@@ -1,6 +1,7 @@
 //! The state of the cluster up to one offset of the metadata log. An image is immutable and cheap to clone.
 //! Controllers and brokers build it with the same `apply`.
 
+mod acls;
 mod apply;
 mod cluster;
 mod delta;
@@ -14,14 +15,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use protocol::Str;
-use protocol::records::metadata::{
-    AccessControlEntryRecord, DelegationTokenRecord, UserScramCredentialRecord,
-};
-use types::Uuid;
+use protocol::records::metadata::{DelegationTokenRecord, UserScramCredentialRecord};
 
 use crate::configs::{ConfigLayers, Properties};
 use crate::features::{ELIGIBLE_LEADER_REPLICAS_VERSION, METADATA_VERSION, MetadataVersion};
 
+pub use acls::{Acl, Acls, PatternAcls};
 pub(crate) use cluster::sorted_directories;
 pub use cluster::{Broker, Cluster, Endpoint};
 pub use delta::Delta;
@@ -78,7 +77,7 @@ pub struct MetadataImage {
     pub client_quotas: Arc<BTreeMap<QuotaEntity, BTreeMap<Str, f64>>>,
     /// The first producer id that is not assigned yet.
     pub next_producer_id: i64,
-    pub acls: Arc<BTreeMap<Uuid, AccessControlEntryRecord>>,
+    pub acls: Arc<Acls>,
     pub scram: Arc<BTreeMap<(Str, i8), UserScramCredentialRecord>>,
     pub delegation_tokens: Arc<BTreeMap<Str, DelegationTokenRecord>>,
 }

@@ -34,7 +34,7 @@ impl MetadataImage {
                 next_producer_id: self.next_producer_id,
             }));
         }
-        records.extend(self.acls.values().cloned().map(MetadataRecord::AccessControlEntry));
+        records.extend(self.acls.iter().cloned().map(MetadataRecord::AccessControlEntry));
         records.extend(self.scram.values().cloned().map(MetadataRecord::UserScramCredential));
         records.extend(self.delegation_tokens.values().cloned().map(MetadataRecord::DelegationToken));
         records

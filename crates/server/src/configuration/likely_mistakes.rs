@@ -34,6 +34,11 @@ impl ConfigurationValues {
         warnings
     }
 
+    pub(super) fn authorizer_mistakes(&self, config: &StaticConfig) -> Vec<String> {
+        let warnings = metadata::configs::authorizer::warnings(config).into_iter();
+        warnings.map(|(key, text)| format!("{}: {text}", self.place_text(Some(key)))).collect()
+    }
+
     /// Warns about settings that refer to this node with a different port than the one in `listeners`. This is not an
     /// error, because the port may be forwarded.
     pub(super) fn stale_addresses(&self, config: &StaticConfig) -> Vec<String> {

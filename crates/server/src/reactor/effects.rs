@@ -75,6 +75,12 @@ impl<A: Actor> Reactor<A> {
                 self.notify(Notice::Metrics(self.id, Box::new((*metrics, traffic))));
             }
             Effect::Log { level, text } => self.log(now, level, &text),
+            Effect::LogRefusal { text } => {
+                let limiter = &mut self.refusal_log_limiter;
+                if limiter.may_log(now.monotonic_us, Level::Warning, &text, log_limiter::SIMILAR_MAX) {
+                    crate::logging::write_refusal(&text);
+                }
+            }
             Effect::LogLevels(levels) => crate::logging::set_levels(&levels),
             Effect::Reconfigured { properties } => self.notify(Notice::Reconfigured(properties)),
             Effect::Fatal { reason } => self.notify(Notice::Fatal(reason)),

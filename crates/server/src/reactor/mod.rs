@@ -151,6 +151,8 @@ pub struct Reactor<A> {
     actor_log_limiter: LogLimiter,
     /// Rate-limits log messages about rejected and closed connections.
     network_log_limiter: LogLimiter,
+    /// Limits the lines about requests that the authorizer has refused.
+    refusal_log_limiter: LogLimiter,
     stopped: bool,
 }
 
@@ -223,6 +225,7 @@ impl<A: Actor> Reactor<A> {
             resume_accepting_us: None,
             actor_log_limiter: LogLimiter::default(),
             network_log_limiter: LogLimiter::default(),
+            refusal_log_limiter: LogLimiter::default(),
             stopped: false,
         })
     }
@@ -260,7 +263,8 @@ impl<A: Actor> Reactor<A> {
     fn timeout(&self, now_us: u64) -> Option<Timespec> {
         let sweep = (!self.connections.is_empty()).then_some(self.next_sweep_us);
         let starved = self.starved.next_recheck(now_us);
-        let log_limits = [self.actor_log_limiter.next_due_us(), self.network_log_limiter.next_due_us()];
+        let log_limits = [&self.actor_log_limiter, &self.network_log_limiter, &self.refusal_log_limiter]
+            .map(LogLimiter::next_due_us);
         let wanted = [self.wake_at_us, sweep, starved, self.resume_accepting_us, self.throttling.due_us];
         let next = wanted.into_iter().chain(log_limits).flatten().min()?;
         let wait_us = next.saturating_sub(now_us);

@@ -17,6 +17,9 @@ impl<A: Actor> Reactor<A> {
         for (_, text) in self.network_log_limiter.due(now.monotonic_us) {
             tracing::warn!("{text}");
         }
+        for (_, text) in self.refusal_log_limiter.due(now.monotonic_us) {
+            crate::logging::write_refusal(&text);
+        }
         if self.resume_accepting_us.is_some_and(|at| at <= now.monotonic_us) {
             self.resume_accepting();
         }

@@ -62,7 +62,7 @@ fn image_node(image: &MetadataImage, provenance: Provenance) -> Node {
     let brokers = image.cluster.brokers.values().map(|one| (one.id.to_string(), file(broker(one))));
     let controllers = image.cluster.controllers.values();
     let controllers = controllers.map(|one| (one.controller_id.to_string(), file(controller(one))));
-    let acls = image.acls.iter().map(|(id, acl)| (id.to_string(), file(access(acl))));
+    let acls = image.acls.iter().map(|acl| (acl.id.to_string(), file(access(acl))));
     let tokens =
         image.delegation_tokens.iter().map(|(id, token)| (id.to_string(), file(format!("{token:?}"))));
     Node::with_names([

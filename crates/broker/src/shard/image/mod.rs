@@ -70,6 +70,9 @@ impl Shard {
 
     fn apply(&mut self, turn: &mut Turn, old: &MetadataImage, changes: &Delta) {
         self.cluster.note_topic_changes(old, changes);
+        if changes.acls {
+            self.on_acls_changed(turn);
+        }
         for topic_id in &changes.topics_deleted {
             self.logs.moves.forget_topic(*topic_id);
             let opened = self.partitions.of_topic(*topic_id).map(|(id, _)| *id);

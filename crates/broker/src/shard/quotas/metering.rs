@@ -136,7 +136,7 @@ impl Shard {
     fn update_exemption(&mut self, call: &Call, request: &Request) {
         if self.quotas.meters.contains_key(&call.connection) {
             let is_broker = is_between_brokers(call, request)
-                && self.authorize(call, Operation::ClusterAction, Resource::Cluster).is_ok();
+                && self.is_authorized(call, Operation::ClusterAction, Resource::Cluster);
             let is_exempt = is_broker || is_handshake(call, request);
             self.quotas.meters.entry(call.connection).and_modify(|meter| meter.is_exempt = is_exempt);
         }

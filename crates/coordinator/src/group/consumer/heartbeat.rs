@@ -156,7 +156,7 @@ impl ConsumerGroup {
         self.assign_if_due(edit, turn);
         let has_new_assignment = (has_resubscribed || !self.is_reconciled(self.current(&id)))
             && self.reconcile(&id, owned.as_ref(), edit, turn);
-        self.resolve_regexes(&caller.principal, edit, turn);
+        self.resolve_regexes(caller, edit, turn);
         self.restart_session(&id, turn);
 
         // A client sends all fields when it joins and after an error. It may have missed a reply, so send it the

@@ -7,6 +7,7 @@ use super::pattern;
 use super::state::*;
 use crate::group::journal::Edit;
 use crate::group::turn::GroupTurn;
+use crate::runtime::Caller;
 
 /// The minimum time before a regular expression is matched against the topics again, so that a burst of new topics
 /// causes only one rebalance.
@@ -28,14 +29,14 @@ impl ConsumerGroup {
     }
 
     /// Finds the matching topics for each regular expression that is new or whose matches may be out of date.
-    pub(super) fn resolve_regexes(&mut self, principal: &str, edit: &mut Edit, turn: &GroupTurn) {
+    pub(super) fn resolve_regexes(&mut self, caller: &Caller, edit: &mut Edit, turn: &GroupTurn) {
         let is_due = |regex: &&Str| self.matches.get(*regex).is_none_or(|matches| is_outdated(matches, turn));
         let due: Vec<Str> = self.regexes.keys().filter(is_due).take(SEARCHES_MAX).cloned().collect();
         let mut has_changed = false;
         for regex in due {
             let old = self.matches.get(&regex).map_or(&[][..], |matches| &matches.topics);
             let topics = match pattern::compile(&regex) {
-                Ok(pattern) => turn.topics.find(principal, &|name| pattern.is_match(name.as_bytes())),
+                Ok(pattern) => turn.topics.find(caller, &|name| pattern.is_match(name.as_bytes())),
                 // The expression does not compile here, but Kafka accepted it and wrote it to the log. Keep its
                 // previous matches.
                 Err(_) => old.to_vec(),

@@ -4,7 +4,9 @@
 use crate::configs::definition::*;
 
 pub(crate) static ROWS: &[Definition] = &[
-    string("authorizer.class.name", Text("")).low().doc("Authorizer in use; empty allows everything."),
+    string("authorizer.class.name", Text("")).low().doc(
+        "org.apache.kafka.metadata.authorizer.StandardAuthorizer enforces ACLs; empty allows everything.",
+    ),
     int("connection.failed.authentication.delay.ms", Text("100")).at_least(0).low().doc(
         "How long a connection whose login has failed is kept before it is closed, so that guesses \
               take time.",

@@ -9,7 +9,7 @@ pub(crate) static ROWS: &[Definition] = &[
         .doc("Principals that are always authorized, separated by semicolons."),
     boolean("allow.everyone.if.no.acl.found", Text("false"))
         .internal()
-        .doc("Allow all users if no ACL matches the resource."),
+        .doc("Allow every client all operations on a resource that has no ACL."),
     int("barnabas.shards", Text("0"))
         .at_least(0)
         .doc("Number of threads that own partitions and connections; 0 means one for each core."),

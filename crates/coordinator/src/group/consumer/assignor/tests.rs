@@ -26,7 +26,7 @@ impl Topics for Named {
         ["west", "east"].into_iter().take(partition as usize % 3).map(Str::from).collect()
     }
 
-    fn find(&self, _principal: &str, _matches: &dyn Fn(&str) -> bool) -> Vec<Str> {
+    fn find(&self, _caller: &crate::runtime::Caller, _matches: &dyn Fn(&str) -> bool) -> Vec<Str> {
         unreachable!("the hash finds topics by name")
     }
 

@@ -1,40 +1,26 @@
-//! These tests install an authorizer that denies selected operations, and check the errors that clients receive.
+//! A broker with an authorizer: the errors that clients get, what stays hidden, and what a change of the ACLs ends.
 
-use std::cell::RefCell;
+mod support;
 
 use actor::authorizer::{Operation, Resource};
-use actor::event::ConnectionId;
+use actor::event::{ConnectionId, Event};
 use actor::response_error::first_error;
+use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use protocol::messages::find_coordinator_request::FindCoordinatorRequest;
 use protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use protocol::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
 use protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
+use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use protocol::messages::*;
 use protocol::{ErrorCode, Request, Response, Str};
+use types::Uuid;
 
-#[path = "../../tests/support/mod.rs"]
-mod support;
-
-use support::Node;
+use support::acls::{AUTHORIZER, allow_all_except};
+use support::{Node, batch};
 
 type Refused = (Operation, Resource<'static>);
-
-thread_local! {
-    static REFUSED: RefCell<Vec<Refused>> = const { RefCell::new(Vec::new()) };
-}
-
-pub(crate) fn is_configured() -> bool {
-    REFUSED.with_borrow(|refused| !refused.is_empty())
-}
-
-pub(crate) fn authorize(_principal: &str, operation: Operation, resource: Resource<'_>) -> bool {
-    REFUSED.with_borrow(|refused| !refused.contains(&(operation, resource)))
-}
-
-pub(super) fn authorize_any_topic(principal: &str, operation: Operation) -> bool {
-    authorize(principal, operation, Resource::Topic("t"))
-}
+type AboutTopic<'a> = &'a dyn Fn(&str) -> Request;
 
 fn commit() -> Request {
     let partition = OffsetCommitRequestPartition { committed_offset: 7, ..Default::default() };
@@ -83,7 +69,8 @@ type Client = (Node, ConnectionId);
 /// Returns a client connected to a test node. On that node, a group has committed offset 7 for partition 0 of topics t
 /// and u.
 fn client() -> Client {
-    let mut node = Node::new(1);
+    let mut node = Node::with_properties(1, AUTHORIZER);
+    allow_all_except(&mut node, &[]);
     node.create_topic("t", 1, &[]);
     node.create_topic("u", 1, &[]);
     let connection = node.connect(0);
@@ -113,9 +100,8 @@ fn check(
     expected: ErrorCode,
 ) {
     let (node, connection) = client;
-    REFUSED.set(refused.to_vec());
+    allow_all_except(node, refused);
     let response = node.call(*connection, version, request);
-    REFUSED.take();
     assert_eq!(error_of(&response), expected, "{refused:?}: {response:?}");
 }
 
@@ -193,7 +179,7 @@ fn refused_producers_get_the_errors_of_kafka() {
         ..Default::default()
     };
     check(client, &[(IdempotentWrite, cluster)], 4, init(None), ErrorCode::None);
-    let write_to_any = (Write, Resource::Topic("t"));
+    let write_to_any = (Write, Resource::Topic("*"));
     check(client, &[(IdempotentWrite, cluster), write_to_any], 4, init(None), ClusterAuthorizationFailed);
     check(client, &[(Write, id)], 4, init(Some("x")), TransactionalIdAuthorizationFailed);
     check(client, &[(Describe, id)], 4, find(1, "x"), TransactionalIdAuthorizationFailed);
@@ -205,7 +191,7 @@ fn refused_producers_get_the_errors_of_kafka() {
 #[test]
 fn unauthorized_topics_and_groups_are_hidden() {
     let (mut node, connection) = client();
-    REFUSED.set(vec![(Operation::Describe, Resource::Topic("t"))]);
+    allow_all_except(&mut node, &[(Operation::Describe, Resource::Topic("t"))]);
     let Response::OffsetFetch(response) = node.call(connection, 8, fetch(None)) else { panic!() };
     let topics: Vec<_> = response.groups[0].topics.iter().map(|topic| topic.name.as_str()).collect();
     assert_eq!(topics, ["u"]);
@@ -218,7 +204,8 @@ fn unauthorized_topics_and_groups_are_hidden() {
     for (refused, expected) in
         [(vec![Resource::Group("g")], 1), (vec![Resource::Group("g"), Resource::Cluster], 0)]
     {
-        REFUSED.set(refused.into_iter().map(|resource| (Operation::Describe, resource)).collect());
+        let refused: Vec<_> = refused.into_iter().map(|resource| (Operation::Describe, resource)).collect();
+        allow_all_except(&mut node, &refused);
         let request = ListGroupsRequest::default();
         let Response::ListGroups(response) = node.call(connection, 4, request) else { panic!() };
         assert_eq!(response.groups.len(), expected);
@@ -279,7 +266,7 @@ fn streams_groups_need_their_feature_their_group_and_their_topics() {
     check(client, &[(Describe, log)], 0, streams_join("t"), TopicAuthorizationFailed);
 
     let mut missing_topics = |refused: &[Refused]| {
-        REFUSED.set(refused.to_vec());
+        allow_all_except(&mut client.0, refused);
         let Response::StreamsGroupHeartbeat(response) = client.0.call(client.1, 0, streams_join("t")) else {
             panic!()
         };
@@ -299,4 +286,125 @@ fn streams_groups_need_their_feature_their_group_and_their_topics() {
     check(client, &[(Read, group)], 0, describe(), ErrorCode::None);
     check(client, &[(Describe, group)], 0, describe(), GroupAuthorizationFailed);
     check(client, &[(Describe, log)], 0, describe(), TopicAuthorizationFailed);
+}
+
+fn produce(name: &str, topic_id: Uuid, partitions: i32) -> ProduceRequest {
+    let data = |index| PartitionProduceData { index, records: Some(batch(&["x"])) };
+    let topic =
+        TopicProduceData { name: name.into(), topic_id, partition_data: (0..partitions).map(data).collect() };
+    ProduceRequest { acks: 1, timeout_ms: 1000, topic_data: vec![topic], ..Default::default() }
+}
+
+fn fetch_records(name: &str, topic_id: Uuid, partitions: i32) -> FetchRequest {
+    let partition =
+        |partition| FetchPartition { partition, partition_max_bytes: 1 << 20, ..Default::default() };
+    let topic =
+        FetchTopic { topic: name.into(), topic_id, partitions: (0..partitions).map(partition).collect() };
+    FetchRequest { session_epoch: -1, max_bytes: 1 << 20, topics: vec![topic], ..Default::default() }
+}
+
+/// A client of a node with three shards, and the id of the topic `t`, which has six partitions.
+fn client_of_shards() -> (Client, Uuid) {
+    let mut node = Node::with_properties(3, AUTHORIZER);
+    allow_all_except(&mut node, &[]);
+    let (id, connection) = (node.create_topic("t", 6, &[]), node.connect(0));
+    ((node, connection), id)
+}
+
+#[test]
+fn verdicts_end_when_the_acls_change() {
+    let (mut client, id) = client_of_shards();
+    let [write, read] =
+        [Operation::Write, Operation::Read].map(|operation| [(operation, Resource::Topic("t"))]);
+    for (refused, version, request) in [
+        (write, 9, Request::from(produce("t", id, 6))),
+        (write, 13, produce("t", id, 6).into()),
+        (read, 12, fetch_records("t", id, 6).into()),
+        (read, 17, fetch_records("t", id, 6).into()),
+    ] {
+        check(&mut client, &[], version, request.clone(), ErrorCode::None);
+        check(&mut client, &refused, version, request.clone(), ErrorCode::TopicAuthorizationFailed);
+        check(&mut client, &[], version, request, ErrorCode::None);
+    }
+    let refusals: Vec<_> = client.0.log.iter().filter(|line| line.starts_with("refused")).collect();
+    assert_eq!(refusals.len(), 4, "one line for each request, not for each partition: {refusals:?}");
+}
+
+#[test]
+fn a_hidden_topic_is_answered_like_one_that_does_not_exist() {
+    let ((mut node, connection), _) = client_of_shards();
+    let hide =
+        [Operation::Read, Operation::Write, Operation::Describe].map(|one| (one, Resource::Topic("*")));
+    allow_all_except(&mut node, &hide);
+    let metadata = |name: &str| {
+        let topic = metadata_request::MetadataRequestTopic { name: Some(name.into()), ..Default::default() };
+        MetadataRequest { topics: Some(vec![topic]), ..Default::default() }.into()
+    };
+    let requests: [(i16, AboutTopic); 3] = [
+        (12, &|name| produce(name, Uuid::ZERO, 9).into()),
+        (12, &|name| fetch_records(name, Uuid::ZERO, 9).into()),
+        (13, &metadata),
+    ];
+    for (version, request) in requests {
+        let [hidden, missing] = ["t", "none"].map(|name| node.call(connection, version, request(name)));
+        assert_eq!(first_error(&hidden), ErrorCode::TopicAuthorizationFailed);
+        assert_eq!(format!("{hidden:?}").replace("\"t\"", "\"none\""), format!("{missing:?}"));
+    }
+    node.log.clear();
+    let all = node.call(connection, 13, MetadataRequest { topics: None, ..Default::default() });
+    assert!(matches!(all, Response::Metadata(all) if all.topics.is_empty()));
+    assert_eq!(node.log, Vec::<String>::new(), "leaving a topic out is no refusal");
+}
+
+#[test]
+fn a_waiting_fetch_ends_with_its_permission() {
+    let ((mut node, connection), id) = client_of_shards();
+    node.call(connection, 13, produce("t", id, 6));
+    node.send(
+        connection,
+        17,
+        FetchRequest { min_bytes: 100_000, max_wait_ms: 60_000, ..fetch_records("t", id, 6) },
+    );
+    allow_all_except(&mut node, &[(Operation::Write, Resource::Topic("t"))]);
+    assert!(node.take_reply(connection).is_none());
+    allow_all_except(&mut node, &[(Operation::Read, Resource::Topic("t"))]);
+    let Some(Response::Fetch(response)) = node.take_reply(connection) else { panic!() };
+    let partitions = response.responses[0].partitions.iter();
+    let results: Vec<_> = partitions.map(|one| (one.error_code, one.high_watermark)).collect();
+    assert_eq!(results, [(ErrorCode::TopicAuthorizationFailed.code(), -1); 6]);
+    assert_eq!(node.count_waiting_fetches(), 0);
+}
+
+#[test]
+fn a_fetch_session_follows_the_acls_and_keeps_to_its_principal() {
+    let (mut client, id) = client_of_shards();
+    let first = client.0.call(client.1, 12, FetchRequest { session_epoch: 0, ..fetch_records("t", id, 6) });
+    let Response::Fetch(FetchResponse { session_id, .. }) = first else { panic!() };
+    let next = |session_epoch| FetchRequest { session_id, session_epoch, ..Default::default() };
+    let other = client.0.connect(0);
+    client.0.step(0, Event::ClientCertificate { connection: other, principal: "User:other".into() });
+    assert_eq!(first_error(&client.0.call(other, 12, next(1))), ErrorCode::FetchSessionIdNotFound);
+    // This would close a session of the same principal.
+    client.0.call(other, 12, next(-1));
+    check(&mut client, &[], 12, next(1), ErrorCode::None);
+    check(
+        &mut client,
+        &[(Operation::Read, Resource::Topic("t"))],
+        12,
+        next(2),
+        ErrorCode::TopicAuthorizationFailed,
+    );
+}
+
+#[test]
+fn broker_configs_are_not_validated_for_a_client_that_may_not_change_them() {
+    use incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+    let config =
+        AlterableConfig { name: "log.retention.ms".into(), config_operation: 0, value: Some("x".into()) };
+    let resource =
+        AlterConfigsResource { resource_type: 4, resource_name: "1".into(), configs: vec![config] };
+    let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
+    let (client, refused) = (&mut client(), [(Operation::AlterConfigs, Resource::Cluster)]);
+    check(client, &[], 1, request.clone(), ErrorCode::InvalidRequest);
+    check(client, &refused, 1, request, ErrorCode::ClusterAuthorizationFailed);
 }
