@@ -263,6 +263,8 @@ pub enum Effect {
     /// Emitted once by the quorum, when this broker is registered and unfenced and its shards have the metadata image.
     /// Clients may now connect.
     Ready,
+    /// Emitted by the quorum of a node without a broker, after `Ready`, when it has lost or regained the quorum's leader.
+    Serving(bool),
     /// Emitted by the quorum in response to `Event::Leave`, when the broker may stop.
     Left,
     /// The actor has closed everything that it owned.

@@ -30,6 +30,7 @@ mod mutation_quota;
 mod network;
 mod open;
 mod other_clusters;
+mod outage;
 mod reachability;
 mod refusals;
 mod registration;
@@ -132,6 +133,7 @@ pub struct Quorum {
     last_token: u64,
     flushing: Flushing,
     other_clusters: other_clusters::OtherClusters,
+    outage: Option<outage::Outage>,
     local_broker: LocalBroker,
     /// Counters that grow as events happen. The other metrics are computed when they are read.
     metrics: Metrics,
@@ -268,6 +270,7 @@ impl Quorum {
                 break;
             }
         }
+        self.poll_outage(turn);
         self.start_flush(turn);
         self.finish_shutdown(turn);
         self.request_wake_up(turn);

@@ -40,7 +40,7 @@ pub(super) enum State {
 pub(super) struct LocalBroker {
     pub(super) state: State,
     previous_epoch: i64,
-    was_ready: bool,
+    pub(super) was_ready: bool,
     pub(super) request_times: super::remote_registration::RequestTimes,
     pub(super) controlled_shutdown: ControlledShutdown,
 }

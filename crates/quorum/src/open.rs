@@ -115,6 +115,7 @@ impl Quorum {
             last_token: 0,
             flushing: Flushing::default(),
             other_clusters: Default::default(),
+            outage: None,
             incarnation_id,
             loggers,
             stopping: false,

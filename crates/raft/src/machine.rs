@@ -253,6 +253,16 @@ impl Raft {
         }
     }
 
+    /// Whether this node leads, or its leader has answered within the fetch timeout. `leader` also names a leader that
+    /// has died.
+    pub fn has_working_leader(&self, now: Time) -> bool {
+        match &self.role {
+            Role::Leader(_) => true,
+            Role::Follower(role) => role.has_fetched && now.monotonic_ms() < role.fetch_deadline,
+            _ => false,
+        }
+    }
+
     /// The address of the leader that this node follows, on the controller listener.
     pub fn followed(&self) -> Option<Destination> {
         let id = match &self.role {

@@ -281,6 +281,7 @@ impl Supervisor {
                     }
                 }
                 Notice::Stop => return self.stop(threads),
+                Notice::Serving(serves) => self.ready.store(serves, std::sync::atomic::Ordering::Release),
                 Notice::Left => {}
                 Notice::Fatal(reason) => return Ok(ProcessEnd::Failed(reason)),
                 Notice::Stopped(actor) => {

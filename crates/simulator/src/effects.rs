@@ -65,6 +65,7 @@ impl World {
             Effect::Left => self.stop_shards(machine),
             Effect::Stopped => self.on_stopped(machine, actor),
             Effect::Metrics(_)
+            | Effect::Serving(_)
             | Effect::ConnectionQuotas(..)
             | Effect::Authenticated { .. }
             | Effect::Audit(_)

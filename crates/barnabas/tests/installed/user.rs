@@ -71,11 +71,16 @@ impl User {
         text
     }
 
+    /// Starts a node that listens on `port` and writes its output to `PORT.out`.
+    pub fn launch(&self, line: &str, port: u16) -> Node {
+        let process = self.shell(&format!("exec {line} > {port}.out 2>&1")).spawn().unwrap();
+        Node { process, port, output: String::new() }
+    }
+
     /// Starts a node on a free port and waits until it serves.
     pub fn start(&self, line: &str) -> Node {
         let port = unused_ports();
-        let process = self.shell(&format!("exec {line} --port {port} > {port}.out 2>&1")).spawn().unwrap();
-        let mut node = Node { process, port, output: String::new() };
+        let mut node = self.launch(&format!("{line} --port {port}"), port);
         wait_until(|| {
             let has_exited = node.process.try_wait().unwrap().is_some();
             node.output = self.read(&format!("{port}.out"));

@@ -466,7 +466,7 @@ impl Node {
                 Effect::Mute { connection, until_monotonic_us } => {
                     self.muted_until.insert(connection, until_monotonic_us);
                 }
-                Effect::ConnectionQuotas(..) | Effect::Ready | Effect::Left => {}
+                Effect::ConnectionQuotas(..) | Effect::Ready | Effect::Serving(_) | Effect::Left => {}
                 Effect::Authenticated { .. } | Effect::Audit(_) => {}
                 Effect::Dial { .. } | Effect::Request { .. } => {}
             }

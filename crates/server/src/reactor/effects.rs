@@ -85,6 +85,7 @@ impl<A: Actor> Reactor<A> {
             Effect::Reconfigured { properties } => self.notify(Notice::Reconfigured(properties)),
             Effect::Fatal { reason } => self.notify(Notice::Fatal(reason)),
             Effect::Ready => self.notify(Notice::Ready),
+            Effect::Serving(serves) => self.notify(Notice::Serving(serves)),
             Effect::Left => self.notify(Notice::Left),
             Effect::Stopped => {
                 self.stopped = true;

@@ -81,6 +81,8 @@ pub enum Notice {
     Fatal(String),
     /// The node can serve clients.
     Ready,
+    /// A node that was ready has stopped serving, or serves again.
+    Serving(bool),
     /// Other brokers have taken over the partitions that this node led.
     Left,
     Metrics(ActorId, Box<(actor::metrics::Metrics, Traffic)>),
