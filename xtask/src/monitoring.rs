@@ -58,6 +58,7 @@ pub fn run() -> Result<()> {
         call(&servers, line)?;
     }
     prometheus.wait_for(&mut nodes, "barnabas:consumergroup_lag:sum == 600")?;
+    prometheus.wait_for(&mut nodes, "kafka_consumergroup_lag_sum == 600")?;
     check_dashboard(&prometheus, &mut nodes)?;
     check_alerts(&prometheus, &mut nodes)?;
     check_names(&targets[0])?;

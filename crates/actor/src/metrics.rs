@@ -72,6 +72,8 @@ pub struct PartitionRow {
     pub counts: TopicCounts,
     pub leader: i32,
     pub is_leader: bool,
+    /// Whether the replica on this node is in the in-sync set.
+    pub is_in_sync: bool,
     pub has_preferred_leader: bool,
     pub replicas: u32,
     pub in_sync_replicas: u32,
@@ -223,6 +225,8 @@ pub struct Metrics {
     /// Responses that have an error at their top level or in any partition, by API and error code.
     pub errors: BTreeMap<(ApiKey, i16), u64>,
     pub offline_log_directories: u64,
+    /// Replicas of this node that have no open log, and therefore no row in `partitions`.
+    pub replicas_without_log: u64,
     /// The number of open log files, the limit on that number, and the number of files closed to make room for others.
     pub log_files: u64,
     pub log_files_max: u64,
@@ -267,6 +271,7 @@ impl Metrics {
         }
         // Every shard reports the same directories, so take the maximum instead of the sum.
         self.offline_log_directories = self.offline_log_directories.max(other.offline_log_directories);
+        self.replicas_without_log += other.replicas_without_log;
         self.log_files += other.log_files;
         self.log_files_max = self.log_files_max.saturating_add(other.log_files_max);
         self.log_files_closed_for_others += other.log_files_closed_for_others;

@@ -133,6 +133,7 @@ fn replicas_of_an_unavailable_directory_are_offline_until_it_returns() {
         let found =
             cluster.log.iter().filter(|(node, text)| *node == 1 && text.starts_with("t-0 is offline"));
         assert_eq!(found.count(), 1, "{:?}", cluster.log);
+        assert_eq!([1, 2].map(|node| cluster.metrics(node).replicas_without_log), [1, 0]);
         let expected = [(lost, (ErrorCode::KafkaStorageError, vec![])), (good, (ErrorCode::None, vec![]))];
         let found = described(&mut cluster, client);
         expected.into_iter().for_each(|(place, expected)| assert_eq!(found[place], expected));
@@ -165,6 +166,10 @@ fn replicas_of_an_unavailable_directory_are_offline_until_it_returns() {
         cluster.pass(5000);
         assert_eq!(cluster.in_sync(topic), [1, 2]);
         assert_eq!(has_any(&cluster, "t-0"), [lost]);
+        let metrics = cluster.metrics(1);
+        assert_eq!(metrics.replicas_without_log, 0);
+        let follower = metrics.partitions.iter().find(|row| &*row.topic == "t").unwrap();
+        assert_eq!((follower.is_leader, follower.is_in_sync, follower.high_watermark), (false, true, 2));
     }
 }
 

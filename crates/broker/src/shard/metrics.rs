@@ -4,9 +4,11 @@ use actor::call::Call;
 use actor::event::Effect;
 use actor::metrics::{GroupRow, PartitionRow, TransactionCounts};
 use protocol::Response;
+use types::TopicIdPartition;
 
 use super::{Shard, Turn};
 use crate::partition::Partition;
+use crate::routing::shard_of;
 
 impl Shard {
     pub(crate) fn on_read_metrics(&mut self, turn: &mut Turn) {
@@ -14,6 +16,9 @@ impl Shard {
         let mut metrics = self.metrics.clone();
         let lost = self.logs.disk.failed.len() + self.node.unusable_log_directories.len();
         metrics.offline_log_directories = lost as u64;
+        if lost > 0 || !self.logs.missing.is_empty() {
+            metrics.replicas_without_log = self.replicas_without_log() as u64;
+        }
         let files = &self.partitions.files;
         (metrics.log_files, metrics.log_files_max) = (files.total() as u64, files.max() as u64);
         metrics.log_files_closed_for_others = files.closed_for_others;
@@ -39,6 +44,15 @@ impl Shard {
         metrics.groups = self.group_rows();
         self.add_transaction_gauges(&mut metrics.transactions);
         turn.effects.push(Effect::Metrics(Box::new(metrics)));
+    }
+
+    /// Counts the replicas that the metadata assigns to this shard and whose log could not be opened.
+    fn replicas_without_log(&self) -> usize {
+        let all = self.cluster.image.topics.partitions();
+        let own = all.filter(|(_, _, state)| state.replicas.contains(&self.node.node_id.0));
+        own.map(|(topic, partition, _)| TopicIdPartition { topic_id: topic.id, partition })
+            .filter(|id| shard_of(id, self.node.shards) == self.id && self.partitions.slot(id).is_none())
+            .count()
     }
 
     fn add_transaction_gauges(&self, counts: &mut TransactionCounts) {
@@ -96,6 +110,7 @@ fn partition_row(partition: &Partition) -> PartitionRow {
         counts: partition.counts,
         leader: replica.leader.0,
         is_leader: replica.is_leader(),
+        is_in_sync: replica.in_sync_replicas.contains(&replica.node),
         has_preferred_leader: replica.replicas.first() == Some(&replica.leader),
         replicas: replica.replicas.len() as u32,
         in_sync_replicas: replica.in_sync_replicas.len() as u32,

@@ -389,6 +389,19 @@ impl Cluster {
         in_sync
     }
 
+    /// The metrics of all shards of a node.
+    pub fn metrics(&mut self, node: i32) -> actor::metrics::Metrics {
+        let (mut effects, mut sum) = (Vec::new(), actor::metrics::Metrics::default());
+        for shard in &mut self.nodes.get_mut(&node).unwrap().shards {
+            shard.step(self.now, Event::ReadMetrics, &mut effects);
+        }
+        for effect in effects {
+            let Effect::Metrics(metrics) = effect else { panic!("{effect:?}") };
+            sum.add(*metrics);
+        }
+        sum
+    }
+
     pub fn topic_id(&self, name: &str) -> Uuid {
         self.loader.head().topics.id(name).unwrap()
     }

@@ -132,11 +132,12 @@ fn coordinators(counts: &GroupCounts, out: &mut Exposition<'_>) -> io::Result<()
     )
 }
 
-/// The number of records that a group has not read in a partition. `None` if another broker leads the partition.
+/// The number of records that a group has not read in a partition. `None` if this node has no in-sync replica of it,
+/// because it then does not know the high watermark.
 fn lag_of(scrape: &Scrape, topic: &str, partition: i32, committed: i64) -> Option<i64> {
     let rows = &scrape.metrics.partitions;
     let found = rows.binary_search_by(|row| (&*row.topic, row.partition).cmp(&(topic, partition)));
-    let row = rows.get(found.ok()?).filter(|row| row.is_leader)?;
+    let row = rows.get(found.ok()?).filter(|row| row.is_in_sync && !row.is_offline)?;
     Some(row.high_watermark.saturating_sub(committed.max(row.log_start_offset)).max(0))
 }
 

@@ -46,8 +46,8 @@ fn replicas(scrape: &Scrape, out: &mut Exposition<'_>) -> io::Result<()> {
         ),
         (
             "kafka_server_replicamanager_offlinereplicacount",
-            "Replicas in failed log directories.",
-            count(|row| row.is_offline),
+            "Replicas in failed log directories, or whose log cannot be opened.",
+            count(|row| row.is_offline) + scrape.metrics.replicas_without_log as usize,
         ),
     ] {
         out.gauge(name, help, value)?;

@@ -12,6 +12,7 @@ fn row(topic: &'static str, partition: i32, end: i64) -> PartitionRow {
         counts: TopicCounts { messages_in: end as u64, bytes_in: end as u64 * 70, ..TopicCounts::default() },
         leader: 1,
         is_leader: true,
+        is_in_sync: true,
         has_preferred_leader: true,
         replicas: 1,
         in_sync_replicas: 1,
@@ -108,6 +109,26 @@ fn the_text_of_a_scrape_is_unchanged() {
         std::fs::write(path, &text).unwrap();
     }
     assert_eq!(text, std::fs::read_to_string(path).unwrap());
+}
+
+#[test]
+fn the_lag_covers_followers_that_are_in_sync() {
+    for (is_in_sync, lag) in [(true, 2), (false, 0)] {
+        let mut scrape = scrape();
+        scrape.metrics.partitions[0] =
+            PartitionRow { leader: 2, is_leader: false, is_in_sync, ..row("a", 0, 5) };
+        let text = text(&scrape);
+        let sum = text.lines().find(|line| line.starts_with("kafka_consumergroup_lag_sum{")).unwrap();
+        assert!(sum.ends_with(&format!("topic=\"a\"}} {lag}")), "{sum}");
+    }
+}
+
+#[test]
+fn replicas_without_a_log_count_as_offline() {
+    let mut scrape = scrape();
+    scrape.metrics.partitions[0].is_offline = true;
+    scrape.metrics.add(Metrics { replicas_without_log: 2, ..Metrics::default() });
+    assert!(text(&scrape).contains("\nkafka_server_replicamanager_offlinereplicacount 3\n"));
 }
 
 #[test]
