@@ -136,6 +136,8 @@ impl ConfigurationValues {
             ("offsets.topic.replication.factor", "1"),
             ("transaction.state.log.replication.factor", "1"),
             ("transaction.state.log.min.isr", "1"),
+            ("group.initial.rebalance.delay.ms", "0"),
+            ("group.streams.initial.rebalance.delay.ms", "0"),
         ] {
             self.add_missing(key, value);
         }
@@ -181,6 +183,8 @@ mod tests {
         check(&[MOUNTED_FILE], "", "num.partitions", "2");
         check(&[MOUNTED_FILE], "NUM_PARTITIONS=3", "num.partitions", "3");
         check(&[], "BROKER_ID=7", "controller.quorum.voters", "7@localhost:9093");
+        check(&[], "", "group.initial.rebalance.delay.ms", "0");
+        check(&[], broker, "group.initial.rebalance.delay.ms", "unset");
         check(&[], broker, "offsets.topic.replication.factor", "unset");
         check(&[], "PROCESS_ROLES=controller ADVERTISED_LISTENERS=", ADVERTISED, "unset");
         check(
