@@ -44,7 +44,7 @@ write_records() {
     seq 100 | "$@" kafka-console-producer.sh --bootstrap-server localhost:9092 --topic orders
 }
 
-# read_records PREFIX...: expects the records of write_records. It uses no group, because a new group waits 3 s.
+# read_records PREFIX...: expects the records of write_records. It uses no group, because a new group may wait 3 s.
 read_records() {
     consume "--partition 0" "$@"
 }
@@ -56,6 +56,28 @@ read_records_in_group() {
 consume() {
     "${@:2}" kafka-console-consumer.sh --bootstrap-server localhost:9092 --topic orders $1 --from-beginning \
         --max-messages 100 --timeout-ms 90000 2>consumer.log | diff - <(seq 100)
+}
+
+# check_links FOLDER: each link in the folder's pages leads to a file, and to a heading if it names one.
+check_links() {
+    local page link file heading count=0 dead=
+    while IFS= read -r page; do
+        # Code is left out, because a regular expression can look like a link.
+        for link in $(sed '/^ *```/,/^ *```/d; s/`[^`]*`//g' "$page" | grep -oP '\]\(\K(?!\w+:)[^)]+' || true); do
+            IFS='#' read -r file heading <<<"$link"
+            file=${page%/*}/${file:-${page##*/}}
+            count=$((count + 1))
+            [ -e "$file" ] && { [ -z "$heading" ] || grep -qxF -- "$heading" <(headings "$file"); } ||
+                dead+=$'\n'"${page#"$1"/}: $link"
+        done
+    done < <(find "$1" -name '*.md')
+    ((count > 0)) || fail "$1 has no links"
+    [ -z "$dead" ] || fail "the manual has dead links:$dead"
+}
+
+# headings PAGE: prints the names by which links refer to the page's headings.
+headings() {
+    sed -nE '/^#+ /{ s/^#+ //; s/[^[:alnum:] _-]//g; y/ /-/; s/.*/\L&/p }' "$1"
 }
 
 # child PID: prints the id of the process's only child.

@@ -10,6 +10,7 @@ create plain
 volume plain data /var/lib/kafka/data
 mkdir data/lost+found
 prints appuser inside plain id -un
+inside plain grep -q "BEGIN CERTIFICATE" /etc/ssl/certs/ca-certificates.crt
 refuses "is a volume missing" inside plain BARNABAS_FORMAT_ON_START=false "${image_command[@]}"
 refuses KAFKA_NUM_PARTITIONS inside plain KAFKA_NUM_PARTITIONS=many "${image_command[@]}"
 refuses refused inside plain sh -c "nc -vz localhost 9092"

@@ -21,7 +21,8 @@ boot() {
 }
 
 is_booted() {
-    systemd=$(child $container) && [ "$(<"/proc/$systemd/comm")" = systemd ] && inside systemctl is-active basic.target
+    # The first child ends early. With `$(<FILE)`, its missing file would end this script.
+    systemd=$(child $container) && grep -qx systemd "/proc/$systemd/comm" && inside systemctl is-active basic.target
 }
 
 inside() {
@@ -47,7 +48,9 @@ try_package() {
     inside $1 >install.log 2>&1
     follow_instructions
     write_records inside
+    check_links root/usr/share/doc/barnabas
     inside test -s /usr/share/barnabas/monitoring/alerts.yml
+    prints " group.initial.rebalance.delay.ms=0 " inside kafka-configs --bootstrap-server localhost:9092 --describe --all --broker 1
     prints barnabas inside stat -c %U "/proc/$(node)"
     echo "num.partitions=7" >>root$config
 

@@ -20,6 +20,11 @@ const VOLUMES: [&str; 3] = ["etc/kafka/secrets", "mnt/shared/config", "var/lib/k
 /// Programs that Testcontainers and health checks run in Kafka's image, with their Debian packages.
 pub const PROGRAMS: [(&str, &str); 3] =
     [("bash", "bash"), ("busybox", "busybox"), ("nc.openbsd", "netcat-openbsd")];
+/// The folder of the public certificate authorities that Debian ships. The bundle in `/etc` is not used, because it
+/// also has the private authorities of this machine.
+const AUTHORITIES: &str = "/usr/share/ca-certificates/mozilla";
+/// The program that comes with that folder, and its Debian package.
+pub const AUTHORITIES_PACKAGE: (&str, &str) = ("update-ca-certificates", "ca-certificates");
 
 pub fn make(build: &Build) -> Result<()> {
     let root = build.work.join("image-root");
@@ -32,6 +37,7 @@ pub fn make(build: &Build) -> Result<()> {
         files::copy(build.tree().join(name), root.join("opt/kafka").join(name))?;
     }
     add_programs(&root, &build.binary)?;
+    add_authorities(&root)?;
     let layer = build.work.join("layer.tar");
     let excluded = WRITABLE.map(|folder| format!("--exclude={folder}"));
     quietly(files::tar(&layer, &root, 0).arg("--create").args(excluded).args(files::names(&root)?))?;
@@ -64,6 +70,18 @@ fn add_programs(root: &Path, barnabas: &Path) -> Result<()> {
     Ok(())
 }
 
+/// Writes the system's trust store, with which a node checks an identity provider's certificate.
+fn add_authorities(root: &Path) -> Result<()> {
+    let folder = Path::new(AUTHORITIES);
+    let certificates = files::names(folder)?.into_iter().map(|name| fs::read_to_string(folder.join(name)));
+    let bundle = certificates.collect::<Result<Vec<_>, _>>()?.join("\n");
+    files::write(&root.join("etc/ssl/certs/ca-certificates.crt"), &bundle)?;
+    for licence in record_packages(root, &BTreeSet::from([folder.to_owned()]))? {
+        files::copy(&licence, root.join(licence.strip_prefix("/")?))?;
+    }
+    Ok(())
+}
+
 /// Records the Debian packages of the files as distroless images do, so that users find their versions and sources.
 /// Returns the paths of their licences.
 fn record_packages(root: &Path, paths: &BTreeSet<PathBuf>) -> Result<Vec<PathBuf>> {
@@ -74,7 +92,10 @@ fn record_packages(root: &Path, paths: &BTreeSet<PathBuf>) -> Result<Vec<PathBuf
     let mut licences = vec![PathBuf::from("/usr/share/common-licenses")];
     // A line about a diverted file starts with several words, and not with a package.
     for name in names.filter(|name| !name.contains(' ')).collect::<BTreeSet<_>>() {
-        let status = quietly(Command::new("dpkg-query").args(["--status", &format!("{name}:amd64")]))?;
+        let status = |architecture| {
+            quietly(Command::new("dpkg-query").args(["--status", &format!("{name}:{architecture}")]))
+        };
+        let status = status("amd64").or_else(|_| status("all"))?;
         files::write(&root.join("var/lib/dpkg/status.d").join(name), &status)?;
         licences.push(format!("/usr/share/doc/{name}/copyright").into());
     }

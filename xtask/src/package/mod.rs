@@ -5,6 +5,7 @@ mod chart;
 mod files;
 mod image;
 mod man_pages;
+mod manual;
 mod system_packages;
 mod tarball;
 mod verify;
@@ -70,7 +71,7 @@ impl Package {
             Some([]) => verify::Test::value_variants(),
             chosen => chosen.unwrap_or_default(),
         };
-        let mut programs = vec![("rpmbuild", "rpm"), ("ip", "iproute2")];
+        let mut programs = vec![("rpmbuild", "rpm"), ("ip", "iproute2"), image::AUTHORITIES_PACKAGE];
         programs.extend(image::PROGRAMS);
         programs.extend(tests.iter().flat_map(|test| test.programs()).copied());
         install::packages(&programs)?;

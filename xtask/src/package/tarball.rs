@@ -6,18 +6,21 @@ use std::process::Command;
 
 use anyhow::Result;
 
-use super::{Build, VERSION, files, man_pages};
+use super::{Build, VERSION, files, man_pages, manual};
 use crate::install::quietly;
 use crate::shell::root;
 
 /// Files of the repository, and their places in the tarball.
-const COPIES: [(&str, &str); 8] = [
+const COPIES: [(&str, &str); 11] = [
     ("config", "config"),
     ("packaging/service/server.properties", "config/service.properties"),
     ("packaging/service/barnabas.service", "lib/systemd/system/barnabas.service"),
     ("packaging/service/barnabas.conf", "lib/sysusers.d/barnabas.conf"),
     ("monitoring", "share/barnabas/monitoring"),
     ("docs", "share/doc/barnabas"),
+    ("crates/barnabas-client/examples", "share/doc/barnabas/examples"),
+    ("crates/client/examples/copy_exactly_once.rs", "share/doc/barnabas/examples/copy_exactly_once.rs"),
+    ("README.md", "share/doc/barnabas/README.md"),
     ("CHANGELOG.md", "share/doc/barnabas/CHANGELOG.md"),
     ("LICENSE", "share/doc/barnabas/copyright"),
 ];
@@ -30,6 +33,7 @@ pub fn make(build: &Build) -> Result<()> {
     for (from, to) in COPIES {
         files::copy(root().join(from), tree.join(to))?;
     }
+    manual::adapt_links(&tree, &COPIES)?;
     write_completions(&tree)?;
     man_pages::write(&tree.join("bin"), &tree.join("share/man/man1"))?;
     let archive = build.output.join(format!("barnabas-{VERSION}-linux-x86_64.tar.gz"));

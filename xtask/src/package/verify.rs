@@ -17,7 +17,7 @@ const TIME_LIMIT: Duration = Duration::from_secs(900);
 
 #[derive(Clone, Copy, ValueEnum)]
 pub enum Test {
-    /// Unpack the tarball, run a node, and check the man pages
+    /// Unpack the tarball, run a node, and check the man pages and the links of the manual
     Tarball,
     /// Install, upgrade and remove the .deb, the .rpm and the tarball's service under systemd
     Service,
@@ -54,7 +54,9 @@ pub fn run(build: &Build, tests: &[Test]) -> Result<()> {
         if matches!(test, Test::Cargo) {
             // Cargo runs outside the namespaces, because it needs the network.
             let (url, folder) = (format!("file://{}", root().display()), build.work.join("cargo"));
-            cargo(&["install", "--locked", "--git", &url, "--root", &folder.to_string_lossy(), "barnabas"])?;
+            // The workspace's target folder has the dependencies, so only the crates of Barnabas are built again.
+            let folder = format!("--root={}", folder.display());
+            cargo(&["install", "--locked", "--git", &url, &folder, "--target-dir=target", "barnabas"])?;
         }
         run_script(build, name.get_name())?;
     }
