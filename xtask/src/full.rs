@@ -10,7 +10,7 @@ use clap::Args;
 
 use crate::shell::{cargo, root};
 
-const STEPS: [&str; 21] = [
+const STEPS: [&str; 22] = [
     "sim --planted",
     "sim --nodes 3 --planted",
     "sim --nodes 3 --seeds 15000 --keep-going",
@@ -20,6 +20,7 @@ const STEPS: [&str; 21] = [
     "fuzz",
     "quorum-referee",
     "group-referee",
+    "tls-referee",
     "quotas",
     "torture",
     "upgrade",

@@ -28,6 +28,7 @@ mod sim;
 mod storage_referee;
 mod subject;
 mod tidy;
+mod tls_referee;
 mod topic;
 mod torture;
 mod upgrade;
@@ -65,6 +66,8 @@ enum Command {
     MetadataReferee(metadata_referee::MetadataReferee),
     /// Check that Apache Kafka and Barnabas continue each other's consumer groups
     GroupReferee,
+    /// Compare certificate checks and principals with Apache Kafka's, and read the stores of keytool
+    TlsReferee,
     /// Check the alert rules, the dashboard and docs/MONITORING.md with Prometheus and three nodes
     Monitoring,
     /// Check small quorums under every order of events: docs/ARCHITECTURE.md
@@ -101,6 +104,7 @@ fn main() -> Result<()> {
         Command::StorageReferee(referee) => referee.run(),
         Command::MetadataReferee(referee) => referee.run(),
         Command::GroupReferee => group_referee::run(),
+        Command::TlsReferee => tls_referee::run(),
         Command::Monitoring => monitoring::run(),
         Command::Model(model) => model.run(),
         Command::Package(package) => package.run(),

@@ -131,7 +131,8 @@ fn distinguished_name(subject: &str) -> Result<DistinguishedName, Error> {
     for part in subject.rsplit(',') {
         let (keyword, value) = part.split_once('=').unwrap_or(("CN", part));
         let known = KEYWORDS.iter().find(|(known, _)| known.eq_ignore_ascii_case(keyword.trim()));
-        match known.map(|(_, oid)| DnType::from_oid(oid)) {
+        let arcs = |oid: &str| oid.split('.').filter_map(|arc| arc.parse().ok()).collect::<Vec<u64>>();
+        match known.map(|(_, oid)| DnType::from_oid(&arcs(oid))) {
             Some(kind) if name.get(&kind).is_none() => name.push(kind, value.trim()),
             _ => refuse!(
                 "the subject '{subject}' must have the form CN=name,O=organization, with each part once"

@@ -39,6 +39,7 @@ pub(crate) enum Name {
     Dns(String),
     /// 4 or 16 bytes. In a constraint, a mask of the same length follows.
     Ip(Vec<u8>),
+    Directory(String),
     Other(String),
 }
 
@@ -103,7 +104,7 @@ impl Certificate {
         Some(Certificate {
             der: bytes.get(..bytes.len() - rest.len())?.to_vec().into(),
             is_version_3,
-            subject: subject::print(parsed.subject().as_raw())?,
+            subject: subject::print(parsed.subject().as_raw()).ok()?,
             subject_der: parsed.subject().as_raw().to_vec(),
             issuer_der: parsed.issuer().as_raw().to_vec(),
             common_name: common_name.map(str::to_ascii_lowercase),
@@ -185,6 +186,7 @@ fn name(general: &GeneralName<'_>) -> Name {
     match general {
         GeneralName::DNSName(name) => Name::Dns(name.to_ascii_lowercase()),
         GeneralName::IPAddress(bytes) => Name::Ip(bytes.to_vec()),
+        GeneralName::DirectoryName(name) => Name::Directory(name.to_string()),
         other => Name::Other(other.to_string()),
     }
 }

@@ -55,7 +55,7 @@ pub(crate) fn names(certificate: &Certificate) -> Vec<String> {
 
 pub(crate) fn print(name: &Name) -> String {
     match name {
-        Name::Dns(text) | Name::Other(text) => text.clone(),
+        Name::Dns(text) | Name::Directory(text) | Name::Other(text) => text.clone(),
         Name::Ip(bytes) => {
             address(bytes).map_or_else(|| "a damaged address".into(), |address| address.to_string())
         }

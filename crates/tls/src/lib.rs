@@ -3,6 +3,7 @@
 //! The crate reads files and the clock when it loads settings, and yields configurations of rustls. It has no sockets.
 
 mod authority;
+mod ber;
 mod certificate;
 mod client;
 mod error;

@@ -3,63 +3,61 @@
 
 use std::fmt::Write;
 
-use yasna::models::{ObjectIdentifier, TaggedDerValue};
-use yasna::tags::{
-    TAG_BMPSTRING, TAG_GENERALSTRING, TAG_IA5STRING, TAG_PRINTABLESTRING, TAG_TELETEXSTRING, TAG_UTF8STRING,
-};
+use crate::ber::{Malformed, SEQUENCE, SET, Value};
+
+const UTF8_STRING: u8 = 12;
+const PRINTABLE_STRING: u8 = 19;
+const TELETEX_STRING: u8 = 20;
+const IA5_STRING: u8 = 22;
+const GENERAL_STRING: u8 = 27;
+const BMP_STRING: u8 = 30;
 
 /// The keywords of RFC 2253. Other attributes, such as the e-mail address, are printed as numbers.
-pub(crate) const KEYWORDS: &[(&str, &[u64])] = &[
-    ("CN", &[2, 5, 4, 3]),
-    ("C", &[2, 5, 4, 6]),
-    ("L", &[2, 5, 4, 7]),
-    ("ST", &[2, 5, 4, 8]),
-    ("STREET", &[2, 5, 4, 9]),
-    ("O", &[2, 5, 4, 10]),
-    ("OU", &[2, 5, 4, 11]),
-    ("DC", &[0, 9, 2342, 19200300, 100, 1, 25]),
-    ("UID", &[0, 9, 2342, 19200300, 100, 1, 1]),
+pub(crate) const KEYWORDS: &[(&str, &str)] = &[
+    ("CN", "2.5.4.3"),
+    ("C", "2.5.4.6"),
+    ("L", "2.5.4.7"),
+    ("ST", "2.5.4.8"),
+    ("STREET", "2.5.4.9"),
+    ("O", "2.5.4.10"),
+    ("OU", "2.5.4.11"),
+    ("DC", "0.9.2342.19200300.100.1.25"),
+    ("UID", "0.9.2342.19200300.100.1.1"),
 ];
 
 /// Prints the last part of the encoded name first.
-pub(crate) fn print(der: &[u8]) -> Option<String> {
-    let parts = yasna::parse_ber(der, |name| {
-        name.collect_sequence_of(|part| {
-            let attributes = part.collect_set_of(|attribute| {
-                attribute.read_sequence(|fields| {
-                    Ok(attribute_text(&fields.next().read_oid()?, &fields.next().read_tagged_der()?))
-                })
-            });
-            Ok(attributes?.join("+"))
-        })
-    });
-    let mut parts = parts.ok()?;
-    parts.reverse();
-    Some(parts.join(","))
+pub(crate) fn print(der: &[u8]) -> Result<String, Malformed> {
+    let mut parts = Vec::new();
+    for part in Value::whole(der)?.items(SEQUENCE)?.into_iter().rev() {
+        parts
+            .push(part.items(SET)?.into_iter().map(attribute_text).collect::<Result<Vec<_>, _>>()?.join("+"));
+    }
+    Ok(parts.join(","))
 }
 
-fn attribute_text(oid: &ObjectIdentifier, value: &TaggedDerValue) -> String {
-    let keyword =
-        KEYWORDS.iter().find(|(_, numbers)| oid.components() == numbers).map(|(keyword, _)| *keyword);
+fn attribute_text(attribute: Value<'_>) -> Result<String, Malformed> {
+    let ([oid, value], _) = attribute.fields()?;
+    let oid = oid.oid()?;
+    let keyword = KEYWORDS.iter().find(|(_, known)| oid == *known).map(|(keyword, _)| *keyword);
     if let (Some(keyword), Some(text)) = (keyword, string(value)) {
-        return format!("{keyword}={}", escape(&text));
+        return Ok(format!("{keyword}={}", escape(&text)));
     }
-    let mut text = keyword.map_or_else(|| oid.to_string(), str::to_owned) + "=#";
-    for byte in yasna::construct_der(|writer| writer.write_tagged_der(value)) {
+    let mut text = format!("{}=#", keyword.unwrap_or(&oid));
+    for byte in value.encoded {
         let _ = write!(text, "{byte:02x}");
     }
-    text
+    Ok(text)
 }
 
 /// Java 17 reads Teletex and BMP strings as UTF-8 too, which makes different names equal. This function decodes them.
-fn string(value: &TaggedDerValue) -> Option<String> {
-    let bytes = value.value();
-    match value.tag() {
-        TAG_UTF8STRING | TAG_PRINTABLESTRING | TAG_IA5STRING | TAG_GENERALSTRING => {
+fn string(value: Value<'_>) -> Option<String> {
+    let bytes = value.content;
+    match value.tag {
+        UTF8_STRING | PRINTABLE_STRING | IA5_STRING | GENERAL_STRING => {
             Some(String::from_utf8_lossy(bytes).into_owned())
         }
-        TAG_TELETEXSTRING => Some(bytes.iter().copied().map(char::from).collect()),
-        TAG_BMPSTRING => {
+        TELETEX_STRING => Some(bytes.iter().copied().map(char::from).collect()),
+        BMP_STRING => {
             let units: Vec<u16> = bytes.as_chunks().0.iter().copied().map(u16::from_be_bytes).collect();
             Some(String::from_utf16_lossy(&units))
         }

@@ -181,3 +181,25 @@ fn a_quoted_pattern_matches_only_its_own_subject() {
         assert!(rules.apply(&format!("{subject}a")).is_err());
     });
 }
+
+/// Random changes hardly ever produce a length that overflows when a position is added to it.
+#[test]
+fn the_largest_length_is_refused_at_every_position() {
+    const LENGTH: [u8; 9] = [0x88, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xf6];
+    let overwritten = |der: &[u8], at: usize| {
+        [&der[..at], &LENGTH, der.get(at + LENGTH.len()..).unwrap_or_default()].concat()
+    };
+    let leaf = named("a").self_signed();
+    let two_parts =
+        named("a").with(|it| it.distinguished_name.push(rcgen::DnType::OrganizationName, "a long name"));
+    let certificate = &two_parts.self_signed().chain[0];
+    let key =
+        encrypted_key(&[1, 2, 840, 113549, 1, 12, 1, 3], &yasna::encode_der(&(vec![7u8; 20], 1)), &[0; 24]);
+    for at in 0..certificate.len() {
+        let _ = CertificateFacts::of(&overwritten(certificate, at).into());
+    }
+    for at in 0..key.len() {
+        let key = pem("ENCRYPTED PRIVATE KEY", &overwritten(&key, at));
+        assert!(ServerTls::load(&with(&leaf.key_store(), &[("ssl.keystore.key", &key)])).is_err());
+    }
+}

@@ -5,6 +5,7 @@ use std::ops::Range;
 use rustls::pki_types::PrivateKeyDer;
 
 use super::cipher::Cipher;
+use crate::ber::Malformed;
 use crate::certificate::Certificate;
 
 #[derive(Default)]
@@ -44,8 +45,8 @@ pub(super) enum Fault {
     Other(String),
 }
 
-impl From<yasna::ASN1Error> for Fault {
-    fn from(_: yasna::ASN1Error) -> Fault {
+impl From<Malformed> for Fault {
+    fn from(_: Malformed) -> Fault {
         Fault::Damaged
     }
 }

@@ -6,11 +6,10 @@ use std::num::NonZeroU32;
 use aws_lc_rs::digest::{self, SHA1_FOR_LEGACY_USE_ONLY as SHA1, SHA1_OUTPUT_LEN};
 use aws_lc_rs::pbkdf2;
 use md5::{Digest, Md5};
-use yasna::models::ObjectIdentifier;
-use yasna::{ASN1Result, BERReader, BERReaderSeq};
 
 use super::cipher::Cipher;
 use super::contents::Fault;
+use crate::ber::{SEQUENCE, Value};
 
 /// The iterations of all key derivations of one store. Java allows 5 million for each, and writes at most 200,000.
 const ITERATIONS_MAX: u32 = 10_000_000;
@@ -36,32 +35,25 @@ impl Budget {
 }
 
 /// An AlgorithmIdentifier.
-pub(super) struct Algorithm {
-    pub oid: ObjectIdentifier,
-    parameters: Vec<u8>,
+pub(super) struct Algorithm<'a> {
+    pub oid: String,
+    parameters: Option<Value<'a>>,
 }
 
-impl Algorithm {
-    pub fn read(reader: BERReader<'_, '_>) -> ASN1Result<Algorithm> {
-        reader.read_sequence(|fields| {
-            let oid = fields.next().read_oid()?;
-            Ok(Algorithm {
-                oid,
-                parameters: fields.read_optional(|value| value.read_der())?.unwrap_or_default(),
-            })
-        })
+impl<'a> Algorithm<'a> {
+    pub fn read(value: Value<'a>) -> Result<Algorithm<'a>, Fault> {
+        let ([oid], parameters) = value.fields()?;
+        Ok(Algorithm { oid: oid.oid()?, parameters: parameters.first().copied() })
     }
 
-    fn salt_and_iterations(&self, budget: &mut Budget) -> Result<(Vec<u8>, NonZeroU32), Fault> {
-        let (salt, iterations) = yasna::parse_ber(&self.parameters, |parameters| {
-            parameters.read_sequence(|fields| Ok((fields.next().read_bytes()?, fields.next().read_u64()?)))
-        })?;
-        Ok((salt, budget.spend(iterations)?))
+    fn parameters(&self) -> Result<Value<'a>, Fault> {
+        self.parameters.ok_or(Fault::Damaged)
     }
-}
 
-pub(super) fn algorithm_and_bytes(fields: &mut BERReaderSeq<'_, '_>) -> ASN1Result<(Algorithm, Vec<u8>)> {
-    Ok((Algorithm::read(fields.next())?, fields.next().read_bytes()?))
+    fn salt_and_iterations(&self, budget: &mut Budget) -> Result<(&'a [u8], NonZeroU32), Fault> {
+        let ([salt, iterations], _) = self.parameters()?.fields()?;
+        Ok((salt.content, budget.spend(iterations.number()?)?))
+    }
 }
 
 pub(super) fn unsupported(algorithm: &str) -> Fault {
@@ -73,32 +65,32 @@ pub(super) fn unsupported(algorithm: &str) -> Fault {
 
 /// Decrypts an EncryptedPrivateKeyInfo.
 pub(super) fn decrypt_key(der: &[u8], password: &str, budget: &mut Budget) -> Result<Vec<u8>, Fault> {
-    let (algorithm, data) = yasna::parse_ber(der, |info| info.read_sequence(algorithm_and_bytes))?;
-    decrypt(&algorithm, &data, password, budget)
+    let ([algorithm, data], _) = Value::whole(der)?.fields()?;
+    decrypt(&Algorithm::read(algorithm)?, &data.octets()?, password, budget)
 }
 
 pub(super) fn decrypt(
-    algorithm: &Algorithm,
+    algorithm: &Algorithm<'_>,
     data: &[u8],
     password: &str,
     budget: &mut Budget,
 ) -> Result<Vec<u8>, Fault> {
     let mut pkcs12 = |cipher: Cipher| {
         let (salt, iterations) = algorithm.salt_and_iterations(budget)?;
-        let derivation = Derivation { digest: &SHA1, password, salt: &salt, iterations };
+        let derivation = Derivation { digest: &SHA1, password, salt, iterations };
         let key = derivation.derive(Output::Key, cipher.key_bytes());
         Ok::<_, Fault>(cipher.decrypt(&key, &derivation.derive(Output::Iv, cipher.iv_bytes()), data))
     };
-    checked(match algorithm.oid.components().as_slice() {
-        [1, 2, 840, 113549, 1, 12, 1, 1] => pkcs12(Cipher::Rc4)?,
-        [1, 2, 840, 113549, 1, 12, 1, 3] => pkcs12(Cipher::TripleDes)?,
-        [1, 2, 840, 113549, 1, 12, 1, 5] => pkcs12(Cipher::Rc2 { key_bytes: 16 })?,
-        [1, 2, 840, 113549, 1, 12, 1, 6] => pkcs12(Cipher::Rc2 { key_bytes: 5 })?,
-        [1, 2, 840, 113549, 1, 5, 3] => pbes1(algorithm.salt_and_iterations(budget)?, data, password),
-        [1, 2, 840, 113549, 1, 5, 13] => pbes2(&algorithm.parameters, data, password, budget)?,
-        [1, 3, 6, 1, 4, 1, 42, 2, 17, 1, 1] => jks(data, password),
-        [1, 3, 6, 1, 4, 1, 42, 2, 19, 1] => jceks(algorithm.salt_and_iterations(budget)?, data, password),
-        _ => return Err(unsupported(&algorithm.oid.to_string())),
+    checked(match algorithm.oid.as_str() {
+        "1.2.840.113549.1.12.1.1" => pkcs12(Cipher::Rc4)?,
+        "1.2.840.113549.1.12.1.3" => pkcs12(Cipher::TripleDes)?,
+        "1.2.840.113549.1.12.1.5" => pkcs12(Cipher::Rc2 { key_bytes: 16 })?,
+        "1.2.840.113549.1.12.1.6" => pkcs12(Cipher::Rc2 { key_bytes: 5 })?,
+        "1.2.840.113549.1.5.3" => pbes1(algorithm.salt_and_iterations(budget)?, data, password),
+        "1.2.840.113549.1.5.13" => pbes2(algorithm.parameters()?, data, password, budget)?,
+        "1.3.6.1.4.1.42.2.17.1.1" => jks(data, password),
+        "1.3.6.1.4.1.42.2.19.1" => jceks(algorithm.salt_and_iterations(budget)?, data, password),
+        _ => return Err(unsupported(&algorithm.oid)),
     })
 }
 
@@ -118,65 +110,57 @@ pub(super) fn decrypt_traditional(
 
 /// One wrong password in 256 yields a valid padding, so the result must also be one ASN.1 sequence.
 fn checked(plain: Option<Vec<u8>>) -> Result<Vec<u8>, Fault> {
-    let is_sequence = |plain: &Vec<u8>| {
-        yasna::parse_ber(plain, |whole| whole.read_sequence_of(|field| field.read_der().map(drop))).is_ok()
-    };
+    let is_sequence = |plain: &Vec<u8>| Value::whole(plain).and_then(|whole| whole.items(SEQUENCE)).is_ok();
     plain.filter(is_sequence).ok_or(Fault::WrongPassword)
 }
 
 /// PBES1 with MD5 and DES.
-fn pbes1((salt, iterations): (Vec<u8>, NonZeroU32), data: &[u8], password: &str) -> Option<Vec<u8>> {
-    let derived = (1..iterations.get()).fold(md5(&[password.as_bytes(), &salt]), |last, _| md5(&[&last]));
+fn pbes1((salt, iterations): (&[u8], NonZeroU32), data: &[u8], password: &str) -> Option<Vec<u8>> {
+    let derived = (1..iterations.get()).fold(md5(&[password.as_bytes(), salt]), |last, _| md5(&[&last]));
     let (key, iv) = derived.split_at(8);
     Cipher::Des.decrypt(key, iv, data)
 }
 
 fn pbes2(
-    parameters: &[u8],
+    parameters: Value<'_>,
     data: &[u8],
     password: &str,
     budget: &mut Budget,
 ) -> Result<Option<Vec<u8>>, Fault> {
-    let (derivation, encryption) = yasna::parse_ber(parameters, |parameters| {
-        parameters
-            .read_sequence(|fields| Ok((Algorithm::read(fields.next())?, Algorithm::read(fields.next())?)))
-    })?;
-    let cipher = match encryption.oid.components().as_slice() {
-        [2, 16, 840, 1, 101, 3, 4, 1, 2] => Cipher::Aes { key_bytes: 16 },
-        [2, 16, 840, 1, 101, 3, 4, 1, 22] => Cipher::Aes { key_bytes: 24 },
-        [2, 16, 840, 1, 101, 3, 4, 1, 42] => Cipher::Aes { key_bytes: 32 },
-        [1, 2, 840, 113549, 3, 7] => Cipher::TripleDes,
-        _ => return Err(unsupported(&encryption.oid.to_string())),
+    let ([derivation, encryption], _) = parameters.fields()?;
+    let (derivation, encryption) = (Algorithm::read(derivation)?, Algorithm::read(encryption)?);
+    let cipher = match encryption.oid.as_str() {
+        "2.16.840.1.101.3.4.1.2" => Cipher::Aes { key_bytes: 16 },
+        "2.16.840.1.101.3.4.1.22" => Cipher::Aes { key_bytes: 24 },
+        "2.16.840.1.101.3.4.1.42" => Cipher::Aes { key_bytes: 32 },
+        "1.2.840.113549.3.7" => Cipher::TripleDes,
+        _ => return Err(unsupported(&encryption.oid)),
     };
-    let iv = yasna::parse_ber(&encryption.parameters, |iv| iv.read_bytes())?;
-    Ok(cipher.decrypt(&pbkdf2_key(&derivation, cipher.key_bytes(), password, budget)?, &iv, data))
+    let iv = encryption.parameters()?.content;
+    Ok(cipher.decrypt(&pbkdf2_key(&derivation, cipher.key_bytes(), password, budget)?, iv, data))
 }
 
 fn pbkdf2_key(
-    derivation: &Algorithm,
+    derivation: &Algorithm<'_>,
     length: usize,
     password: &str,
     budget: &mut Budget,
 ) -> Result<Vec<u8>, Fault> {
-    if derivation.oid.components() != &[1, 2, 840, 113549, 1, 5, 12] {
-        return Err(unsupported(&derivation.oid.to_string()));
+    if derivation.oid != "1.2.840.113549.1.5.12" {
+        return Err(unsupported(&derivation.oid));
     }
-    let (salt, iterations, function) = yasna::parse_ber(&derivation.parameters, |parameters| {
-        parameters.read_sequence(|fields| {
-            let (salt, iterations) = (fields.next().read_bytes()?, fields.next().read_u64()?);
-            let _key_length = fields.read_optional(|length| length.read_u64())?;
-            Ok((salt, iterations, fields.read_optional(Algorithm::read)?))
-        })
-    })?;
-    let function = match function.as_ref().map(|function| function.oid.components().as_slice()) {
-        None | Some([1, 2, 840, 113549, 2, 7]) => pbkdf2::PBKDF2_HMAC_SHA1,
-        Some([1, 2, 840, 113549, 2, 9]) => pbkdf2::PBKDF2_HMAC_SHA256,
-        Some([1, 2, 840, 113549, 2, 10]) => pbkdf2::PBKDF2_HMAC_SHA384,
-        Some([1, 2, 840, 113549, 2, 11]) => pbkdf2::PBKDF2_HMAC_SHA512,
-        Some(other) => return Err(unsupported(&ObjectIdentifier::from_slice(other).to_string())),
+    let (salt, iterations) = derivation.salt_and_iterations(budget)?;
+    // The optional fields are the key's length, which the cipher tells too, and the function.
+    let function = derivation.parameters()?.items(SEQUENCE)?.into_iter().find(|field| field.tag == SEQUENCE);
+    let function = match function.map(Algorithm::read).transpose()?.map(|function| function.oid).as_deref() {
+        None | Some("1.2.840.113549.2.7") => pbkdf2::PBKDF2_HMAC_SHA1,
+        Some("1.2.840.113549.2.9") => pbkdf2::PBKDF2_HMAC_SHA256,
+        Some("1.2.840.113549.2.10") => pbkdf2::PBKDF2_HMAC_SHA384,
+        Some("1.2.840.113549.2.11") => pbkdf2::PBKDF2_HMAC_SHA512,
+        Some(other) => return Err(unsupported(other)),
     };
     let mut key = vec![0; length];
-    pbkdf2::derive(function, budget.spend(iterations)?, &salt, password.as_bytes(), &mut key);
+    pbkdf2::derive(function, iterations, salt, password.as_bytes(), &mut key);
     Ok(key)
 }
 
@@ -197,7 +181,7 @@ fn jks(data: &[u8], password: &str) -> Option<Vec<u8>> {
 }
 
 /// JCEKS derives 16 bytes from each half of the salt. Together they are the key and the IV of Triple DES.
-fn jceks((salt, iterations): (Vec<u8>, NonZeroU32), data: &[u8], password: &str) -> Option<Vec<u8>> {
+fn jceks((salt, iterations): (&[u8], NonZeroU32), data: &[u8], password: &str) -> Option<Vec<u8>> {
     let password = password.as_bytes();
     let derive = |half| (1..iterations.get()).fold(md5(&[half, password]), |last, _| md5(&[&last, password]));
     let derived = [derive(salt.get(..4)?), derive(salt.get(4..)?)].concat();

@@ -1,4 +1,5 @@
-//! Name constraints for `fallback`: DNS names and IP addresses. A constraint of any other kind refuses the path.
+//! Name constraints for `fallback`: DNS names and IP addresses. A constraint of any other kind refuses each path
+//! that it could apply to.
 
 use crate::certificate::{Certificate, Constraints, Name};
 use crate::host;
@@ -7,7 +8,12 @@ use crate::host;
 /// the check of host names would use it.
 pub(super) fn allow(constraints: &Constraints, path: &[&Certificate]) -> bool {
     let Constraints { permitted, excluded } = constraints;
-    if permitted.iter().chain(excluded).any(|base| matches!(base, Name::Other(_))) {
+    let cannot_judge = |base: &Name| match base {
+        Name::Dns(_) | Name::Ip(_) => false,
+        Name::Directory(_) => true,
+        Name::Other(_) => path.iter().any(|certificate| has_other_name(certificate)),
+    };
+    if permitted.iter().chain(excluded).any(cannot_judge) {
         return false;
     }
     let hosts =
@@ -19,6 +25,12 @@ pub(super) fn allow(constraints: &Constraints, path: &[&Certificate]) -> bool {
         (bases.peek().is_none() || bases.any(|base| contains(base, &name)))
             && !excluded.iter().any(|base| contains(base, &name) || may_expand_into(&name, base))
     })
+}
+
+/// Constraints on e-mail addresses also apply to an address in the subject.
+fn has_other_name(certificate: &Certificate) -> bool {
+    certificate.subject.contains("1.2.840.113549.1.9.1=")
+        || certificate.extensions.names.iter().any(|name| matches!(name, Name::Other(_)))
 }
 
 fn contains(base: &Name, name: &Name) -> bool {

@@ -9,6 +9,7 @@ use rustls::pki_types::{CertificateDer, SignatureVerificationAlgorithm, SubjectP
 use rustls::{CertificateError, DigitallySignedStruct, Error, PeerMisbehaved};
 use webpki::{EndEntityCert, RawPublicKeyEntity};
 
+use crate::ber::Value;
 use crate::certificate::Certificate;
 
 /// Checks that the key of `issuer` has signed `certificate`.
@@ -17,26 +18,21 @@ pub(super) fn of_certificate(
     issuer: &Certificate,
     supported: &WebPkiSupportedAlgorithms,
 ) -> Result<(), CertificateError> {
-    let parts = yasna::parse_der(&certificate.der, |whole| {
-        whole.read_sequence(|fields| {
-            Ok((
-                fields.next().read_der()?,
-                fields.next().read_tagged_der()?,
-                fields.next().read_bitvec_bytes()?,
-            ))
-        })
-    });
-    let parts = parts.ok().filter(|(_, _, (signature, bits))| *bits == 8 * signature.len());
-    let (signed, algorithm, (signature, _)) = parts.ok_or(CertificateError::BadEncoding)?;
+    let parts =
+        Value::whole(&certificate.der).and_then(Value::fields).map_err(|_| CertificateError::BadEncoding)?;
+    let ([signed, algorithm, bits], extra) = parts;
+    // The first byte of a bit string counts its unused bits.
+    let signature =
+        bits.content.strip_prefix(&[0]).filter(|_| extra.is_empty()).ok_or(CertificateError::BadEncoding)?;
     let mut algorithms = supported.all.to_vec();
-    algorithms.retain(|known| known.signature_alg_id().as_ref() == algorithm.value());
+    algorithms.retain(|known| known.signature_alg_id().as_ref() == algorithm.content);
     if algorithms.is_empty() {
         return Err(CertificateError::UnsupportedSignatureAlgorithmContext {
-            signature_algorithm_id: algorithm.value().to_vec(),
+            signature_algorithm_id: algorithm.content.to_vec(),
             supported_algorithms: supported.all.iter().map(|known| known.signature_alg_id()).collect(),
         });
     }
-    verify(&issuer.public_key, &algorithms, &signed, &signature)
+    verify(&issuer.public_key, &algorithms, signed.encoded, signature)
 }
 
 pub(super) fn of_tls_12(

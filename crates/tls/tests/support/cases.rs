@@ -112,7 +112,8 @@ fn issuers(cases: &mut Cases, leaf: &Draft) {
     let root = root();
     let issued = leaf.clone().signed_by(&root);
     cases.both("signed by the root", &issued, &root, None);
-    cases.both("pinned", &issued, &issued, None);
+    // Java's client does not present such a certificate to Kafka, because Kafka does not list its issuer.
+    cases.server("pinned", &issued, &issued, None);
     cases.both(
         "a sibling is pinned",
         &leaf.clone().signed_by(&root),
@@ -169,7 +170,8 @@ fn dates(cases: &mut Cases, leaf: &Draft) {
     let root = root();
     let expired = leaf.clone().expired().signed_by(&root);
     cases.both("expired", &expired, &root, Some(EXPIRED));
-    stricter(cases.both("expired and pinned", &expired, &expired, Some(EXPIRED)));
+    let pinned = leaf.clone().expired().self_signed();
+    stricter(cases.both("expired and pinned", &pinned, &pinned, Some(EXPIRED)));
     let early = leaf.clone().with(|it| it.not_before = rcgen::date_time_ymd(3000, 1, 1)).signed_by(&root);
     cases.both("not valid yet", &early, &root, Some("not valid before 3000-01-01"));
     let middle = named("middle").authority().expired().signed_by(&root);
@@ -188,6 +190,11 @@ fn constraints(cases: &mut Cases, leaf: &Draft) {
     for (name, middle, refusal) in [
         ("a permitted name", constrained(&root, &dns("example.com"), &dns("other.example.com")), None),
         ("a name that is not permitted", constrained(&root, &dns("ample.com"), &[]), Some(CONSTRAINED)),
+        (
+            "a constraint on e-mail addresses",
+            constrained(&root, &[GeneralSubtree::Rfc822Name("a.org".into())], &[]),
+            None,
+        ),
         ("an excluded name", constrained(&root, &[], &dns("example.com")), Some(CONSTRAINED)),
     ] {
         let issued = leaf.clone().signed_by(&middle);
@@ -204,6 +211,10 @@ fn address_constraints(cases: &mut Cases) {
         let leaf = named("a node").hosts(&[address]).signed_by(&middle);
         cases.server(&format!("a constraint and {address}"), &leaf, &root, refusal).host = address;
     }
+    let middle = constrained(&root, &[GeneralSubtree::Rfc822Name("a.org".into())], &[]);
+    let address = rcgen::SanType::Rfc822Name("alice@b.org".try_into().unwrap());
+    let alice = named("alice").with(|it| it.subject_alt_names = vec![address]).signed_by(&middle);
+    cases.client("an e-mail address that is not permitted", &alice, &root, Some(CONSTRAINED));
     let middle = constrained(&root, &[], &[GeneralSubtree::DnsName(HOST.into())]);
     let wildcard = named("*.example.com").version_1().signed_by(&middle);
     cases
