@@ -8,6 +8,7 @@ use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 
 use crate::jaas::Jaas;
 use crate::mechanism::{CLIENT_CLASSES, Mechanism, refuse_other_classes};
+use crate::oauth::{OAuthExchange, OAuthLogin};
 use crate::scram::{ScramExchange, ScramLogin};
 use crate::{Error, Properties, plain};
 
@@ -20,6 +21,7 @@ pub struct Login {
 enum Credentials {
     Plain(Vec<u8>),
     Scram(Arc<ScramLogin>),
+    OAuth(Arc<OAuthLogin>),
 }
 
 impl Login {
@@ -33,6 +35,7 @@ impl Login {
             Mechanism::Scram(hash) => {
                 Credentials::Scram(Arc::new(ScramLogin::new(hash, jaas.account(mechanism)?)))
             }
+            Mechanism::OAuthBearer => Credentials::OAuth(Arc::new(OAuthLogin::new(properties, &jaas)?)),
             other => return Err(Error::Config(format!("{} is not supported yet", other.name()))),
         };
         Ok(Login { mechanism, credentials })
@@ -52,6 +55,7 @@ impl Login {
         Ok(Exchange(match &self.credentials {
             Credentials::Plain(message) => State::Plain(Some(message.clone())),
             Credentials::Scram(login) => State::Scram(ScramExchange::new(login.clone(), random_text()?)),
+            Credentials::OAuth(login) => State::OAuth(login.begin()?),
         }))
     }
 }
@@ -70,6 +74,7 @@ pub struct Exchange(State);
 enum State {
     Plain(Option<Vec<u8>>),
     Scram(ScramExchange),
+    OAuth(OAuthExchange),
 }
 
 impl Exchange {
@@ -78,6 +83,7 @@ impl Exchange {
         match &mut self.0 {
             State::Plain(message) => Ok(message.take()),
             State::Scram(exchange) => exchange.step(from_server),
+            State::OAuth(exchange) => exchange.step(from_server),
         }
     }
 }

@@ -1,8 +1,11 @@
 //! Reads settings, and selects those of one mechanism of one listener.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::fs::File;
 use std::io::Read;
+use std::ops::RangeInclusive;
+use std::str::FromStr;
 
 use crate::{Error, jaas};
 
@@ -42,6 +45,38 @@ fn with_prefix<'a>(all: &'a Properties, prefix: &'a str) -> impl Iterator<Item =
 /// The value without the spaces around it. An empty value counts as not set.
 pub(crate) fn get<'a>(properties: &'a Properties, key: &str) -> Option<&'a str> {
     properties.get(key).map(|value| text::trim(value)).filter(|value| !value.is_empty())
+}
+
+/// The items between the commas.
+pub(crate) fn list<'a>(properties: &'a Properties, key: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+    get(properties, key).unwrap_or_default().split(',').map(text::trim).filter(|item| !item.is_empty())
+}
+
+pub(crate) fn number<T>(
+    properties: &Properties,
+    key: &str,
+    default: T,
+    range: RangeInclusive<T>,
+) -> Result<T, Error>
+where
+    T: FromStr + PartialOrd + Display,
+{
+    let Some(text) = get(properties, key) else { return Ok(default) };
+    text.parse().ok().filter(|number| range.contains(number)).ok_or_else(|| {
+        Error::Config(format!(
+            "{key} is {text}, but must be a number from {} to {}",
+            range.start(),
+            range.end()
+        ))
+    })
+}
+
+/// A setting whose default is false.
+pub(crate) fn flag(properties: &Properties, key: &str) -> Result<bool, Error> {
+    let text = get(properties, key).unwrap_or("false");
+    text.to_ascii_lowercase()
+        .parse()
+        .map_err(|_| Error::Config(format!("{key} is {text}, but must be true or false")))
 }
 
 /// The size limit of every file and of every answer of an endpoint.

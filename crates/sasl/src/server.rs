@@ -7,6 +7,7 @@ use std::sync::Arc;
 use crate::error::printable;
 use crate::jaas::Jaas;
 use crate::mechanism::{Mechanism, SERVER_CLASSES, refuse_other_classes};
+use crate::oauth::{Validator, Verdict};
 use crate::{
     Error, KeySet, KeySource, Properties, ScramCredential, ScramHash, TokenCredential, plain, scram,
 };
@@ -93,6 +94,10 @@ impl Refusal {
         Refusal(Failure { for_client: for_client.to_owned(), ..self.0 })
     }
 
+    pub fn wanting_keys(self, is_key_unknown: bool) -> Refusal {
+        Refusal(Failure { is_key_unknown, ..self.0 })
+    }
+
     pub fn of(self, user: &str) -> Refusal {
         Refusal(Failure { claimed_user: Some(printable(user)), ..self.0 })
     }
@@ -110,6 +115,7 @@ pub struct Verifier {
 enum Check {
     Plain(Arc<plain::Users>),
     Scram(ScramHash),
+    OAuth(Arc<Validator>),
 }
 
 impl Verifier {
@@ -122,6 +128,9 @@ impl Verifier {
         let check = match mechanism {
             Mechanism::Plain => Check::Plain(Arc::new(plain::Users::new(&jaas, &mut warnings)?)),
             Mechanism::Scram(hash) => Check::Scram(hash),
+            Mechanism::OAuthBearer => {
+                Check::OAuth(Arc::new(Validator::new(properties, &jaas, &mut warnings)?))
+            }
             other => return Err(Error::Config(format!("{} is not supported yet", other.name()))),
         };
         Ok(Verifier { mechanism, check, warnings })
@@ -138,7 +147,8 @@ impl Verifier {
 
     /// Where the keys of OAUTHBEARER come from. The caller fetches them, and offers them in [`Context::keys`].
     pub fn key_source(&self) -> Option<KeySource> {
-        None
+        let Check::OAuth(validator) = &self.check else { return None };
+        validator.key_source()
     }
 
     pub fn begin(&self) -> Session {
@@ -161,6 +171,8 @@ pub struct Session {
 enum State {
     New(Check),
     Scram(Box<scram::Challenged>),
+    /// The client has been told that its token is bad. Whatever it answers, the login fails.
+    BadToken(Failure),
     Ended,
 }
 
@@ -188,7 +200,8 @@ impl Session {
     /// The failure that the next step will report. OAUTHBEARER tells a client of a bad token in a challenge, and some
     /// clients do not answer that: ask here when a connection ends during its login.
     pub fn pending_failure(&self) -> Option<&Failure> {
-        None
+        let State::BadToken(failure) = &self.state else { return None };
+        Some(failure)
     }
 
     fn advance(&mut self, message: &[u8], context: &mut dyn Context) -> Result<Step, Refusal> {
@@ -205,6 +218,15 @@ impl Session {
                 let (identity, reply) = challenged.verify(message, context.now_ms())?;
                 Ok(Step::Done { reply, identity })
             }
+            State::New(Check::OAuth(validator)) => match validator.verify(message, context)? {
+                Verdict::Accepted(identity) => Ok(Step::Done { reply: Vec::new(), identity }),
+                Verdict::BadToken(Refusal(failure)) => {
+                    let error = failure.for_client.clone().into_bytes();
+                    self.state = State::BadToken(failure);
+                    Ok(Step::Challenge(error))
+                }
+            },
+            State::BadToken(failure) => Ok(Step::Failed(failure)),
             State::Ended => Err(Refusal::new("the client has sent a message after the end of the login")),
         }
     }

@@ -28,4 +28,5 @@ pub use host::server_name;
 pub use rules::PrincipalRules;
 pub use server::ServerTls;
 pub use settings::Properties;
+pub use store::private_key;
 pub use trial::trial_handshake;

@@ -4,14 +4,17 @@
 use super::tokens::quote;
 use super::{CONFIG, Module, parser};
 use crate::Error;
-use crate::properties::{Properties, read_text};
+use crate::properties::{Properties, list, read_text};
 
 const FILE: &str = "java.security.auth.login.config";
 const SECTION_PREFIX: &str = "jaas.section.";
 
 /// The system properties that are passed on under their own names.
-const PASSED_ON: [&str; 3] = [
+const PASSED_ON: [&str; 6] = [
     "java.security.krb5.conf",
+    "javax.net.ssl.trustStore",
+    "javax.net.ssl.trustStorePassword",
+    "javax.net.ssl.trustStoreType",
     "org.apache.kafka.sasl.oauthbearer.allowed.files",
     "org.apache.kafka.sasl.oauthbearer.allowed.urls",
 ];
@@ -54,6 +57,22 @@ pub fn java_options(options: &str) -> Result<Properties, Error> {
     }
     found.extend(PASSED_ON.iter().filter_map(|key| system.remove_entry(*key)));
     Ok(found)
+}
+
+/// Applies Kafka's list of allowed `urls` or `files` to the setting `key`. Kafka demands the list; here it is optional.
+pub(crate) fn check_allowed(
+    properties: &Properties,
+    kind: &str,
+    key: &str,
+    value: &str,
+) -> Result<(), Error> {
+    let name = format!("org.apache.kafka.sasl.oauthbearer.allowed.{kind}");
+    if properties.contains_key(&name)
+        && !list(properties, &name).any(|allowed| allowed == value || allowed == "*")
+    {
+        return Err(Error::Config(format!("{key} is not allowed. Add its value to -D{name} in KAFKA_OPTS")));
+    }
+    Ok(())
 }
 
 fn is_of_kafka(section: &str) -> bool {

@@ -8,7 +8,7 @@ mod tokens;
 
 use std::collections::BTreeMap;
 
-pub(crate) use file::{is_section_key, section_key};
+pub(crate) use file::{check_allowed, is_section_key, section_key};
 pub use file::{java_options, java_options_from_environment};
 
 use crate::Error;

@@ -1,19 +1,29 @@
-//! OAUTHBEARER (RFC 7628): the keys that sign tokens, and where they come from.
+//! OAUTHBEARER (RFC 7628, KIP-255, KIP-768, KIP-1139). A client gets a token from its identity provider and sends it. A
+//! server checks the token's signature with the provider's public keys, and then its claims.
 
-use crate::Error;
+mod assertion;
+mod client;
+mod endpoint;
+mod grant;
+mod https;
+mod jwt;
+mod key_set;
+mod key_source;
+mod message;
+mod refresh;
+mod server;
+mod unsecured;
 
-#[derive(Debug)]
-pub struct KeySet(());
+pub(crate) use client::{OAuthExchange, OAuthLogin};
+pub use key_set::KeySet;
+pub use key_source::KeySource;
+pub(crate) use server::{Validator, Verdict};
 
-#[derive(Clone, Debug)]
-pub struct KeySource {
-    pub url: String,
-    pub refresh_ms: i64,
-}
+const JWKS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
+const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
 
-impl KeySource {
-    /// Reads the keys. It blocks.
-    pub fn fetch(&self) -> Result<KeySet, Error> {
-        Err(Error::Config("OAUTHBEARER is not supported yet".to_owned()))
-    }
+/// The clock of the client's side.
+fn now_ms() -> i64 {
+    let since_1970 = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
+    i64::try_from(since_1970.as_millis()).unwrap_or(i64::MAX)
 }

@@ -113,7 +113,7 @@ pub(super) fn escape(name: &str) -> String {
     name.replace('=', "=3D").replace(',', "=2C")
 }
 
-fn unescape(escaped: &str) -> Option<String> {
+pub(crate) fn unescape(escaped: &str) -> Option<String> {
     let mut pieces = escaped.split('=');
     let mut name = pieces.next()?.to_owned();
     for piece in pieces {

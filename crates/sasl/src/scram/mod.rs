@@ -8,6 +8,7 @@ mod server;
 
 pub(crate) use client::{ScramExchange, ScramLogin};
 pub use keys::{ScramCredential, ScramHash, TokenCredential};
+pub(crate) use messages::unescape;
 pub(crate) use server::{Challenged, challenge};
 
 /// Kafka's minimum for both hashes.

@@ -1,6 +1,9 @@
 //! A node's side of the tests, and a login that runs in memory.
 #![allow(dead_code, reason = "each test takes what it needs")]
 
+pub mod provider;
+pub mod web;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -93,4 +96,8 @@ pub fn failure(step: Step) -> Failure {
 pub fn assert_has(text: impl ToString, part: &str) {
     let text = text.to_string();
     assert!(text.contains(part), "`{part}` is not in: {text}");
+}
+
+pub fn now_ms() -> i64 {
+    std::time::UNIX_EPOCH.elapsed().unwrap().as_millis() as i64
 }

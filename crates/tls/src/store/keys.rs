@@ -123,6 +123,22 @@ fn read(properties: &Properties, budget: &mut Budget) -> Result<Option<(String, 
     Ok(Some((place, contents)))
 }
 
+/// Reads a private key that has no certificate, from the file that the setting `key` names.
+pub fn private_key(
+    properties: &Properties,
+    key: &str,
+    password_key: &str,
+) -> Result<PrivateKeyDer<'static>, Error> {
+    let location = value(properties, key).unwrap_or_default();
+    let place = source::place(key, location)?;
+    let (password, mut budget) = (value(properties, password_key), Budget::new());
+    let first = source::read_file(Path::new(location), password, &mut budget).and_then(|contents| {
+        let stored = contents.keys.first().ok_or_else(|| Fault::Other("there is no private key".into()))?;
+        decrypt(&stored.secret, password.unwrap_or_default(), &mut budget)
+    });
+    first.map_err(|fault| source::describe(fault, &place, properties, password_key))
+}
+
 fn decrypt(secret: &Secret, password: &str, budget: &mut Budget) -> Result<PrivateKeyDer<'static>, Fault> {
     let plain = match secret {
         Secret::Plain(der) => return Ok(der.clone_key()),

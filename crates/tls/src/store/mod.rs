@@ -11,5 +11,6 @@ mod pkcs12;
 mod source;
 mod trusted;
 
+pub use keys::private_key;
 pub(crate) use keys::{Identity, KeyStore};
 pub(crate) use trusted::TrustStore;
