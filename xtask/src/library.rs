@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use clap::Args;
 
 use crate::install::quietly;
@@ -43,8 +43,11 @@ impl Library {
         write_project(&folder)?;
         if self.check {
             let host = quietly(Command::new("rustc").args(["--print", "host-tuple"]))?;
-            let [zstd, lz4] = without_c_code(host.trim());
-            return compile(&folder, &["check", &zstd, &lz4]);
+            let options = without_c_code(host.trim())?;
+            return compile(
+                &folder,
+                &["check"].into_iter().chain(options.iter().map(String::as_str)).collect::<Vec<_>>(),
+            );
         }
         compile(&folder, &["build"])?;
         subject::build(Kind::Barnabas)?;
@@ -91,10 +94,21 @@ fn compile(folder: &Path, arguments: &[&str]) -> Result<()> {
     cargo(&[arguments, &["--quiet", &manifest, &target]].concat())
 }
 
-/// Options for `cargo check` that skip the C code of the compression codecs, which is slow to build and needs a C
+/// Options for `cargo check` that skip the C code of the codecs and the ciphers, which is slow to build and needs a C
 /// compiler for the target.
-fn without_c_code(target: &str) -> [String; 2] {
-    ["zstd", "lz4"].map(|name| format!("--config=target.{target}.{name}.rustc-link-lib=[]"))
+fn without_c_code(target: &str) -> Result<Vec<String>> {
+    // The name of the ciphers' library contains its version.
+    let lock = fs::read_to_string(root().join("Cargo.lock"))?;
+    let version =
+        lock.split_once("name = \"aws-lc-sys\"\nversion = \"").and_then(|(_, rest)| rest.split('"').next());
+    let ciphers = format!("aws_lc_{}", version.context("Cargo.lock has no aws-lc-sys")?.replace('.', "_"));
+    let overrides = [
+        "zstd.rustc-link-lib=[]".to_owned(),
+        "lz4.rustc-link-lib=[]".to_owned(),
+        format!("{ciphers}.rustc-cfg=['universal']"),
+        format!("{ciphers}.include=''"),
+    ];
+    Ok(overrides.map(|setting| format!("--config=target.{target}.{setting}")).into())
 }
 
 /// Writes the `Cargo.toml` of a package. `rest` is the text that follows the `[dependencies]` heading.
@@ -138,6 +152,8 @@ fn run_examples(folder: &Path, package: &str, bootstrap: &str) -> Result<()> {
 
 fn check_for_macos() -> Result<()> {
     shell::run("rustup", &["target", "add", MACOS])?;
-    let [zstd, lz4] = without_c_code(MACOS);
-    cargo(&["check", "--target", MACOS, &zstd, &lz4, "--package=barnabas-client", "--package=tools"])
+    let options = without_c_code(MACOS)?;
+    let mut arguments = vec!["check", "--target", MACOS, "--package=barnabas-client", "--package=tools"];
+    arguments.extend(options.iter().map(String::as_str));
+    cargo(&arguments)
 }

@@ -9,7 +9,6 @@ const MISSING: &[(&str, &str)] = &[
     ("connect-mirror-maker", CONNECT),
     ("connect-plugin-path", CONNECT),
     ("connect-standalone", CONNECT),
-    ("kafka-acls", "Barnabas has no authorization (ACLs) yet. Every client may do everything"),
     ("kafka-console-share-consumer", SHARE_GROUPS),
     ("kafka-delegation-tokens", "Barnabas has no authentication (SASL) yet, which delegation tokens need"),
     ("kafka-jmx", "Barnabas has no JMX. It serves Prometheus metrics at barnabas.metrics.listener"),

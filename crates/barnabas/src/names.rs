@@ -28,14 +28,19 @@ Short forms for replicas:
                                             for example: barnabas reassignments execute plan.json
   quorum describe|replicas                  describes the leader and the replicas of the metadata log
 
+Short forms for a secured cluster:
+  users list|add|remove                     the users of SCRAM, for example: barnabas users add alice
+  acls list|allow|deny|remove               for example: barnabas acls allow alice --producer --topic orders
+
 Short forms that list or describe accept --json, for programs.
+Every command that connects takes its login from --command-config FILE, or from $BARNABAS_COMMAND_CONFIG.
 
 Kafka's tools, with the same options (the prefix kafka- is optional):
   kafka-topics  kafka-configs  kafka-consumer-groups  kafka-groups  kafka-get-offsets  kafka-delete-records
   kafka-console-producer  kafka-console-consumer  kafka-log-dirs  kafka-dump-log  kafka-storage  kafka-cluster
   kafka-features  kafka-metadata-quorum  kafka-leader-election  kafka-reassign-partitions
   kafka-metadata-shell  kafka-replica-verification  kafka-transactions  kafka-streams-groups
-  kafka-broker-api-versions  kafka-client-metrics  kafka-producer-perf-test
+  kafka-acls  kafka-broker-api-versions  kafka-client-metrics  kafka-producer-perf-test
   kafka-consumer-perf-test  kafka-e2e-latency  kafka-verifiable-producer  kafka-verifiable-consumer
   kafka-run-class
 

@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 
 use client::messages::ConsumerGroupHeartbeatRequest;
 use client::{
-    ClientConfig, Cluster, Consumer, ConsumerConfig, CoordinatorKind, ErrorCode, GroupProtocol, OffsetReset,
-    Pattern, Producer, ProducerConfig, ProducerRecord, Rebalance, TransactionError, TransactionalConfig,
-    TransactionalProducer,
+    ClientConfig, Cluster, Consumer, ConsumerConfig, ConsumerOptions, CoordinatorKind, ErrorCode,
+    GroupProtocol, OffsetReset, Pattern, Producer, ProducerConfig, ProducerRecord, Rebalance,
+    TransactionError, TransactionalConfig, TransactionalProducer,
 };
 use nodes::{Nodes, PROGRAM, run};
 
@@ -44,13 +44,9 @@ async fn the_consumer_protocol_works() {
 
 async fn moved_partitions_deliver_no_record_twice(case: Case) {
     // The auto-commit interval is so long that offsets are committed only on revocation and on `close`.
-    let config = ConsumerConfig {
-        auto_commit: true,
-        auto_commit_interval: 10 * PATIENCE,
-        remote_assignor: Some("range".to_owned()),
-        ..case.config()
-    };
-    let (mut first, mut second) = (case.member(config.clone()), case.member(config));
+    let config = ConsumerConfig { auto_commit: true, auto_commit_interval: 10 * PATIENCE, ..case.config() };
+    let (mut first, mut second) =
+        (case.member_with_assignor(config.clone(), "range"), case.member_with_assignor(config, "range"));
     assert_eq!(read(&mut [&mut first], PARTITIONS).await, [0; PARTITIONS]);
     assert!(read(&mut [&mut first, &mut second], 0).await.is_empty());
     case.write().await;
@@ -87,8 +83,10 @@ async fn subscriptions_change(case: Case, other: Case) {
     read(&mut [&mut member], PARTITIONS).await;
     assert!(member.assignment().all(|partition| *partition.topic == *other.name));
     assert!(!case.describe("--members --verbose").contains("subscribed:"), "the expression is removed");
-    let config = ConsumerConfig { remote_assignor: Some("unknown".to_owned()), ..case.config() };
-    assert_eq!(refusal(&mut case.member(config)).await, ErrorCode::UnsupportedAssignor);
+    assert_eq!(
+        refusal(&mut case.member_with_assignor(case.config(), "unknown")).await,
+        ErrorCode::UnsupportedAssignor
+    );
 }
 
 async fn a_static_member_keeps_its_partitions(case: Case) {
@@ -144,8 +142,7 @@ async fn a_member_that_does_not_poll_leaves(case: Case) {
 
 async fn both_protocols_share_a_group(case: Case) {
     let config = ConsumerConfig { auto_commit: true, heartbeat_interval: 5 * TICK, ..case.config() };
-    let mut classic =
-        case.member(ConsumerConfig { group_protocol: GroupProtocol::Classic, ..config.clone() });
+    let mut classic = case.subscribe(config.clone().into());
     let mut upgraded = case.member(config);
     read(&mut [&mut classic], PARTITIONS).await;
     read(&mut [&mut classic, &mut upgraded], 0).await;
@@ -246,7 +243,6 @@ impl Case {
     fn config(&self) -> ConsumerConfig {
         ConsumerConfig {
             group_id: Some(self.name.to_owned()),
-            group_protocol: GroupProtocol::Consumer,
             auto_commit: false,
             offset_reset: OffsetReset::Earliest,
             fetch_max_wait: 2 * TICK,
@@ -255,7 +251,17 @@ impl Case {
     }
 
     fn member(&self, config: ConsumerConfig) -> Consumer {
-        let mut consumer = Consumer::new(Cluster::new(self.client.clone()), config);
+        self.subscribe(consumer_protocol(config))
+    }
+
+    fn member_with_assignor(&self, config: ConsumerConfig, assignor: &str) -> Consumer {
+        let mut options = consumer_protocol(config);
+        options.remote_assignor = Some(assignor.to_owned());
+        self.subscribe(options)
+    }
+
+    fn subscribe(&self, options: ConsumerOptions) -> Consumer {
+        let mut consumer = Consumer::with_options(Cluster::new(self.client.clone()), options);
         consumer.subscribe(vec![self.name.to_owned()]).unwrap();
         consumer
     }
@@ -274,4 +280,10 @@ impl Case {
             Cluster::new(self.client.clone()).coordinator(CoordinatorKind::Group, self.name).await;
         assert_eq!(coordinator.unwrap().call(&request).await.unwrap().error_code, 0);
     }
+}
+
+fn consumer_protocol(config: ConsumerConfig) -> ConsumerOptions {
+    let mut options = ConsumerOptions::from(config);
+    options.group_protocol = GroupProtocol::Consumer;
+    options
 }

@@ -1,6 +1,7 @@
-//! Cluster administration: topics, configs and offsets. For operations that have no method here, pass a raw protocol
+//! Cluster administration: topics, configs, offsets and ACLs. For operations that have no method here, pass a raw protocol
 //! request to `call`.
 
+mod acls;
 mod streams_groups;
 mod transactions;
 

@@ -14,8 +14,12 @@ use protocol::messages::{
 use tokio::time::{Instant, sleep, timeout};
 use types::NodeId;
 
+use crate::keys::SecurityProtocol;
 use crate::random::SHARED;
-use crate::{Broker, ClientConfig, Connection, Error, Metadata, PartitionMetadata, TopicMetadata};
+use crate::{
+    Broker, ClientConfig, ClusterOptions, Connection, Error, Metadata, PartitionMetadata, Properties,
+    TopicMetadata,
+};
 
 /// A handle to a cluster, shared by producers, consumers and admin clients. Clones refer to the same cluster.
 #[derive(Clone, Debug)]
@@ -25,7 +29,7 @@ pub struct Cluster {
 
 #[derive(Debug)]
 struct Inner {
-    config: ClientConfig,
+    options: ClusterOptions,
     state: Mutex<State>,
     /// Held while a connection is being opened, so that concurrent callers do not open duplicates.
     opening: tokio::sync::Mutex<()>,
@@ -91,16 +95,37 @@ async fn check_names(config: &ClientConfig) -> Result<(), Error> {
 }
 
 impl Cluster {
-    /// Creates a handle to a cluster. No connection is opened yet.
+    /// Creates a handle to a cluster without TLS and SASL. No connection is opened yet.
     pub fn new(config: ClientConfig) -> Cluster {
+        Cluster::with_options(config.into())
+    }
+
+    /// Like `new`, from Kafka's client properties, which may ask for TLS and SASL.
+    pub fn from_properties(properties: &Properties) -> Result<Cluster, Error> {
+        ClusterOptions::from_properties(properties).map(Cluster::with_options)
+    }
+
+    /// Like `new`, with all settings. Warnings about certificates go to `ClientConfig::warn`.
+    pub fn with_options(mut options: ClusterOptions) -> Cluster {
+        options.security.warnings.drain(..).for_each(|warning| (options.config.warn)(&warning));
         Cluster {
-            inner: Arc::new(Inner { config, state: Mutex::default(), opening: tokio::sync::Mutex::new(()) }),
+            inner: Arc::new(Inner { options, state: Mutex::default(), opening: tokio::sync::Mutex::new(()) }),
         }
+    }
+
+    /// A handle with the same settings and connections of its own, whose requests do not wait behind those of `self`.
+    pub fn with_own_connections(&self) -> Cluster {
+        Cluster::with_options(self.options().clone())
     }
 
     /// The configuration with which the cluster was created.
     pub fn config(&self) -> &ClientConfig {
-        &self.inner.config
+        &self.inner.options.config
+    }
+
+    /// All settings with which the cluster was created.
+    pub fn options(&self) -> &ClusterOptions {
+        &self.inner.options
     }
 
     /// Returns the cached metadata without sending a request.
@@ -115,7 +140,7 @@ impl Cluster {
     /// Returns a connection to any broker, reusing an open one if possible. If the client was bootstrapped from
     /// controllers, returns a connection to the active controller instead.
     pub async fn any(&self) -> Result<Connection, Error> {
-        if self.inner.config.of_controllers {
+        if self.config().of_controllers {
             return self.active_controller().await;
         }
         self.nearest().await
@@ -136,27 +161,31 @@ impl Cluster {
             known.rotate_left(first);
             known
         };
-        let config = &self.inner.config;
+        let config = self.config();
         if known.is_empty() && !std::mem::replace(&mut self.state().has_checked_names, true) {
             check_names(config).await?;
         }
-        let uses_bootstrap = known.is_empty() || config.rebootstraps;
+        let uses_bootstrap = known.is_empty() || self.options().rebootstraps;
         let bootstrap =
             config.bootstrap_servers.iter().filter(|server| uses_bootstrap && !known.contains(server));
-        let mut last = Error::Config("no bootstrap server is given".to_owned());
+        let mut last = None;
         for address in known.iter().chain(bootstrap) {
             match self.connect(address).await {
                 Ok(connection) => return Ok(connection),
-                Err(error) => last = error,
+                // The other brokers would refuse the same credentials, and each attempt counts as a failed login.
+                Err(error) if error.code() == Some(ErrorCode::SaslAuthenticationFailed) => return Err(error),
+                // Keep the error that says what to change, if the next broker is merely down.
+                Err(_) if matches!(&last, Some(earlier) if Error::prevents_connecting(earlier)) => {}
+                Err(error) => last = Some(error),
             }
         }
-        Err(last)
+        Err(last.unwrap_or_else(|| Error::Config("no bootstrap server is given".to_owned())))
     }
 
     /// A connection to the active controller. Each call asks a controller which one is active (KIP-919), because that
     /// may have changed. If none is active, asks again until the request timeout.
     async fn active_controller(&self) -> Result<Connection, Error> {
-        let deadline = Instant::now() + self.inner.config.request_timeout;
+        let deadline = Instant::now() + self.config().request_timeout;
         for tries in 0.. {
             let request = DescribeClusterRequest { endpoint_type: CONTROLLERS, ..Default::default() };
             let response = self.nearest().await?.call(&request).await?;
@@ -170,7 +199,7 @@ impl Cluster {
             if Instant::now() >= deadline {
                 break;
             }
-            sleep(self.inner.config.backoff(tries)).await;
+            sleep(self.config().backoff(tries)).await;
         }
         Err(Error::TimedOut("no controller is active".to_owned()))
     }
@@ -181,7 +210,7 @@ impl Cluster {
         let address = match address {
             Some(address) => address,
             None => {
-                match self.inner.config.of_controllers {
+                match self.config().of_controllers {
                     true => drop(self.active_controller().await?),
                     false => drop(self.refresh(Some(&[])).await?),
                 }
@@ -224,7 +253,7 @@ impl Cluster {
         if let Some(failure) = last_failure.as_ref().filter(|tried| tried.at.elapsed() < tried.pause) {
             return Err(failure.error.clone());
         }
-        let opened = Connection::open(address, &self.inner.config).await;
+        let opened = Connection::open_with(address, self.config(), &self.options().security).await;
         match &opened {
             Ok(_) => drop(self.state().failures.remove(&key)),
             Err(error) => {
@@ -237,7 +266,11 @@ impl Cluster {
         let connection = opened.inspect_err(|error| {
             if matches!(error, Error::Disconnected(_) | Error::TimedOut(_)) {
                 let text = "could not be established. Node may not be available.";
-                (self.inner.config.warn)(&format!("Connection to node at {address} {text}"));
+                (self.config().warn)(&format!("Connection to node at {address} {text}"));
+                // With TLS or a login, the reason may be something else than a node that is down.
+                if self.options().security.protocol() != SecurityProtocol::PLAINTEXT {
+                    (self.config().warn)(&error.to_string());
+                }
             }
         })?;
         self.state().connections.insert(key, connection.clone());
@@ -281,7 +314,7 @@ impl Cluster {
         for topic in response.topics.iter().filter(|topic| topic.error_code != 0) {
             let name = topic.name.as_deref().unwrap_or_default();
             let code = ErrorCode::from(topic.error_code);
-            (self.inner.config.warn)(&format!("Error while fetching metadata of topic {name}: {code}"));
+            (self.config().warn)(&format!("Error while fetching metadata of topic {name}: {code}"));
         }
         Ok(response)
     }
@@ -304,7 +337,7 @@ impl Cluster {
 
     /// The leader of a partition. While the partition has none, retries with backoff until the request timeout.
     pub async fn leader(&self, topic: &str, partition: i32) -> Result<NodeId, Error> {
-        let deadline = Instant::now() + self.inner.config.request_timeout;
+        let deadline = Instant::now() + self.config().request_timeout;
         for tries in 0.. {
             let error = match self.topic(topic).await {
                 Ok(found) => match found.partition(partition) {
@@ -318,7 +351,7 @@ impl Cluster {
             if !error.is_retriable() || Instant::now() >= deadline {
                 return Err(error);
             }
-            sleep(self.inner.config.backoff(tries)).await;
+            sleep(self.config().backoff(tries)).await;
             self.forget(topic);
         }
         unreachable!("the loop ends by returning")
@@ -333,14 +366,14 @@ impl Cluster {
     /// A connection to the coordinator of a group or a transactional id. While there is no coordinator, retries with
     /// backoff until the request timeout.
     pub async fn coordinator(&self, kind: CoordinatorKind, key: &str) -> Result<Connection, Error> {
-        let deadline = Instant::now() + self.inner.config.request_timeout;
+        let deadline = Instant::now() + self.config().request_timeout;
         for tries in 0.. {
             match self.find_coordinator(kind, key).await {
                 Ok(connection) => return Ok(connection),
                 Err(error) if error.is_retriable() && Instant::now() < deadline => {}
-                Err(error) => return Err(error),
+                Err(error) => return Err(error.naming_group(key)),
             }
-            sleep(self.inner.config.backoff(tries)).await;
+            sleep(self.config().backoff(tries)).await;
         }
         unreachable!("the loop ends by returning")
     }
@@ -388,8 +421,8 @@ mod tests {
     /// the result and the number of connections that the bootstrap server has accepted.
     async fn reconnect(known: i32, rebootstraps: bool) -> (Result<Connection, Error>, usize) {
         let bootstrap = TestBroker::start();
-        let config = ClientConfig { rebootstraps, ..bootstrap.cluster().config().clone() };
-        let cluster = Cluster::new(config);
+        let cluster =
+            Cluster::with_options(ClusterOptions { rebootstraps, ..bootstrap.cluster().options().clone() });
         bootstrap.state().port = known;
         cluster.refresh(None).await.unwrap();
         bootstrap.state().disconnects = true;

@@ -2,19 +2,17 @@
 
 use std::time::Duration;
 
-use crate::Error;
-use crate::keys::check_protection;
+use crate::keys::{SecurityProtocol, security_protocol};
 use crate::properties::{Properties, PropertyReader, resolved};
 use crate::random::SHARED;
+use crate::{Error, Security};
 
-/// How a `Cluster` connects to brokers. The defaults are those of Kafka's Java client.
+/// How a `Cluster` connects to brokers. The defaults are those of Kafka's Java client. Programs may list all
+/// fields, so this struct gets no new ones: `ClusterOptions` has the later settings.
 #[derive(Clone, Debug)]
 pub struct ClientConfig {
     /// `bootstrap.servers`: `host:port`, tried in order until one answers.
     pub bootstrap_servers: Vec<String>,
-    /// Whether the bootstrap servers are tried again when no known node answers:
-    /// `metadata.recovery.strategy`.
-    pub rebootstraps: bool,
     /// Whether the bootstrap servers are controllers (`bootstrap.controllers`). Requests then go to the
     /// active controller instead of a broker.
     pub of_controllers: bool,
@@ -33,7 +31,8 @@ pub struct ClientConfig {
     /// Maximum size of a response. A larger one closes the connection.
     pub frame_bytes_max: usize,
     /// The callback for warnings. The client warns when it retries, for example because a broker is unreachable or a
-    /// topic does not exist. It also warns about properties that have no effect when a producer or consumer is created.
+    /// topic does not exist. `Producer::from_properties` and `Consumer::from_properties` warn about properties that have
+    /// no effect.
     pub warn: fn(&str),
 }
 
@@ -41,7 +40,6 @@ impl Default for ClientConfig {
     fn default() -> ClientConfig {
         ClientConfig {
             bootstrap_servers: vec!["localhost:9092".to_owned()],
-            rebootstraps: true,
             of_controllers: false,
             client_id: String::new(),
             request_timeout: Duration::from_secs(30),
@@ -55,10 +53,55 @@ impl Default for ClientConfig {
     }
 }
 
+/// All settings of a `Cluster`. Create the value with `from_properties` or from a `ClientConfig`, then change its fields.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ClusterOptions {
+    /// Addresses and timeouts.
+    pub config: ClientConfig,
+    /// `security.protocol`, `ssl.*` and `sasl.*`.
+    pub security: Security,
+    /// Whether the bootstrap servers are tried again when no known node answers: `metadata.recovery.strategy`.
+    pub rebootstraps: bool,
+}
+
+impl From<ClientConfig> for ClusterOptions {
+    fn from(config: ClientConfig) -> ClusterOptions {
+        ClusterOptions { config, security: Security::default(), rebootstraps: true }
+    }
+}
+
+impl ClusterOptions {
+    /// Reads the properties that all clients share, and the key stores that they name. Ignores other properties.
+    pub fn from_properties(properties: &Properties) -> Result<ClusterOptions, Error> {
+        let values = &*resolved(properties)?;
+        let mut options = ClusterOptions::from(ClientConfig::read(values)?);
+        let strategies = [("rebootstrap", true), ("none", false)];
+        PropertyReader(values).choice(
+            "metadata.recovery.strategy",
+            &strategies,
+            &mut options.rebootstraps,
+        )?;
+        options.security = Security::from_properties(properties)?;
+        Ok(options)
+    }
+}
+
 impl ClientConfig {
-    /// Reads the properties that all clients share. Ignores the others.
+    /// Reads the properties that have a field in this struct. Refuses those of TLS and SASL, which
+    /// `Cluster::from_properties` and `ClusterOptions::from_properties` read.
     pub fn from_properties(properties: &Properties) -> Result<ClientConfig, Error> {
         let properties = &*resolved(properties)?;
+        match security_protocol(properties)? {
+            SecurityProtocol::PLAINTEXT => ClientConfig::read(properties),
+            protocol => Err(Error::Config(format!(
+                "A ClientConfig cannot hold security.protocol={}. Call Cluster::from_properties or ClusterOptions::from_properties instead.",
+                protocol.name()
+            ))),
+        }
+    }
+
+    fn read(properties: &Properties) -> Result<ClientConfig, Error> {
         let mut config = ClientConfig::default();
         let reader = PropertyReader(properties);
         if let Some(servers) = properties.get("bootstrap.servers") {
@@ -68,15 +111,12 @@ impl ClientConfig {
             config.bootstrap_servers = parse_servers(controllers)?;
             config.of_controllers = true;
         }
-        let strategies = [("rebootstrap", true), ("none", false)];
-        reader.choice("metadata.recovery.strategy", &strategies, &mut config.rebootstraps)?;
         reader.text("client.id", &mut config.client_id);
         reader.duration("request.timeout.ms", &mut config.request_timeout)?;
         reader.duration("socket.connection.setup.timeout.ms", &mut config.connect_timeout)?;
         reader.duration("retry.backoff.ms", &mut config.retry_backoff)?;
         reader.duration("retry.backoff.max.ms", &mut config.retry_backoff_max)?;
         reader.duration("metadata.max.age.ms", &mut config.metadata_max_age)?;
-        check_protection(properties)?;
         Ok(config)
     }
 

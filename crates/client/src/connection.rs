@@ -1,25 +1,31 @@
 //! One connection to one broker. Requests are sent in the order in which they are submitted, and responses arrive in
 //! the same order.
 
+mod frames;
+mod login;
+mod opening;
+#[cfg(test)]
+mod security_tests;
+mod tasks;
+
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
-use protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
-use protocol::{
-    ApiKey, ApiRequest, ErrorCode, Message, Reader, RequestHeader, ResponseHeader, Str, Versions, Writer,
-};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
-use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
-use tokio::sync::{mpsc, oneshot};
+use bytes::Bytes;
+use protocol::messages::ApiVersionsResponse;
+use protocol::{ApiKey, ApiRequest, Versions};
+use tokio::sync::{OnceCell, mpsc, oneshot};
 use tokio::task::AbortHandle;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
+
+pub(crate) use opening::TLS_FAILURE;
+use opening::{Endpoint, Opened};
+use tasks::{Outgoing, PendingResponses, Reply, Shared, Tasks};
 
 use crate::throttle::Throttle;
-use crate::{ClientConfig, Error};
+use crate::{ClientConfig, Error, Security};
 
 /// A connection to a broker. Clones share the same socket, and several requests can be in flight. After a response with
 /// a throttle time, new requests are held back for that long.
@@ -30,102 +36,53 @@ pub struct Connection {
 
 #[derive(Debug)]
 struct Inner {
-    address: String,
-    client_id: Option<Str>,
-    request_timeout: Duration,
+    shared: Arc<Shared>,
     outgoing: mpsc::UnboundedSender<Outgoing>,
-    closed: Arc<AtomicBool>,
     /// The socket's writer task and reader task. They own the queue of pending responses; `waiting` is only a weak
     /// reference to it.
     tasks: [AbortHandle; 2],
     waiting: Weak<PendingResponses>,
-    versions: ApiVersionsResponse,
-    throttle: Throttle,
+    /// The result of `Endpoint::missing_login`, which is called once at most.
+    missing_login: OnceCell<Option<Error>>,
 }
-
-#[derive(Debug)]
-struct Outgoing {
-    frame: Bytes,
-    reply: Reply,
-}
-
-#[derive(Debug)]
-enum Reply {
-    PendingResponse(PendingResponse),
-    /// The request has no response (acks=0). This channel is signalled once the request has been written.
-    None(oneshot::Sender<()>),
-}
-
-#[derive(Debug)]
-struct PendingResponse {
-    reply: oneshot::Sender<Result<Bytes, Error>>,
-    /// The deadline for the response.
-    until: Instant,
-    time_limit: Duration,
-}
-
-/// The pending responses to all written requests, in the order of the requests. None once the connection has ended.
-type PendingResponses = Mutex<Option<VecDeque<PendingResponse>>>;
-type Waiting = Arc<PendingResponses>;
-
-/// State shared by a connection's writer task and reader task.
-#[derive(Clone)]
-struct Shared {
-    waiting: Waiting,
-    closed: Arc<AtomicBool>,
-    throttle: Throttle,
-    address: String,
-}
-
-/// After a response arrives, the next response gets at least this long before it times out. A broker responds in order,
-/// so the next response may have been held up by the previous one.
-const RESPONSE_TIME_MIN: Duration = Duration::from_secs(1);
 
 impl Connection {
-    /// Connects and asks the broker for its API versions. Must be called inside a tokio runtime, which runs
-    /// the connection's tasks.
+    /// Connects without TLS and without a login, and asks the broker for its API versions. Must be called inside a
+    /// tokio runtime, which runs the connection's tasks.
     pub async fn open(address: &str, config: &ClientConfig) -> Result<Connection, Error> {
-        let connecting = TcpStream::connect(address);
-        let socket = match timeout(config.connect_timeout, connecting).await {
-            Ok(Ok(socket)) => socket,
-            Ok(Err(error)) => return Err(Error::Disconnected(format!("{address}: {error}"))),
-            Err(_) => return Err(Error::TimedOut(format!("{address}: the connection timed out"))),
-        };
-        let _ = socket.set_nodelay(true);
-        let (reading, writing) = socket.into_split();
+        Connection::open_with(address, config, &Security::default()).await
+    }
+
+    /// Like `open`, with the TLS handshake and the login that `security` asks for. The connection logs in again before
+    /// its session expires (KIP-368).
+    pub async fn open_with(
+        address: &str,
+        config: &ClientConfig,
+        security: &Security,
+    ) -> Result<Connection, Error> {
+        let endpoint = Endpoint::new(address, config, security);
+        // The states of a TLS handshake are large. The box keeps them out of every future that may open a connection.
+        let Opened { socket, versions, next_login } = Box::pin(endpoint.open()).await?;
+        let shared = Arc::new(Shared {
+            endpoint,
+            versions,
+            throttle: Throttle::default(),
+            is_closed: AtomicBool::new(false),
+            has_answered: AtomicBool::new(false),
+            failed_login: OnceLock::new(),
+        });
         let (outgoing, queue) = mpsc::unbounded_channel();
-        let waiting = Waiting::new(Mutex::new(Some(VecDeque::new())));
-        let replies = Arc::downgrade(&waiting);
-        let closed = Arc::new(AtomicBool::new(false));
-        let throttle = Throttle::default();
-        let shared = Shared {
-            waiting,
-            closed: Arc::clone(&closed),
-            throttle: throttle.clone(),
-            address: address.to_owned(),
-        };
-        let write = write(writing, queue, shared.clone());
-        let read = read(reading, shared, config.frame_bytes_max);
-        let tasks = [tokio::spawn(write).abort_handle(), tokio::spawn(read).abort_handle()];
-        let client_id = Some(Str::from(config.client_id.clone()));
-        let mut inner = Inner {
-            address: address.to_owned(),
-            client_id,
-            request_timeout: config.request_timeout,
-            outgoing,
-            closed,
-            tasks,
-            waiting: replies,
-            versions: ApiVersionsResponse::default(),
-            throttle,
-        };
-        inner.versions = inner.fetch_versions().await?;
+        let waiting = Arc::new(Mutex::new(Some(VecDeque::new())));
+        let (pending, frame_bytes_max) = (Arc::downgrade(&waiting), config.frame_bytes_max);
+        let tasks =
+            Tasks { shared: Arc::clone(&shared), waiting, queue, next_login, frame_bytes_max }.spawn(socket);
+        let inner = Inner { shared, outgoing, tasks, waiting: pending, missing_login: OnceCell::new() };
         Ok(Connection { inner: Arc::new(inner) })
     }
 
     /// The broker's `host:port`.
     pub fn address(&self) -> &str {
-        &self.inner.address
+        &self.inner.shared.endpoint.address
     }
 
     /// Whether the connection is closed. If the next response is overdue, this call closes the connection first. That
@@ -135,25 +92,22 @@ impl Connection {
         if self.inner.next_deadline().is_some_and(|until| until <= Instant::now()) {
             self.inner.close();
         }
-        self.inner.closed.load(Ordering::Acquire)
+        self.inner.shared.is_closed.load(Ordering::Acquire)
     }
 
     /// Prevents `Cluster` from handing this connection out to new callers. Requests in flight are not affected.
     pub fn retire(&self) {
-        self.inner.closed.store(true, Ordering::Release);
+        self.inner.shared.is_closed.store(true, Ordering::Release);
     }
 
     /// The APIs and features of the broker.
     pub fn versions(&self) -> &ApiVersionsResponse {
-        &self.inner.versions
+        &self.inner.shared.versions
     }
 
     /// The version in which requests of this API are sent.
     pub fn version(&self, api_key: ApiKey) -> Result<i16, Error> {
-        let row = self.inner.versions.api_keys.iter().find(|row| row.api_key == api_key.code());
-        let row = row.ok_or(Error::Unsupported(api_key))?;
-        let supported = Versions::new(row.min_version, row.max_version);
-        api_key.versions().highest_common(supported).ok_or(Error::Unsupported(api_key))
+        common_version(self.versions(), api_key)
     }
 
     /// Sends a request in the highest version that both sides support, and waits for the response.
@@ -170,7 +124,7 @@ impl Connection {
 
     /// Like `call`, in exactly this version.
     pub async fn call_version<R: ApiRequest>(&self, request: &R, version: i16) -> Result<R::Response, Error> {
-        self.call_within(request, version, self.inner.request_timeout).await
+        self.call_within(request, version, self.request_timeout()).await
     }
 
     /// Like `call_version`, with its own time limit for requests that the broker holds back, such as long
@@ -181,7 +135,8 @@ impl Connection {
         version: i16,
         time_limit: Duration,
     ) -> Result<R::Response, Error> {
-        self.inner.call(request, version, time_limit).await
+        let answer = self.inner.queue(request, version, time_limit)?;
+        self.inner.response::<R>(answer, version, time_limit).await
     }
 
     /// Queues the request immediately, so that requests are sent in the order in which `start` is called. The returned
@@ -191,9 +146,10 @@ impl Connection {
         request: &R,
         version: i16,
     ) -> Result<impl Future<Output = Result<R::Response, Error>> + Send + use<R>, Error> {
-        let answer = self.inner.queue(request, version, self.inner.request_timeout)?;
+        let time_limit = self.request_timeout();
+        let answer = self.inner.queue(request, version, time_limit)?;
         let inner = Arc::clone(&self.inner);
-        Ok(async move { inner.response::<R>(answer, version, inner.request_timeout).await })
+        Ok(async move { inner.response::<R>(answer, version, time_limit).await })
     }
 
     /// Sends a request that has no response (Produce with acks=0).
@@ -209,61 +165,32 @@ impl Connection {
         request: &R,
         version: i16,
     ) -> Result<impl Future<Output = Result<(), Error>> + Send + use<R>, Error> {
-        let frame = self.inner.frame(request, version)?;
+        let frame = frames::encode(&self.inner.shared.endpoint.client_id, request, version)?;
         let (sender, written) = oneshot::channel();
         self.inner.send(Outgoing { frame, reply: Reply::None(sender) })?;
-        let inner = Arc::clone(&self.inner);
+        let (inner, time_limit) = (Arc::clone(&self.inner), self.request_timeout());
         Ok(async move {
-            match inner.throttle.timeout(inner.request_timeout, written).await {
-                Some(written) => written.map_err(|_| disconnected(&inner.address)),
+            match inner.shared.throttle.timeout(time_limit, written).await {
+                Some(written) => written.map_err(|_| inner.shared.ending()),
                 None => {
                     inner.close();
-                    let (address, ms) = (&inner.address, inner.request_timeout.as_millis());
+                    let (address, ms) = (&inner.shared.endpoint.address, time_limit.as_millis());
                     Err(Error::TimedOut(format!("{address}: a request could not be written within {ms} ms")))
                 }
             }
         })
+    }
+
+    fn request_timeout(&self) -> Duration {
+        self.inner.shared.endpoint.request_timeout
     }
 }
 
 impl Inner {
     /// Closes the connection at once. All pending requests get an error.
     fn close(&self) {
-        self.closed.store(true, Ordering::Release);
+        self.shared.is_closed.store(true, Ordering::Release);
         self.tasks.iter().for_each(AbortHandle::abort);
-    }
-
-    async fn fetch_versions(&self) -> Result<ApiVersionsResponse, Error> {
-        let request = ApiVersionsRequest {
-            client_software_name: Str::from("barnabas"),
-            client_software_version: Str::from(env!("CARGO_PKG_VERSION")),
-            ..Default::default()
-        };
-        for version in [4, 0] {
-            let answer = self.queue(&request, version, self.request_timeout)?;
-            let frame = self.wait(answer, self.request_timeout).await?;
-            // A broker that does not support ApiVersions v4 answers with UNSUPPORTED_VERSION in the v0 format. Retry
-            // with v0 in that case.
-            let code = frame.get(4..6).map(|code| i16::from_be_bytes([code[0], code[1]]));
-            let unknown = code == Some(ErrorCode::UnsupportedVersion.code());
-            if unknown && version > 0 {
-                continue;
-            }
-            let response = decode::<ApiVersionsRequest>(frame, version)?;
-            Error::check(response.error_code, None)?;
-            return Ok(response);
-        }
-        Err(Error::Unsupported(ApiKey::ApiVersions))
-    }
-
-    async fn call<R: ApiRequest>(
-        &self,
-        request: &R,
-        version: i16,
-        time_limit: Duration,
-    ) -> Result<R::Response, Error> {
-        let answer = self.queue(request, version, time_limit)?;
-        self.response::<R>(answer, version, time_limit).await
     }
 
     /// Queues the request and returns the channel on which its response will arrive.
@@ -272,68 +199,54 @@ impl Inner {
         request: &R,
         version: i16,
         time_limit: Duration,
-    ) -> Result<oneshot::Receiver<Result<Bytes, Error>>, Error> {
-        let frame = self.frame(request, version)?;
-        let (reply, answer) = oneshot::channel();
-        let until = Instant::now() + time_limit;
-        self.send(Outgoing {
-            frame,
-            reply: Reply::PendingResponse(PendingResponse { reply, until, time_limit }),
-        })?;
-        Ok(answer)
-    }
-
-    fn frame<R: ApiRequest>(&self, request: &R, version: i16) -> Result<Bytes, Error> {
-        let mut writer = Writer::new();
-        let header = RequestHeader {
-            api_key: R::KEY.code(),
-            api_version: version,
-            // Responses are matched to requests by their order, so the correlation id is only an aid for reading
-            // network traces.
-            correlation_id: i32::from(R::KEY.code()),
-            client_id: self.client_id.clone(),
-        };
-        header.encode(&mut writer)?;
-        request.encode(&mut writer, version)?;
-        Ok(writer.into_bytes()?)
+    ) -> Result<oneshot::Receiver<Bytes>, Error> {
+        let frame = frames::encode(&self.shared.endpoint.client_id, request, version)?;
+        let (outgoing, answer) = Outgoing::answered(frame, time_limit);
+        self.send(outgoing).map(|()| answer)
     }
 
     fn send(&self, outgoing: Outgoing) -> Result<(), Error> {
-        self.outgoing.send(outgoing).map_err(|_| disconnected(&self.address))
-    }
-
-    async fn response<R: ApiRequest>(
-        &self,
-        answer: oneshot::Receiver<Result<Bytes, Error>>,
-        version: i16,
-        time_limit: Duration,
-    ) -> Result<R::Response, Error> {
-        let frame = self.wait(answer, time_limit).await?;
-        decode::<R>(frame, version)
-            .inspect(|response| self.throttle.on_response(R::throttle_time_ms(response)))
+        self.outgoing.send(outgoing).map_err(|_| self.shared.ending())
     }
 
     /// Waits for a response. On a timeout, the connection is closed, as in Kafka's clients, and the next request opens
     /// a new one. The reason is that the broker's host may be gone, which the operating system would take about 15
     /// minutes to notice.
-    async fn wait(
+    async fn response<R: ApiRequest>(
         &self,
-        answer: oneshot::Receiver<Result<Bytes, Error>>,
+        answer: oneshot::Receiver<Bytes>,
+        version: i16,
         time_limit: Duration,
-    ) -> Result<Bytes, Error> {
-        match self.throttle.timeout(time_limit, answer).await {
-            Some(Ok(frame)) => frame,
-            Some(Err(_)) => Err(disconnected(&self.address)),
+    ) -> Result<R::Response, Error> {
+        let throttle = &self.shared.throttle;
+        match throttle.timeout(time_limit, answer).await {
+            Some(Ok(frame)) => frames::decode::<R>(frame, version)
+                .inspect(|response| throttle.on_response(R::throttle_time_ms(response))),
+            Some(Err(_)) => Err(self.reason_for_closing().await),
             None => {
                 // Close the connection only if the oldest pending response is overdue too. The broker may legitimately
                 // be holding an earlier request, such as a JoinGroup, which delays all responses behind it.
                 if self.next_deadline().is_none_or(|until| until <= Instant::now()) {
                     self.close();
                 }
-                let (address, ms) = (&self.address, time_limit.as_millis());
-                Err(Error::TimedOut(format!("{address}: no answer within {ms} ms")))
+                Err(timed_out(&self.shared.endpoint.address, time_limit))
             }
         }
+    }
+
+    /// If the broker closed the connection at the first request of a client without credentials, finds out whether it
+    /// wants a login.
+    async fn reason_for_closing(&self) -> Error {
+        let Shared { endpoint, versions, has_answered, .. } = &*self.shared;
+        let may_lack_login = endpoint.security.login.is_none()
+            && !has_answered.load(Ordering::Acquire)
+            && common_version(versions, ApiKey::SaslHandshake).is_ok();
+        if may_lack_login
+            && let Some(error) = self.missing_login.get_or_init(|| Box::pin(endpoint.missing_login())).await
+        {
+            return error.clone();
+        }
+        self.shared.ending()
     }
 
     /// The time at which the next response is overdue.
@@ -341,97 +254,32 @@ impl Inner {
         let waiting = self.waiting.upgrade()?;
         let waiting = waiting.lock().ok()?;
         let next = waiting.as_ref()?.front()?;
-        Some(self.throttle.postpone(next.until, next.time_limit))
+        Some(self.shared.throttle.postpone(next.until, next.time_limit))
     }
 }
 
-fn decode<R: ApiRequest>(frame: Bytes, version: i16) -> Result<R::Response, Error> {
-    let mut reader = Reader::new(frame);
-    ResponseHeader::decode(&mut reader, R::KEY, version)?;
-    Ok(R::Response::decode(&mut reader, version)?)
+/// The highest version of an API that both this client and the broker support.
+fn common_version(versions: &ApiVersionsResponse, api_key: ApiKey) -> Result<i16, Error> {
+    let row = versions.api_keys.iter().find(|row| row.api_key == api_key.code());
+    let supported = row.map(|row| Versions::new(row.min_version, row.max_version));
+    supported
+        .and_then(|supported| api_key.versions().highest_common(supported))
+        .ok_or(Error::Unsupported(api_key))
 }
 
 fn disconnected(address: &str) -> Error {
     Error::Disconnected(format!("{address}: the connection is closed"))
 }
 
-async fn write(mut socket: OwnedWriteHalf, mut queue: mpsc::UnboundedReceiver<Outgoing>, shared: Shared) {
-    let mut buffer = BytesMut::new();
-    let mut unanswered = Vec::new();
-    while let Some(first) = queue.recv().await {
-        shared.throttle.wait().await;
-        let mut next = Some(first);
-        // Everything that is queued is sent in one write.
-        while let Some(Outgoing { frame, reply }) = next {
-            buffer.extend_from_slice(&(frame.len() as u32).to_be_bytes());
-            buffer.extend_from_slice(&frame);
-            match (reply, shared.waiting.lock().as_deref_mut()) {
-                (Reply::PendingResponse(awaited), Ok(Some(waiting))) => waiting.push_back(awaited),
-                (Reply::None(written), Ok(Some(_))) => unanswered.push(written),
-                // The broker has closed the connection, so stop writing. The socket might still accept bytes, but they
-                // would be lost silently.
-                _ => return,
-            }
-            next = if buffer.len() < 1 << 20 { queue.try_recv().ok() } else { None };
-        }
-        if socket.write_all(&buffer).await.is_err() {
-            break;
-        }
-        buffer.clear();
-        for written in unanswered.drain(..) {
-            let _ = written.send(());
-        }
-    }
-    fail_pending(&shared);
-}
-
-async fn read(mut socket: OwnedReadHalf, shared: Shared, frame_max: usize) {
-    while let Ok(size) = socket.read_i32().await {
-        let Ok(size) = usize::try_from(size) else { break };
-        if size > frame_max {
-            break;
-        }
-        // Do not trust the size that the response claims to have. Allocate only a little more than has actually
-        // arrived.
-        let mut frame = BytesMut::with_capacity(size.min(1 << 20));
-        while frame.len() < size {
-            frame.reserve((size - frame.len()).min(1 << 20));
-            let missing = (size - frame.len()) as u64;
-            match (&mut socket).take(missing).read_buf(&mut frame).await {
-                Ok(0) | Err(_) => return fail_pending(&shared),
-                Ok(_) => {}
-            }
-        }
-        let answered = shared.waiting.lock().ok().and_then(|mut waiting| {
-            let waiting = waiting.as_mut()?;
-            let answered = waiting.pop_front();
-            if let Some(next) = waiting.front_mut() {
-                next.until = next.until.max(Instant::now() + RESPONSE_TIME_MIN);
-            }
-            answered
-        });
-        match answered {
-            Some(answered) => drop(answered.reply.send(Ok(frame.freeze()))),
-            None => break,
-        }
-    }
-    fail_pending(&shared);
-}
-
-/// Fails all pending requests of a connection that has ended.
-fn fail_pending(Shared { waiting, closed, throttle, address }: &Shared) {
-    closed.store(true, Ordering::Release);
-    let waiting = waiting.lock().ok().and_then(|mut waiting| waiting.take());
-    throttle.lift();
-    for next in waiting.into_iter().flatten() {
-        let _ = next.reply.send(Err(disconnected(address)));
-    }
+fn timed_out(address: &str, time_limit: Duration) -> Error {
+    Error::TimedOut(format!("{address}: no answer within {} ms", time_limit.as_millis()))
 }
 
 #[cfg(test)]
 mod tests {
-    use protocol::messages::OffsetCommitRequest;
     use protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+    use protocol::messages::{ApiVersionsRequest, OffsetCommitRequest};
+    use tokio::time::timeout;
 
     use super::*;
     use crate::test_broker::TestBroker;

@@ -31,13 +31,13 @@ use tokio::time::{Instant, sleep, timeout};
 use types::TopicPartition;
 
 pub use assignor::{Assignments, Assignor, Member};
-pub use config::{ConsumerConfig, GroupProtocol, IsolationLevel, OffsetReset};
+pub use config::{ConsumerConfig, ConsumerOptions, GroupProtocol, IsolationLevel, OffsetReset};
 pub use offsets::{Committed, EARLIEST, LATEST, Listed, ListedOffset, list as list_offsets};
 pub use rebalances::Rebalance;
 pub use subscription::Pattern;
 pub use transactions::GroupMetadata;
 
-use crate::{Cluster, ConsumerRecord, Error, retry};
+use crate::{ClientKind, Cluster, ConsumerRecord, Error, Properties, check_properties, retry};
 use fetcher::{Fetcher, PartitionError};
 use group::{Group, Identity, Joined};
 use positions::{Lookup, LookupResult, Position, reset_of};
@@ -54,6 +54,7 @@ use subscription::Subscription;
 pub struct Consumer {
     cluster: Cluster,
     config: ConsumerConfig,
+    group_protocol: GroupProtocol,
     subscription: Subscription,
     /// Whether the subscription has changed since the last join started, so that another join must follow.
     subscription_is_new: bool,
@@ -83,6 +84,8 @@ pub struct Consumer {
     last_commit: Instant,
     committing: Option<JoinHandle<Result<(), Error>>>,
     refreshed: Instant,
+    /// The running requests for the metadata of assigned topics.
+    refreshing: JoinSet<Result<(), Error>>,
     /// When the consumer last checked for leaderless partitions in order to warn the user about them.
     leaders_checked: Instant,
 }
@@ -94,15 +97,30 @@ const PAUSE: Duration = Duration::from_millis(100);
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(700);
 
 impl Consumer {
-    /// Creates a consumer. It connects at the first `poll` after `assign` or `subscribe`.
+    /// Creates a consumer of the classic group protocol. It connects at the first `poll` after `assign` or `subscribe`.
     pub fn new(cluster: Cluster, config: ConsumerConfig) -> Consumer {
-        config.warnings.iter().for_each(|warning| (cluster.config().warn)(warning));
-        let group = config.group_id.as_deref();
-        let group = group.map(|id| Arc::new(Group::new(cluster.clone(), config.clone(), id)));
+        Consumer::with_options(cluster, config.into())
+    }
+
+    /// Like `new`, from Kafka's consumer properties. Warnings about properties without effect go to
+    /// `ClientConfig::warn`.
+    pub fn from_properties(cluster: Cluster, properties: &Properties) -> Result<Consumer, Error> {
+        let options = ConsumerOptions::from_properties(properties)?;
+        check_properties(&[ClientKind::Consumer], properties)?
+            .iter()
+            .for_each(|text| (cluster.config().warn)(text));
+        Ok(Consumer::with_options(cluster, options))
+    }
+
+    /// Like `new`, with all settings.
+    pub fn with_options(cluster: Cluster, options: ConsumerOptions) -> Consumer {
+        let group = options.config.group_id.as_deref();
+        let group = group.map(|id| Arc::new(Group::new(cluster.clone(), options.clone(), id)));
         Consumer {
             fetcher: Fetcher::new(cluster.clone()),
             cluster,
-            config,
+            config: options.config,
+            group_protocol: options.group_protocol,
             subscription: Subscription::None,
             subscription_is_new: false,
             positions: BTreeMap::new(),
@@ -121,6 +139,7 @@ impl Consumer {
             last_commit: Instant::now(),
             committing: None,
             refreshed: Instant::now(),
+            refreshing: JoinSet::new(),
             leaders_checked: Instant::now(),
         }
     }
@@ -146,7 +165,7 @@ impl Consumer {
     /// match the whole name. If it is invalid, `poll` returns the error. This needs `group.protocol=consumer`.
     pub fn subscribe_regex(&mut self, regex: &str) -> Result<(), Error> {
         let refused = |text: &str| Err(Error::Config(text.to_owned()));
-        if self.config.group_protocol == GroupProtocol::Classic {
+        if self.group_protocol == GroupProtocol::Classic {
             return refused(
                 "subscribe_regex needs group.protocol=consumer. With the classic protocol, use subscribe_pattern.",
             );
@@ -167,7 +186,7 @@ impl Consumer {
 
     fn subscribe_to(&mut self, subscription: Subscription) -> Result<(), Error> {
         let group = self.group()?;
-        if self.config.group_protocol == GroupProtocol::Classic {
+        if self.group_protocol == GroupProtocol::Classic {
             group.request_rejoin();
         }
         self.subscription = subscription;
@@ -267,8 +286,9 @@ impl Consumer {
                 return Ok(Vec::new());
             }
             self.auto_commit();
+            self.check_refresh()?;
             self.find_positions()?;
-            let errors = self.fetcher.handle_responses(&self.config);
+            let errors = self.fetcher.handle_responses(&self.config)?;
             self.handle_errors(errors)?;
             let records = self.take_records()?;
             // Prefetch the next records while the application processes the ones returned now.
@@ -284,7 +304,7 @@ impl Consumer {
                 }
             };
             tokio::select! {
-                errors = self.fetcher.wait(&self.config) => self.handle_errors(errors)?,
+                errors = self.fetcher.wait(&self.config) => self.handle_errors(errors?)?,
                 Some(ended) = self.lookups.join_next_with_id() => self.handle_lookup(ended)?,
                 () = changes => {}
                 () = sleep(PAUSE) => {}
@@ -317,13 +337,18 @@ impl Consumer {
             false => missing,
         };
         let (cluster, create) = (self.cluster.clone(), self.config.allow_auto_create_topics);
-        tokio::spawn(async move {
+        self.refreshing.spawn(async move {
             let names: Vec<&str> = topics.iter().map(|topic| &**topic).collect();
-            let _ = match create {
-                true => cluster.refresh_or_create(&names).await,
-                false => cluster.refresh(Some(&names)).await,
-            };
+            subscription::check_topics(&names, &cluster, create).await
         });
+    }
+
+    /// Returns the error of a finished metadata request, if a retry would not help.
+    fn check_refresh(&mut self) -> Result<(), Error> {
+        while let Some(outcome) = self.refreshing.try_join_next() {
+            outcome.unwrap_or(Ok(()))?;
+        }
+        Ok(())
     }
 
     fn take_records(&mut self) -> Result<Vec<ConsumerRecord>, Error> {
@@ -398,8 +423,7 @@ impl Consumer {
                     }
                 }
                 ErrorCode::TopicAuthorizationFailed => {
-                    let text = format!("Not authorized to access topics: [{}]", partition.topic);
-                    return Err(Error::Broker(code, Some(text)));
+                    return Err(Error::Broker(code, None).naming_topic(&partition.topic));
                 }
                 ErrorCode::CorruptMessage => return Err(Error::Broker(code, None)),
                 _ => self.cluster.forget(&partition.topic),
@@ -501,7 +525,7 @@ impl Consumer {
         is_member.then_some(async move {
             if let Some(membership) = membership {
                 let _ = membership.leave().await;
-            } else if group.config.group_protocol == GroupProtocol::Classic {
+            } else if group.protocol == GroupProtocol::Classic {
                 let _ = timeout(time_limit, group.leave(reason)).await;
             }
         })

@@ -2,10 +2,13 @@
 
 use protocol::{ApiKey, DecodeError, EncodeError, ErrorCode};
 
+use crate::connection::TLS_FAILURE;
+
 /// Why a call has failed. `is_retriable` says whether another attempt may succeed.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Error {
-    /// The configuration is invalid.
+    /// The configuration is invalid, or does not suit the listener: the security protocols differ, or one side does
+    /// not trust the other's certificate.
     #[error("{0}")]
     Config(String),
     /// No broker could be reached, or a connection was closed. The request may have been executed.
@@ -17,7 +20,7 @@ pub enum Error {
     /// The broker does not support the API, or shares no version of it with this client.
     #[error("the broker does not support {}", .0.name())]
     Unsupported(ApiKey),
-    /// The broker answered with an error.
+    /// The broker answered with an error. A failed login has the code `SaslAuthenticationFailed`.
     #[error("{}", message(.0, .1))]
     Broker(ErrorCode, Option<String>),
     /// Bytes that violate the protocol.
@@ -47,6 +50,41 @@ impl Error {
             Error::Disconnected(_) | Error::TimedOut(_) => true,
             Error::Broker(code, _) => code.is_retriable(),
             _ => false,
+        }
+    }
+
+    /// Whether the TLS handshake was refused, by the client or by the broker.
+    pub fn is_tls_failure(&self) -> bool {
+        matches!(self, Error::Config(text) if text.starts_with(TLS_FAILURE))
+    }
+
+    /// Whether the client cannot get a usable connection until its configuration or the broker's changes.
+    pub(crate) fn prevents_connecting(&self) -> bool {
+        use ErrorCode::{IllegalSaslState, SaslAuthenticationFailed, UnsupportedSaslMechanism};
+        matches!(
+            self,
+            Error::Config(_)
+                | Error::Broker(SaslAuthenticationFailed | UnsupportedSaslMechanism | IllegalSaslState, _)
+        )
+    }
+
+    /// Gives an error that refuses a topic the text of Kafka's client, which names the topic.
+    pub(crate) fn naming_topic(self, topic: &str) -> Error {
+        let (code, text) = match self.code() {
+            Some(code @ ErrorCode::InvalidTopicException) => (code, "Invalid topics"),
+            Some(code @ ErrorCode::TopicAuthorizationFailed) => (code, "Not authorized to access topics"),
+            _ => return self,
+        };
+        Error::Broker(code, Some(format!("{text}: [{topic}]")))
+    }
+
+    /// Gives an error that refuses a group the text of Kafka's client, which names the group.
+    pub(crate) fn naming_group(self, group: &str) -> Error {
+        match self.code() {
+            Some(code @ ErrorCode::GroupAuthorizationFailed) => {
+                Error::Broker(code, Some(format!("Not authorized to access group: {group}")))
+            }
+            _ => self,
         }
     }
 

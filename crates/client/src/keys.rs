@@ -1,6 +1,6 @@
 //! Validates client properties. Values are checked as in Kafka, and misspelled names and settings that have no effect
-//! are reported. Encryption and authentication settings are rejected because this client supports neither; ignoring
-//! them would leave the connection unprotected without the user noticing.
+//! are reported. Encryption and authentication settings without `security.protocol` are rejected; ignoring them would
+//! leave the connection unprotected without the user noticing.
 
 use settings::{Definition, did_you_mean};
 
@@ -37,8 +37,7 @@ impl ClientKind {
     /// Looks up a setting by name. Returns its definition and whether it has any effect in this client.
     fn find(self, name: &str) -> Option<(&'static Definition, bool)> {
         let [own, own_idle] = self.tables();
-        let tables =
-            [(COMMON, true), (own, true), (COMMON_IDLE, false), (own_idle, false), (SECURITY, false)];
+        let tables = [(COMMON, true), (own, true), (COMMON_IDLE, false), (own_idle, false), (SECURITY, true)];
         let rows = tables.into_iter().flat_map(|(table, works)| table.iter().map(move |row| (row, works)));
         rows.into_iter().find(|(row, _)| row.name == name)
     }
@@ -51,9 +50,7 @@ fn names() -> impl Iterator<Item = &'static str> {
 }
 
 /// Validates a set of properties that is shared by the given kinds of client. Returns warnings about settings that
-/// affect none of these clients, and about names that Kafka does not know. An application that prints these warnings
-/// itself should clear `warnings` in the configurations it creates. Otherwise `ClientConfig::warn` would report them
-/// again, along with warnings about properties that the application itself has set.
+/// affect none of these clients, and about names that Kafka does not know.
 pub fn check_properties(kinds: &[ClientKind], properties: &Properties) -> Result<Vec<String>, Error> {
     let (properties, mut warnings) = resolved_with_warnings(properties)?;
     warnings.extend(check(kinds, &properties)?);
@@ -62,7 +59,7 @@ pub fn check_properties(kinds: &[ClientKind], properties: &Properties) -> Result
 
 /// Like `check_properties`, for properties whose variables are already replaced.
 pub(crate) fn check(kinds: &[ClientKind], properties: &Properties) -> Result<Vec<String>, Error> {
-    check_protection(properties)?;
+    let protocol = security_protocol(properties)?;
     let mut warnings = Vec::new();
     for (name, value) in properties {
         let found = kinds.iter().filter_map(|kind| kind.find(name));
@@ -71,7 +68,13 @@ pub(crate) fn check(kinds: &[ClientKind], properties: &Properties) -> Result<Vec
             continue;
         };
         let parsed = definition.parse(value).map_err(|error| Error::Config(error.message))?;
-        if !works && definition.default_text() != Some(&*parsed.text()) {
+        if definition.default_text() == Some(&*parsed.text()) {
+            continue;
+        }
+        if !protocol.uses(name) {
+            let protocol = protocol.name();
+            warnings.push(format!("The configuration '{name}' has no effect with {PROTOCOL}={protocol}."));
+        } else if !works {
             warnings.push(format!(
                 "The configuration '{name}' has no effect: this client does not support it yet."
             ));
@@ -116,10 +119,35 @@ fn closest_name(name: &str) -> Option<&'static str> {
 
 const PROTOCOL: &str = "security.protocol";
 
-/// Rejects encryption and authentication settings, even if they are misspelled. The exception is an explicit
-/// `security.protocol=PLAINTEXT`, with which the user has opted out of both. The other security settings are then
-/// ignored, as in Kafka.
-pub(crate) fn check_protection(properties: &Properties) -> Result<(), Error> {
+/// A value of `security.protocol`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct SecurityProtocol {
+    pub has_tls: bool,
+    pub has_login: bool,
+}
+
+impl SecurityProtocol {
+    pub const PLAINTEXT: SecurityProtocol = SecurityProtocol { has_tls: false, has_login: false };
+
+    pub fn name(self) -> &'static str {
+        match (self.has_login, self.has_tls) {
+            (false, false) => "PLAINTEXT",
+            (false, true) => "SSL",
+            (true, false) => "SASL_PLAINTEXT",
+            (true, true) => "SASL_SSL",
+        }
+    }
+
+    /// False for the settings of TLS or SASL if the protocol lacks that part.
+    fn uses(self, name: &str) -> bool {
+        (self.has_tls || !name.starts_with("ssl.")) && (self.has_login || !name.starts_with("sasl."))
+    }
+}
+
+/// Reads `security.protocol`. If it is missing, rejects encryption and authentication settings, even if they are
+/// misspelled. With an explicit protocol the user has chosen, and the settings that it does not use are ignored, as in
+/// Kafka.
+pub(crate) fn security_protocol(properties: &Properties) -> Result<SecurityProtocol, Error> {
     for name in properties.keys().filter(|name| *name != PROTOCOL) {
         if !names().any(|known| known == name) && closest_name(name) == Some(PROTOCOL) {
             return Err(Error::Config(format!("Unknown configuration '{name}'. Did you mean '{PROTOCOL}'?")));
@@ -129,21 +157,17 @@ pub(crate) fn check_protection(properties: &Properties) -> Result<(), Error> {
         let definition = COMMON.iter().find(|row| row.name == PROTOCOL);
         let parsed = definition.map(|row| row.parse(protocol)).transpose();
         let parsed = parsed.map_err(|error| Error::Config(error.message))?.map(|value| value.text());
-        return match parsed.as_deref().map(str::to_uppercase).as_deref() {
-            Some("PLAINTEXT") | None => Ok(()),
-            Some(other) => {
-                Err(Error::Config(format!("{PROTOCOL} {other} is not supported yet: only PLAINTEXT is")))
-            }
-        };
+        let name = parsed.unwrap_or_default().to_uppercase();
+        return Ok(SecurityProtocol { has_tls: name.ends_with("SSL"), has_login: name.starts_with("SASL") });
     }
     match properties.iter().find(|(name, value)| protects(name, value)) {
-        None => Ok(()),
+        None => Ok(SecurityProtocol::PLAINTEXT),
         Some((name, _)) => {
             let known = SECURITY.iter().any(|row| row.name == name);
             let meant =
                 closest_name(name).filter(|_| !known).map(|meant| format!(" (did you mean '{meant}'?)"));
             Err(Error::Config(format!(
-                "The configuration '{name}'{} has no effect: connections are neither encrypted nor authenticated yet. Remove it, or set {PROTOCOL}=PLAINTEXT if this is acceptable.",
+                "The configuration '{name}'{} has no effect without {PROTOCOL}. Set it to SSL, SASL_SSL or SASL_PLAINTEXT, or set {PROTOCOL}=PLAINTEXT for connections without protection.",
                 meant.unwrap_or_default()
             )))
         }
@@ -168,7 +192,7 @@ mod tests {
     use std::sync::Mutex;
 
     use super::*;
-    use crate::{ClientConfig, Cluster, Consumer, ConsumerConfig, Producer, ProducerConfig};
+    use crate::{ClientConfig, Cluster, Consumer, Producer};
     use settings::definition::DefaultValue;
 
     fn given(text: &str) -> Properties {
@@ -225,11 +249,11 @@ mod tests {
     }
 
     #[test]
-    fn settings_that_would_protect_connections_are_refused() {
+    fn security_settings_need_a_security_protocol() {
         for (text, refused) in [
             ("securty.protocol=SSL", Some("Did you mean 'security.protocol'?")),
             ("SECURITY.PROTOCOL=SSL", Some("Did you mean 'security.protocol'?")),
-            ("security.protocol=ssl", Some("security.protocol SSL is not supported yet")),
+            ("security.protocol=ssl", None),
             ("security.protocol=TLS", Some("String must be one of (case insensitive)")),
             ("security.protocol=plaintext", None),
             ("security.protocol=PLAINTEXT\nssl.truststore.location=/x", None),
@@ -240,7 +264,7 @@ mod tests {
             ("security.protocol=PLAINTEXT\nsecurity.protocoll=SSL", Some("Did you mean")),
             ("client.id=x\nlinger.msec=3", None),
         ] {
-            let outcome = check_protection(&given(text)).map_err(|error| error.to_string());
+            let outcome = security_protocol(&given(text)).map(drop).map_err(|error| error.to_string());
             match (outcome, refused) {
                 (Ok(()), None) => {}
                 (Err(error), Some(part)) => assert!(error.contains(part), "{text}: {error}"),
@@ -264,8 +288,8 @@ mod tests {
                 _ => name.swap(at, at + 1),
             }
             let name: String = name.into_iter().collect();
-            let outcome = check_protection(&Properties::from([(name.clone(), "SSL".to_owned())]));
-            assert!(outcome.is_err(), "{name}");
+            let outcome = security_protocol(&Properties::from([(name.clone(), "SSL".to_owned())]));
+            assert_eq!(outcome.is_err(), name != PROTOCOL, "{name}");
         }
     }
 
@@ -279,6 +303,17 @@ mod tests {
             (ClientKind::Consumer, "group.protocol=CONSUMER\ngroup.remote.assignor=range", None),
             (ClientKind::Consumer, "group.remote.assignor=range", Some("with group.protocol=classic")),
             (ClientKind::Consumer, "group.protocol=Consumer\nsession.timeout.ms=9000", Some("=consumer")),
+            (ClientKind::Admin, "security.protocol=ssl\nssl.truststore.location=/x", None),
+            (
+                ClientKind::Admin,
+                "security.protocol=SSL\nsasl.mechanism=PLAIN",
+                Some("with security.protocol=SSL"),
+            ),
+            (
+                ClientKind::Admin,
+                "security.protocol=SASL_PLAINTEXT\nssl.key.password=x",
+                Some("has no effect"),
+            ),
             (ClientKind::Admin, "acks=all", Some("another kind of client")),
             (ClientKind::Producer, "my.own=1", Some("isn't a known config.")),
         ] {
@@ -315,14 +350,9 @@ mod tests {
         let properties = given("group.id=g\ngroup.remote.assignor=range");
         // The consumer emits the same warnings even if the application has already called `check_properties`.
         let checked = check_properties(&[ClientKind::Consumer], &properties).unwrap();
-        let mut config = ConsumerConfig::from_properties(&properties).unwrap();
-        drop(Consumer::new(cluster.clone(), config.clone()));
+        drop(Consumer::from_properties(cluster.clone(), &properties).unwrap());
         assert_eq!(std::mem::take(&mut *WARNINGS.lock().unwrap()), checked);
-        config.warnings.clear();
-        drop(Consumer::new(cluster.clone(), config));
-        assert!(WARNINGS.lock().unwrap().is_empty());
-        let config = ProducerConfig::from_properties(&given("send.buffer.bytes=1")).unwrap();
-        drop(Producer::new(cluster, config));
+        drop(Producer::from_properties(cluster, &given("send.buffer.bytes=1")).unwrap());
         assert_eq!(WARNINGS.lock().unwrap().len(), 1);
     }
 }

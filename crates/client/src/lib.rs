@@ -5,6 +5,7 @@
 
 #![deny(missing_docs, unnameable_types)]
 
+mod acl;
 mod admin;
 mod cluster;
 mod config;
@@ -25,18 +26,21 @@ mod properties;
 mod random;
 mod record;
 mod retry;
+mod security;
 mod tables;
 #[cfg(test)]
 mod test_broker;
 mod throttle;
 
+pub use acl::{Acl, AclFilter, AclOperation, AclPermission, PatternType, ResourcePattern, ResourceType};
 pub use admin::Admin;
 pub use cluster::{Cluster, CoordinatorKind};
-pub use config::ClientConfig;
+pub use config::{ClientConfig, ClusterOptions};
 pub use connection::Connection;
 pub use consumer::{
-    Assignments, Assignor, Committed, Consumer, ConsumerConfig, EARLIEST, GroupMetadata, GroupProtocol,
-    IsolationLevel, LATEST, Listed, ListedOffset, Member, OffsetReset, Pattern, Rebalance, list_offsets,
+    Assignments, Assignor, Committed, Consumer, ConsumerConfig, ConsumerOptions, EARLIEST, GroupMetadata,
+    GroupProtocol, IsolationLevel, LATEST, Listed, ListedOffset, Member, OffsetReset, Pattern, Rebalance,
+    list_offsets,
 };
 pub use duration::iso_duration;
 pub use error::Error;
@@ -48,6 +52,7 @@ pub use producer::{
 };
 pub use properties::{Properties, parse_properties};
 pub use record::{ConsumerRecord, Header, ProducerRecord, RecordMetadata};
+pub use security::Security;
 
 // Types from other crates that appear in this crate's API, re-exported so that applications need not depend on those
 // crates.

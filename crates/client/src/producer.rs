@@ -33,7 +33,9 @@ pub use transactional::{
 };
 
 use crate::random::Random;
-use crate::{Cluster, Error, ProducerRecord, RecordMetadata, TopicMetadata};
+use crate::{
+    ClientKind, Cluster, Error, ProducerRecord, Properties, RecordMetadata, TopicMetadata, check_properties,
+};
 
 /// Sends records. Clones are handles to the same producer.
 ///
@@ -83,11 +85,20 @@ impl Delivery {
 impl Producer {
     /// Must be called inside a tokio runtime, which runs the sending task.
     pub fn new(cluster: Cluster, config: ProducerConfig) -> Producer {
-        config.warnings.iter().for_each(|warning| (cluster.config().warn)(warning));
         let free = config.buffer_bytes_max.min(Semaphore::MAX_PERMITS);
         let inner = Arc::new(Inner::new(cluster, config, free));
         tokio::spawn(sender::run(Arc::clone(&inner)));
         Producer { handle: Arc::new(Handle(inner)) }
+    }
+
+    /// Like `new`, from Kafka's producer properties. Warnings about properties without effect go to
+    /// `ClientConfig::warn`.
+    pub fn from_properties(cluster: Cluster, properties: &Properties) -> Result<Producer, Error> {
+        let config = ProducerConfig::from_properties(properties)?;
+        check_properties(&[ClientKind::Producer], properties)?
+            .iter()
+            .for_each(|text| (cluster.config().warn)(text));
+        Ok(Producer::new(cluster, config))
     }
 
     fn inner(&self) -> &Arc<Inner> {
@@ -246,7 +257,7 @@ impl Inner {
                     Ok(answer) => {
                         let topic = answer.topics.iter().find(|topic| topic.name.as_deref() == Some(name));
                         let code = topic.map_or(ErrorCode::UnknownTopicOrPartition.code(), |t| t.error_code);
-                        Error::check(code, refusal(code, name).as_ref()).err()
+                        Error::check(code, None).err().map(|error| error.naming_topic(name))
                     }
                     Err(error) => Some(error),
                 };
@@ -368,17 +379,6 @@ impl Inner {
             Partitioning::Default => sticky.next(&available, self.config.batch_bytes, size, &self.random),
         }
     }
-}
-
-/// Returns the message that Kafka's client uses for an invalid topic name or a topic authorization failure. Returns
-/// `None` for all other errors.
-fn refusal(code: i16, topic: &str) -> Option<protocol::Str> {
-    let text = match ErrorCode::from(code) {
-        ErrorCode::InvalidTopicException => format!("Invalid topics: [{topic}]"),
-        ErrorCode::TopicAuthorizationFailed => format!("Not authorized to access topics: [{topic}]"),
-        _ => return None,
-    };
-    Some(text.into())
 }
 
 /// Milliseconds since 1970.

@@ -2,6 +2,8 @@
 //! member. It runs in its own thread, so that it continues when a client's runtime ends, and it counts
 //! requests.
 
+mod guard;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -10,16 +12,20 @@ use bytes::Bytes;
 use protocol::messages::*;
 use protocol::{ApiKey, ErrorCode, Request, RequestHeader, Response, ResponseHeader, Str, Writer};
 use records::Batch;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::sleep;
+
+use guard::{Guard, Stage, Verdict};
 
 use crate::consumer::fuzzed::assignment;
 use crate::{ClientConfig, Cluster};
 
 /// The supported APIs with their highest versions. The versions are kept low enough that requests identify topics by
 /// name rather than by id.
-const SERVED: [(ApiKey, i16); 16] = [
+const SERVED: [(ApiKey, i16); 18] = [
+    (ApiKey::SaslHandshake, 1),
+    (ApiKey::SaslAuthenticate, 2),
     (ApiKey::AddPartitionsToTxn, 3),
     (ApiKey::EndTxn, 4),
     (ApiKey::Produce, 9),
@@ -41,8 +47,12 @@ const SERVED: [(ApiKey, i16); 16] = [
 /// The maximum number of times that `until` checks its condition, which adds up to about a minute.
 const WAITS_MAX: usize = 12_000;
 
+/// As in Kafka. The start of a TLS handshake reads as a larger size.
+const REQUEST_BYTES_MAX: u32 = 100 << 20;
+
 #[derive(Default)]
 pub struct State {
+    pub guard: Guard,
     /// The port of the only node in the metadata.
     pub port: i32,
     /// Number of requests by API.
@@ -107,6 +117,11 @@ impl State {
         values
     }
 
+    /// Moves the end of the log, which answers a fetch that waits.
+    pub fn add_empty_batch(&mut self) {
+        self.log.push((self.end() + 1, Bytes::new()));
+    }
+
     /// Removes the last batch, as after a power cut.
     pub fn lose_last(&mut self) {
         self.log.pop();
@@ -163,7 +178,7 @@ impl TestBroker {
             runtime.block_on(async move {
                 let listener = TcpListener::from_std(listener).unwrap();
                 while let Ok((socket, _)) = listener.accept().await {
-                    tokio::spawn(serving.clone().serve(socket));
+                    tokio::spawn(serving.clone().accept(socket));
                 }
             });
         });
@@ -205,11 +220,19 @@ impl TestBroker {
         );
     }
 
-    async fn serve(self, mut socket: TcpStream) {
+    async fn accept(self, socket: TcpStream) {
         // A response is written in two parts. Without `TCP_NODELAY`, the second part would be delayed by 40 ms.
         socket.set_nodelay(true).unwrap();
-        let mut is_silent = false;
-        while let Ok(size) = socket.read_u32().await {
+        let config = self.state().guard.tls.clone();
+        let Some(config) = config else { return self.serve(socket).await };
+        if let Ok(socket) = tokio_rustls::TlsAcceptor::from(config).accept(socket).await {
+            self.serve(socket).await;
+        }
+    }
+
+    async fn serve(self, mut socket: impl AsyncRead + AsyncWrite + Unpin) {
+        let (mut is_silent, mut stage) = (false, Stage::default());
+        while let Ok(size @ ..REQUEST_BYTES_MAX) = socket.read_u32().await {
             while self.state().is_frozen {
                 sleep(Duration::from_millis(5)).await;
             }
@@ -239,7 +262,13 @@ impl TestBroker {
             }
             let answer_time = self.state().answer_time;
             sleep(answer_time).await;
-            let response = self.state().answer(request);
+            let verdict = self.state().guard.check(&mut stage, &request);
+            let response = match verdict {
+                Verdict::Execute => self.state().answer(request),
+                Verdict::Answer(response) => Some(*response),
+                Verdict::Close => return,
+            };
+            let response = response.map(|response| self.state().guard.authorize(response));
             if std::mem::take(&mut self.state().loses_answer) {
                 return;
             }
@@ -255,6 +284,7 @@ impl TestBroker {
             if socket.write_u32(body.len() as u32).await.is_err() || socket.write_all(&body).await.is_err() {
                 return;
             }
+            let _ = socket.flush().await;
         }
     }
 

@@ -1,12 +1,43 @@
 //! Connects the tools to the cluster that is specified by --bootstrap-server, --command-config and --command-property.
+//! `BARNABAS_COMMAND_CONFIG` names the file of every command that has no --command-config.
 
 use std::collections::BTreeMap;
 use std::future::Future;
 
-use client::{ClientConfig, ClientKind, Cluster, ConsumerConfig, ProducerConfig, Properties};
+use client::{ClientKind, Cluster, ClusterOptions, Properties};
 
 use crate::ToolExit;
 use crate::options::Parsed;
+
+const CONFIG_VARIABLE: &str = "BARNABAS_COMMAND_CONFIG";
+
+/// The file that `BARNABAS_COMMAND_CONFIG` names, unless the variable is empty.
+pub fn default_config() -> Option<String> {
+    std::env::var_os(CONFIG_VARIABLE)
+        .map(|path| path.to_string_lossy().into_owned())
+        .filter(|path| !path.is_empty())
+}
+
+/// Reads the client's properties from the file that an option names. Without the option, reads the file of
+/// `BARNABAS_COMMAND_CONFIG`, if there is one.
+pub fn command_config(path: Option<&str>) -> Result<Properties, ToolExit> {
+    match (path, default_config()) {
+        (Some(path), _) => properties_file(path),
+        (None, None) => Ok(Properties::new()),
+        (None, Some(path)) => properties_file(&path).map_err(|stop| match without_java_class(stop) {
+            ToolExit::Error(text) => ToolExit::Error(format!("{CONFIG_VARIABLE}: {text}")),
+            stop => stop,
+        }),
+    }
+}
+
+/// The brokers for a command that needs no --bootstrap-server. The file's `bootstrap.servers` counts if the file comes
+/// from the variable or has a `security.protocol`. With other files such commands have always used the default.
+pub fn configured_servers(path: Option<&str>) -> Option<String> {
+    let mut properties = command_config(path).ok()?;
+    let is_secured = properties.get("security.protocol").is_some_and(|name| name.trim() != "PLAINTEXT");
+    properties.remove("bootstrap.servers").filter(|_| path.is_none() || is_secured)
+}
 
 /// Reads a properties file. If the file cannot be read, the error has the text of Kafka's tools.
 pub fn properties_file(path: &str) -> Result<Properties, ToolExit> {
@@ -45,18 +76,6 @@ pub fn check_for(kinds: &[ClientKind], given: &Properties) -> Result<(), client:
     Ok(())
 }
 
-/// Builds the consumer's configuration and discards its warnings. `check` has already printed the warnings about the
-/// user's properties. Any remaining warnings concern properties that the tool sets itself, which the user cannot
-/// change.
-pub fn consumer_config(properties: &Properties) -> Result<ConsumerConfig, client::Error> {
-    Ok(ConsumerConfig { warnings: Vec::new(), ..ConsumerConfig::from_properties(properties)? })
-}
-
-/// Builds the producer's configuration and discards its warnings, because `check` has already printed them.
-pub fn producer_config(properties: &Properties) -> Result<ProducerConfig, client::Error> {
-    Ok(ProducerConfig { warnings: Vec::new(), ..ProducerConfig::from_properties(properties)? })
-}
-
 /// Refuses text that is not a list of `host:port`, separated by commas.
 pub fn check_servers(servers: &str) -> Result<(), ToolExit> {
     let is_server = |server: &str| {
@@ -88,10 +107,14 @@ pub fn key_values(arguments: &[&str], allow_bare_keys: bool) -> Result<Propertie
 /// The client's properties. --command-property overrides --command-config; --bootstrap-server and
 /// --bootstrap-controller override both.
 pub fn client_properties(parsed: &Parsed) -> Result<Properties, ToolExit> {
-    let file = parsed.value("command-config")?;
-    let mut properties = file.map_or_else(|| Ok(Properties::new()), properties_file)?;
+    properties_with_file(parsed, parsed.value("command-config")?)
+}
+
+/// Like `client_properties`, for a tool that has another option for the file.
+pub fn properties_with_file(parsed: &Parsed, file: Option<&str>) -> Result<Properties, ToolExit> {
+    let mut properties = command_config(file)?;
     let given = key_values(&parsed.values("command-property"), false)?;
-    let blamed = file.filter(|_| given.is_empty());
+    let blamed = file.map(String::from).or_else(default_config).filter(|_| given.is_empty());
     properties.extend(given);
     check(ClientKind::Admin, &properties).map_err(|error| match blamed {
         Some(path) => ToolExit::error(format!("{path}: {error}")),
@@ -109,12 +132,21 @@ pub fn client_properties(parsed: &Parsed) -> Result<Properties, ToolExit> {
 
 /// A client for the cluster given on the command line. No connection is opened yet.
 pub fn cluster(parsed: &Parsed) -> Result<Cluster, ToolExit> {
-    Ok(Cluster::new(ClientConfig::from_properties(&client_properties(parsed)?)?))
+    Ok(admin_cluster(&client_properties(parsed)?)?)
 }
 
-/// The client's configuration, with every retry logged as a warning on stderr.
-pub fn client_config(properties: &Properties) -> Result<ClientConfig, client::Error> {
-    Ok(ClientConfig { warn: crate::java::warn, ..ClientConfig::from_properties(properties)? })
+/// A client that prints warnings about its certificates, and no others: administrative tools report their own retries.
+pub fn admin_cluster(properties: &Properties) -> Result<Cluster, client::Error> {
+    let mut options = logging_cluster(properties)?.options().clone();
+    options.config.warn = |_| ();
+    Ok(Cluster::with_options(options))
+}
+
+/// A client that logs every retry as a warning on stderr.
+pub fn logging_cluster(properties: &Properties) -> Result<Cluster, client::Error> {
+    let mut options = ClusterOptions::from_properties(properties)?;
+    options.config.warn = crate::java::warn;
+    Ok(Cluster::with_options(options))
 }
 
 /// Runs a tool's asynchronous part on this thread.
@@ -137,16 +169,6 @@ pub fn unique_group_id(prefix: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn client_configs_carry_no_warnings() {
-        let given = Properties::from([("send.buffer.bytes".to_owned(), "1".to_owned())]);
-        for kind in [ClientKind::Consumer, ClientKind::Producer] {
-            assert_eq!(client::check_properties(&[kind], &given).unwrap().len(), 1);
-        }
-        assert!(consumer_config(&given).unwrap().warnings.is_empty());
-        assert!(producer_config(&given).unwrap().warnings.is_empty());
-    }
 
     #[test]
     fn error_for_a_missing_file_is_plain_text() {

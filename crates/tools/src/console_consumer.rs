@@ -9,7 +9,7 @@ use std::io::{BufWriter, Write};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use client::{Cluster, Consumer, ConsumerConfig, ConsumerRecord, Error, Pattern};
+use client::{Cluster, Consumer, ConsumerOptions, ConsumerRecord, Error, Pattern};
 use types::TopicPartition;
 
 use crate::interrupted::interrupted;
@@ -29,9 +29,9 @@ pub fn main(arguments: Vec<String>) -> ExitCode {
 fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     let settings = Settings::read(parsed)?;
     let failed = |error: Error| unknown_error(&java::thrown(&error));
-    let client = connecting::client_config(&settings.properties).map_err(failed)?;
-    let config = connecting::consumer_config(&settings.properties).map_err(failed)?;
-    connecting::block_on(consume(Cluster::new(client), config, settings))
+    let cluster = connecting::logging_cluster(&settings.properties).map_err(failed)?;
+    let config = ConsumerOptions::from_properties(&settings.properties).map_err(failed)?;
+    connecting::block_on(consume(cluster, config, settings))
 }
 
 /// Logs an exception as Kafka's tool does. The tool then ends with exit code 1.
@@ -40,8 +40,8 @@ fn unknown_error(exception: &str) -> ToolExit {
     ToolExit::Code(1)
 }
 
-async fn consume(cluster: Cluster, config: ConsumerConfig, settings: Settings) -> Result<(), ToolExit> {
-    let mut consumer = Consumer::new(cluster, config);
+async fn consume(cluster: Cluster, config: ConsumerOptions, settings: Settings) -> Result<(), ToolExit> {
+    let mut consumer = Consumer::with_options(cluster, config);
     assign_or_subscribe(&mut consumer, &settings)?;
     let (mut written, mut interruption) = (0, None);
     let outcome = tokio::select! {

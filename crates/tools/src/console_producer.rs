@@ -108,8 +108,8 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
         return Err(ToolExit::error(format!("java.lang.ClassNotFoundException: {class}")));
     }
     let thrown = |error: Error| ToolExit::error(java::thrown(&error));
-    let cluster = Cluster::new(connecting::client_config(&properties).map_err(thrown)?);
-    let config = connecting::producer_config(&properties).map_err(thrown)?;
+    let cluster = connecting::logging_cluster(&properties).map_err(thrown)?;
+    let config = client::ProducerConfig::from_properties(&properties).map_err(thrown)?;
     let sync = parsed.has("sync");
     connecting::block_on(produce(cluster, config, reader, topic.into(), sync))
 }
@@ -117,10 +117,7 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
 fn producer_properties(parsed: &Parsed) -> Result<Properties, ToolExit> {
     let file = parsed.spelling("command-config", "producer.config")?;
     let property = parsed.spelling("command-property", "producer-property")?;
-    let mut properties = match parsed.value(file)? {
-        Some(path) => connecting::properties_file(path)?,
-        None => Properties::new(),
-    };
+    let mut properties = connecting::command_config(parsed.value(file)?)?;
     properties.extend(connecting::key_values(&parsed.values(property), true)?);
     connecting::check(ClientKind::Producer, &properties)
         .map_err(|error| ToolExit::error(java::thrown(&error)))?;

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use client::{ClientKind, Cluster, Consumer, ConsumerConfig, Error, Pattern, Properties, Rebalance};
+use client::{ClientKind, Cluster, Consumer, ConsumerOptions, Error, Pattern, Properties, Rebalance};
 use tokio::time::Instant;
 
 use crate::options::{self, CommandLine, OptionDefinition, Parsed, flag, integer, long, text};
@@ -91,8 +91,8 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     let settings = settings(parsed, detailed)?;
     let properties = properties(parsed)?;
     let thrown = |error: Error| ToolExit::error(java::thrown(&error));
-    let cluster = Cluster::new(connecting::client_config(&properties).map_err(thrown)?);
-    let config = connecting::consumer_config(&properties).map_err(thrown)?;
+    let cluster = connecting::logging_cluster(&properties).map_err(thrown)?;
+    let config = ConsumerOptions::from_properties(&properties).map_err(thrown)?;
     connecting::block_on(consume(cluster, config, settings))
 }
 
@@ -125,7 +125,7 @@ fn properties(parsed: &Parsed) -> Result<Properties, ToolExit> {
             ToolExit::Error(text) => ToolExit::Error(format!("{path}\n{text}")),
             other => other,
         })?,
-        None => Properties::new(),
+        None => connecting::command_config(None)?,
     };
     properties.extend(connecting::key_values(&parsed.values("command-property"), true)?);
     connecting::check(ClientKind::Consumer, &properties)
@@ -212,8 +212,8 @@ fn mebibytes(bytes: u64) -> f64 {
     bytes as f64 / (1024.0 * 1024.0)
 }
 
-async fn consume(cluster: Cluster, config: ConsumerConfig, settings: Settings) -> Result<(), ToolExit> {
-    let mut consumer = Consumer::new(cluster, config);
+async fn consume(cluster: Cluster, config: ConsumerOptions, settings: Settings) -> Result<(), ToolExit> {
+    let mut consumer = Consumer::with_options(cluster, config);
     let subscribed = match (&settings.topic, &settings.include) {
         (Some(topic), _) => consumer.subscribe(vec![topic.clone()]),
         (None, pattern) => {

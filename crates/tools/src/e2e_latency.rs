@@ -4,7 +4,9 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use client::{ClientKind, Cluster, Consumer, Error, Header, LATEST, Producer, ProducerRecord, Properties};
+use client::{
+    ClientKind, Cluster, Consumer, ConsumerOptions, Error, Header, LATEST, Producer, ProducerRecord,
+};
 use protocol::Str;
 use protocol::messages::CreateTopicsRequest;
 use protocol::messages::create_topics_request::CreatableTopic;
@@ -86,10 +88,7 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
             "Invalid value for --producer-acks. Latency testing requires synchronous acknowledgement. Please use '1' or 'all'.",
         ));
     }
-    let mut properties = match parsed.value("command-config")? {
-        Some(path) => connecting::properties_file(path)?,
-        None => Properties::new(),
-    };
+    let mut properties = connecting::command_config(parsed.value("command-config")?)?;
     let failed = |error: Error| ToolExit::error(java::thrown(&error));
     connecting::check_for(&[ClientKind::Consumer, ClientKind::Producer], &properties).map_err(failed)?;
     properties.insert("bootstrap.servers".to_owned(), parsed.required("bootstrap-server")?.to_owned());
@@ -106,16 +105,15 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
         ("fetch.max.wait.ms", "0"),
     ]);
     let writing = with(&[("linger.ms", "0"), ("max.block.ms", "9223372036854775807"), ("acks", acks)]);
-    let client = connecting::client_config(&properties).map_err(failed)?;
-    let reading = connecting::consumer_config(&reading).map_err(failed)?;
-    let writing = connecting::producer_config(&writing).map_err(failed)?;
+    let cluster = connecting::logging_cluster(&properties).map_err(failed)?;
+    let reading = ConsumerOptions::from_properties(&reading).map_err(failed)?;
+    let writing = client::ProducerConfig::from_properties(&writing).map_err(failed)?;
     connecting::block_on(async move {
         // Producer and consumer have separate connections, as in two applications. Otherwise a long fetch would delay a
         // produce request.
-        let producer = Producer::new(Cluster::new(client.clone()), writing);
-        let cluster = Cluster::new(client);
+        let producer = Producer::new(cluster.with_own_connections(), writing);
         create_missing_topic(&cluster, &settings.topic).await.map_err(failed)?;
-        measure(producer, Consumer::new(cluster.clone(), reading), &cluster, &settings).await
+        measure(producer, Consumer::with_options(cluster.clone(), reading), &cluster, &settings).await
     })
 }
 

@@ -36,6 +36,14 @@ pub fn of_tool(tool: &str, words: &[String]) -> Vec<Flag> {
     }
 }
 
+/// The last value given for `flag` in `words`.
+pub fn value_of<'a>(words: &'a [String], flag: &str) -> Option<&'a str> {
+    words.iter().enumerate().rev().find_map(|(index, word)| match word.strip_prefix(flag)? {
+        "" => words.get(index + 1).map(String::as_str),
+        rest => rest.strip_prefix('='),
+    })
+}
+
 /// The words that are not the value of a flag, each with its index.
 pub fn without_values<'a>(words: &'a [String], flags: &[Flag]) -> Vec<(usize, &'a str)> {
     let mut found = Vec::new();

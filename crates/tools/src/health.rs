@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::ToolExit;
 use crate::connecting::block_on;
-use crate::live::{View, query};
+use crate::live::{View, plain_cluster, query};
 
 /// The state of a cluster as its brokers report it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -31,10 +31,12 @@ pub struct Health {
 /// Queries the cluster at these bootstrap servers (`host:port,…`). If no server responds within `timeout`, returns an
 /// error message for the operator.
 pub fn health(servers: &str, timeout: Duration) -> Result<Health, String> {
-    block_on(query(servers, timeout)).map(|view| Health::from(&view)).map_err(|stop| match stop {
-        ToolExit::Usage(text) | ToolExit::Error(text) => text,
-        ToolExit::Code(code) => format!("code {code}"),
-    })
+    block_on(async { query(&plain_cluster(servers)?, timeout).await })
+        .map(|view| Health::from(&view))
+        .map_err(|stop| match stop {
+            ToolExit::Usage(text) | ToolExit::Error(text) => text,
+            ToolExit::Code(code) => format!("code {code}"),
+        })
 }
 
 impl From<&View> for Health {

@@ -36,6 +36,8 @@ pub fn warn(text: &str) {
     print_stderr(&format!("[{time}] WARN {text} (org.apache.kafka.clients.NetworkClient)"));
 }
 
+pub const SSL_EXCEPTION: &str = "org.apache.kafka.common.errors.SslAuthenticationException";
+
 const WARN_INTERVAL_MS: i64 = 5000;
 
 /// The exception class that Kafka's client would throw.
@@ -48,6 +50,7 @@ pub fn class(error: &Error) -> String {
         Error::Config(text) if text.starts_with("Undefined offset") => {
             "org.apache.kafka.clients.consumer.NoOffsetForPartitionException".to_owned()
         }
+        Error::Config(_) if error.is_tls_failure() => SSL_EXCEPTION.to_owned(),
         Error::Config(_) => "org.apache.kafka.common.config.ConfigException".to_owned(),
         Error::Malformed(_) | Error::Unwritable(_) => "org.apache.kafka.common.KafkaException".to_owned(),
     }

@@ -4,14 +4,14 @@
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 
-use client::{ClientConfig, ClientKind, Cluster, Error};
+use client::{Cluster, Error};
 use protocol::messages::elect_leaders_request::TopicPartitions;
 use protocol::messages::{ElectLeadersRequest, ElectLeadersResponse};
 use protocol::{ErrorCode, Str};
 use text::json;
 
 use crate::admin::{Admin, TopicAndPartition, java_text};
-use crate::connecting::{self, block_on, properties_file};
+use crate::connecting::{self, block_on};
 use crate::options::{CommandLine, OptionDefinition, Parsed, cannot_parse, flag, integer, text};
 use crate::output::say;
 use crate::{ToolExit, json_input};
@@ -150,18 +150,12 @@ fn names(topic_partitions: &[TopicAndPartition]) -> String {
 }
 
 fn cluster(parsed: &Parsed) -> Result<Cluster, ToolExit> {
-    let mut properties = crate::connecting::client_properties(parsed)?;
-    if let Some(path) = parsed.value("admin.config")? {
-        say!(
-            "Option --admin.config has been deprecated and will be removed in a future version. Use --command-config \
-             instead."
-        );
-        let mut from_file = properties_file(path)?;
-        crate::connecting::check(ClientKind::Admin, &from_file)?;
-        from_file.extend(properties);
-        properties = from_file;
-    }
-    Ok(Cluster::new(ClientConfig::from_properties(&properties)?))
+    let Some(path) = parsed.value("admin.config")? else { return connecting::cluster(parsed) };
+    say!(
+        "Option --admin.config has been deprecated and will be removed in a future version. Use --command-config \
+         instead."
+    );
+    Ok(connecting::admin_cluster(&connecting::properties_with_file(parsed, Some(path))?)?)
 }
 
 async fn elect(

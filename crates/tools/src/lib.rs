@@ -4,6 +4,7 @@
 use std::ffi::OsString;
 use std::process::ExitCode;
 
+mod acls;
 mod admin;
 mod argparse;
 mod broker_api_versions;
@@ -38,6 +39,7 @@ mod metadata_shell;
 mod options;
 mod output;
 mod producer_perf_test;
+mod prompts;
 mod reassign;
 mod replica_verification;
 mod short_forms;
@@ -48,11 +50,13 @@ mod throttle;
 mod tool_exit;
 mod topics;
 mod transactions;
+mod users;
 mod uuid;
 mod verifiable_consumer;
 mod verifiable_producer;
 mod without_effect;
 
+pub use connecting::default_config;
 pub use features::{print_storage_dependencies, print_version_mapping};
 pub use output::exit_when_output_closes;
 pub use tool_exit::ToolExit;
@@ -92,6 +96,7 @@ const TOOLS: &[(&str, Main, ToolArguments)] = &[
         ToolArguments::Arguments(&verifiable_producer::COMMAND_LINE),
     ),
     // Tools that administer a cluster.
+    ("acls", acls::main, ToolArguments::Options(&acls::COMMAND_LINE)),
     (
         "broker-api-versions",
         broker_api_versions::main,
@@ -121,6 +126,12 @@ const TOOLS: &[(&str, Main, ToolArguments)] = &[
     ("transactions", transactions::main, ToolArguments::Subcommands(transactions::COMMANDS)),
 ];
 
+/// The tools behind those short forms that match none of Kafka's tools. They cannot be called by these names.
+const OWN_TOOLS: &[(&str, Main, ToolArguments)] = &[
+    ("acls-remove", acls::removal::main, ToolArguments::Options(&acls::removal::COMMAND_LINE)),
+    ("scram-users", users::main, ToolArguments::Options(&users::COMMAND_LINE)),
+];
+
 /// Runs the tool or short form of this name (`topics` or `kafka-topics`). None if there is no such tool.
 pub fn run(called: &str, arguments: Vec<OsString>) -> Option<ExitCode> {
     let name = called.strip_prefix("kafka-").unwrap_or(called);
@@ -131,6 +142,9 @@ pub fn run(called: &str, arguments: Vec<OsString>) -> Option<ExitCode> {
     }
     if let Some(form) = short_forms::find(name, &arguments) {
         return form.run(&arguments[1..]);
+    }
+    if !names().any(|tool| tool == name) {
+        return None;
     }
     // Without arguments, `barnabas features` prints its help with the subcommands, whereas `kafka-features` prints the
     // same error as Kafka.
@@ -160,11 +174,11 @@ pub fn subcommand_names(tool: &str) -> Vec<&'static str> {
 }
 
 fn arguments_of(tool: &str) -> Option<&'static ToolArguments> {
-    TOOLS.iter().find(|(name, ..)| *name == tool).map(|(.., arguments)| arguments)
+    TOOLS.iter().chain(OWN_TOOLS).find(|(name, ..)| *name == tool).map(|(.., arguments)| arguments)
 }
 
 fn find(name: &str) -> Option<Main> {
-    TOOLS.iter().find(|(of, ..)| *of == name).map(|(_, main, _)| *main)
+    TOOLS.iter().chain(OWN_TOOLS).find(|(of, ..)| *of == name).map(|(_, main, _)| *main)
 }
 
 /// The names of all tools, without `kafka-`.

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use client::{
-    ClientKind, Cluster, Completion, Error, Producer, ProducerRecord, Properties, TransactionalConfig,
+    ClientKind, Completion, Error, Producer, ProducerRecord, Properties, TransactionalConfig,
     TransactionalProducer,
 };
 
@@ -165,15 +165,11 @@ fn properties(arguments: &Arguments) -> Result<Properties, ToolExit> {
             );
         }
     }
-    let mut properties = Properties::new();
-    for name in ["--producer.config", "--command-config"] {
-        if let Some(path) = arguments.value(name) {
-            properties.extend(connecting::properties_file(path).map_err(|stop| match stop {
-                ToolExit::Error(text) => ToolExit::Error(main_thread_exception(&text)),
-                other => other,
-            })?);
-        }
-    }
+    let file = arguments.value("--command-config").or(arguments.value("--producer.config"));
+    let mut properties = connecting::command_config(file).map_err(|stop| match stop {
+        ToolExit::Error(text) => ToolExit::Error(main_thread_exception(&text)),
+        other => other,
+    })?;
     for property in [arguments.values("--producer-props"), arguments.values("--command-property")].concat() {
         let Some((key, value)) = property.split_once('=') else {
             let text = format!("java.lang.IllegalArgumentException: Invalid property: {property}");
@@ -375,18 +371,19 @@ impl Load {
 }
 
 async fn send_all(properties: &Properties, payloads: Payloads, settings: Settings) -> Result<Load, Error> {
-    let client = connecting::client_config(properties)?;
+    let cluster = connecting::logging_cluster(properties)?;
     if let Some(duration) = settings.transaction_duration {
         let mut config = TransactionalConfig::from_properties(properties)?;
         // The tool has already printed the warnings about the producer's properties, so do not repeat them.
-        config.producer.warnings.clear();
-        let mut producer = TransactionalProducer::init(client, config).await.map_err(|error| error.0)?;
+        config.warnings.clear();
+        let mut producer =
+            TransactionalProducer::init(cluster.options().clone(), config).await.map_err(|error| error.0)?;
         let mut load = Load::start(payloads, settings);
         let outcome = transactions::send_all(&mut producer, &mut load, duration).await;
         producer.close().await.map_err(|error| error.0)?;
         return outcome.map(|()| load).map_err(|error| error.reason().clone());
     }
-    let producer = Producer::new(Cluster::new(client), connecting::producer_config(properties)?);
+    let producer = Producer::new(cluster, client::ProducerConfig::from_properties(properties)?);
     let mut load = Load::start(payloads, settings);
     while let Some((record, completion)) = load.next().await {
         if let Err(error) = producer.send_with(record, completion).await {

@@ -6,7 +6,6 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::Cluster;
 use protocol::Str;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use protocol::messages::{FetchRequest, FetchResponse};
@@ -31,6 +30,7 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
 
 const OPTIONS: &[OptionDefinition] = &[
     text("broker-list", "host:port,…", "Required. The brokers to connect to."),
+    text("command-config", "file", "Properties of the client."),
     text("topics-include", "regex", "The topics, as a regular expression.").default_value(".*"),
     long("time", "ms", "Where to start: a timestamp, -1 for the end of the log, -2 for its beginning.")
         .default_value("-1"),
@@ -65,9 +65,9 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     };
     let interval: i64 = parsed.number("report-interval-ms")?.unwrap_or(30_000);
     let interval = Duration::from_millis(u64::try_from(interval).unwrap_or(0));
-    let mut properties = client::Properties::new();
+    let mut properties = crate::connecting::client_properties(parsed)?;
     properties.insert("bootstrap.servers".to_owned(), servers.to_owned());
-    let cluster = Cluster::new(crate::connecting::client_config(&properties)?);
+    let cluster = crate::connecting::logging_cluster(&properties)?;
     block_on(async {
         let admin = crate::admin::connect_to(cluster, "listTopics").await?;
         let mut verification = Verification::start(&admin, &filter, time).await?;

@@ -8,7 +8,7 @@ use std::process::ExitCode;
 pub use help::print_help;
 
 use crate::flags::{self, Flag};
-use crate::{json, spelling, tool_exit};
+use crate::{connecting, json, spelling, tool_exit};
 
 pub const DEFAULT_SERVER: &str = "localhost:9092";
 
@@ -111,6 +111,51 @@ const FORMS: &[Form] = &[
     form("reassignments", "cancel", "reassign-partitions", &["--cancel", "--reassignment-json-file", "{}"])
         .for_name("FILE")
         .about("Cancels the reassignments in FILE that are still in progress.", &["preserve-throttles"]),
+    form("users", "list", "scram-users", &["--list"])
+        .about("Lists the users who log in with SCRAM.", &["json"]),
+    form("users", "add", "scram-users", &["--add", "--user", "{}"]).for_name("USER").about(
+        "Adds a user, or changes the password. Asks for the password, or reads it from standard input.",
+        &["mechanism", "iterations"],
+    ),
+    form("users", "remove", "scram-users", &["--remove", "--user", "{}"])
+        .for_name("USER")
+        .about("Removes a user. The user's ACLs remain.", &["mechanism"]),
+    form("acls", "list", "acls", &["--list", "--principal", "{}"]).for_name("[USER]").about(
+        "Lists the ACLs of a user. Without a name: all ACLs.",
+        &["topic", "group", "cluster", "transactional-id", "resource-pattern-type", "json"],
+    ),
+    form("acls", "allow", "acls", &["--add", "--allow-principal", "{}"]).for_name("USER").about(
+        "Allows a user operations on resources.",
+        &[
+            "producer",
+            "consumer",
+            "operation",
+            "topic",
+            "group",
+            "cluster",
+            "transactional-id",
+            "resource-pattern-type",
+            "allow-host",
+        ],
+    ),
+    form("acls", "deny", "acls", &["--add", "--deny-principal", "{}"]).for_name("USER").about(
+        "Denies a user operations on resources, even if other ACLs allow them.",
+        &["operation", "topic", "group", "cluster", "transactional-id", "resource-pattern-type", "deny-host"],
+    ),
+    form("acls", "remove", "acls-remove", &["--remove", "--principal", "{}"]).for_name("USER").about(
+        "Removes all ACLs of a user, or those that the flags select. Shows them and asks first.",
+        &[
+            "producer",
+            "consumer",
+            "operation",
+            "topic",
+            "group",
+            "cluster",
+            "transactional-id",
+            "resource-pattern-type",
+            "force",
+        ],
+    ),
 ];
 
 /// The short form whose verb is the first argument.
@@ -127,7 +172,8 @@ impl Form {
             return Some(ExitCode::FAILURE);
         }
         let mut arguments = self.expand(words);
-        if arguments.extract_if(.., |word| word == "--json").count() > 0 {
+        let prints_json_itself = flags::of_tool(self.tool, &[]).iter().any(|flag| flag.name == "--json");
+        if !prints_json_itself && arguments.extract_if(.., |word| word == "--json").count() > 0 {
             return Some(json::main(self.tool, &arguments));
         }
         let code = crate::find(self.tool)?(arguments);
@@ -206,9 +252,12 @@ impl Form {
         let mut rest = words.to_vec();
         if let Some(index) = self.name_index(words) {
             let name = rest.remove(index);
-            let is_pattern = self.tool == "topics" && self.verb != "create";
             out.pop();
-            out.push(if is_pattern { exact_name(&name) } else { name });
+            out.push(match self.noun {
+                "topics" if self.verb != "create" => exact_name(&name),
+                "acls" if !name.contains(':') => format!("User:{name}"),
+                _ => name,
+            });
         } else if self.name_flag().is_some() {
             out.truncate(1);
             if (self.noun, self.verb) == ("groups", "describe") && !self.is_named_by_flag(words) {
@@ -216,10 +265,16 @@ impl Form {
             }
         }
         if !rest.iter().any(|word| word.starts_with("--bootstrap-")) {
-            out.extend(["--bootstrap-server", DEFAULT_SERVER].map(String::from));
+            out.extend(["--bootstrap-server".to_owned(), default_servers(&rest)]);
         }
         [out, rest].concat()
     }
+}
+
+/// The brokers for a command line without --bootstrap-server.
+pub fn default_servers(words: &[String]) -> String {
+    let file = flags::value_of(words, "--command-config");
+    connecting::configured_servers(file).unwrap_or_else(|| DEFAULT_SERVER.to_owned())
 }
 
 /// Escapes the dots in a topic name, because kafka-topics treats the name as a regular expression, in which a dot
@@ -302,6 +357,13 @@ mod tests {
                 "describe --group g",
                 Some(("consumer-groups", format!("--describe {HERE} --group g"))),
             ),
+            ("acls", "list", Some(("acls", format!("--list {HERE}")))),
+            (
+                "acls",
+                "allow --cluster a",
+                Some(("acls", format!("--add --allow-principal User:a {HERE} --cluster"))),
+            ),
+            ("acls", "remove Team:a", Some(("acls-remove", format!("--remove --principal Team:a {HERE}")))),
             ("topics", "--list", None),
             ("topics", "", None),
         ] {

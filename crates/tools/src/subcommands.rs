@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use client::{ClientConfig, ClientKind, Cluster};
+use client::{ClientKind, Cluster};
 
 use crate::argparse::{self, ArgumentLine, Arguments};
 use crate::{ToolExit, connecting};
@@ -68,10 +68,8 @@ pub const CONFIG: argparse::Argument =
 /// A client for the cluster given by --bootstrap-server or --bootstrap-controller.
 pub fn cluster(arguments: &Arguments) -> Result<Cluster, ToolExit> {
     arguments.exclusive(&["--bootstrap-server", "--bootstrap-controller"], true)?;
-    let mut properties = match arguments.value("--command-config").or(arguments.value("--config")) {
-        Some(path) => connecting::properties_file(path)?,
-        None => Default::default(),
-    };
+    let mut properties =
+        connecting::command_config(arguments.value("--command-config").or(arguments.value("--config")))?;
     connecting::check(ClientKind::Admin, &properties)?;
     for (argument, key) in
         [("--bootstrap-server", "bootstrap.servers"), ("--bootstrap-controller", "bootstrap.controllers")]
@@ -80,5 +78,5 @@ pub fn cluster(arguments: &Arguments) -> Result<Cluster, ToolExit> {
             properties.insert(key.to_owned(), servers.to_owned());
         }
     }
-    Ok(Cluster::new(ClientConfig::from_properties(&properties)?))
+    Ok(connecting::admin_cluster(&properties)?)
 }

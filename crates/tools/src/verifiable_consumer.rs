@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use client::{ClientKind, Cluster, Committed, Consumer, ConsumerRecord, Error, Rebalance};
+use client::{ClientKind, Committed, Consumer, ConsumerOptions, ConsumerRecord, Error, Rebalance};
 use serde_json::{Value, json};
 use types::TopicPartition;
 
@@ -112,15 +112,15 @@ fn run(arguments: &Arguments) -> Result<(), ToolExit> {
     }
     let thrown = |error: Error| in_main(java::thrown(&error));
     connecting::check(ClientKind::Consumer, &properties).map_err(thrown)?;
-    let cluster = Cluster::new(connecting::client_config(&properties).map_err(thrown)?);
-    let config = connecting::consumer_config(&properties).map_err(thrown)?;
+    let cluster = connecting::logging_cluster(&properties).map_err(thrown)?;
+    let config = ConsumerOptions::from_properties(&properties).map_err(thrown)?;
     let settings = Settings {
         topic: arguments.value("--topic").unwrap_or_default().to_owned(),
         records: u64::try_from(records).ok(),
         verbose: arguments.has("--verbose"),
         auto_commit,
     };
-    connecting::block_on(async move { consume(Consumer::new(cluster, config), settings).await })
+    connecting::block_on(async move { consume(Consumer::with_options(cluster, config), settings).await })
 }
 
 async fn consume(mut consumer: Consumer, settings: Settings) -> Result<(), ToolExit> {

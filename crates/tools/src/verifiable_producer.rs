@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
-use client::{ClientKind, Cluster, Error, Producer, ProducerRecord, Properties, RecordMetadata};
+use client::{ClientKind, Error, Producer, ProducerRecord, Properties, RecordMetadata};
 use serde_json::{Value, json};
 
 use crate::argparse::{self, Argument, ArgumentLine, Arguments, value};
@@ -77,8 +77,8 @@ fn run(arguments: &Arguments) -> Result<(), ToolExit> {
     };
     connecting::check(ClientKind::Producer, &from_file).map_err(constructed)?;
     properties.extend(from_file);
-    let cluster = Cluster::new(connecting::client_config(&properties).map_err(constructed)?);
-    let config = connecting::producer_config(&properties).map_err(constructed)?;
+    let cluster = connecting::logging_cluster(&properties).map_err(constructed)?;
+    let config = client::ProducerConfig::from_properties(&properties).map_err(constructed)?;
     let settings = Settings {
         topic: arguments.value("--topic").unwrap_or_default().into(),
         records: u64::try_from(records).ok(),
@@ -100,7 +100,7 @@ pub fn file_properties(arguments: &Arguments, old: &str) -> Result<Properties, T
         say!("Option {old} has been deprecated and will be removed in a future version. Use {new} instead.");
     }
     match arguments.value(old).or(arguments.value(new)) {
-        None => Ok(Properties::new()),
+        None => connecting::command_config(None),
         Some(path) => {
             connecting::properties_file(path).map_err(|stop| match connecting::without_java_class(stop) {
                 ToolExit::Error(text) => ToolExit::Usage(text),

@@ -60,6 +60,9 @@ enum Command {
         /// The brokers of any cluster, instead of the one in the folder
         #[arg(long, value_name = "HOST:PORT,…")]
         bootstrap_server: Option<String>,
+        /// Properties of the client, for a secured cluster [default: $BARNABAS_COMMAND_CONFIG]
+        #[arg(long, value_name = "FILE")]
+        command_config: Option<String>,
     },
     /// Shuts the nodes down cleanly
     Stop {
@@ -108,16 +111,18 @@ pub fn run(arguments: &[OsString]) -> ExitCode {
                 .and_then(|_| print_first_steps(&folder))
                 .map(|()| true)
         }
-        Command::Status { watch: false, json: false, bootstrap_server: None } => status::print(&folder),
-        Command::Status { watch, json, bootstrap_server } => {
-            let servers = match bootstrap_server {
-                Some(servers) => Ok(servers),
-                None => folder.existing_nodes().map(|nodes| nodes::servers(&nodes)),
-            };
-            match servers {
-                Ok(servers) => {
-                    return tools::live::print_status(&servers, tools::live::Options { watch, json });
-                }
+        Command::Status { watch, json, bootstrap_server, command_config } => {
+            let options = tools::live::Options { watch, json };
+            let local = folder.existing_nodes().map(|nodes| nodes::servers(&nodes));
+            // The variable does not apply to the cluster in the folder, which is not secured.
+            let uses_variable = local.is_err() && tools::default_config().is_some();
+            if bootstrap_server.is_some() || command_config.is_some() || uses_variable {
+                let (servers, file) = (bootstrap_server.as_deref(), command_config.as_deref());
+                return tools::live::print_status_with(servers, file, local.as_deref().ok(), options);
+            }
+            match local {
+                Ok(servers) if watch || json => return tools::live::print_status(&servers, options),
+                Ok(_) => status::print(&folder),
                 Err(error) => Err(error),
             }
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::assignor::Assignor;
 use crate::Error;
 use crate::keys::{ClientKind, check};
-use crate::properties::{Properties, PropertyReader, invalid, resolved_with_warnings};
+use crate::properties::{Properties, PropertyReader, invalid, resolved};
 
 /// Where the consumer starts reading if a partition has no committed offset, or if its offset is out of range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,16 +40,14 @@ pub enum GroupProtocol {
 }
 
 /// The settings of a `Consumer`. The defaults are those of Kafka's Java client.
+///
+/// Programs may list all fields, so this struct gets no new ones: `ConsumerOptions` has the later settings.
 #[derive(Clone, Debug)]
 pub struct ConsumerConfig {
     /// `group.id`: required to subscribe and to commit.
     pub group_id: Option<String>,
     /// `group.instance.id`: makes this a static member, which keeps its membership across restarts.
     pub group_instance_id: Option<String>,
-    /// `group.protocol`.
-    pub group_protocol: GroupProtocol,
-    /// `group.remote.assignor`: `uniform` or `range`, for the consumer protocol. None leaves the choice to the broker.
-    pub remote_assignor: Option<String>,
     /// `session.timeout.ms`: the group removes a classic member that sends no heartbeat for this time.
     pub session_timeout: Duration,
     /// `heartbeat.interval.ms`, for the classic protocol. In the consumer protocol the broker decides.
@@ -84,9 +82,6 @@ pub struct ConsumerConfig {
     pub assignors: Vec<Assignor>,
     /// `client.rack`: lets the broker name a replica in this rack to read from. Empty for none.
     pub client_rack: String,
-    /// Warnings that `from_properties` collected about properties that have no effect. `Consumer::new` passes them to
-    /// `ClientConfig::warn`.
-    pub warnings: Vec<String>,
 }
 
 impl Default for ConsumerConfig {
@@ -94,8 +89,6 @@ impl Default for ConsumerConfig {
         ConsumerConfig {
             group_id: None,
             group_instance_id: None,
-            group_protocol: GroupProtocol::Classic,
-            remote_assignor: None,
             session_timeout: Duration::from_secs(45),
             heartbeat_interval: Duration::from_secs(3),
             max_poll_interval: Duration::from_secs(300),
@@ -113,7 +106,6 @@ impl Default for ConsumerConfig {
             exclude_internal_topics: true,
             assignors: vec![Assignor::Range, Assignor::CooperativeSticky],
             client_rack: String::new(),
-            warnings: Vec::new(),
         }
     }
 }
@@ -126,19 +118,56 @@ const ISOLATION: &[(&str, IsolationLevel)] = &[
 const PROTOCOLS: &[(&str, GroupProtocol)] =
     &[("classic", GroupProtocol::Classic), ("consumer", GroupProtocol::Consumer)];
 
-impl ConsumerConfig {
+/// All settings of a `Consumer`. Create the value with `from_properties` or from a `ConsumerConfig`, then change its
+/// fields.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ConsumerOptions {
+    /// The group, the timeouts and the sizes.
+    pub config: ConsumerConfig,
+    /// `group.protocol`.
+    pub group_protocol: GroupProtocol,
+    /// `group.remote.assignor`: `uniform` or `range`, for the consumer protocol. None leaves the choice to the broker.
+    pub remote_assignor: Option<String>,
+}
+
+impl From<ConsumerConfig> for ConsumerOptions {
+    fn from(config: ConsumerConfig) -> ConsumerOptions {
+        ConsumerOptions { config, group_protocol: GroupProtocol::Classic, remote_assignor: None }
+    }
+}
+
+impl ConsumerOptions {
     /// Reads Kafka's consumer properties. An invalid value gives `Error::Config`.
+    pub fn from_properties(properties: &Properties) -> Result<ConsumerOptions, Error> {
+        let properties = &*resolved(properties)?;
+        check(&[ClientKind::Consumer], properties)?;
+        let mut options = ConsumerOptions::from(ConsumerConfig::read(properties)?);
+        PropertyReader(properties).choice("group.protocol", PROTOCOLS, &mut options.group_protocol)?;
+        let assignor = properties.get("group.remote.assignor").map(|name| name.trim().to_owned());
+        options.remote_assignor = assignor.filter(|name| !name.is_empty());
+        Ok(options)
+    }
+}
+
+impl ConsumerConfig {
+    /// Reads the properties that have a field in this struct. An invalid value gives `Error::Config`.
+    /// `group.protocol=consumer` has no field, and gets a warning on standard error.
     pub fn from_properties(properties: &Properties) -> Result<ConsumerConfig, Error> {
-        let (properties, mut warnings) = resolved_with_warnings(properties)?;
-        let properties = &*properties;
-        warnings.extend(check(&[ClientKind::Consumer], properties)?);
-        let mut config = ConsumerConfig { warnings, ..Default::default() };
+        let options = ConsumerOptions::from_properties(properties)?;
+        if options.group_protocol == GroupProtocol::Consumer {
+            eprintln!(
+                "A ConsumerConfig cannot hold group.protocol=consumer, so the consumer uses the classic protocol. Call Consumer::from_properties instead."
+            );
+        }
+        Ok(options.config)
+    }
+
+    fn read(properties: &Properties) -> Result<ConsumerConfig, Error> {
+        let mut config = ConsumerConfig::default();
         let reader = PropertyReader(properties);
         config.group_id = properties.get("group.id").cloned();
         config.group_instance_id = properties.get("group.instance.id").cloned();
-        reader.choice("group.protocol", PROTOCOLS, &mut config.group_protocol)?;
-        let assignor = properties.get("group.remote.assignor").map(|name| name.trim().to_owned());
-        config.remote_assignor = assignor.filter(|name| !name.is_empty());
         reader.duration("session.timeout.ms", &mut config.session_timeout)?;
         reader.duration("heartbeat.interval.ms", &mut config.heartbeat_interval)?;
         reader.duration("max.poll.interval.ms", &mut config.max_poll_interval)?;

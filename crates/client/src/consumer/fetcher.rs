@@ -139,20 +139,31 @@ impl Fetcher {
     }
 
     /// Waits for the next response and handles it.
-    pub async fn wait(&mut self, config: &ConsumerConfig) -> Vec<PartitionError> {
+    pub async fn wait(&mut self, config: &ConsumerConfig) -> Result<Vec<PartitionError>, Error> {
         match self.answers.recv().await {
-            Some(answer) => self.handle_response(answer, config),
-            None => Vec::new(),
+            Some(answer) => self.handle_answer(answer, config),
+            None => Ok(Vec::new()),
         }
     }
 
     /// Handles the responses that have arrived.
-    pub fn handle_responses(&mut self, config: &ConsumerConfig) -> Vec<PartitionError> {
+    pub fn handle_responses(&mut self, config: &ConsumerConfig) -> Result<Vec<PartitionError>, Error> {
         let mut errors = Vec::new();
         while let Ok(answer) = self.answers.try_recv() {
-            errors.extend(self.handle_response(answer, config));
+            errors.extend(self.handle_answer(answer, config)?);
         }
-        errors
+        Ok(errors)
+    }
+
+    /// Like `handle_response`, but fails if the client cannot log in at the broker.
+    fn handle_answer(
+        &mut self,
+        answer: Answer,
+        config: &ConsumerConfig,
+    ) -> Result<Vec<PartitionError>, Error> {
+        let refusal = answer.outcome.as_ref().err().filter(|error| error.prevents_connecting()).cloned();
+        let errors = self.handle_response(answer, config);
+        refusal.map_or(Ok(errors), Err)
     }
 
     fn handle_response(&mut self, answer: Answer, config: &ConsumerConfig) -> Vec<PartitionError> {

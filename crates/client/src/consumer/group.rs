@@ -21,7 +21,7 @@ use tokio::time::{Instant, sleep};
 use types::{TopicPartition, Uuid};
 
 use super::assignor::{self, Assignor, Claim, Member};
-use super::config::{ConsumerConfig, GroupProtocol};
+use super::config::{ConsumerConfig, ConsumerOptions, GroupProtocol};
 use crate::random::SHARED;
 use crate::{Cluster, Connection, CoordinatorKind, Error};
 
@@ -51,6 +51,8 @@ pub struct Group {
     /// In the consumer protocol the consumer chooses its member id, and keeps it for its whole life (KIP-1082).
     pub own_member_id: Str,
     pub config: ConsumerConfig,
+    pub protocol: GroupProtocol,
+    pub remote_assignor: Option<String>,
     state: Mutex<State>,
     /// Notified when a heartbeat has changed the state.
     pub changes: Notify,
@@ -71,7 +73,8 @@ struct State {
 }
 
 impl Group {
-    pub fn new(cluster: Cluster, config: ConsumerConfig, id: &str) -> Group {
+    pub fn new(cluster: Cluster, options: ConsumerOptions, id: &str) -> Group {
+        let ConsumerOptions { config, group_protocol: protocol, remote_assignor } = options;
         let identity = Identity { member_id: Str::default(), generation: -1 };
         let state = State {
             identity,
@@ -86,6 +89,8 @@ impl Group {
             id: Str::from(id),
             instance_id: config.group_instance_id.as_deref().map(Str::from),
             config,
+            protocol,
+            remote_assignor,
             state: Mutex::new(state),
             changes: Notify::new(),
             heartbeat_is_due: Notify::new(),
@@ -177,7 +182,7 @@ impl Group {
         match code {
             ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable => state.coordinator = None,
             // In the consumer protocol, only the response to a heartbeat changes the membership.
-            _ if self.config.group_protocol == GroupProtocol::Consumer => {
+            _ if self.protocol == GroupProtocol::Consumer => {
                 if matches!(code, ErrorCode::UnknownMemberId | ErrorCode::StaleMemberEpoch) {
                     self.heartbeat_is_due.notify_one();
                 }
@@ -232,7 +237,7 @@ impl Group {
                 }
             };
             if !at_once && !error.is_retriable() {
-                return Err(error);
+                return Err(error.naming_group(&self.id));
             }
             if !at_once {
                 sleep(self.cluster.config().backoff(tries)).await;
@@ -350,20 +355,30 @@ impl Group {
                 self.changes.notify_one();
                 return;
             }
-            let Ok(connection) = self.coordinator().await else { continue };
-            let request = HeartbeatRequest {
-                group_id: self.id.clone(),
-                generation_id: identity.generation,
-                member_id: identity.member_id,
-                group_instance_id: self.instance_id.clone(),
-            };
-            let Ok(answer) = connection.call(&request).await else { continue };
-            let code = ErrorCode::from(answer.error_code);
-            if code.is_error() {
-                self.on_error(code);
-                self.changes.notify_one();
+            match self.heartbeat(identity).await {
+                Err(error)
+                    if error.prevents_connecting()
+                        || error.code() == Some(ErrorCode::GroupAuthorizationFailed) =>
+                {
+                    self.fail(error.naming_group(&self.id));
+                }
+                Err(Error::Broker(code, _)) => {
+                    self.on_error(code);
+                    self.changes.notify_one();
+                }
+                _ => {}
             }
         }
+    }
+
+    async fn heartbeat(&self, identity: Identity) -> Result<(), Error> {
+        let request = HeartbeatRequest {
+            group_id: self.id.clone(),
+            generation_id: identity.generation,
+            member_id: identity.member_id,
+            group_instance_id: self.instance_id.clone(),
+        };
+        Error::check(self.coordinator().await?.call(&request).await?.error_code, None)
     }
 
     /// Leaves the group. A static member does not send LeaveGroup, so that it keeps its membership.

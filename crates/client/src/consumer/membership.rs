@@ -205,7 +205,7 @@ impl Membership {
             let config = &group.config;
             request.rack_id = (!config.client_rack.is_empty()).then(|| Str::from(&config.client_rack));
             request.rebalance_timeout_ms = millis(config.max_poll_interval);
-            request.server_assignor = config.remote_assignor.as_ref().map(Str::from);
+            request.server_assignor = group.remote_assignor.as_ref().map(Str::from);
             request.subscribed_topic_names = Some(topics.names.iter().map(Str::from).collect());
             // Send the regex even if it is empty, because that clears an earlier one. The exception is version 0, which
             // has no regex field and cannot encode even an empty one.
@@ -219,7 +219,9 @@ impl Membership {
             code @ (ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable) => group.on_error(code),
             _ => {}
         }
-        Error::check(response.error_code, response.error_message.as_ref()).map(|()| response)
+        Error::check(response.error_code, response.error_message.as_ref())
+            .map_err(|error| error.naming_group(&group.id))?;
+        Ok(response)
     }
 }
 

@@ -151,7 +151,7 @@ pub async fn committed(
     let answer = connection.call_version(&request, version).await?;
     let mut found = BTreeMap::new();
     let mut add = |topic: &Str, partition, offset, epoch: i32, metadata: Option<&Str>, code| {
-        check(group, code)?;
+        check(group, code).map_err(|error| error.naming_topic(topic))?;
         if offset >= 0 {
             let leader_epoch = (epoch >= 0).then_some(epoch);
             let metadata = metadata.map(|text| text.to_string()).unwrap_or_default();
@@ -207,8 +207,10 @@ pub async fn commit(group: &Group, offsets: &BTreeMap<TopicPartition, Committed>
     let connection = group.coordinator().await?;
     let version = connection.version(ApiKey::OffsetCommit)?.min(9);
     let answer = connection.call_version(&request, version).await?;
-    for row in answer.topics.iter().flat_map(|topic| &topic.partitions) {
-        check(group, row.error_code)?;
+    for topic in &answer.topics {
+        for row in &topic.partitions {
+            check(group, row.error_code).map_err(|error| error.naming_topic(&topic.name))?;
+        }
     }
     Ok(())
 }
@@ -241,5 +243,5 @@ fn check(group: &Group, code: i16) -> Result<(), Error> {
     if outcome.is_err() {
         group.on_error(ErrorCode::from(code));
     }
-    outcome
+    outcome.map_err(|error| error.naming_group(&group.id))
 }

@@ -194,7 +194,9 @@ impl Consumer {
                     position.offset = Some(listed.offset);
                     position.reset = None;
                 }
-                Some(Err(error)) if !error.is_retriable() => outcome = Err(error),
+                Some(Err(error)) if !error.is_retriable() => {
+                    outcome = Err(error.naming_topic(&partition.topic))
+                }
                 _ => position.lookup = due_again,
             }
         }

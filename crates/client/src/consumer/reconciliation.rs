@@ -119,8 +119,8 @@ impl Consumer {
         );
         self.lose_partitions();
         self.membership = None;
-        self.config.group_protocol = GroupProtocol::Classic;
-        self.group = Some(Arc::new(Group::new(self.cluster.clone(), self.config.clone(), &group.id)));
+        self.group_protocol = GroupProtocol::Classic;
+        self.group = Some(Arc::new(Group::new(self.cluster.clone(), self.config.clone().into(), &group.id)));
         Ok(())
     }
 

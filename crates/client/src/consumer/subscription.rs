@@ -65,7 +65,8 @@ impl Subscription {
     pub async fn topics(&self, cluster: &Cluster, config: &ConsumerConfig) -> Result<Vec<String>, Error> {
         match self {
             Subscription::Topics(topics) => {
-                check_topics(topics, cluster, config).await?;
+                let names: Vec<&str> = topics.iter().map(String::as_str).collect();
+                check_topics(&names, cluster, config.allow_auto_create_topics).await?;
                 Ok(topics.clone())
             }
             Subscription::Pattern(pattern) => {
@@ -92,7 +93,7 @@ impl Consumer {
     /// Joins or rejoins the group if necessary, and applies the new assignment.
     pub(super) async fn maintain_membership(&mut self) -> Result<(), Error> {
         let Some(group) = self.group.clone() else { return Ok(()) };
-        if self.config.group_protocol == GroupProtocol::Consumer {
+        if self.group_protocol == GroupProtocol::Consumer {
             return self.reconcile(&group);
         }
         if let Some(failure) = group.take_failure() {
@@ -309,23 +310,23 @@ impl Watched {
     }
 }
 
-/// Returns an error for invalid topics, and for topics that this consumer may not read. A topic that does not exist is
-/// not an error, because it may be created later.
-async fn check_topics(topics: &[String], cluster: &Cluster, config: &ConsumerConfig) -> Result<(), Error> {
-    let names: Vec<&str> = topics.iter().map(String::as_str).collect();
-    let outcome = match config.allow_auto_create_topics {
-        true => cluster.refresh_or_create(&names).await,
-        false => cluster.refresh(Some(&names)).await,
+/// Refreshes the metadata of topics. Returns an error for invalid topics, for topics that this consumer may not read,
+/// and if it cannot log in. A topic that does not exist is not an error, because it may be created later.
+pub async fn check_topics(names: &[&str], cluster: &Cluster, may_create: bool) -> Result<(), Error> {
+    let outcome = match may_create {
+        true => cluster.refresh_or_create(names).await,
+        false => cluster.refresh(Some(names)).await,
     };
-    let Ok(answer) = outcome else { return Ok(()) };
+    let answer = match outcome {
+        Ok(answer) => answer,
+        Err(error) if error.prevents_connecting() => return Err(error),
+        Err(_) => return Ok(()),
+    };
     for topic in &answer.topics {
-        let name = topic.name.as_deref().unwrap_or_default();
-        let text = match ErrorCode::from(topic.error_code) {
-            ErrorCode::InvalidTopicException => format!("Invalid topics: [{name}]"),
-            ErrorCode::TopicAuthorizationFailed => format!("Not authorized to access topics: [{name}]"),
-            _ => continue,
-        };
-        return Err(Error::Broker(ErrorCode::from(topic.error_code), Some(text)));
+        let code = ErrorCode::from(topic.error_code);
+        if matches!(code, ErrorCode::InvalidTopicException | ErrorCode::TopicAuthorizationFailed) {
+            return Err(Error::Broker(code, None).naming_topic(topic.name.as_deref().unwrap_or_default()));
+        }
     }
     Ok(())
 }

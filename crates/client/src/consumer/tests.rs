@@ -60,8 +60,9 @@ async fn records_are_returned_if_rebalances_are_not_taken() {
 async fn the_classic_protocol_is_used_if_the_broker_has_no_other() {
     let broker = TestBroker::start();
     produce(&broker, "a").await;
-    let config = ConsumerConfig { group_protocol: GroupProtocol::Consumer, ..config(Assignor::Range) };
-    let mut consumer = Consumer::new(broker.cluster(), config);
+    let options =
+        ConsumerOptions { group_protocol: GroupProtocol::Consumer, ..config(Assignor::Range).into() };
+    let mut consumer = Consumer::with_options(broker.cluster(), options);
     consumer.subscribe(vec!["t".to_owned()]).unwrap();
     assert_eq!(consumer.poll(TIMEOUT).await.unwrap().len(), 1);
     consumer.close().await;

@@ -115,19 +115,27 @@ impl Accumulator {
 
     /// Removes the batches that are at least this old from the queues, and returns them.
     pub fn expired(&mut self, now: Instant, age: Duration) -> Vec<(Arc<str>, i32, PendingBatch)> {
-        let mut expired = Vec::new();
+        self.remove(|_, _, batch| now >= batch.created + age)
+    }
+
+    /// Removes batches from the front of each queue while `is_chosen` accepts their topic, partition and batch.
+    pub fn remove(
+        &mut self,
+        is_chosen: impl Fn(&str, i32, &PendingBatch) -> bool,
+    ) -> Vec<(Arc<str>, i32, PendingBatch)> {
+        let mut removed = Vec::new();
         for (topic, queues) in &mut self.topics {
             for (partition, queue) in &mut queues.queues {
-                while queue.batches.front().is_some_and(|batch| now >= batch.created + age)
+                while queue.batches.front().is_some_and(|batch| is_chosen(topic, *partition, batch))
                     && let Some(batch) = queue.batches.pop_front()
                 {
                     queue.is_broken |= batch.numbering.is_some();
                     self.incomplete.remove(&batch.number);
-                    expired.push((Arc::clone(topic), *partition, batch));
+                    removed.push((Arc::clone(topic), *partition, batch));
                 }
             }
         }
-        expired
+        removed
     }
 }
 

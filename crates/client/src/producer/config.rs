@@ -6,7 +6,7 @@ use records::{Codec, Compression};
 
 use crate::Error;
 use crate::keys::{ClientKind, check};
-use crate::properties::{Properties, PropertyReader, invalid, resolved_with_warnings};
+use crate::properties::{Properties, PropertyReader, invalid, resolved};
 
 /// How many replicas must have a record before it counts as sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,7 +28,8 @@ pub enum Partitioning {
     RoundRobin,
 }
 
-/// The settings of a `Producer`. The defaults are those of Kafka's Java client.
+/// The settings of a `Producer`. The defaults are those of Kafka's Java client. Programs may list all fields, so this
+/// struct gets no new ones.
 #[derive(Clone, Debug)]
 pub struct ProducerConfig {
     /// `acks`: when a record counts as delivered.
@@ -59,9 +60,6 @@ pub struct ProducerConfig {
     pub partitioning: Partitioning,
     /// `partitioner.ignore.keys`.
     pub ignore_keys: bool,
-    /// Warnings that `from_properties` collected about properties that have no effect. `Producer::new` passes them to
-    /// `ClientConfig::warn`.
-    pub warnings: Vec<String>,
 }
 
 impl Default for ProducerConfig {
@@ -81,7 +79,6 @@ impl Default for ProducerConfig {
             idempotence: true,
             partitioning: Partitioning::Default,
             ignore_keys: false,
-            warnings: Vec::new(),
         }
     }
 }
@@ -102,10 +99,9 @@ impl ProducerConfig {
 
     /// Reads the properties that are common to transactional and non-transactional producers.
     pub(super) fn read(properties: &Properties) -> Result<ProducerConfig, Error> {
-        let (properties, mut warnings) = resolved_with_warnings(properties)?;
-        let properties = &*properties;
-        warnings.extend(check(&[ClientKind::Producer], properties)?);
-        let mut config = ProducerConfig { warnings, ..Default::default() };
+        let properties = &*resolved(properties)?;
+        check(&[ClientKind::Producer], properties)?;
+        let mut config = ProducerConfig::default();
         let reader = PropertyReader(properties);
         reader.choice("acks", ACKS, &mut config.acks)?;
         reader.size("batch.size", 0, &mut config.batch_bytes)?;

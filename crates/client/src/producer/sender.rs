@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 
 use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use protocol::messages::produce_response::PartitionProduceResponse;
-use protocol::messages::{InitProducerIdRequest, ProduceRequest, ProduceResponse};
+use protocol::messages::{InitProducerIdRequest, MetadataResponse, ProduceRequest, ProduceResponse};
 use protocol::{ApiKey, ErrorCode, Str};
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use types::{NodeId, ProducerEpoch, ProducerId, Uuid};
@@ -266,6 +266,10 @@ impl Inner {
             ErrorCode::MessageTooLarge if sent.batch.count() > 1 && !sent.batch.is_reported() => {
                 self.split(sent)
             }
+            code @ ErrorCode::TopicAuthorizationFailed => {
+                let error = Error::Broker(code, None).naming_topic(&sent.topic);
+                self.failed(vec![sent], &error);
+            }
             code => {
                 let text = answer.error_message.as_ref().map(|text| text.to_string());
                 let record_error = |row: usize| {
@@ -469,6 +473,16 @@ impl Inner {
         let Some(error) = reason(&state) else { return };
         let batches = state.expired(Instant::now(), std::time::Duration::ZERO);
         drop(state);
+        self.fail_batches(batches, &error);
+    }
+
+    /// Fails the queued batches of the partitions that `is_chosen` accepts.
+    fn fail_partitions(&self, error: &Error, is_chosen: impl Fn(&str, i32) -> bool) {
+        let batches = self.state().remove(|topic, partition, _| is_chosen(topic, partition));
+        self.fail_batches(batches, error);
+    }
+
+    fn fail_batches(&self, batches: Vec<(Arc<str>, i32, PendingBatch)>, error: &Error) {
         for (_, _, batch) in batches {
             self.memory.add_permits(batch.reserved);
             batch.fail(|_| error.clone());
@@ -491,7 +505,13 @@ impl Inner {
                 };
                 node.failures = if outcome.is_ok() { 0 } else { node.failures.saturating_add(1) };
             }
-            if outcome.is_err() {
+            if let Err(error) = outcome {
+                if error.prevents_connecting() {
+                    let leader = |topic: &str, partition| {
+                        inner.cluster.known_topic(topic)?.partition(partition)?.leader
+                    };
+                    inner.fail_partitions(&error, |topic, partition| leader(topic, partition) == Some(id));
+                }
                 inner.forget_topics_of(id);
             }
             inner.wake.notify_one();
@@ -510,6 +530,25 @@ impl Inner {
         }
     }
 
+    /// Fails the batches of those topics whose metadata the client is not allowed to get.
+    fn fail_refused(&self, topics: &[&str], outcome: &Result<MetadataResponse, Error>) {
+        match outcome {
+            Ok(response) => {
+                let code = ErrorCode::TopicAuthorizationFailed;
+                let refused = response.topics.iter().filter(|topic| topic.error_code == code.code());
+                for name in refused.filter_map(|topic| topic.name.as_deref()) {
+                    self.fail_partitions(&Error::Broker(code, None).naming_topic(name), |topic, _| {
+                        topic == name
+                    });
+                }
+            }
+            Err(error) if error.prevents_connecting() => {
+                self.fail_partitions(error, |topic, _| topics.contains(&topic))
+            }
+            Err(_) => {}
+        }
+    }
+
     /// Refreshes the metadata of topics without a leader, with one request at a time and a pause after each.
     fn refresh(self: &Arc<Self>, topics: Vec<Arc<str>>) {
         if self.refreshing.swap(true, Ordering::AcqRel) {
@@ -519,6 +558,7 @@ impl Inner {
         tokio::spawn(async move {
             let names: Vec<&str> = topics.iter().map(|topic| &**topic).collect();
             let outcome = inner.cluster.refresh_or_create(&names).await;
+            inner.fail_refused(&names, &outcome);
             let has_leaders = |name: &&str| {
                 let topic = inner.cluster.known_topic(name);
                 topic.is_some_and(|topic| topic.partitions.iter().all(|partition| partition.leader.is_some()))

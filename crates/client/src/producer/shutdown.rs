@@ -16,7 +16,7 @@ use types::NodeId;
 use super::accumulator::Accumulator;
 use super::sender::{self, Sent};
 use super::{Acks, Inner, ProducerConfig};
-use crate::{ClientConfig, Cluster, Error};
+use crate::{Cluster, Error};
 
 /// Shared by all clones of a producer. When the last clone is dropped, the sending task finishes its work and exits.
 pub(super) struct Handle(pub Arc<Inner>);
@@ -74,10 +74,11 @@ impl Drop for Inner {
         if state.incomplete.is_empty() {
             return;
         }
-        let (client, config) = (self.cluster.config().clone(), self.config.clone());
-        let warn = client.warn;
+        let (cluster, config) = (self.cluster.with_own_connections(), self.config.clone());
+        let warn = cluster.config().warn;
         let sending = thread::Builder::new().name("producer-end".to_owned());
-        let ended = sending.spawn(move || send_the_rest(client, config, state)).map(thread::JoinHandle::join);
+        let ended =
+            sending.spawn(move || send_the_rest(cluster, config, state)).map(thread::JoinHandle::join);
         if !matches!(ended, Ok(Ok(Ok(())))) {
             warn(
                 "Unsent records are lost: the runtime has ended, and no thread could be started to send them",
@@ -88,10 +89,10 @@ impl Drop for Inner {
 
 /// Sends the remaining batches. Returns no later than when the newest batch reaches `delivery.timeout.ms`, plus up to
 /// `request.timeout.ms` with acks=0.
-fn send_the_rest(client: ClientConfig, config: ProducerConfig, state: Accumulator) -> std::io::Result<()> {
+fn send_the_rest(cluster: Cluster, config: ProducerConfig, state: Accumulator) -> std::io::Result<()> {
     let runtime = runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
-        let (cluster, acks) = (Cluster::new(client), config.acks);
+        let acks = config.acks;
         let inner = Arc::new(Inner::new(cluster.clone(), config, 0));
         *inner.state() = state;
         inner.stop_accepting();

@@ -25,8 +25,8 @@ use requests::Registration;
 
 use crate::coordinator::Coordinator;
 use crate::{
-    ClientConfig, Cluster, Committed, Completion, CoordinatorKind, Delivery, Error, GroupMetadata, Producer,
-    ProducerRecord,
+    Cluster, ClusterOptions, Committed, Completion, CoordinatorKind, Delivery, Error, GroupMetadata,
+    Producer, ProducerRecord,
 };
 
 /// Writes records in transactions, one transaction at a time.
@@ -77,11 +77,12 @@ impl TransactionalProducer {
     /// Fences earlier producers with the same transactional id, and completes their last transaction. The producer
     /// opens its own connections, so that a commit never waits behind a consumer's fetch or join.
     pub async fn init(
-        client: ClientConfig,
+        client: impl Into<ClusterOptions>,
         config: TransactionalConfig,
     ) -> Result<TransactionalProducer, FatalError> {
         config.check().map_err(FatalError)?;
-        let cluster = Cluster::new(client);
+        let cluster = Cluster::with_options(client.into());
+        config.warnings.iter().for_each(|warning| (cluster.config().warn)(warning));
         let (id, time_limit) = (&config.transactional_id, config.producer.max_block);
         let coordinator = Coordinator::new(&cluster, CoordinatorKind::Transaction, id, time_limit);
         Ok(TransactionalProducer {
@@ -187,7 +188,7 @@ impl Transaction<'_> {
         self.offsets_in_doubt += 1;
         let outcome = registration.send_offsets(coordinator, offsets, group).await;
         self.offsets_in_doubt -= 1;
-        outcome.map_err(|error| self.fail(error))
+        outcome.map_err(|error| self.fail(error.naming_group(&group.group_id)))
     }
 
     /// Sends all queued records, and waits until they are acknowledged or one has failed.

@@ -9,7 +9,8 @@ use super::{ConfigurationValues, Invalid, PROVIDER, ValueSource};
 /// Environment variables that are known not to be settings. They are used by Kafka's scripts or by Barnabas itself, or
 /// Kubernetes sets them for a service named `kafka`. An entry that ends with `_` is a prefix and matches every name
 /// that starts with it.
-const OTHERS: [&str; 13] = [
+const OTHERS: [&str; 14] = [
+    "BARNABAS_COMMAND_CONFIG",
     "BARNABAS_LOG",
     "BARNABAS_LOG_FORMAT",
     "KAFKA_DEBUG",

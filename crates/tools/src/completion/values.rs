@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
+use client::Cluster;
 use metadata::configs::{Kind, Scope, definition::Check, lookup, registry};
 
 use crate::admin::Admin;
-use crate::options::{Parsed, text};
-use crate::short_forms::DEFAULT_SERVER;
+use crate::flags::value_of;
+use crate::options::Parsed;
+use crate::short_forms::{DEFAULT_SERVER, default_servers};
 use crate::{ToolExit, connecting, consumer_groups};
 
 /// The timeout for querying the cluster. It is short because the user's shell is blocked meanwhile.
@@ -20,6 +22,10 @@ const FIXED: &[(&str, &str)] = &[
     ("--group-protocol", "classic consumer"),
     ("--group-type", "classic consumer share streams"),
     ("--isolation-level", "read_committed read_uncommitted"),
+    ("--mechanism", "SCRAM-SHA-256 SCRAM-SHA-512"),
+    ("--operation", "All Read Write Create Delete Alter Describe DescribeConfigs AlterConfigs ClusterAction"),
+    ("--operation", "IdempotentWrite CreateTokens DescribeTokens TwoPhaseCommit"),
+    ("--resource-pattern-type", "literal prefixed any match"),
     ("--offset", "earliest latest"),
     ("--process-role", "broker controller"),
     ("--producer-acks", "1 all"),
@@ -46,14 +52,6 @@ pub fn of_flag(tool: &str, flag: &str, words: &[String], typed: &str) -> Vec<Str
             rows.flat_map(|(_, values)| values.split(' ')).map(String::from).collect()
         }
     }
-}
-
-/// The last value given for `flag` in `words`.
-fn value_of<'a>(words: &'a [String], flag: &str) -> Option<&'a str> {
-    words.iter().enumerate().rev().find_map(|(index, word)| match word.strip_prefix(flag)? {
-        "" => words.get(index + 1).map(String::as_str),
-        rest => rest.strip_prefix('='),
-    })
 }
 
 /// The kind of entity that a command line of kafka-configs is about.
@@ -110,9 +108,19 @@ fn cluster_names(scope: Scope, words: &[String]) -> Vec<String> {
 /// An admin client for the cluster given on the partly typed command line. Only the connection flags are used, because
 /// the others may be incomplete.
 fn admin(words: &[String]) -> Result<Admin, ToolExit> {
-    let server = value_of(words, "--bootstrap-server").unwrap_or(DEFAULT_SERVER);
-    let mut line = vec![format!("--bootstrap-server={}", server.trim_matches(['"', '\'']))];
-    line.extend(value_of(words, "--command-config").map(|file| format!("--command-config={file}")));
-    let options = [text("bootstrap-server", "", ""), text("command-config", "", "")];
-    Ok(Admin::new(connecting::cluster(&Parsed::parse(&options, &line)?)?))
+    let server = value_of(words, "--bootstrap-server").map_or_else(|| default_servers(words), String::from);
+    let files = ["--command-config", "--consumer.config", "--producer.config", "--admin.config"];
+    let file = files.into_iter().find_map(|flag| value_of(words, flag)).map(unquoted);
+    let mut properties = connecting::command_config(file.as_deref())?;
+    properties.insert("bootstrap.servers".to_owned(), unquoted(&server));
+    // This client prints no warnings, which would disturb the line that the user is typing.
+    Ok(Admin::new(Cluster::from_properties(&properties)?))
+}
+
+/// A word as the shell will pass it on: without quotes, and with the home directory for `~`.
+fn unquoted(word: &str) -> String {
+    match (word.strip_prefix("~/"), std::env::var("HOME")) {
+        (Some(rest), Ok(home)) => format!("{home}/{rest}"),
+        _ => word.trim_matches(['"', '\'']).to_owned(),
+    }
 }

@@ -12,18 +12,24 @@ use protocol::messages::{AlterUserScramCredentialsRequest, DescribeUserScramCred
 
 use super::alter::Change;
 use super::entity::Entity;
-use super::refused;
+use super::{refused, without_secrets};
 use crate::ToolExit;
 use crate::admin::Admin;
 use crate::output::say;
 
 /// The SCRAM mechanisms, as (number in the protocol, name).
-const MECHANISMS: [(i8, &str); 2] = [(1, "SCRAM-SHA-256"), (2, "SCRAM-SHA-512")];
+pub const MECHANISMS: [(i8, &str); 2] = [(1, "SCRAM-SHA-256"), (2, "SCRAM-SHA-512")];
 const ITERATIONS_MIN: i32 = 4096;
+/// The numbers of iterations that brokers accept.
+pub const ITERATIONS: std::ops::RangeInclusive<i32> = ITERATIONS_MIN..=16384;
 const SALT_BYTES: usize = 24;
 
 fn mechanism(name: &str) -> Option<i8> {
     MECHANISMS.iter().find(|(_, known)| *known == name).map(|(number, _)| *number)
+}
+
+pub fn mechanism_name(number: i8) -> &'static str {
+    MECHANISMS.iter().find(|(known, _)| *known == number).map_or("UNKNOWN", |(_, name)| name)
 }
 
 pub fn is_mechanism(config: &str) -> bool {
@@ -50,10 +56,10 @@ pub fn check(entities: &[Entity], change: &Change) -> Result<(), ToolExit> {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-struct Credential<'a> {
-    mechanism: i8,
-    iterations: i32,
-    password: &'a str,
+pub struct Credential<'a> {
+    pub mechanism: i8,
+    pub iterations: i32,
+    pub password: &'a str,
 }
 
 impl<'a> Credential<'a> {
@@ -61,6 +67,7 @@ impl<'a> Credential<'a> {
     fn read(name: &str, text: &'a str) -> Result<Credential<'a>, ToolExit> {
         let invalid = || {
             // Kafka's message spells the mechanism like its Java enum constant, with underscores.
+            let text = without_secrets(text);
             ToolExit::error(format!("Invalid credential property {}={text}", name.replace('-', "_")))
         };
         let (iterations, rest) = match text.strip_prefix("iterations=") {
@@ -79,6 +86,19 @@ impl<'a> Credential<'a> {
         Ok(Credential { mechanism: mechanism(name).ok_or_else(invalid)?, iterations, password })
     }
 
+    /// The credential for a request, with a new salt.
+    pub fn upsertion(&self, user: &str) -> Result<ScramCredentialUpsertion, ToolExit> {
+        let mut salt = [0u8; SALT_BYTES];
+        platform::fill_random(&mut salt).map_err(|error| ToolExit::error(error.to_string()))?;
+        Ok(ScramCredentialUpsertion {
+            name: Str::from(user),
+            mechanism: self.mechanism,
+            iterations: self.iterations,
+            salt: salt.to_vec().into(),
+            salted_password: self.salted(&salt).into(),
+        })
+    }
+
     fn salted(&self, salt: &[u8]) -> Vec<u8> {
         let (password, iterations) = (self.password.as_bytes(), self.iterations.unsigned_abs());
         match self.mechanism {
@@ -91,16 +111,7 @@ impl<'a> Credential<'a> {
 pub async fn alter(admin: &Admin, user: &str, change: &Change) -> Result<(), ToolExit> {
     let mut request = AlterUserScramCredentialsRequest::default();
     for (name, text) in &change.set {
-        let credential = Credential::read(name, text)?;
-        let mut salt = [0u8; SALT_BYTES];
-        platform::fill_random(&mut salt).map_err(|error| ToolExit::error(error.to_string()))?;
-        request.upsertions.push(ScramCredentialUpsertion {
-            name: Str::from(user),
-            mechanism: credential.mechanism,
-            iterations: credential.iterations,
-            salt: salt.to_vec().into(),
-            salted_password: credential.salted(&salt).into(),
-        });
+        request.upsertions.push(Credential::read(name, text)?.upsertion(user)?);
     }
     for name in &change.delete {
         let mechanism = mechanism(name).unwrap_or_default();
@@ -130,8 +141,7 @@ pub async fn describe(admin: &Admin, user: Option<&str>) -> Result<(), ToolExit>
 }
 
 fn credential_text(info: &CredentialInfo) -> String {
-    let known = MECHANISMS.iter().find(|(number, _)| *number == info.mechanism);
-    format!("{}=iterations={}", known.map_or("UNKNOWN", |(_, name)| name), info.iterations)
+    format!("{}=iterations={}", mechanism_name(info.mechanism), info.iterations)
 }
 
 #[cfg(test)]
@@ -150,7 +160,7 @@ mod tests {
             (
                 "SCRAM-SHA-256",
                 "iterations=x,password=x",
-                error("Invalid credential property SCRAM_SHA_256=iterations=x,password=x"),
+                error("Invalid credential property SCRAM_SHA_256=iterations=x,password=[hidden]"),
             ),
             (
                 "SCRAM-SHA-256",

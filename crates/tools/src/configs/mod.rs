@@ -2,7 +2,7 @@
 //! well as quotas and SCRAM credentials.
 
 mod alter;
-mod credentials;
+pub mod credentials;
 mod describe;
 mod entity;
 mod options;
@@ -20,10 +20,19 @@ pub use describe::resources;
 pub use options::COMMAND_LINE;
 
 pub fn main(arguments: Vec<String>) -> ExitCode {
-    let line = arguments.join(" ");
+    let line = arguments.iter().map(|word| without_secrets(word)).collect::<Vec<_>>().join(" ");
     // The whole command line is kept, because error messages quote it.
     GIVEN_ARGUMENTS.with(|given| given.replace(line));
     crate::options::main(&options::COMMAND_LINE, arguments, run)
+}
+
+/// Cuts an argument off at its first secret. The end of a secret cannot be found in text that may be malformed.
+fn without_secrets(argument: &str) -> String {
+    let keys = ["password=", "jaas.config=", "keystore.key=", "secret=", "secret.key=", "passphrase="];
+    match keys.iter().filter_map(|key| Some(argument.find(key)? + key.len())).min() {
+        Some(end) => format!("{}[hidden]", &argument[..end]),
+        None => argument.to_owned(),
+    }
 }
 
 thread_local! {

@@ -180,13 +180,10 @@ fn consumer_properties(parsed: &Parsed, has_partition: bool) -> Result<Propertie
     }
     let given = |(old, new): (&'static str, &'static str)| if parsed.has(old) { old } else { new };
     let [property, file] = pairs.map(given);
-    let mut from_file = Properties::new();
-    if let Some(path) = parsed.value(file)? {
-        from_file = connecting::properties_file(path).map_err(|stop| match stop {
-            ToolExit::Error(text) => ToolExit::Error(format!("Exception in thread \"main\" {text}")),
-            other => other,
-        })?;
-    }
+    let from_file = connecting::command_config(parsed.value(file)?).map_err(|stop| match stop {
+        ToolExit::Error(text) => ToolExit::Error(format!("Exception in thread \"main\" {text}")),
+        other => other,
+    })?;
     let extra = connecting::key_values(&parsed.values(property), true)?;
     let group = group(parsed, &from_file, &extra)?;
     let mut properties = from_file;

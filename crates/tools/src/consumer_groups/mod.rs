@@ -75,7 +75,7 @@ pub fn cluster(parsed: &Parsed) -> Result<client::Cluster, ToolExit> {
     })?;
     let timeout = timeout.unwrap_or(5000).to_string();
     properties.entry("request.timeout.ms".to_owned()).or_insert(timeout);
-    Ok(client::Cluster::new(client::ClientConfig::from_properties(&properties)?))
+    Ok(crate::connecting::admin_cluster(&properties)?)
 }
 
 pub fn print_error(text: &str) {

@@ -7,7 +7,7 @@ use std::io::{IsTerminal, Write};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use client::{Admin, ClientConfig, Cluster, Error, Properties};
+use client::{Admin, ClientKind, Cluster, Error, Properties};
 use protocol::Str;
 use protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use protocol::messages::{
@@ -18,7 +18,8 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use crate::ToolExit;
-use crate::connecting::block_on;
+use crate::connecting::{self, block_on};
+use crate::short_forms::DEFAULT_SERVER;
 pub(crate) use view::View;
 use view::{Controller, Node, UnhealthyPartition};
 
@@ -38,21 +39,47 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// most likely down.
 const NODE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Prints the state of the cluster at these bootstrap servers (`host:port,…`). Returns a failure exit code if the
-/// cluster has a problem.
+/// Prints the state of the cluster at these bootstrap servers (`host:port,…`), whose listeners are not secured. Returns
+/// a failure exit code if the cluster has a problem.
 pub fn print_status(servers: &str, options: Options) -> ExitCode {
-    match block_on(run(servers, options)) {
+    exit_code(block_on(async { run(&plain_cluster(servers)?, options).await }))
+}
+
+/// Like `print_status`, with the client properties in `file` or in the file of `BARNABAS_COMMAND_CONFIG`. Without
+/// `servers`, the brokers are those of the file, or else `fallback`.
+pub fn print_status_with(
+    servers: Option<&str>,
+    file: Option<&str>,
+    fallback: Option<&str>,
+    options: Options,
+) -> ExitCode {
+    exit_code(block_on(async {
+        let mut properties = connecting::command_config(file).map_err(connecting::without_java_class)?;
+        connecting::check(ClientKind::Admin, &properties)?;
+        let key = "bootstrap.servers".to_owned();
+        properties.extend(servers.map(|servers| (key.clone(), servers.to_owned())));
+        properties.entry(key).or_insert_with(|| fallback.unwrap_or(DEFAULT_SERVER).to_owned());
+        run(&connecting::admin_cluster(&properties)?, options).await
+    }))
+}
+
+pub(crate) fn plain_cluster(servers: &str) -> Result<Cluster, Error> {
+    Cluster::from_properties(&Properties::from([("bootstrap.servers".to_owned(), servers.to_owned())]))
+}
+
+fn exit_code(is_healthy: Result<bool, ToolExit>) -> ExitCode {
+    match is_healthy {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(stop) => stop.report(String::new),
     }
 }
 
-async fn run(servers: &str, options: Options) -> Result<bool, ToolExit> {
+async fn run(cluster: &Cluster, options: Options) -> Result<bool, ToolExit> {
     let redraw = options.watch && !options.json && std::io::stdout().is_terminal();
     let watch = async {
         loop {
-            let view = match query(servers, TIMEOUT).await {
+            let view = match query(cluster, TIMEOUT).await {
                 Ok(view) => view,
                 Err(ToolExit::Usage(text) | ToolExit::Error(text)) => View::unreachable(text),
                 Err(stop) => return Err(stop),
@@ -87,13 +114,12 @@ fn show(text: &str, redraw: bool) -> std::io::Result<()> {
 
 /// Queries the state of the brokers and controllers. If the controllers do not respond, the view is still returned,
 /// without their information. If no broker responds within `timeout_total`, returns an error message for the operator.
-pub(crate) async fn query(servers: &str, timeout_total: Duration) -> Result<View, ToolExit> {
-    let properties = Properties::from([("bootstrap.servers".to_owned(), servers.to_owned())]);
-    let config = ClientConfig::from_properties(&properties)?;
-    let brokers = Admin::new(Cluster::new(config.clone()));
+pub(crate) async fn query(cluster: &Cluster, timeout_total: Duration) -> Result<View, ToolExit> {
+    let servers = cluster.config().bootstrap_servers.join(",");
+    let brokers = Admin::new(cluster.with_own_connections());
     // Use a separate connection for the request that has to wait for the controllers. A broker answers the requests on
     // one connection in order, so this request would otherwise delay the others.
-    let controllers = Admin::new(Cluster::new(config));
+    let controllers = Admin::new(cluster.with_own_connections());
     let timeout_node = timeout_total.min(NODE_TIMEOUT);
     let (metadata, quorum) = tokio::join!(
         timeout(timeout_total, brokers.metadata(None)),

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use client::{ClientConfig, Cluster, Error, Properties};
+use client::{Cluster, Error, Properties};
 use protocol::Str;
 use protocol::messages::AddRaftVoterRequest;
 use protocol::messages::add_raft_voter_request::Listener;
@@ -12,7 +12,7 @@ use types::Uuid;
 use crate::ToolExit;
 use crate::admin::java_text;
 use crate::argparse::Arguments;
-use crate::connecting::{block_on, properties_file};
+use crate::connecting::{admin_cluster, block_on, command_config, properties_file};
 use crate::output::say;
 
 const VALID: &str = "Is this a valid controller configuration file?";
@@ -34,7 +34,7 @@ pub fn run(arguments: &Arguments) -> Result<(), ToolExit> {
         say!("DRY RUN of adding {text}");
         return Ok(());
     }
-    let cluster = cluster(arguments)?;
+    let cluster = cluster(arguments, properties)?;
     block_on(async {
         let admin = crate::admin::connect_to(cluster, "addRaftVoter").await?;
         let response = admin.call(&controller.request()).await?;
@@ -45,10 +45,14 @@ pub fn run(arguments: &Arguments) -> Result<(), ToolExit> {
     })
 }
 
-/// The cluster to connect to. Only the bootstrap address is used to configure the client, because for this command
-/// --command-config holds the controller's configuration rather than client properties.
-fn cluster(arguments: &Arguments) -> Result<Cluster, ToolExit> {
-    let mut properties = Properties::new();
+/// The cluster to connect to. For this command, --command-config holds the controller's configuration. As in Kafka's
+/// tool, the same file configures the client if it has `security.protocol`.
+fn cluster(arguments: &Arguments, of_controller: Properties) -> Result<Cluster, ToolExit> {
+    let mut properties = match of_controller.contains_key("security.protocol") {
+        true => of_controller,
+        false => command_config(None)?,
+    };
+    properties.retain(|key, _| !key.starts_with("bootstrap."));
     for (argument, key) in
         [("--bootstrap-server", "bootstrap.servers"), ("--bootstrap-controller", "bootstrap.controllers")]
     {
@@ -56,7 +60,7 @@ fn cluster(arguments: &Arguments) -> Result<Cluster, ToolExit> {
             properties.insert(key.to_owned(), servers.to_owned());
         }
     }
-    Ok(Cluster::new(ClientConfig::from_properties(&properties)?))
+    Ok(admin_cluster(&properties)?)
 }
 
 /// A controller, as the files of its node describe it.

@@ -13,12 +13,12 @@ mod walk;
 use std::io::{BufRead, IsTerminal, Write};
 use std::process::ExitCode;
 
-use client::{ClientConfig, ClientKind, Cluster, Properties};
+use client::{ClientKind, Cluster};
 
 use crate::ToolExit;
 use crate::admin::{Admin, java_text};
 use crate::argparse::{self, ArgumentLine, value};
-use crate::connecting::{block_on, properties_file};
+use crate::connecting::{block_on, command_config};
 use crate::output::say;
 use commands::{Outcome, Shell, split};
 use source::Replayed;
@@ -164,17 +164,14 @@ fn cluster(options: &Options) -> Result<Option<Cluster>, ToolExit> {
     if !keys.iter().any(|(option, _)| options.value(option).is_some()) {
         return Ok(None);
     }
-    let mut properties = match options.value("--command-config") {
-        Some(path) => properties_file(path)?,
-        None => Properties::new(),
-    };
+    let mut properties = command_config(options.value("--command-config"))?;
     crate::connecting::check(ClientKind::Admin, &properties)?;
     for (option, key) in keys {
         if let Some(servers) = options.value(option) {
             properties.insert(key.to_owned(), servers.to_owned());
         }
     }
-    Ok(Some(Cluster::new(ClientConfig::from_properties(&properties)?)))
+    Ok(Some(crate::connecting::admin_cluster(&properties)?))
 }
 
 /// The source of commands: either the one on the command line, or lines of standard input until it ends.

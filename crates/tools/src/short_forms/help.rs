@@ -63,9 +63,14 @@ fn form_help(form: &Form) -> String {
         form.flags.iter().filter_map(|flag| flag_help(tool, flag)).collect();
     let server = ("--bootstrap-server <host:port,…>", "The brokers to connect to (default: localhost:9092).");
     rows.push((server.0.to_owned(), server.1.to_owned()));
+    let config = ("--command-config <file>", "Properties of the client (default: $BARNABAS_COMMAND_CONFIG).");
+    rows.push((config.0.to_owned(), config.1.to_owned()));
     let width = rows.iter().map(|(left, _)| left.chars().count()).max().unwrap_or(0);
     for (left, right) in rows {
         let _ = writeln!(out, "  {left:width$}  {right}");
+    }
+    if !TOOLS.iter().any(|(name, ..)| name == tool) {
+        return out;
     }
     let options: Vec<&str> =
         form.options.iter().map(|word| if *word == "{}" { *name } else { word }).collect();
@@ -120,6 +125,7 @@ Cancels the reassignments in FILE that are still in progress.
 flags:
   --preserve-throttles              With --verify and --cancel: leaves the throttles as they are.
   --bootstrap-server <host:port,…>  The brokers to connect to (default: localhost:9092).
+  --command-config <file>           Properties of the client (default: $BARNABAS_COMMAND_CONFIG).
 
 Short for: kafka-reassign-partitions --cancel --reassignment-json-file FILE
 For the other flags of that tool, see: barnabas kafka-reassign-partitions --help

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::properties::{PropertyReader, resolved};
-use crate::{Acks, Error, ProducerConfig, Properties};
+use crate::{Acks, ClientKind, Error, ProducerConfig, Properties, check_properties};
 
 /// The settings of a `TransactionalProducer`.
 #[derive(Clone, Debug)]
@@ -16,6 +16,9 @@ pub struct TransactionalConfig {
     /// The settings of the underlying producer. `max_block` also limits the time for each coordinator request,
     /// including its retries.
     pub producer: ProducerConfig,
+    /// Warnings of `from_properties` about properties that have no effect. `TransactionalProducer::init` passes them to
+    /// `ClientConfig::warn`.
+    pub warnings: Vec<String>,
 }
 
 impl TransactionalConfig {
@@ -25,13 +28,15 @@ impl TransactionalConfig {
             transactional_id: transactional_id.into(),
             transaction_timeout: Duration::from_secs(60),
             producer: ProducerConfig::default(),
+            warnings: Vec::new(),
         }
     }
 
     /// Reads Kafka's producer properties, which must include `transactional.id`.
     pub fn from_properties(properties: &Properties) -> Result<TransactionalConfig, Error> {
         let producer = ProducerConfig::read(properties)?;
-        let mut config = TransactionalConfig { producer, ..TransactionalConfig::new("") };
+        let warnings = check_properties(&[ClientKind::Producer], properties)?;
+        let mut config = TransactionalConfig { producer, warnings, ..TransactionalConfig::new("") };
         let properties = resolved(properties)?;
         let reader = PropertyReader(&properties);
         reader.text("transactional.id", &mut config.transactional_id);

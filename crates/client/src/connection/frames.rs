@@ -1,0 +1,53 @@
+//! Requests and responses as frames: encodes, decodes and reads them.
+
+use std::io;
+
+use bytes::{Bytes, BytesMut};
+use protocol::{ApiRequest, Message, Reader, RequestHeader, ResponseHeader, Str, Writer};
+use tokio::io::{AsyncRead, AsyncReadExt};
+
+use crate::Error;
+
+pub enum ReadError {
+    Io(io::Error),
+    /// The first four bytes are not a size that the client accepts.
+    Size([u8; 4]),
+}
+
+/// The request with its header, without the size in front.
+pub fn encode<R: ApiRequest>(client_id: &Str, request: &R, version: i16) -> Result<Bytes, Error> {
+    let mut writer = Writer::new();
+    let header = RequestHeader {
+        api_key: R::KEY.code(),
+        api_version: version,
+        // Responses are matched to requests by their order, so the correlation id is only an aid for reading network
+        // traces.
+        correlation_id: i32::from(R::KEY.code()),
+        client_id: Some(client_id.clone()),
+    };
+    header.encode(&mut writer)?;
+    request.encode(&mut writer, version)?;
+    Ok(writer.into_bytes()?)
+}
+
+pub fn decode<R: ApiRequest>(frame: Bytes, version: i16) -> Result<R::Response, Error> {
+    let mut reader = Reader::new(frame);
+    ResponseHeader::decode(&mut reader, R::KEY, version)?;
+    Ok(R::Response::decode(&mut reader, version)?)
+}
+
+pub async fn read(socket: &mut (impl AsyncRead + Unpin), bytes_max: usize) -> Result<Bytes, ReadError> {
+    let claimed = socket.read_i32().await.map_err(ReadError::Io)?;
+    let size = usize::try_from(claimed).ok().filter(|size| *size <= bytes_max);
+    let size = size.ok_or(ReadError::Size(claimed.to_be_bytes()))?;
+    // Do not trust the size that the response claims to have. Allocate only a little more than has actually arrived.
+    let mut frame = BytesMut::with_capacity(size.min(1 << 20));
+    while frame.len() < size {
+        frame.reserve((size - frame.len()).min(1 << 20));
+        let missing = (size - frame.len()) as u64;
+        if (&mut *socket).take(missing).read_buf(&mut frame).await.map_err(ReadError::Io)? == 0 {
+            return Err(ReadError::Io(io::ErrorKind::UnexpectedEof.into()));
+        }
+    }
+    Ok(frame.freeze())
+}

@@ -1,0 +1,64 @@
+//! How connections are protected: with TLS, with a SASL login, with both, or not at all.
+
+use std::fmt;
+use std::sync::Arc;
+
+use sasl::Login;
+use tls::ClientTls;
+use tokio_rustls::TlsConnector;
+
+use crate::keys::{SecurityProtocol, security_protocol};
+use crate::properties::resolved;
+use crate::{Error, Properties};
+
+/// The certificates and credentials of a client. The default is `PLAINTEXT`. Clones share TLS sessions and tokens.
+#[derive(Clone, Default)]
+pub struct Security {
+    pub(crate) tls: Option<TlsConnector>,
+    pub(crate) login: Option<Arc<Login>>,
+    pub(crate) warnings: Vec<String>,
+}
+
+impl Security {
+    /// Reads `security.protocol`, `ssl.*` and `sasl.*`, and the files that they name. Ignores other properties.
+    /// Without `sasl.jaas.config`, the login comes from the section `KafkaClient` of the JAAS file that
+    /// `-Djava.security.auth.login.config` in the variable `KAFKA_OPTS` names.
+    pub fn from_properties(properties: &Properties) -> Result<Security, Error> {
+        let properties = &*resolved(properties)?;
+        let protocol = security_protocol(properties)?;
+        let mut security = Security::default();
+        if protocol.has_tls {
+            let tls = ClientTls::load(properties).map_err(|error| Error::Config(error.to_string()))?;
+            security.tls = Some(TlsConnector::from(tls.config));
+            security.warnings = tls.warnings;
+        }
+        if protocol.has_login {
+            let login = login(properties).map_err(|error| Error::Config(error.to_string()))?;
+            security.login = Some(Arc::new(login));
+        }
+        Ok(security)
+    }
+
+    pub(crate) fn protocol(&self) -> SecurityProtocol {
+        SecurityProtocol { has_tls: self.tls.is_some(), has_login: self.login.is_some() }
+    }
+}
+
+fn login(properties: &Properties) -> Result<Login, sasl::Error> {
+    let mut all = match sasl::java_options_from_environment() {
+        // As in Java, a client with a login of its own does not need the file.
+        Err(_) if properties.contains_key("sasl.jaas.config") => Properties::new(),
+        options => options?,
+    };
+    all.extend(properties.clone());
+    Login::new(&all)
+}
+
+/// Shows no credentials.
+impl fmt::Debug for Security {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mechanism = self.login.as_ref().map(|login| login.mechanism());
+        let mut fields = f.debug_struct("Security");
+        fields.field("protocol", &self.protocol().name()).field("mechanism", &mechanism).finish()
+    }
+}
