@@ -24,9 +24,9 @@ pub enum NextCall {
     Handle(Call, Request),
     /// The request is ApiVersions in an unsupported version. Send this response without running a handler.
     Answer(Call, Response),
-    /// The request is invalid, so the connection has to be closed. `ClientConnection::depart` first returns the
-    /// outcomes of all earlier calls, and then `Departure::Close`.
-    Close,
+    /// The frame needs no handler: it is invalid, so that the connection has to be closed, or it belongs to a login.
+    /// Send the connection's departures.
+    Settled,
 }
 
 /// Encodes the whole frame of a response, with its size prefix.

@@ -9,6 +9,7 @@ use metadata::configs::unsupported::has_variable;
 use metadata::image::{ConfigResource, MetadataImage};
 use types::{NodeId, Uuid};
 
+use crate::authentication::TokenKey;
 use crate::authorizer::Authorizer;
 use crate::dynamic_configs::DynamicConfigs;
 use crate::event::{DiskFailure, ListenerId};
@@ -26,6 +27,13 @@ pub struct Listener {
     pub advertised_port: u16,
     /// Whether the listener is in `controller.listener.names`.
     pub is_controller: bool,
+}
+
+impl Listener {
+    /// Whether clients have to log in with SASL.
+    pub fn requires_login(&self) -> bool {
+        self.security_protocol.starts_with("SASL_")
+    }
 }
 
 /// A usable entry of `log.dirs`.
@@ -148,6 +156,12 @@ pub struct Settings {
     /// Returns the CPU time used by the calling thread, for the `request_percentage` quota. The server provides this
     /// function, because actors have no clock. In tests and in the simulator it returns a constant.
     pub thread_time_ns: fn() -> u64,
+    /// Fills a buffer with unpredictable bytes, for the nonces of logins. The server provides this function, because
+    /// an actor's own generator is seeded. In tests and in the simulator it leaves the buffer as it is.
+    pub fill_secure_random: fn(&mut [u8]),
+    pub connection_failed_authentication_delay_ms: i32,
+    /// `None` if delegation tokens are disabled.
+    pub delegation_token_key: Option<TokenKey>,
     /// Whether ApiVersions lists the APIs of client telemetry.
     pub offers_telemetry: bool,
     pub telemetry_max_bytes: i32,
@@ -222,6 +236,9 @@ impl Default for Settings {
             quota_windows: quota::Windows::default(),
             controller_quota_windows: quota::Windows::default(),
             thread_time_ns: || 0,
+            fill_secure_random: |_| {},
+            connection_failed_authentication_delay_ms: 100,
+            delegation_token_key: None,
             offers_telemetry: true,
             telemetry_max_bytes: 1 << 20,
             is_audited: false,

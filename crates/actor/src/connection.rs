@@ -10,6 +10,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use protocol::{ApiKey, Chunk, Request, RequestHeader, Str};
 
+use crate::authentication::Login;
 use crate::authorizer::Verdicts;
 use crate::call::{Call, NextCall};
 use crate::event::{ConnectionId, ListenerId};
@@ -24,27 +25,6 @@ pub type Sequence = u64;
 /// wait for the followers.
 pub const fn is_pipelined(api_key: i16) -> bool {
     api_key == ApiKey::Produce as i16
-}
-
-/// The state of a connection's authentication. It decides which requests the connection may make.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Authentication {
-    /// The client has to complete the SASL handshake first.
-    Required,
-    /// The client is authenticated, or its listener does not ask for authentication.
-    Complete,
-}
-
-impl Authentication {
-    /// Whether the client may send a request of this API now. If it may not, the connection is closed, as in Kafka.
-    pub const fn allows(self, api_key: ApiKey) -> bool {
-        match self {
-            Authentication::Complete => true,
-            Authentication::Required => {
-                matches!(api_key, ApiKey::ApiVersions | ApiKey::SaslHandshake | ApiKey::SaslAuthenticate)
-            }
-        }
-    }
 }
 
 /// The result of a call.
@@ -78,7 +58,10 @@ pub struct ClientConnection {
     pub listener: ListenerId,
     pub peer: SocketAddr,
     pub principal: Arc<str>,
-    pub authentication: Authentication,
+    /// Whether the client has logged in with a delegation token. Such a client cannot use the APIs for tokens.
+    pub is_token_authenticated: bool,
+    /// `None` unless the listener uses SASL.
+    pub(crate) login: Option<Box<Login>>,
     /// The client id of the most recent request. The connection's calls share this allocation, so the id is copied only
     /// when it changes.
     pub client_id: Option<Arc<str>>,
@@ -102,13 +85,14 @@ pub struct ClientConnection {
 }
 
 impl ClientConnection {
-    /// A connection whose client needs no authentication.
-    pub fn new(listener: ListenerId, peer: SocketAddr, principal: Arc<str>) -> ClientConnection {
+    /// A connection whose client needs no login. Actors use `Authenticator::open`.
+    pub(crate) fn new(listener: ListenerId, peer: SocketAddr, principal: Arc<str>) -> ClientConnection {
         ClientConnection {
             listener,
             peer,
             principal,
-            authentication: Authentication::Complete,
+            is_token_authenticated: false,
+            login: None,
             client_id: None,
             software: None,
             may_have_quota: true,
@@ -133,20 +117,24 @@ impl ClientConnection {
         }
     }
 
-    /// Decodes the next queued frame and starts a call for it. Returns `None` if no frame is ready to be handled.
-    pub fn next_call(&mut self, id: ConnectionId, served: ServedApis) -> Option<NextCall> {
-        let frame = self.next_frame()?;
+    /// Whether the client has logged in, or need not.
+    pub fn is_logged_in(&self) -> bool {
+        self.login.as_ref().is_none_or(|login| login.is_complete())
+    }
+
+    /// Decodes a frame and starts a call for it.
+    pub(crate) fn start_call(&mut self, id: ConnectionId, frame: Bytes, served: ServedApis) -> NextCall {
         self.request_bytes = frame.len();
         let sequence = self.start(is_pipelined(api_key(&frame)));
-        Some(self.read_call(id, sequence, frame, served).unwrap_or_else(|| {
+        self.read_call(id, sequence, frame, served).unwrap_or_else(|| {
             self.close(sequence);
-            NextCall::Close
-        }))
+            NextCall::Settled
+        })
     }
 
     /// Decodes a frame into a call. Returns `None` if the frame is not a request that this connection may make. The
     /// connection is then closed, as in Kafka.
-    fn read_call(
+    pub(crate) fn read_call(
         &mut self,
         connection: ConnectionId,
         sequence: Sequence,
@@ -161,7 +149,7 @@ impl ClientConnection {
         }
         let RequestHeader { correlation_id, api_version, .. } = header;
         let call = Call { connection, sequence, correlation_id, api_key, api_version };
-        if !self.authentication.allows(api_key) || !served.contains(&api_key) {
+        if !served.contains(&api_key) {
             return None;
         }
         if !served.versions_of(api_key).contains(api_version) {
@@ -176,7 +164,7 @@ impl ClientConnection {
 
     /// Dequeues the next frame if it can be handled now: either no call is in progress, or both the frame and the
     /// oldest call allow pipelining.
-    fn next_frame(&mut self) -> Option<Bytes> {
+    pub(crate) fn next_frame(&mut self) -> Option<Bytes> {
         let frame = self.frames.front().filter(|_| !self.closing)?;
         let may_start = match self.calls.front() {
             None => true,
@@ -185,13 +173,19 @@ impl ClientConnection {
         if may_start { self.frames.pop_front() } else { None }
     }
 
-    fn start(&mut self, is_pipelined: bool) -> Sequence {
+    pub(crate) fn start(&mut self, is_pipelined: bool) -> Sequence {
         self.calls.push_back(StartedCall { is_pipelined, outcome: Outcome::Waiting });
         self.first + self.calls.len() as u64 - 1
     }
 
     pub fn reply(&mut self, sequence: Sequence, chunks: Vec<Chunk>) {
         self.settle(sequence, Outcome::Reply(chunks));
+    }
+
+    /// Closes the connection after the reply. The call must be the newest one.
+    pub(crate) fn reply_and_close(&mut self, sequence: Sequence, chunks: Vec<Chunk>) {
+        self.reply(sequence, chunks);
+        self.calls.push_back(StartedCall { is_pipelined: false, outcome: Outcome::Close });
     }
 
     pub fn silence(&mut self, sequence: Sequence) {
@@ -231,7 +225,7 @@ impl ClientConnection {
 }
 
 /// The API key of a request, from its first two bytes. -1 if the frame is shorter.
-fn api_key(frame: &Bytes) -> i16 {
+pub(crate) fn api_key(frame: &Bytes) -> i16 {
     frame.first_chunk().map_or(-1, |bytes| i16::from_be_bytes(*bytes))
 }
 
@@ -324,27 +318,22 @@ mod tests {
 
     #[test]
     fn a_frame_is_handled_answered_or_closes_the_connection() {
-        use Authentication::{Complete, Required};
         let handshake = request(ApiKey::SaslHandshake, 1, b"\0\x05PLAIN");
         let produce = request(ApiKey::Produce, 3, &[0xff, 0xff, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0]);
-        for (authentication, frame, expected) in [
-            (Complete, handshake.clone(), "handle"),
-            (Required, handshake, "handle"),
-            (Complete, produce.clone(), "handle"),
-            (Required, produce, "close"),
-            (Complete, request(ApiKey::ApiVersions, 0, &[]), "handle"),
-            (Required, request(ApiKey::ApiVersions, 0, &[]), "handle"),
-            (Complete, request(ApiKey::ApiVersions, 99, &[0]), "answer"),
+        for (frame, expected) in [
+            (handshake, "handle"),
+            (produce, "handle"),
+            (request(ApiKey::ApiVersions, 0, &[]), "handle"),
+            (request(ApiKey::ApiVersions, 99, &[0]), "answer"),
             // These frames close the connection: an unsupported version, an API that is not served, a truncated body,
             // and bytes that are not a request at all.
-            (Complete, request(ApiKey::SaslHandshake, 99, b"\0\x05PLAIN"), "close"),
-            (Complete, request(ApiKey::Heartbeat, 0, &[]), "close"),
-            (Complete, request(ApiKey::SaslHandshake, 1, b"\0\x05PL"), "close"),
-            (Complete, Bytes::from_static(&[0]), "close"),
+            (request(ApiKey::SaslHandshake, 99, b"\0\x05PLAIN"), "close"),
+            (request(ApiKey::Heartbeat, 0, &[]), "close"),
+            (request(ApiKey::SaslHandshake, 1, b"\0\x05PL"), "close"),
+            (Bytes::from_static(&[0]), "close"),
         ] {
-            let mut connection = ClientConnection { authentication, ..connection() };
-            connection.push_frame(frame.clone());
-            let next = match connection.next_call(ConnectionId(1), SERVED).expect("a frame") {
+            let mut connection = connection();
+            let next = match connection.start_call(ConnectionId(1), frame.clone(), SERVED) {
                 NextCall::Handle(call, _) => {
                     assert_eq!(call.correlation_id, 7);
                     "handle"
@@ -353,9 +342,9 @@ mod tests {
                     assert!(call.api_version == 0 && matches!(response, Response::ApiVersions(_)));
                     "answer"
                 }
-                NextCall::Close => "close",
+                NextCall::Settled => "close",
             };
-            assert_eq!(next, expected, "{authentication:?} {frame:?}");
+            assert_eq!(next, expected, "{frame:?}");
             assert_eq!(departed(&mut connection) == ["close"], expected == "close");
         }
     }

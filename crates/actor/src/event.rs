@@ -12,6 +12,7 @@ use platform::File;
 use storage::Cleaning;
 
 use crate::audit::AuditEntry;
+use crate::authentication::SaslUpdate;
 use crate::config::Listener;
 use crate::loggers::Levels;
 use crate::message::Message;
@@ -159,6 +160,8 @@ pub enum Event {
         id: ListenerId,
         listener: Arc<Listener>,
     },
+    /// The mechanisms of the SASL listeners or the keys of an OAuth provider, at the start and after each change.
+    Sasl(SaslUpdate),
     /// Asks for the metrics. `Effect::Metrics` follows.
     ReadMetrics,
     /// Asks the quorum, before anything is shut down, to move the partition leaderships of this broker to other
@@ -209,6 +212,10 @@ pub enum Effect {
         connection: ConnectionId,
     },
     Audit(Box<AuditEntry>),
+    /// A client's OAuth token names a key that the actor does not have. Fetch the keys at this JWKS URL again soon.
+    FetchKeys {
+        url: String,
+    },
     /// Replace the quotas that limit the rate of new connections.
     ConnectionQuotas(quota::AddressRates, quota::Windows),
     Send {

@@ -3,6 +3,7 @@
 //! controllers handle identically.
 
 pub mod audit;
+pub mod authentication;
 pub mod authorizer;
 pub mod call;
 pub mod config;

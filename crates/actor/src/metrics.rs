@@ -7,6 +7,8 @@ use std::path::PathBuf;
 
 use protocol::{ApiKey, ErrorCode, Response, Str};
 
+use crate::authentication::LoginCounts;
+use crate::event::ListenerId;
 use crate::response_error::first_error;
 
 /// Traffic counters for one topic, or summed over all topics.
@@ -224,6 +226,8 @@ pub struct Metrics {
     pub replication_bytes_out: u64,
     /// Responses that have an error at their top level or in any partition, by API and error code.
     pub errors: BTreeMap<(ApiKey, i16), u64>,
+    /// The server reports these for each thread, so `add` does not sum them.
+    pub logins: BTreeMap<ListenerId, LoginCounts>,
     pub offline_log_directories: u64,
     /// Replicas of this node that have no open log, and therefore no row in `partitions`.
     pub replicas_without_log: u64,

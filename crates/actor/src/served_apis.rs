@@ -60,9 +60,7 @@ impl ServedApis {
         api_version: i16,
         features: impl FnOnce() -> ListedFeatures,
     ) -> Response {
-        let has_valid_names = api_versions::is_software_name(&request.client_software_name)
-            && api_versions::is_software_name(&request.client_software_version);
-        if api_version >= 3 && !has_valid_names {
+        if !is_valid_api_versions(request, api_version) {
             let error_code = ErrorCode::InvalidRequest.code();
             return Response::ApiVersions(ApiVersionsResponse { error_code, ..Default::default() });
         }
@@ -88,6 +86,12 @@ impl ServedApis {
 /// broker implements the features it needs.
 pub const fn served_versions(api_key: ApiKey) -> Versions {
     api_key.previous_stable_versions()
+}
+
+/// From version 3 on, the request has to name the client's software.
+pub(crate) fn is_valid_api_versions(request: &ApiVersionsRequest, api_version: i16) -> bool {
+    let names = [&request.client_software_name, &request.client_software_version];
+    api_version < 3 || names.into_iter().all(|name| api_versions::is_software_name(name))
 }
 
 /// Answers an ApiVersions request of an unsupported version. The response has to be encoded in version 0.

@@ -22,6 +22,7 @@ The Kafka storage tool.
     -g, --ignore-formatted            skips directories that are already formatted
     -r, --release-version RELEASE     the metadata.version, such as 4.3-IV0
     -f, --feature FEATURE=LEVEL       the level of a feature; can be repeated
+    -S, --add-scram CREDENTIAL        a first user: 'SCRAM-SHA-256=[name=NAME,password=PASSWORD]'; can be repeated
     -s, --standalone                  this controller is the only initial voter
     -I, --initial-controllers LIST    the initial voters: id@host:port:directory-id,…
     -N, --no-initial-controllers      no initial voters: the log has them, or controller.quorum.voters
@@ -186,9 +187,6 @@ fn do_format(words: &Words) -> ExitCode {
     let Some(cluster_id) = words.one("--cluster-id") else {
         return refuse("argument --cluster-id/-t is required");
     };
-    if words.has("--add-scram") {
-        return fail("--add-scram: SCRAM credentials are not supported yet.");
-    }
     let config = match given.check() {
         Ok(config) => config,
         Err(error) => return fail(&error.to_string()),
@@ -205,6 +203,7 @@ fn do_format(words: &Words) -> ExitCode {
         release: words.one("--release-version").map(String::from),
         features: words.all("--feature").map(String::from).collect(),
         first,
+        scram: words.all("--add-scram").map(String::from).collect(),
     };
     let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64);
     for disk in format::unmounted_disks(&config) {

@@ -10,6 +10,7 @@ use fuzzing::{each_seed, mutate, peak_of, pick, random_bytes};
 use platform::Random;
 use protocol::messages::*;
 use protocol::{ApiKey, Request, RequestHeader, Response, Writer};
+use support::login_frames::{damaged_login, is_forbidden};
 use support::{Node, batch};
 use types::Uuid;
 
@@ -288,4 +289,22 @@ fn still_serves(node: &mut Node, topic_id: Uuid) {
     let Response::Produce(response) = node.call(connection, 13, produce(topic_id, 1)) else { panic!() };
     let codes = response.responses.iter().flat_map(|topic| &topic.partition_responses);
     assert!(codes.clone().count() == 2 && codes.clone().all(|row| row.error_code == 0), "{response:?}");
+}
+
+#[test]
+fn damaged_logins_never_reach_a_handler() {
+    each_seed(30, |random| {
+        let mut node = Node::new(1);
+        node.require_logins();
+        for _ in 0..40 {
+            let (connection, frames) = (node.connect(0), damaged_login(random, mutate));
+            frames.iter().for_each(|bytes| node.send_bytes(connection, bytes.clone()));
+            node.run();
+            node.pass(100);
+            assert!(node.closed.contains(&connection), "{frames:?}");
+            let replies = node.replies.remove(&connection).unwrap_or_default();
+            assert!(!replies.iter().any(|reply| is_forbidden(reply)), "{frames:?}");
+        }
+        node.log_in(0, "ann");
+    });
 }

@@ -23,6 +23,7 @@ const CRATES: &[&str] = &[
     "quota",
     "telemetry",
     "text",
+    "sasl",
 ];
 /// Source paths that only validate config values. A config that appears only there does not count as being read.
 const VALIDATION_CODE: &[&str] = &[

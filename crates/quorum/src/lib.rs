@@ -16,6 +16,7 @@ mod dead_broker_detection;
 mod dead_broker_detection_tests;
 mod delayed_answers;
 mod disk_reserve;
+mod early_credentials;
 mod envelope;
 mod flush;
 pub mod format;
@@ -53,6 +54,7 @@ mod wire_tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use actor::authentication::Authenticator;
 use actor::config::NodeConfig;
 use actor::connection::ClientConnection;
 use actor::event::{ActorId, ConnectionId, Effect, Event, Level};
@@ -61,7 +63,7 @@ use actor::message::Message;
 use actor::metrics::Metrics;
 use actor::requests::broker_loggers;
 use metadata::configs::StaticConfig;
-use metadata::image::Loader;
+use metadata::image::{Loader, MetadataImage};
 use platform::{Random, Time};
 use protocol::records::metadata::MetadataRecord;
 use raft::{Input, Output, Raft};
@@ -128,6 +130,9 @@ pub struct Quorum {
     /// Sends requests to the active controller when it runs on another node.
     controller_channel: ControllerChannel,
     connections: BTreeMap<ConnectionId, ClientConnection>,
+    authenticator: Authenticator,
+    /// The SCRAM credentials for logins until `loader` has caught up with the quorum.
+    early_credentials: Option<MetadataImage>,
     /// Callers of the requests that raft has not answered yet, by token.
     asked: BTreeMap<u64, Caller>,
     last_token: u64,
@@ -170,7 +175,7 @@ impl Quorum {
     fn on_event(&mut self, event: Event, turn: &mut Turn<'_>) {
         match event {
             Event::ConnectionOpened { connection, listener, peer, .. } => {
-                let opened = ClientConnection::new(listener, peer, "User:ANONYMOUS".into());
+                let opened = self.authenticator.open(listener, self.node.listener(listener), peer);
                 self.connections.insert(connection, opened);
             }
             Event::ClientCertificate { connection, principal } => {
@@ -191,7 +196,9 @@ impl Quorum {
                 self.network.on_tick(turn.now, turn.effects);
                 self.controller_channel.on_tick(turn.now, turn.effects);
                 self.raft_step(Input::Tick, turn);
+                self.end_failed_logins(turn);
             }
+            Event::Sasl(update) => self.authenticator.update(update),
             // Nothing to do: listeners opened at runtime are client listeners, which the shards serve.
             Event::ListenerOpened { .. } => {}
             // Log cleaner events do not apply here, because the metadata log is never compacted.
@@ -255,6 +262,7 @@ impl Quorum {
                 }
             }
             self.apply_committed(turn);
+            self.drop_early_credentials();
             self.become_active_controller(turn);
             let mut has_news = self.take_peer_answers(turn);
             self.poll_local_broker(turn);

@@ -77,7 +77,10 @@ impl Quorum {
 
     fn start_calls(&mut self, id: ConnectionId, turn: &mut Turn<'_>) {
         while let Some(connection) = self.connections.get_mut(&id) {
-            let Some(next) = connection.next_call(id, SERVED) else { return };
+            let image = self.early_credentials.as_ref().unwrap_or(self.loader.head());
+            let Some(next) = self.authenticator.next_call(turn, (id, connection), SERVED, image) else {
+                return;
+            };
             let listener = self.node.listener(connection.listener);
             let listener = listener.map_or(String::new(), |listener| listener.name.to_string());
             match next {
@@ -87,8 +90,16 @@ impl Quorum {
                 NextCall::Answer(call, response) => {
                     self.answer(Caller::Connection(call, listener), response, turn);
                 }
-                NextCall::Close => return self.send_finished_responses(id, turn),
+                NextCall::Settled => return self.send_finished_responses(id, turn),
             }
+        }
+    }
+
+    /// Answers and closes the connections whose failed login has waited long enough.
+    pub(super) fn end_failed_logins(&mut self, turn: &mut Turn<'_>) {
+        while let Some(id) = self.authenticator.end_failed_login(turn.now.monotonic_us, &mut self.connections)
+        {
+            self.send_finished_responses(id, turn);
         }
     }
 

@@ -13,7 +13,8 @@ impl Quorum {
             .as_mut()
             .map(|active| active.mutations.usage(turn.now.monotonic_us))
             .unwrap_or_default();
-        let metrics = Metrics { quorum: Some(self.quorum_row()), quotas, ..self.metrics.clone() };
+        let logins = self.authenticator.counts();
+        let metrics = Metrics { quorum: Some(self.quorum_row()), quotas, logins, ..self.metrics.clone() };
         turn.effects.push(Effect::Metrics(Box::new(metrics)));
     }
 

@@ -4,6 +4,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use actor::authentication::Authenticator;
 use actor::config::NodeConfig;
 use actor::event::Effect;
 use actor::loggers::Loggers;
@@ -24,7 +25,7 @@ use super::local_broker::LocalBroker;
 use super::log::MetadataLog;
 use super::network::Network;
 use super::snapshot_file::{self, BOOTSTRAP_FILE};
-use super::{Quorum, snapshot_schedule};
+use super::{Quorum, early_credentials, snapshot_schedule};
 
 /// Everything that `Quorum::open` needs.
 #[derive(Debug)]
@@ -65,6 +66,8 @@ impl Quorum {
         )?;
         let bootstrap = read_bootstrap(&*file_system, &directory)?;
         let (loader, applied, quorum) = load(&mut log, static_voters(&config))?;
+        let early_credentials =
+            early_credentials::read(&node, &mut log, (loader.head(), applied), &bootstrap)?;
         let durable = log.quorum_state()?.map(|bytes| QuorumState::decode(&bytes)).transpose()?;
         let mut outputs = Vec::new();
         let settings = settings(&node, &config, directory_id(&*file_system, &directory)?);
@@ -85,6 +88,8 @@ impl Quorum {
             snapshot_schedule: snapshot_schedule::SnapshotSchedule::new(&config, now.wall_ms),
             offline_log_directories: Default::default(),
             local_broker: LocalBroker::new(&node, &config, previous_broker_epoch),
+            authenticator: Authenticator::new(Arc::clone(&node)),
+            early_credentials,
             node,
             config,
             random,

@@ -4,6 +4,7 @@
 
 #[path = "../../../fuzz/fuzzing.rs"]
 mod fuzzing;
+mod secured;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::{Path, PathBuf};
@@ -20,6 +21,7 @@ use quorum::format::{FormatOptions, InitialVoters, bootstrap, format};
 use quorum::{Quorum, QuorumOptions};
 use raft::{Endpoint, ReplicaKey, VersionRange, Voter};
 use records::{Batch, Batches};
+use secured::login_frames::{damaged_login, is_forbidden};
 use types::{NodeId, Uuid};
 
 const DIRECTORY: &str = "/data";
@@ -220,4 +222,19 @@ fn damaged_metadata_directories_never_cause_a_panic() {
         let _ = run(&files, seed + 1);
     });
     assert!(ran > 0, "some damage is harmless");
+}
+
+#[test]
+fn damaged_logins_never_reach_a_handler() {
+    each_seed(30, |random| {
+        let mut controller = secured::Controller::start(&secured::formatted(), secured::ALONE);
+        for _ in 0..40 {
+            let (connection, frames) = (controller.connect(), damaged_login(random, mutate));
+            frames.iter().cloned().for_each(|bytes| controller.step(Event::Frame { connection, bytes }));
+            controller.pass(100);
+            assert!(controller.closed.contains(&connection), "{frames:?}");
+            assert!(!controller.replies.drain(..).any(|reply| is_forbidden(&reply)), "{frames:?}");
+        }
+        controller.user("ann");
+    });
 }

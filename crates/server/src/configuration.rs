@@ -428,8 +428,7 @@ mod tests {
         assert_eq!(
             given.warnings(),
             [
-                "server.properties:5: listener.name.internal.ssl.client.auth has no effect: TLS and SASL are not supported \
-                 yet",
+                "server.properties:5: listener.name.internal.ssl.client.auth has no effect: TLS is not supported yet",
                 "server.properties:1: num.io.threads, num.replica.fetchers have no effect: barnabas.shards sets \
                  the number of threads",
                 "server.properties:3: log.preallocate has no effect: files are not preallocated",

@@ -77,6 +77,7 @@ fn format_directories(config: &StaticConfig, cluster_id: &str) -> Result<()> {
         release: None,
         features: Vec::new(),
         first: first_voters(config)?,
+        scram: Vec::new(),
     };
     let wall_ms = UNIX_EPOCH.elapsed().map_or(0, |since| since.as_millis() as i64);
     format::format(config, &wanted, wall_ms).map_err(|message| anyhow!(message))?;

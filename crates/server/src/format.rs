@@ -39,6 +39,8 @@ pub struct Wanted {
     /// The `--feature` arguments, each of the form `feature=level`.
     pub features: Vec<String>,
     pub first: FirstVoters,
+    /// The `--add-scram` arguments, each of the form `MECHANISM=[name=…,password=…]`.
+    pub scram: Vec<String>,
 }
 
 /// A random id for a cluster or a log directory, in base64.
@@ -60,6 +62,7 @@ pub fn format(config: &StaticConfig, wanted: &Wanted, wall_ms: i64) -> Result<Ve
     if let FirstVoters::Controllers(list) = &wanted.first {
         list.split(',').try_for_each(|one| parse_voter(one, "").map(drop))?;
     }
+    let credentials = crate::format_scram::records(&wanted.scram, version)?;
     let file_system = OsFileSystem;
     let mut unformatted = Vec::new();
     for path in paths(config) {
@@ -91,7 +94,8 @@ pub fn format(config: &StaticConfig, wanted: &Wanted, wall_ms: i64) -> Result<Ve
     let mut directories: BTreeMap<PathBuf, Uuid> =
         unformatted.into_iter().map(|path| (path, random.uuid())).collect();
     let voters = voters(config, &wanted.first, &metadata_directory, &mut directories)?;
-    let records = format::bootstrap(version, &levels);
+    let mut records = format::bootstrap(version, &levels);
+    records.extend(credentials);
     let mut lines = vec![format_records(&records, version)];
     let dynamic = voters != InitialVoters::None;
     for path in directories.keys() {
@@ -340,6 +344,7 @@ mod tests {
             release: None,
             features: Vec::new(),
             first: FirstVoters::Standalone,
+            scram: Vec::new(),
         };
         let lines = format(&config, &wanted, 0).unwrap();
         let path = folder.path().display();
@@ -372,6 +377,7 @@ mod tests {
                 release: release.map(str::to_owned),
                 features: features.iter().map(ToString::to_string).collect(),
                 first: FirstVoters::NotGiven,
+                scram: Vec::new(),
             };
             requested_levels(&config, &wanted).map(|(_, version)| version.0)
         };

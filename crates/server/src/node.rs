@@ -25,6 +25,7 @@ use crate::open_files;
 use crate::process::{self, Node, ProcessEnd};
 use crate::reactor::{Actor, Settings};
 use crate::request_memory::RequestMemory;
+use crate::sasl_listeners::Logins;
 
 impl Actor for Shard {
     fn step(&mut self, now: Time, event: Event, effects: &mut Vec<Effect>) {
@@ -59,6 +60,8 @@ pub fn run_and_report(given: &ConfigurationValues, on_ready: impl FnOnce()) -> R
     for warning in given.warnings() {
         warn(&warning);
     }
+    let logins = Logins::load(&config)?;
+    logins.warnings().iter().for_each(|warning| warn(warning));
     let clock = Clock::start();
     let file_system: Arc<dyn FileSystem> = Arc::new(OsFileSystem);
     let mut random = Random::new(seed()?);
@@ -95,6 +98,7 @@ pub fn run_and_report(given: &ConfigurationValues, on_ready: impl FnOnce()) -> R
         client_listeners: listeners.clients,
         node_id: config.node_id,
         dynamic_listeners: DynamicListeners::new(&config.listeners, limits),
+        logins,
         http,
     };
     let end = process::run(node, |addresses| {

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use actor::authentication::TokenKey;
 use actor::authorizer::Authorizer;
 use actor::config::{Limits, Listener, LogDirectoryConfig, NodeConfig, Settings};
 use metadata::configs::unsupported::RACK_AWARE_SELECTOR;
@@ -149,6 +150,9 @@ fn settings(config: &StaticConfig) -> Settings {
             size_seconds: config.i32("controller.quota.window.size.seconds"),
         },
         thread_time_ns: crate::clock::thread_time_ns,
+        fill_secure_random: |bytes| platform::fill_random(bytes).expect("the system has random numbers"),
+        connection_failed_authentication_delay_ms: config.i32("connection.failed.authentication.delay.ms"),
+        delegation_token_key: config.str("delegation.token.secret.key").and_then(TokenKey::new),
         offers_telemetry: config.str("barnabas.metrics.listener").is_some_and(|address| !address.is_empty()),
         telemetry_max_bytes: config.i32("telemetry.max.bytes"),
         is_audited: crate::audit::is_configured(config),

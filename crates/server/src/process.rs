@@ -25,6 +25,7 @@ use crate::mailbox::{Receiver, Sender, mailbox};
 use crate::mailboxes::Mailboxes;
 use crate::metrics::ScrapeCollector;
 use crate::reactor::{Actor, Mail, Notice, Reactor, ReactorOptions, Settings};
+use crate::sasl_listeners::Logins;
 
 /// A configured node that is not running yet. `S` is the type of its shards, `Q` that of its quorum.
 pub struct Node<S, Q> {
@@ -42,6 +43,7 @@ pub struct Node<S, Q> {
     pub client_listeners: Vec<Acceptor>,
     pub node_id: i32,
     pub dynamic_listeners: DynamicListeners,
+    pub logins: Logins,
     /// Serves metrics and health checks, if configured.
     pub http: Option<std::net::TcpListener>,
 }
@@ -81,6 +83,7 @@ where
         client_listeners,
         node_id,
         dynamic_listeners,
+        mut logins,
         http,
     } = node;
     let (quorum_sender, quorum_receiver) = mailbox()?;
@@ -102,6 +105,7 @@ where
         (quorum, quorum_effects),
         (quorum_sender, quorum_receiver),
     )?);
+    logins.publish(&mailboxes);
     for acceptor in &controller_listeners {
         acceptor.listen()?;
     }
@@ -118,6 +122,7 @@ where
         ready,
         node_id,
         dynamic_listeners,
+        logins,
         pending_configs: None,
         scrape_collector,
     };
@@ -233,6 +238,7 @@ struct Supervisor {
     ready: Arc<std::sync::atomic::AtomicBool>,
     node_id: i32,
     dynamic_listeners: DynamicListeners,
+    logins: Logins,
     /// Dynamic configs that arrived before the node was ready.
     pending_configs: Option<Arc<Properties>>,
     scrape_collector: ScrapeCollector,
@@ -270,10 +276,15 @@ impl Supervisor {
                         self.reconfigure(&properties);
                     }
                 }
-                Notice::Reconfigured(properties) if waiting.is_some() => {
-                    self.pending_configs = Some(properties)
+                Notice::Reconfigured(properties) => {
+                    // This comes first, so that no listener opens with the users of the old configuration.
+                    self.logins.reconfigure(&properties, &self.mailboxes);
+                    match waiting {
+                        Some(_) => self.pending_configs = Some(properties),
+                        None => self.reconfigure(&properties),
+                    }
                 }
-                Notice::Reconfigured(properties) => self.reconfigure(&properties),
+                Notice::FetchKeys(url) => self.logins.fetch_keys(&url),
                 Notice::ConnectionQuotas(rates, windows) => {
                     // Send the quotas to shard 0 only, because its thread accepts all client connections.
                     if let Some(first) = self.mailboxes.shards.first() {
@@ -494,6 +505,7 @@ mod tests {
                 let config = StaticConfig::parse(&properties(OLD, &[])).unwrap();
                 DynamicListeners::new(&config.listeners, limits)
             },
+            logins: Logins::default(),
             http: None,
         }
     }

@@ -14,6 +14,7 @@ use storage::{Error, MetaProperties, OpenError};
 use crate::directories::{cluster_id, is_log_dir, lost_replicas, paths, require_one_directory};
 use crate::first_start::{Formatting, formatting, unmounted_but_formatted};
 use crate::mounts::MountFiles;
+use crate::sasl_listeners::Logins;
 
 /// The result of a successful check: the node can start, although the operator may have to format its directories
 /// first.
@@ -28,7 +29,10 @@ pub struct Startable {
 /// Checks whether a node could start with `config`, and fails with the error that startup would report. `file` is the
 /// name of the configuration file.
 pub fn check(config: &StaticConfig, file: &str) -> Result<Startable> {
-    check_with(config, file, &MountFiles::of_system())
+    let logins = Logins::load(config)?;
+    let mut startable = check_with(config, file, &MountFiles::of_system())?;
+    startable.warnings.extend(logins.warnings());
+    Ok(startable)
 }
 
 fn check_with(config: &StaticConfig, file: &str, mounts: &MountFiles) -> Result<Startable> {

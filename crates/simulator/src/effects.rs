@@ -68,6 +68,7 @@ impl World {
             | Effect::Serving(_)
             | Effect::ConnectionQuotas(..)
             | Effect::Authenticated { .. }
+            | Effect::FetchKeys { .. }
             | Effect::Audit(_)
             | Effect::LogRefusal { .. }
             | Effect::LogLevels(_)

@@ -22,6 +22,7 @@ impl Shard {
         let files = &self.partitions.files;
         (metrics.log_files, metrics.log_files_max) = (files.total() as u64, files.max() as u64);
         metrics.log_files_closed_for_others = files.closed_for_others;
+        metrics.logins = self.requests.authenticator.counts();
         metrics.cleaner = self.cleaner_metrics(turn);
         metrics.quotas = self.quotas.accounts.ledger.usage(turn.now.monotonic_us);
         metrics.telemetry = self.telemetry.as_mut().map(|receiver| receiver.snapshot(turn.now.monotonic_us));

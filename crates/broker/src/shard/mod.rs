@@ -22,8 +22,8 @@ use std::sync::Arc;
 
 use actor::authorizer::Refusals;
 use actor::call::Call;
-use actor::config::NodeConfig;
-use actor::event::{Effect, Event, ShardId};
+use actor::config::{Listener, NodeConfig};
+use actor::event::{Effect, Event, ListenerId, ShardId};
 use actor::loggers::Loggers;
 use actor::message::{RequestContext, WorkId};
 use actor::metrics::Metrics;
@@ -144,6 +144,7 @@ impl Shard {
             Event::ListenerOpened { id, listener } => {
                 drop(self.requests.later_listeners.insert(id, listener))
             }
+            Event::Sasl(update) => self.requests.authenticator.update(update),
             Event::ReadMetrics => self.on_read_metrics(&mut turn),
             // This event is for the quorum only.
             Event::Leave => {}
@@ -205,7 +206,11 @@ impl Shard {
         else {
             return "";
         };
-        let later = || self.requests.later_listeners.get(&id).map(Arc::as_ref);
-        self.node.listener(id).or_else(later).map_or("", |listener| &listener.name)
+        self.listener(id).map_or("", |listener| &listener.name)
+    }
+
+    /// A listener that was closed and opened again keeps its id, and may have another security protocol now.
+    pub(crate) fn listener(&self, id: ListenerId) -> Option<&Listener> {
+        self.requests.later_listeners.get(&id).map(Arc::as_ref).or_else(|| self.node.listener(id))
     }
 }

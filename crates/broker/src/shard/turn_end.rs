@@ -40,6 +40,7 @@ impl Shard {
         while let Some((id, wait)) = self.replication.replica_fetches.take_expired(now) {
             handlers::replica_fetch::on_expired(self, turn, id, wait);
         }
+        self.end_failed_logins(now);
         self.tick_fetchers(turn);
         self.run_coordinator_timers(turn);
         self.run_transaction_timers(turn);
@@ -53,6 +54,7 @@ impl Shard {
             self.requests.deletions.next_deadline(),
             self.requests.fetches.next_deadline(),
             self.replication.replica_fetches.next_deadline(),
+            self.requests.authenticator.next_deadline(),
             self.coordinators.next_deadline(),
             self.transactions.next_deadline(),
             // Ask for an immediate wake-up if the last requests of this turn changed partitions again.

@@ -26,6 +26,9 @@ use types::{NodeId, ProducerEpoch, ProducerId, Uuid};
 
 pub mod acls;
 pub mod frames;
+#[path = "../../../../fuzz/login_frames.rs"]
+pub mod login_frames;
+mod logins;
 
 use frames::{bytes_of, correlation_id, decode_response, encode_request};
 
@@ -467,7 +470,7 @@ impl Node {
                     self.muted_until.insert(connection, until_monotonic_us);
                 }
                 Effect::ConnectionQuotas(..) | Effect::Ready | Effect::Serving(_) | Effect::Left => {}
-                Effect::Authenticated { .. } | Effect::Audit(_) => {}
+                Effect::Authenticated { .. } | Effect::FetchKeys { .. } | Effect::Audit(_) => {}
                 Effect::Dial { .. } | Effect::Request { .. } => {}
             }
         }

@@ -55,11 +55,7 @@ const BROKER: &[(&str, &[&str])] = &[
             "remote.log.storage.manager.*",
         ],
     ),
-    (
-        "TLS and SASL are not supported yet",
-        &["connection.failed.authentication.delay.ms", "connections.max.reauth.ms", "sasl.*", "ssl.*"],
-    ),
-    ("delegation tokens are not supported yet", &["delegation.token.*"]),
+    ("TLS is not supported yet", &["ssl.*"]),
     ("Java classes are not supported", &["security.providers"]),
     (
         "metrics are served on barnabas.metrics.listener",
@@ -126,12 +122,17 @@ pub fn reason_without_effect(scope: Scope, name: &str) -> Option<&'static str> {
     if scope == Scope::Broker && without_listener_prefix(name).is_some() {
         let all = "it applies to all listeners: set it without the prefix";
         let plain = of_broker_config(name).pop().filter(|plain| lookup(scope, plain).is_some())?;
-        return Some(reason_without_effect(scope, &plain).unwrap_or(all));
+        return reason_without_effect(scope, &plain).or((!is_sasl_of_listener(&plain)).then_some(all));
     }
     if scope == Scope::Broker && lookup(scope, name).is_none() {
         return is_of_plugin(name).then_some("Java classes are not supported");
     }
     rows.iter().find(|(_, patterns)| patterns.iter().any(matches_name)).map(|(why, _)| *why)
+}
+
+/// Whether each listener can have its own value of this SASL setting.
+fn is_sasl_of_listener(name: &str) -> bool {
+    name == "connections.max.reauth.ms" || name.starts_with("sasl.") && !name.starts_with("sasl.mechanism.")
 }
 
 /// The dynamic configs that do not support variables (`config.providers`), each with a description of what happens if a
@@ -246,13 +247,15 @@ const CLASSES: &[(&str, &[&str], &str)] = &[
 /// The class name for `replica.selector.class` that Barnabas implements natively.
 pub const RACK_AWARE_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 
-/// Refuses TLS and SASL, which are not supported yet, on listeners of this node and for connections to other nodes.
+/// Refuses TLS on listeners of this node, and TLS and SASL for connections to other nodes. They are not supported yet.
 fn refuse_protocols(config: &StaticConfig) -> Result<(), ConfigError> {
+    let is = |name: &String, wanted| config.listener_security.get(name).is_none_or(|one| *one == wanted);
     let own = config.listeners.iter().map(|listener| &listener.name);
+    let own = own.filter(|name| !is(name, SecurityProtocol::SaslPlaintext));
     let of_others = config.controller_listener_names.iter().chain([&config.inter_broker_listener]);
-    let plain = SecurityProtocol::Plaintext;
-    let is_other = |name: &&String| config.listener_security.get(*name).is_some_and(|one| *one != plain);
-    let Some(name) = own.chain(of_others).find(is_other) else { return Ok(()) };
+    let Some(name) = own.chain(of_others).find(|name| !is(name, SecurityProtocol::Plaintext)) else {
+        return Ok(());
+    };
     let protocol = config.listener_security.get(name).map_or("", |protocol| protocol.name());
     let key = ["listener.security.protocol.map", "listeners"].into_iter().find(|key| config.is_given(key));
     let message = format!(
@@ -285,12 +288,13 @@ mod tests {
             ("num.io.threads", " 8", None),
             ("num.io.threads", "9", Some("barnabas.shards")),
             ("num.partitions", "9", None),
-            ("delegation.token.secret.key", "x", Some("tokens")),
-            ("delegation.token.secret.key", "", None),
+            ("security.providers", "x", Some("Java classes")),
+            ("security.providers", "", None),
             ("listener.name.a.ssl.keystore.location", "/x", Some("TLS")),
             ("listener.name.a.fetch.max.bytes", "5000", Some("all listeners")),
             ("rsm.config.bucket", "x", Some("Java classes")),
-            ("listener.name.a.plain.sasl.jaas.config", "x", Some("TLS and SASL")),
+            ("listener.name.a.plain.sasl.jaas.config", "x", None),
+            ("listener.name.a.sasl.mechanism.controller.protocol", "PLAIN", Some("all listeners")),
             ("listener.name.a.no.such.name", "x", None),
             ("no.such.name", "x", None),
         ] {

@@ -52,7 +52,7 @@ pub use mutations::Mutations;
 pub use partition_change::Election;
 pub use periodic::{Schedule, Task};
 pub use placement::{UsableBroker, place};
-pub use scram::{ScramKeys, ScramMechanism};
+pub use scram::{SCRAM_ITERATIONS_MAX, SCRAM_ITERATIONS_MIN, ScramKeys, ScramMechanism};
 pub use update_features::FeaturesReply;
 
 /// The maximum number of records that one CreateTopics or CreatePartitions request may generate. It is also the batch

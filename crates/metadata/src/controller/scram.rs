@@ -11,16 +11,25 @@ use protocol::{ErrorCode, Str};
 
 use super::{ApiError, Controller, Outcome};
 
-const ITERATIONS_MIN: i32 = 4096;
-const ITERATIONS_MAX: i32 = 16384;
+pub const SCRAM_ITERATIONS_MIN: i32 = 4096;
+pub const SCRAM_ITERATIONS_MAX: i32 = 16384;
 
+/// The discriminants are the protocol's codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ScramMechanism {
-    Sha256,
-    Sha512,
+    Sha256 = 1,
+    Sha512 = 2,
 }
 
 impl ScramMechanism {
+    pub fn from_name(name: &str) -> Option<ScramMechanism> {
+        match name {
+            "SCRAM-SHA-256" => Some(ScramMechanism::Sha256),
+            "SCRAM-SHA-512" => Some(ScramMechanism::Sha512),
+            _ => None,
+        }
+    }
+
     pub fn from_wire(mechanism: i8) -> Option<ScramMechanism> {
         match mechanism {
             1 => Some(ScramMechanism::Sha256),
@@ -125,10 +134,10 @@ fn check_upsertion(name: &str, mechanism: i8, iterations: i32) -> Result<ScramMe
     check_user(name)?;
     let mechanism = parse_mechanism(mechanism)?;
     let refuse = |message: &str| Err(ApiError::new(ErrorCode::UnacceptableCredential, message));
-    if iterations < ITERATIONS_MIN {
+    if iterations < SCRAM_ITERATIONS_MIN {
         return refuse("Too few iterations");
     }
-    if iterations > ITERATIONS_MAX {
+    if iterations > SCRAM_ITERATIONS_MAX {
         return refuse("Too many iterations");
     }
     Ok(mechanism)

@@ -4,6 +4,7 @@ mod audit;
 mod cleaner;
 mod client_telemetry;
 mod cluster;
+mod logins;
 mod names;
 mod process;
 mod quotas;
@@ -38,6 +39,7 @@ impl Scrape {
     pub fn write(&self, out: &mut dyn Write) -> io::Result<()> {
         let out = &mut Exposition::new(out);
         names::write(self, out)?;
+        logins::write(self, out)?;
         transactions::write(self, out)?;
         cleaner::write(&self.metrics.cleaner, out)?;
         topics::write(self, out)?;
@@ -74,7 +76,10 @@ impl ScrapeCollector {
         true
     }
 
-    pub fn add(&mut self, actor: ActorId, metrics: Metrics, traffic: Traffic) {
+    pub fn add(&mut self, actor: ActorId, metrics: Metrics, mut traffic: Traffic) {
+        for (listener, counts) in &metrics.logins {
+            traffic.logins.entry(*listener).or_default().add(counts);
+        }
         self.scrape.metrics.add(metrics);
         self.scrape.traffic.push((actor, traffic));
         self.missing = self.missing.saturating_sub(1);

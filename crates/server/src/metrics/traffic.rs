@@ -2,6 +2,11 @@
 //! allocated for the first request of an API. Request times are counted in fixed buckets, two for each power of two,
 //! from which quantiles are estimated.
 
+use std::collections::BTreeMap;
+
+use actor::authentication::LoginCounts;
+use actor::event::ListenerId;
+
 /// The number of histogram buckets. With two buckets for each power of two, in microseconds, they cover times of more
 /// than an hour.
 const BUCKETS: usize = 64;
@@ -87,6 +92,8 @@ fn lower_us(index: usize) -> u64 {
 pub struct Traffic {
     /// The number of open connections, by `ListenerId`.
     pub connections: Vec<u64>,
+    /// The thread counts TLS handshakes here. A scrape adds the SASL logins that its actor has counted.
+    pub logins: BTreeMap<ListenerId, LoginCounts>,
     pub accepted: u64,
     pub closed: u64,
     pub closed_idle: u64,

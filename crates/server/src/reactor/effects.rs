@@ -54,6 +54,7 @@ impl<A: Actor> Reactor<A> {
             }
             Effect::Mute { connection, until_monotonic_us } => self.mute(connection, until_monotonic_us),
             Effect::Authenticated { .. } => {}
+            Effect::FetchKeys { url } => self.notify(Notice::FetchKeys(url)),
             Effect::Send { to, message } => self.send(to, message),
             Effect::Audit(entry) => crate::audit::record(*entry),
             Effect::ConnectionQuotas(rates, windows) => self.notify(Notice::ConnectionQuotas(rates, windows)),

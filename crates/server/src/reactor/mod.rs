@@ -94,6 +94,8 @@ pub enum Notice {
     /// The `connection_creation_rate` quotas have changed. Host names in them have not been resolved to IP addresses
     /// yet.
     ConnectionQuotas(quota::AddressRates, quota::Windows),
+    /// A client has sent an OAuth token with an unknown key. Carries the JWKS URL.
+    FetchKeys(String),
     /// An HTTP client wants to read all metrics.
     Scrape(std::sync::mpsc::Sender<Arc<Scrape>>),
 }

@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use actor::authorizer::{Operation, Resource};
 use actor::call::{Call, encode};
-use actor::connection::Authentication;
 use actor::event::{ConnectionId, Effect};
 use platform::{Planted, is_planted};
 use protocol::messages::FetchRequest;
@@ -126,9 +125,7 @@ impl Shard {
         }
         if meter.limits.iter().all(Option::is_none) {
             self.quotas.meters.remove(&call.connection);
-            // Keep checking for quotas until the client has authenticated, because authentication changes the
-            // principal.
-            connection.may_have_quota = connection.authentication != Authentication::Complete;
+            connection.may_have_quota = false;
         }
         connection.request_bytes
     }

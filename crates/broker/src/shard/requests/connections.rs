@@ -2,10 +2,9 @@
 //! frames.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 
 use actor::call::NextCall;
-use actor::connection::{ClientConnection, Departure};
+use actor::connection::Departure;
 use actor::event::{ConnectionId, Effect, ListenerId};
 use bytes::Bytes;
 
@@ -25,9 +24,8 @@ impl Shard {
             turn.effects.push(Effect::Close { connection: id });
             return;
         }
-        self.requests
-            .connections
-            .insert(id, ClientConnection::new(listener, peer, Arc::from("User:ANONYMOUS")));
+        let connection = self.requests.authenticator.open(listener, self.listener(listener), peer);
+        self.requests.connections.insert(id, connection);
     }
 
     pub(crate) fn on_connection_closed(&mut self, turn: &mut Turn, id: ConnectionId) {
@@ -59,6 +57,14 @@ impl Shard {
         }
     }
 
+    /// Answers and closes the connections whose failed login has waited long enough.
+    pub(crate) fn end_failed_logins(&mut self, now_us: u64) {
+        let requests = &mut self.requests;
+        while let Some(id) = requests.authenticator.end_failed_login(now_us, &mut requests.connections) {
+            requests.ready.push(id);
+        }
+    }
+
     /// Sends completed responses and starts queued requests until no connection can make further progress.
     pub(crate) fn pump(&mut self, turn: &mut Turn) {
         while let Some(id) = self.requests.ready.pop() {
@@ -79,17 +85,18 @@ impl Shard {
                     }
                 });
             }
-            match connection.next_call(id, dispatch::served_with(&self.node.settings)) {
+            let served = dispatch::served_with(&self.node.settings);
+            match self.requests.authenticator.next_call(turn, (id, connection), served, &self.cluster.image) {
                 None => return,
                 Some(NextCall::Handle(call, request)) => {
-                    let answer = match connection.may_have_quota {
+                    let answer = match connection.may_have_quota && connection.is_logged_in() {
                         true => self.dispatch_metered(turn, call, request),
                         false => dispatch::dispatch(self, turn, call, request),
                     };
                     self.answer(turn, call, answer);
                 }
                 Some(NextCall::Answer(call, response)) => self.answer(turn, call, Answer::Response(response)),
-                Some(NextCall::Close) => {}
+                Some(NextCall::Settled) => {}
             }
         }
     }

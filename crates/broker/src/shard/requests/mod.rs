@@ -10,6 +10,7 @@ pub(crate) mod produce_wait;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use actor::authentication::Authenticator;
 use actor::config::{Listener, NodeConfig};
 use actor::connection::ClientConnection;
 use actor::event::{ConnectionId, ListenerId};
@@ -24,6 +25,7 @@ use crate::watch::Watcher;
 /// The connections of a shard and its waiting requests.
 pub(crate) struct Requests {
     pub connections: BTreeMap<ConnectionId, ClientConnection>,
+    pub authenticator: Authenticator,
     /// Connections with a response to send or a frame to handle.
     pub ready: Vec<ConnectionId>,
     /// Listeners that were added while the node was running.
@@ -42,10 +44,11 @@ pub(crate) struct Requests {
 }
 
 impl Requests {
-    pub fn new(node: &NodeConfig) -> Requests {
+    pub fn new(node: &Arc<NodeConfig>) -> Requests {
         let slots = usize::try_from(node.settings.max_incremental_fetch_session_cache_slots).unwrap_or(0);
         Requests {
             connections: BTreeMap::new(),
+            authenticator: Authenticator::new(Arc::clone(node)),
             ready: Vec::new(),
             later_listeners: BTreeMap::new(),
             last_work: 0,
