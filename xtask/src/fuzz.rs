@@ -25,6 +25,7 @@ const TARGETS: &[(&str, &[&str])] = &[
     ("broker", &["--test", "fuzz"]),
     ("quorum", &["--test", "fuzz"]),
     ("server", &["--test", "fuzz"]),
+    ("barnabas-http", &["--lib", "fuzz::"]),
     ("client", &["--lib", "fuzz::"]),
 ];
 

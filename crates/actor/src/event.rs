@@ -2,12 +2,14 @@
 //! Every frame of an accepted connection gets exactly one `Reply` or `NoReply`, in the order of the frames,
 //! unless the connection is closed first.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use metadata::configs::{Properties, SecurityProtocol};
+use metadata::image::Acls;
 use platform::File;
 use storage::Cleaning;
 
@@ -17,7 +19,21 @@ use crate::config::Listener;
 use crate::loggers::Levels;
 use crate::message::Message;
 use crate::metrics::Metrics;
-use protocol::Chunk;
+use protocol::records::metadata::UserScramCredentialRecord;
+use protocol::{Chunk, Str};
+
+/// The part of the metadata image that says who may log in, and what they may do.
+pub struct Permissions {
+    /// By the user and the number of the mechanism.
+    pub scram: Arc<BTreeMap<(Str, i8), UserScramCredentialRecord>>,
+    pub acls: Arc<Acls>,
+}
+
+impl std::fmt::Debug for Permissions {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Permissions").finish_non_exhaustive()
+    }
+}
 
 /// Identifies a connection within one actor. Ids are never reused. Accepted connections get their ids from the server,
 /// in the range below `DIALED`. Outgoing (dialed) connections get their ids from the actor, starting at `DIALED`.
@@ -216,6 +232,8 @@ pub enum Effect {
     FetchKeys {
         url: String,
     },
+    /// The SCRAM credentials or the ACLs are loaded or have changed. The server needs them for HTTP.
+    Permissions(Arc<Permissions>),
     /// Replace the quotas that limit the rate of new connections.
     ConnectionQuotas(quota::AddressRates, quota::Windows),
     Send {

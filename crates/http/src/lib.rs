@@ -1,1 +1,32 @@
 //! The server under all HTTP services: HTTPS, login, limits and cross-site protection.
+//!
+//! A service gives `start` an axum `Router`. Each request passes these steps before a handler sees it:
+//! `connection` (TLS, the time for the head) → `cross_site` → `login` → `request` (the size and the time of the body).
+//! A handler finds the identity and the credentials of its client in the request's extension `Caller`.
+
+mod caller;
+mod certificates;
+mod connection;
+mod credentials;
+mod cross_site;
+#[cfg(test)]
+mod fuzz;
+#[cfg(test)]
+#[path = "../../../fuzz/fuzzing.rs"]
+mod fuzzing;
+mod login;
+mod mechanisms;
+mod request;
+mod server;
+mod signing_keys;
+mod streamed;
+mod write_timeout;
+
+pub use axum;
+pub use caller::Caller;
+pub use certificates::Certificates;
+pub use credentials::Credentials;
+pub use login::{Accounts, Attempt, Security};
+pub use mechanisms::Mechanisms;
+pub use server::{Limits, Server, Service, start};
+pub use streamed::streamed;

@@ -140,6 +140,10 @@ impl Quorum {
         if delta.acls || (self.published.is_none() && self.node.settings.authorizer.is_some()) {
             self.acls_published = last;
         }
+        if self.published.is_none() || delta.acls || delta.scram {
+            let (scram, acls) = (Arc::clone(&image.scram), Arc::clone(&image.acls));
+            turn.effects.push(Effect::Permissions(Arc::new(actor::event::Permissions { scram, acls })));
+        }
         let changes = self.published.map(|_| Arc::new(delta));
         self.published = Some(last);
         self.published_kraft_version = kraft_version;

@@ -184,6 +184,7 @@ impl ConfigurationValues {
             Invalid { place: self.place_set_last(blamed.iter().copied()), message: error.message.clone() }
         })?;
         crate::audit::check(&config).map_err(|error| self.explain(&error))?;
+        crate::http::check(&config).map_err(|error| self.explain(&error))?;
         let listener = config.str(METRICS_LISTENER).unwrap_or_default();
         let is_address = listener.rsplit_once(':').is_some_and(|(host, port)| {
             !host.is_empty() && !host.contains("//") && port.parse::<u16>().is_ok()

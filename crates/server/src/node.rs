@@ -18,6 +18,7 @@ use crate::configuration::{ConfigurationValues, ValueSource};
 use crate::directories::{self, Opened};
 use crate::dynamic_listeners::DynamicListeners;
 use crate::first_start::require_formatting;
+use crate::http::MetricsListener;
 use crate::limits::{ConnectionBounds, ConnectionLimits};
 use crate::mounts::MountFiles;
 use crate::node_config::{Bind, binds, node_config};
@@ -85,8 +86,9 @@ pub fn run_and_report(given: &ConfigurationValues, on_ready: impl FnOnce()) -> R
     };
     let actors = Actors::open(options)?;
     let shard_count = actors.shards.len();
-    let http = bind_metrics_listener(&config, given)?;
-    let http_address = http.as_ref().and_then(|listener| listener.local_addr().ok());
+    let http = bind_metrics_listener(&config, given)?.map(|socket| MetricsListener::new(socket, &config));
+    let http = http.transpose()?;
+    let metrics_url = http.as_ref().and_then(MetricsListener::url);
     let node = Node {
         shards: actors.shards,
         quorum: actors.quorum,
@@ -102,7 +104,7 @@ pub fn run_and_report(given: &ConfigurationValues, on_ready: impl FnOnce()) -> R
         http,
     };
     let end = process::run(node, |addresses| {
-        announce(&config, &Announcement { addresses, formatted, http_address, shards: shard_count });
+        announce(&config, &Announcement { addresses, formatted, metrics_url, shards: shard_count });
         on_ready();
     });
     crate::audit::finish();
@@ -304,7 +306,7 @@ fn bind_metrics_listener(config: &StaticConfig, given: &ConfigurationValues) -> 
 struct Announcement<'a> {
     addresses: &'a [SocketAddr],
     formatted: bool,
-    http_address: Option<SocketAddr>,
+    metrics_url: Option<String>,
     shards: usize,
 }
 
@@ -326,8 +328,8 @@ fn announce(config: &StaticConfig, announcement: &Announcement<'_>) {
     );
     let new = if announcement.formatted { ", new" } else { "" };
     text += &format!("  data      {}{new}\n", config.log_dirs.join(", "));
-    if let Some(address) = announcement.http_address {
-        text += &format!("  metrics   http://{address}/metrics\n");
+    if let Some(url) = &announcement.metrics_url {
+        text += &format!("  metrics   {url}\n");
     }
     if let Some(first) = announcement.addresses.first() {
         let server = if first.ip().is_unspecified() {

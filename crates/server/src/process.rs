@@ -21,6 +21,7 @@ use crate::address_quotas::QuotaResolver;
 use crate::clock::Clock;
 use crate::disk::Disk;
 use crate::dynamic_listeners::{BoundListener, DynamicListeners};
+use crate::http::{MetricsListener, MetricsService};
 use crate::mailbox::{Receiver, Sender, mailbox};
 use crate::mailboxes::Mailboxes;
 use crate::metrics::ScrapeCollector;
@@ -45,7 +46,7 @@ pub struct Node<S, Q> {
     pub dynamic_listeners: DynamicListeners,
     pub logins: Logins,
     /// Serves metrics and health checks, if configured.
-    pub http: Option<std::net::TcpListener>,
+    pub http: Option<MetricsListener>,
 }
 
 /// How a node's process ended.
@@ -111,9 +112,8 @@ where
     }
     mailboxes.post(ActorId::Quorum, Mail::Listen(controller_listeners));
     let ready = Arc::new(std::sync::atomic::AtomicBool::new(false));
-    if let Some(listener) = http {
-        crate::http::start(listener, notices.clone(), Arc::clone(&ready))?;
-    }
+    let http = http.map(|listener| MetricsService::start(listener, notices.clone(), Arc::clone(&ready)));
+    let http = http.transpose()?;
     watch_signals(notices)?;
     let scrape_collector = ScrapeCollector::default();
     let supervisor = Supervisor {
@@ -125,6 +125,7 @@ where
         logins,
         pending_configs: None,
         scrape_collector,
+        http,
     };
     supervisor.watch(client_listeners, on_ready, threads)
 }
@@ -242,6 +243,7 @@ struct Supervisor {
     /// Dynamic configs that arrived before the node was ready.
     pending_configs: Option<Arc<Properties>>,
     scrape_collector: ScrapeCollector,
+    http: Option<MetricsService>,
 }
 
 impl Supervisor {
@@ -298,6 +300,11 @@ impl Supervisor {
                 Notice::Stopped(actor) => {
                     return Ok(ProcessEnd::Failed(format!("{actor:?} stopped unexpectedly")));
                 }
+                Notice::Permissions(permissions) => {
+                    if let Some(http) = &self.http {
+                        http.set_permissions(permissions);
+                    }
+                }
                 Notice::Scrape(reply) => {
                     let about = (self.node_id, self.dynamic_listeners.names());
                     if self.scrape_collector.begin(reply, self.mailboxes.shard_count() + 1, about) {
@@ -335,6 +342,9 @@ impl Supervisor {
     /// Applies changes to the listeners and the connection limits. The first shard accepts the connections for all
     /// shards. Every shard is told about a new listener before it gets a connection from that listener.
     fn reconfigure(&mut self, properties: &Properties) {
+        if let Some(http) = &mut self.http {
+            http.reconfigure(properties);
+        }
         let changes = self.dynamic_listeners.apply(properties);
         if let Some(first) = self.mailboxes.shards.first() {
             changes.closed.into_iter().for_each(|id| first.send(Mail::StopListening(id)));

@@ -70,6 +70,7 @@ impl World {
             | Effect::Authenticated { .. }
             | Effect::FetchKeys { .. }
             | Effect::Audit(_)
+            | Effect::Permissions(_)
             | Effect::LogRefusal { .. }
             | Effect::LogLevels(_)
             | Effect::Reconfigured { .. } => {}

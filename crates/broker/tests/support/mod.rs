@@ -471,6 +471,7 @@ impl Node {
                 }
                 Effect::ConnectionQuotas(..) | Effect::Ready | Effect::Serving(_) | Effect::Left => {}
                 Effect::Authenticated { .. } | Effect::FetchKeys { .. } | Effect::Audit(_) => {}
+                Effect::Permissions(_) => {}
                 Effect::Dial { .. } | Effect::Request { .. } => {}
             }
         }

@@ -119,6 +119,11 @@ impl Target {
             Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {}
             found => return found.map(drop),
         }
+        // A request that cannot succeed would only add an entry to the audit log.
+        if cluster.metadata().brokers.len() < self.replicas.unsigned_abs().into() {
+            let text = format!("offsets.topic.replication.factor asks for {} brokers", self.replicas);
+            return Err(Error::Broker(ErrorCode::InvalidReplicationFactor, Some(text)));
+        }
         let topic = CreatableTopic {
             name: self.name.as_str().into(),
             num_partitions: 1,

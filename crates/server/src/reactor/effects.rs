@@ -57,6 +57,7 @@ impl<A: Actor> Reactor<A> {
             Effect::FetchKeys { url } => self.notify(Notice::FetchKeys(url)),
             Effect::Send { to, message } => self.send(to, message),
             Effect::Audit(entry) => crate::audit::record(*entry),
+            Effect::Permissions(permissions) => self.notify(Notice::Permissions(permissions)),
             Effect::ConnectionQuotas(rates, windows) => self.notify(Notice::ConnectionQuotas(rates, windows)),
             Effect::Flush { token, directory, files, directories } => {
                 self.disk.sync(self.job_context(token, directory), files, directories)

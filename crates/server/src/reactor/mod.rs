@@ -96,6 +96,8 @@ pub enum Notice {
     ConnectionQuotas(quota::AddressRates, quota::Windows),
     /// A client has sent an OAuth token with an unknown key. Carries the JWKS URL.
     FetchKeys(String),
+    /// The SCRAM credentials or the ACLs are loaded or have changed.
+    Permissions(Arc<actor::event::Permissions>),
     /// An HTTP client wants to read all metrics.
     Scrape(std::sync::mpsc::Sender<Arc<Scrape>>),
 }

@@ -29,6 +29,8 @@ pub(crate) static ROWS: &[Definition] = &[
               node."),
     string("barnabas.metrics.listener", Text(""))
         .doc("Address at which metrics and health checks are served, as host:port; empty disables them."),
+    string("barnabas.metrics.security", Text(""))
+        .doc("Name of a listener whose TLS and logins the metrics get; empty serves them as plain HTTP to everybody."),
     string("barnabas.audit.file", Text(""))
         .doc("File to which logins, refusals and changes of metadata are written as JSON lines; empty disables it."),
     long("barnabas.audit.file.max.bytes", Text("104857600"))

@@ -1,0 +1,137 @@
+//! The thread that accepts connections. It sleeps in `accept` until the first client comes, and only then starts its
+//! runtime.
+
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::sync::{Arc, PoisonError, RwLock};
+use std::time::Duration;
+use std::{io, thread};
+
+use axum::Router;
+use tokio::sync::Semaphore;
+
+use crate::{Security, connection};
+
+/// The pause after `accept` has failed, which it does while the process has no free file descriptor.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// Further connections wait in the listener's backlog.
+    pub connections: usize,
+    /// The request line and the headers. At least 8 KiB.
+    pub head_bytes: usize,
+    pub body_bytes: usize,
+    pub handshake_time: Duration,
+    /// The time for the head of a connection's first request.
+    pub head_time: Duration,
+    /// The time for the head of each further request. Only a client that has logged in keeps its connection.
+    pub idle_time: Duration,
+    pub body_time: Duration,
+    /// How long a client may leave a response unread.
+    pub write_time: Duration,
+}
+
+impl Default for Limits {
+    fn default() -> Limits {
+        Limits {
+            connections: 128,
+            head_bytes: 32 << 10,
+            body_bytes: 1 << 20,
+            handshake_time: Duration::from_secs(5),
+            head_time: Duration::from_secs(5),
+            idle_time: Duration::from_secs(150),
+            body_time: Duration::from_secs(10),
+            write_time: Duration::from_secs(5),
+        }
+    }
+}
+
+pub struct Service {
+    pub router: Router,
+    /// Whether everybody may ask for this path: without a login, and under any host name.
+    pub is_public: fn(&str) -> bool,
+    pub limits: Limits,
+}
+
+/// A running server. It runs until the process ends.
+pub struct Server {
+    pub(crate) service: Service,
+    pub(crate) is_on_loopback: bool,
+    security: RwLock<Option<Arc<Security>>>,
+}
+
+impl Server {
+    /// Replaces the certificates and the logins. Open connections keep their TLS session, and their next request needs
+    /// one of the new logins.
+    pub fn replace_security(&self, security: Security) {
+        *self.security.write().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(security));
+    }
+
+    pub(crate) fn security(&self) -> Option<Arc<Security>> {
+        self.security.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+}
+
+/// Serves the listener on a new thread. Without `security`, the server speaks plain HTTP and asks for no login.
+pub fn start(listener: TcpListener, service: Service, security: Option<Security>) -> io::Result<Arc<Server>> {
+    let server = Arc::new(Server {
+        service,
+        is_on_loopback: listener.local_addr()?.ip().to_canonical().is_loopback(),
+        security: RwLock::new(security.map(Arc::new)),
+    });
+    let serving = Arc::clone(&server);
+    thread::Builder::new().name("http".to_owned()).spawn(move || {
+        loop {
+            if let Err(error) = listener.accept().and_then(|first| run(&serving, &listener, first)) {
+                tracing::debug!("http: {error}");
+                thread::sleep(ACCEPT_PAUSE);
+            }
+        }
+    })?;
+    Ok(server)
+}
+
+/// Starts the runtime, and serves the first connection and all later ones. Returns only if it cannot start.
+fn run(
+    server: &Arc<Server>,
+    listener: &TcpListener,
+    (socket, peer): (TcpStream, SocketAddr),
+) -> io::Result<()> {
+    let mut runtime = tokio::runtime::Builder::new_current_thread();
+    runtime.enable_all().thread_name("http-worker").build()?.block_on(async {
+        socket.set_nonblocking(true)?;
+        let mut first = Some((tokio::net::TcpStream::from_std(socket)?, peer));
+        let listener = tokio::net::TcpListener::from_std(nonblocking(listener)?)?;
+        let places = Arc::new(Semaphore::new(server.service.limits.connections));
+        while let Ok(place) = Arc::clone(&places).acquire_owned().await {
+            let (socket, peer) = match first.take() {
+                Some(first) => first,
+                None => accept(&listener).await,
+            };
+            let server = Arc::clone(server);
+            tokio::spawn(async move {
+                if let Err(error) = connection::serve(server, socket, peer.ip()).await {
+                    tracing::debug!("http: connection of {peer}: {error}");
+                }
+                drop(place);
+            });
+        }
+        Ok(())
+    })
+}
+
+fn nonblocking(listener: &TcpListener) -> io::Result<TcpListener> {
+    let listener = listener.try_clone()?;
+    listener.set_nonblocking(true)?;
+    Ok(listener)
+}
+
+async fn accept(listener: &tokio::net::TcpListener) -> (tokio::net::TcpStream, SocketAddr) {
+    loop {
+        match listener.accept().await {
+            Ok(accepted) => return accepted,
+            Err(error) => tracing::debug!("http: {error}"),
+        }
+        tokio::time::sleep(ACCEPT_PAUSE).await;
+    }
+}

@@ -1,0 +1,6 @@
+//! Tests the server through real sockets on loopback.
+
+mod https;
+mod limits;
+mod logins;
+mod support;
