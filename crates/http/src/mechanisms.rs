@@ -20,7 +20,7 @@ static HASHING: Semaphore = Semaphore::const_new(1);
 pub struct Mechanisms {
     plain: Option<Verifier>,
     scram: Vec<ScramHash>,
-    bearer: Option<(Verifier, Option<SigningKeys>)>,
+    bearer: Option<(Verifier, Option<Arc<SigningKeys>>)>,
 }
 
 /// The mechanism that has decided, with the principal or with the reason of the failure.
@@ -37,7 +37,7 @@ impl Mechanisms {
                 .filter_map(|verifier| ScramHash::of_mechanism(verifier.mechanism()))
                 .collect(),
             bearer: find(OAUTHBEARER).map(|verifier| {
-                let keys = verifier.key_source().map(SigningKeys::new);
+                let keys = verifier.key_source().map(SigningKeys::new).map(Arc::new);
                 (verifier, keys)
             }),
         };

@@ -4,10 +4,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use sasl::{KeySet, KeySource};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 /// The shortest time between two fetches. Any client can cause one, with a token that names an unknown key.
 const FETCH_PAUSE: Duration = Duration::from_secs(1);
+/// How long a request waits for a fetch.
+const WAIT_MAX: Duration = Duration::from_secs(5);
 
 pub struct SigningKeys {
     source: KeySource,
@@ -33,22 +35,33 @@ impl SigningKeys {
         self.last.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    pub async fn current(&self) -> Option<Arc<KeySet>> {
+    pub async fn current(self: &Arc<Self>) -> Option<Arc<KeySet>> {
         let lifetime = Duration::from_millis(self.source.refresh_ms.max(0).unsigned_abs());
         match self.last() {
+            Some(Fetch { keys: Some(keys), has_failed: true, .. }) => {
+                // The provider is down, so the request does not wait for it.
+                tokio::spawn(Arc::clone(self).fetch());
+                Some(keys)
+            }
             Some(last) if !last.has_failed && last.at.elapsed() < lifetime => last.keys,
             _ => self.renewed().await,
         }
     }
 
-    pub async fn renewed(&self) -> Option<Arc<KeySet>> {
+    /// The keys after a new fetch, or the old ones if it takes too long.
+    pub async fn renewed(self: &Arc<Self>) -> Option<Arc<KeySet>> {
+        let _ = timeout(WAIT_MAX, tokio::spawn(Arc::clone(self).fetch())).await;
+        self.last()?.keys
+    }
+
+    async fn fetch(self: Arc<Self>) {
         let _fetching = self.fetching.lock().await;
         let last = self.last();
-        if let Some(last) = last.as_ref().filter(|last| last.at.elapsed() < FETCH_PAUSE) {
-            return last.keys.clone();
+        if last.as_ref().is_some_and(|last| last.at.elapsed() < FETCH_PAUSE) {
+            return;
         }
         let source = self.source.clone();
-        let fetched = tokio::task::spawn_blocking(move || source.fetch()).await.ok()?;
+        let Ok(fetched) = tokio::task::spawn_blocking(move || source.fetch()).await else { return };
         if let Err(error) = &fetched
             && !last.as_ref().is_some_and(|last| last.has_failed)
         {
@@ -56,8 +69,7 @@ impl SigningKeys {
         }
         let has_failed = fetched.is_err();
         let keys = fetched.ok().map(Arc::new).or(last.and_then(|last| last.keys));
-        let fetch = Fetch { at: Instant::now(), keys: keys.clone(), has_failed };
-        *self.last.lock().unwrap_or_else(PoisonError::into_inner) = Some(fetch);
-        keys
+        *self.last.lock().unwrap_or_else(PoisonError::into_inner) =
+            Some(Fetch { at: Instant::now(), keys, has_failed });
     }
 }

@@ -9,6 +9,7 @@ use actor::event::ListenerId;
 use metadata::configs::{Listener as Address, Properties, StaticConfig};
 
 use crate::acceptor::Acceptor;
+use crate::configuration::open_listeners_warning;
 use crate::limits::ConnectionLimits;
 use crate::node::{bind_listener, connection_bounds};
 use crate::node_config::{binds, listener};
@@ -94,6 +95,9 @@ impl DynamicListeners {
             let id = ListenerId(number);
             match bind_listener(&config, &bind, id, &self.limits) {
                 Ok((acceptors, port)) => {
+                    if let Some(warning) = open_listeners_warning(&config, std::slice::from_ref(wanted)) {
+                        tracing::warn!("{warning}");
+                    }
                     let listener = Arc::new(listener(&config, wanted, port));
                     changes.bound.push(BoundListener { id, port, listener, acceptors });
                     match self.listeners.get_mut(index) {

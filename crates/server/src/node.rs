@@ -86,7 +86,8 @@ pub fn run_and_report(given: &ConfigurationValues, on_ready: impl FnOnce()) -> R
     };
     let actors = Actors::open(options)?;
     let shard_count = actors.shards.len();
-    let http = bind_metrics_listener(&config, given)?.map(|socket| MetricsListener::new(socket, &config));
+    let http =
+        bind_metrics_listener(&config, given)?.map(|socket| MetricsListener::new(socket, &config, &logins));
     let http = http.transpose()?;
     let metrics_url = http.as_ref().and_then(MetricsListener::url);
     let node = Node {

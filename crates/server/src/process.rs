@@ -281,6 +281,10 @@ impl Supervisor {
                 Notice::Reconfigured(properties) => {
                     // This comes first, so that no listener opens with the users of the old configuration.
                     self.logins.reconfigure(&properties, &self.mailboxes);
+                    crate::audit::reconfigure(&properties);
+                    if let Some(http) = &self.http {
+                        http.reconfigure(&properties, &self.logins);
+                    }
                     match waiting {
                         Some(_) => self.pending_configs = Some(properties),
                         None => self.reconfigure(&properties),
@@ -342,9 +346,6 @@ impl Supervisor {
     /// Applies changes to the listeners and the connection limits. The first shard accepts the connections for all
     /// shards. Every shard is told about a new listener before it gets a connection from that listener.
     fn reconfigure(&mut self, properties: &Properties) {
-        if let Some(http) = &mut self.http {
-            http.reconfigure(properties);
-        }
         let changes = self.dynamic_listeners.apply(properties);
         if let Some(first) = self.mailboxes.shards.first() {
             changes.closed.into_iter().for_each(|id| first.send(Mail::StopListening(id)));

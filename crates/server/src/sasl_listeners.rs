@@ -91,6 +91,11 @@ impl Logins {
         self.publish(mailboxes);
     }
 
+    /// The mechanisms of one listener, for HTTP.
+    pub fn verifiers(&self, listener: &str) -> Vec<Verifier> {
+        self.listeners.get(listener).into_iter().flatten().map(|one| one.verifier.clone()).collect()
+    }
+
     /// Fetches the keys at this JWKS URL again soon.
     pub fn fetch_keys(&self, url: &str) {
         self.fetchers.hurry(url);

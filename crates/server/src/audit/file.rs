@@ -42,6 +42,7 @@ pub struct AuditFile {
 
 impl AuditFile {
     pub fn open(path: &Path, rotation: Rotation) -> io::Result<AuditFile> {
+        path.parent().map_or(Ok(()), fs::create_dir_all)?;
         Ok(AuditFile { path: path.to_owned(), rotation, file: open(path)? })
     }
 

@@ -21,6 +21,7 @@ use file::AuditFile;
 pub use queue::Counts;
 use queue::Queue;
 use topic::AuditTopic;
+pub use topic::reconfigure;
 
 /// The queue of each destination, with the destination's name.
 static QUEUES: OnceLock<Vec<(&'static str, Arc<Queue>)>> = OnceLock::new();

@@ -5,6 +5,7 @@
 
 use std::collections::VecDeque;
 use std::fmt;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
@@ -12,7 +13,7 @@ use client::messages::create_topics_request::CreatableTopic;
 use client::{
     Admin, ClientConfig, Cluster, Error, ErrorCode, Producer, ProducerConfig, ProducerRecord, Properties,
 };
-use metadata::configs::{ConfigError, StaticConfig};
+use metadata::configs::{ConfigError, SecurityProtocol, StaticConfig};
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::{Instant, sleep};
 
@@ -22,6 +23,9 @@ const TOPIC: &str = "barnabas.audit.topic";
 const SERVERS: &str = "barnabas.audit.topic.bootstrap.servers";
 /// How long one attempt waits for a cluster that is starting or electing.
 const PATIENCE: Duration = Duration::from_secs(30);
+
+/// The node's configuration with its dynamic configs, once they are known.
+static RECONFIGURED: Mutex<Option<Arc<Properties>>> = Mutex::new(None);
 
 pub fn name(config: &StaticConfig) -> Option<&str> {
     config.str(TOPIC).filter(|name| !name.is_empty())
@@ -57,20 +61,37 @@ pub struct AuditTopic {
 struct Target {
     name: String,
     replicas: i16,
-    key: String,
-    client: Properties,
+    node_id: i32,
+    servers: String,
+    listener: String,
+    protocol: SecurityProtocol,
+    /// The node's configuration at its start.
+    started_with: Arc<Properties>,
+    /// What `KAFKA_OPTS` adds to it.
+    java_options: Properties,
 }
 
 impl AuditTopic {
-    /// Opens no connection yet. `ports` has the bound port of each entry of `listeners`.
+    /// Reads the key stores, and opens no connection yet. `ports` has the bound port of each entry of `listeners`.
     pub fn new(name: &str, config: &StaticConfig, ports: &[u16]) -> Result<AuditTopic> {
+        let listener = config.inter_broker_listener.clone();
+        let protocol = config.listener_security.get(&listener).copied();
+        let protocol =
+            protocol.with_context(|| format!("{TOPIC}: listener.security.protocol.map lacks {listener}"))?;
+        let has_sasl = matches!(protocol, SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl);
         let target = Target {
             name: name.to_owned(),
             replicas: config.i32("offsets.topic.replication.factor") as i16,
-            key: config.node_id.to_string(),
-            client: client_properties(config, ports),
+            node_id: config.node_id,
+            servers: servers(config, ports),
+            listener,
+            protocol,
+            started_with: Arc::new(config.given.clone()),
+            java_options: if has_sasl { sasl::java_options_from_environment()? } else { Properties::new() },
         };
-        ClientConfig::from_properties(&target.client).context(TOPIC)?;
+        target
+            .cluster()
+            .with_context(|| format!("{TOPIC} is written through listener {}", target.listener))?;
         Ok(AuditTopic {
             target,
             producer: None,
@@ -79,28 +100,42 @@ impl AuditTopic {
     }
 }
 
-/// The properties with which this node logs in at an inter-broker listener.
-fn client_properties(config: &StaticConfig, ports: &[u16]) -> Properties {
-    let listener = &config.inter_broker_listener;
-    let mut properties = Properties::new();
-    let mut servers = config.list(SERVERS).join(",");
-    let own = config.listeners.iter().zip(ports).find(|(own, _)| own.name == *listener);
-    if let Some((own, port)) = own.filter(|_| servers.is_empty()) {
-        let advertised = crate::node_config::listener(config, own, *port);
-        let (host, port) = (advertised.advertised_host, advertised.advertised_port);
-        servers = if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
-    }
-    let protocol = config.listener_security.get(listener).map_or("PLAINTEXT", |protocol| protocol.name());
-    properties.insert("security.protocol".to_owned(), protocol.to_owned());
-    properties.insert("bootstrap.servers".to_owned(), servers);
-    properties.insert("client.id".to_owned(), format!("barnabas-audit-{}", config.node_id));
-    properties
+/// The configured servers, or else the address that this broker advertises to other brokers.
+fn servers(config: &StaticConfig, ports: &[u16]) -> String {
+    let own = config.listeners.iter().zip(ports).find(|(own, _)| own.name == config.inter_broker_listener);
+    let Some((own, port)) = own.filter(|_| config.list(SERVERS).is_empty()) else {
+        return config.list(SERVERS).join(",");
+    };
+    let advertised = crate::node_config::listener(config, own, *port);
+    let (host, port) = (advertised.advertised_host, advertised.advertised_port);
+    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+}
+
+/// The next connection uses the key stores and the login of this configuration.
+pub fn reconfigure(properties: &Arc<Properties>) {
+    *RECONFIGURED.lock().unwrap_or_else(PoisonError::into_inner) = Some(Arc::clone(properties));
 }
 
 impl Target {
+    /// A client with the login that this node uses at other brokers.
+    fn cluster(&self) -> Result<Cluster, Error> {
+        let reconfigured = RECONFIGURED.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let mut all = Properties::clone(reconfigured.as_ref().unwrap_or(&self.started_with));
+        all.extend(self.java_options.clone());
+        let mechanism = all.get("sasl.mechanism.inter.broker.protocol").map_or("GSSAPI", |name| name.trim());
+        let mut own = sasl::listener_properties(&all, &self.listener, mechanism);
+        own.retain(|key, _| {
+            ["ssl.", "sasl.", "java.", "org.apache."].iter().any(|start| key.starts_with(start))
+        });
+        own.insert("security.protocol".to_owned(), self.protocol.name().to_owned());
+        own.insert("bootstrap.servers".to_owned(), self.servers.clone());
+        own.insert("client.id".to_owned(), format!("barnabas-audit-{}", self.node_id));
+        Cluster::from_properties(&own)
+    }
+
     /// Creates the topic if it is missing, and returns a producer for it.
     async fn connect(&self) -> Result<Producer, Error> {
-        let cluster = Cluster::new(ClientConfig::from_properties(&self.client)?);
+        let cluster = self.cluster()?;
         let deadline = Instant::now() + PATIENCE;
         let mut tries = 0;
         while let Err(error) = self.find_or_create(&cluster).await {
@@ -140,7 +175,7 @@ impl Target {
     async fn send(&self, producer: &Producer, lines: &mut VecDeque<String>) -> Result<(), Error> {
         let (mut deliveries, mut outcome) = (Vec::new(), Ok(()));
         for line in lines.iter() {
-            let (key, value) = (Some(self.key.clone().into()), Some(line.clone().into()));
+            let (key, value) = (Some(self.node_id.to_string().into()), Some(line.clone().into()));
             let record =
                 ProducerRecord { topic: self.name.as_str().into(), key, value, ..Default::default() };
             match producer.send(record).await {

@@ -69,6 +69,8 @@ impl ConfigurationValues {
     }
 
     fn add_container_variables(&mut self, mut variables: BTreeMap<String, String>) {
+        // The SASL listeners read the JAAS file and the Kerberos configuration that `KAFKA_OPTS` names.
+        variables.retain(|name, value| name != "KAFKA_OPTS" || !value.contains("-Djava.security."));
         let is_for_java = |name: &&str| JAVA_PREFIXES.iter().any(|prefix| name.starts_with(prefix));
         let for_java: Vec<&str> = variables.keys().map(String::as_str).filter(is_for_java).collect();
         if !for_java.is_empty() {
@@ -204,6 +206,8 @@ mod tests {
     fn zookeeper_is_refused_and_options_of_the_jvm_are_named() {
         assert!(configure(&[], "ZOOKEEPER_CONNECT=z:2181").unwrap_err().place.contains(ZOOKEEPER));
         let warnings = configure(&[], "HEAP_OPTS=-Xmx1g").unwrap().warnings();
+        let with_jaas_file = configure(&[], "OPTS=-Djava.security.auth.login.config=/f").unwrap().warnings();
+        assert_eq!(with_jaas_file, warnings[1..]);
         assert_eq!(warnings[0], "KAFKA_HEAP_OPTS: no effect, because Barnabas has no JVM");
     }
 }

@@ -16,10 +16,11 @@ use barnabas_http::axum::http::{Method, StatusCode};
 use barnabas_http::axum::response::{IntoResponse, Response};
 use barnabas_http::axum::routing::get;
 use barnabas_http::axum::{Extension, Router};
-use barnabas_http::{Caller, Limits, Server, Service};
+use barnabas_http::{Caller, Limits, Security, Server, Service};
 use metadata::configs::{Properties, StaticConfig};
 
 use crate::reactor::Notice;
+use crate::sasl_listeners::Logins;
 use accounts::NodeAccounts;
 use security::MetricsSecurity;
 pub use security::check;
@@ -31,16 +32,24 @@ const SCRAPE_TIME_MAX: Duration = Duration::from_secs(5);
 /// The bound port of `barnabas.metrics.listener`, before it is served.
 pub struct MetricsListener {
     socket: TcpListener,
-    security: Option<MetricsSecurity>,
+    security: Option<(MetricsSecurity, Security)>,
 }
 
 impl MetricsListener {
-    pub fn new(socket: TcpListener, config: &StaticConfig) -> anyhow::Result<MetricsListener> {
-        Ok(MetricsListener { socket, security: MetricsSecurity::load(config)? })
+    pub fn new(
+        socket: TcpListener,
+        config: &StaticConfig,
+        logins: &Logins,
+    ) -> anyhow::Result<MetricsListener> {
+        let Some(security) = MetricsSecurity::of(config)? else {
+            return Ok(MetricsListener { socket, security: None });
+        };
+        let loaded = security.load(&config.given, logins)?;
+        Ok(MetricsListener { socket, security: Some((security, loaded)) })
     }
 
     pub fn url(&self) -> Option<String> {
-        let has_tls = self.security.as_ref().is_some_and(MetricsSecurity::has_tls);
+        let has_tls = self.security.as_ref().is_some_and(|(security, _)| security.has_tls());
         Some(format!(
             "{}://{}/metrics",
             if has_tls { "https" } else { "http" },
@@ -57,10 +66,11 @@ pub struct MetricsService {
 
 impl MetricsService {
     pub fn start(
-        MetricsListener { socket, mut security }: MetricsListener,
+        MetricsListener { socket, security }: MetricsListener,
         notices: mpsc::Sender<Notice>,
         ready: Arc<AtomicBool>,
     ) -> io::Result<MetricsService> {
+        let (security, loaded) = security.unzip();
         let is_public = match security {
             Some(_) => |path: &str| matches!(path, "/healthz" | "/ready"),
             // Scrapers come through proxies and under any host name.
@@ -69,8 +79,7 @@ impl MetricsService {
         let accounts = security.as_ref().map(|security| Arc::clone(&security.accounts));
         let service =
             Service { router: router(notices, ready, accounts), is_public, limits: Limits::default() };
-        let server =
-            barnabas_http::start(socket, service, security.as_mut().and_then(MetricsSecurity::take_first))?;
+        let server = barnabas_http::start(socket, service, loaded)?;
         Ok(MetricsService { server, security })
     }
 
@@ -81,11 +90,11 @@ impl MetricsService {
     }
 
     /// Follows the dynamic configs of the listener whose TLS and logins the service has.
-    pub fn reconfigure(&mut self, properties: &Properties) {
-        match self.security.as_mut().map(|security| security.changed(properties)) {
-            Some(Ok(Some(security))) => self.server.replace_security(security),
+    pub fn reconfigure(&self, properties: &Properties, logins: &Logins) {
+        match self.security.as_ref().map(|security| security.load(properties, logins)) {
+            Some(Ok(security)) => self.server.replace_security(security),
             Some(Err(error)) => tracing::error!("/metrics keeps its certificates and logins: {error:#}"),
-            Some(Ok(None)) | None => {}
+            None => {}
         }
     }
 }
