@@ -15,6 +15,7 @@ const TARGETS: &[(&str, &[&str])] = &[
     ("text", &["--test", "fuzz"]),
     ("settings", &["--test", "fuzz"]),
     ("tls", &["--test", "fuzz"]),
+    ("sasl", &["--test", "fuzz"]),
     ("records", &["--test", "fuzz"]),
     ("storage", &["--test", "fuzz"]),
     ("metadata", &["--test", "fuzz"]),

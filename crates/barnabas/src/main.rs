@@ -11,6 +11,8 @@ mod cluster;
 mod completion;
 mod container;
 mod daemon;
+#[cfg(feature = "gssapi")]
+mod kerberos;
 mod links;
 mod log_file;
 mod missing_tools;
@@ -49,6 +51,8 @@ unsafe impl Sync for AllocatorSettings {}
 fn main() -> ExitCode {
     #[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
     resolver::use_built_in_sources();
+    #[cfg(feature = "gssapi")]
+    kerberos::use_configuration_of_java();
     let mut arguments: Vec<OsString> = std::env::args_os().collect();
     let called = arguments.first().map(|name| Path::new(name).to_owned()).unwrap_or_default();
     let called = called.file_name().unwrap_or_default().to_string_lossy().into_owned();

@@ -7,6 +7,7 @@ use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 
 use crate::jaas::Jaas;
+use crate::kerberos::{Initiating, Initiator};
 use crate::mechanism::{CLIENT_CLASSES, Mechanism, refuse_other_classes};
 use crate::oauth::{OAuthExchange, OAuthLogin};
 use crate::scram::{ScramExchange, ScramLogin};
@@ -22,6 +23,7 @@ enum Credentials {
     Plain(Vec<u8>),
     Scram(Arc<ScramLogin>),
     OAuth(Arc<OAuthLogin>),
+    Kerberos(Initiator),
 }
 
 impl Login {
@@ -36,7 +38,7 @@ impl Login {
                 Credentials::Scram(Arc::new(ScramLogin::new(hash, jaas.account(mechanism)?)))
             }
             Mechanism::OAuthBearer => Credentials::OAuth(Arc::new(OAuthLogin::new(properties, &jaas)?)),
-            other => return Err(Error::Config(format!("{} is not supported yet", other.name()))),
+            Mechanism::Gssapi => Credentials::Kerberos(Initiator::new(properties, &jaas)?),
         };
         Ok(Login { mechanism, credentials })
     }
@@ -51,11 +53,12 @@ impl Login {
     }
 
     /// Begins a login at the server with this host name.
-    pub fn begin(&self, _host: &str) -> Result<Exchange, Error> {
+    pub fn begin(&self, host: &str) -> Result<Exchange, Error> {
         Ok(Exchange(match &self.credentials {
             Credentials::Plain(message) => State::Plain(Some(message.clone())),
             Credentials::Scram(login) => State::Scram(ScramExchange::new(login.clone(), random_text()?)),
             Credentials::OAuth(login) => State::OAuth(login.begin()?),
+            Credentials::Kerberos(initiator) => State::Kerberos(initiator.begin(host)?),
         }))
     }
 }
@@ -75,6 +78,7 @@ enum State {
     Plain(Option<Vec<u8>>),
     Scram(ScramExchange),
     OAuth(OAuthExchange),
+    Kerberos(Initiating),
 }
 
 impl Exchange {
@@ -84,6 +88,7 @@ impl Exchange {
             State::Plain(message) => Ok(message.take()),
             State::Scram(exchange) => exchange.step(from_server),
             State::OAuth(exchange) => exchange.step(from_server),
+            State::Kerberos(exchange) => exchange.step(from_server),
         }
     }
 }

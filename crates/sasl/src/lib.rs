@@ -6,6 +6,7 @@
 mod client;
 mod error;
 mod jaas;
+mod kerberos;
 mod mechanism;
 mod oauth;
 mod plain;
@@ -16,6 +17,7 @@ mod server;
 pub use client::{Exchange, Login};
 pub use error::Error;
 pub use jaas::{java_options, java_options_from_environment};
+pub use kerberos::KerberosRules;
 pub use mechanism::MECHANISMS;
 pub use oauth::{KeySet, KeySource};
 pub use properties::{Properties, listener_properties};

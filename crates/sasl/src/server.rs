@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use crate::error::printable;
 use crate::jaas::Jaas;
+use crate::kerberos::{Accepting, Acceptor};
 use crate::mechanism::{Mechanism, SERVER_CLASSES, refuse_other_classes};
 use crate::oauth::{Validator, Verdict};
 use crate::{
@@ -116,6 +117,7 @@ enum Check {
     Plain(Arc<plain::Users>),
     Scram(ScramHash),
     OAuth(Arc<Validator>),
+    Kerberos(Arc<Acceptor>),
 }
 
 impl Verifier {
@@ -131,7 +133,7 @@ impl Verifier {
             Mechanism::OAuthBearer => {
                 Check::OAuth(Arc::new(Validator::new(properties, &jaas, &mut warnings)?))
             }
-            other => return Err(Error::Config(format!("{} is not supported yet", other.name()))),
+            Mechanism::Gssapi => Check::Kerberos(Arc::new(Acceptor::new(properties, &jaas)?)),
         };
         Ok(Verifier { mechanism, check, warnings })
     }
@@ -173,6 +175,7 @@ enum State {
     Scram(Box<scram::Challenged>),
     /// The client has been told that its token is bad. Whatever it answers, the login fails.
     BadToken(Failure),
+    Kerberos(Accepting),
     Ended,
 }
 
@@ -204,6 +207,14 @@ impl Session {
         Some(failure)
     }
 
+    fn continue_kerberos(&mut self, mut accepting: Accepting, message: &[u8]) -> Result<Step, Refusal> {
+        let step = accepting.step(message)?;
+        if matches!(step, Step::Challenge(_)) {
+            self.state = State::Kerberos(accepting);
+        }
+        Ok(step)
+    }
+
     fn advance(&mut self, message: &[u8], context: &mut dyn Context) -> Result<Step, Refusal> {
         match std::mem::replace(&mut self.state, State::Ended) {
             State::New(Check::Plain(users)) => {
@@ -227,6 +238,8 @@ impl Session {
                 }
             },
             State::BadToken(failure) => Ok(Step::Failed(failure)),
+            State::New(Check::Kerberos(acceptor)) => self.continue_kerberos(acceptor.begin(), message),
+            State::Kerberos(accepting) => self.continue_kerberos(accepting, message),
             State::Ended => Err(Refusal::new("the client has sent a message after the end of the login")),
         }
     }

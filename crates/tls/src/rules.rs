@@ -1,15 +1,12 @@
 //! `ssl.principal.mapping.rules`: turns the subject of a certificate into a user name. The first rule whose pattern
 //! matches the whole subject decides.
 
-use regex::{Captures, Regex, RegexBuilder};
-
 use crate::error::refuse;
-use crate::{Error, pattern};
+use crate::{Error, Pattern, Replacement};
 
 const KEY: &str = "ssl.principal.mapping.rules";
 const FORM: &str = "Write DEFAULT or RULE:pattern/replacement/, with L or U at the end for lower or upper case. \
                     Separate rules with commas, and write \\/ for a slash inside a rule";
-const COMPILED_BYTES_MAX: usize = 1 << 20;
 
 #[derive(Clone, Debug)]
 pub struct PrincipalRules(Vec<Rule>);
@@ -17,19 +14,13 @@ pub struct PrincipalRules(Vec<Rule>);
 #[derive(Clone, Debug)]
 enum Rule {
     Default,
-    Replace { whole: Regex, anywhere: Regex, replacement: Vec<Piece>, case: Option<Case> },
+    Replace { pattern: Pattern, replacement: Replacement, case: Option<Case> },
 }
 
 #[derive(Clone, Copy, Debug)]
 enum Case {
     Lower,
     Upper,
-}
-
-#[derive(Clone, Debug)]
-enum Piece {
-    Character(char),
-    Group(usize),
 }
 
 impl PrincipalRules {
@@ -77,22 +68,18 @@ impl Rule {
             Some(("U", rest)) => (Some(Case::Upper), rest),
             _ => (None, rest),
         };
-        let translated = pattern::translate(java);
-        let anywhere = compile(&translated, java)?;
-        let whole = compile(&format!(r"\A(?:{translated})\z"), java)?;
-        let Some(replacement) = pieces(replacement, &anywhere) else {
-            refuse!(
-                "{KEY}: a $ in '{replacement}' names no group. Write $1 for the first group, or \\$ for a $"
-            );
-        };
-        Ok((Rule::Replace { whole, anywhere, replacement, case }, rest))
+        let wrong = |reason| Error(format!("{KEY}: {reason}"));
+        let pattern = Pattern::new(java).map_err(wrong)?;
+        let replacement = pattern.replacement(replacement).map_err(wrong)?;
+        Ok((Rule::Replace { pattern, replacement, case }, rest))
     }
 
     fn apply(&self, subject: &str) -> Option<String> {
-        let Rule::Replace { whole, anywhere, replacement, case } = self else {
+        let Rule::Replace { pattern, replacement, case } = self else {
             return Some(subject.to_owned());
         };
-        let name = whole.is_match(subject).then(|| replace_all(anywhere, subject, replacement))?;
+        let name =
+            pattern.matches_whole(subject).then(|| pattern.replace(subject, replacement, usize::MAX))?;
         Some(match case {
             Some(Case::Lower) => name.to_lowercase(),
             Some(Case::Upper) => name.to_uppercase(),
@@ -112,65 +99,4 @@ fn until_slash(text: &str) -> Option<(&str, &str)> {
         }
     }
     None
-}
-
-fn compile(translated: &str, java: &str) -> Result<Regex, Error> {
-    RegexBuilder::new(translated).size_limit(COMPILED_BYTES_MAX).build().map_err(|error| {
-        let error = error.to_string();
-        let reason = error.lines().last().unwrap_or_default().trim_start_matches("error: ");
-        Error(format!("{KEY}: the pattern '{java}' cannot be used: {reason}. Rewrite the pattern"))
-    })
-}
-
-/// Reads a replacement as Kafka does: `$12` takes as many digits as name a group, and `$7` without a seventh group is
-/// plain text.
-fn pieces(replacement: &str, regex: &Regex) -> Option<Vec<Piece>> {
-    let mut pieces = Vec::new();
-    let mut characters = replacement.chars().peekable();
-    let digit = |character: &char| character.to_digit(10).map(|digit| digit as usize);
-    while let Some(character) = characters.next() {
-        pieces.push(match character {
-            '\\' => Piece::Character(characters.next()?),
-            '$' if characters.next_if_eq(&'{').is_some() => {
-                let name: String = characters.by_ref().take_while(|character| *character != '}').collect();
-                Piece::Group(regex.capture_names().position(|group| group == Some(&name))?)
-            }
-            '$' if digit(characters.peek()?)? < regex.captures_len() => {
-                let mut group = 0;
-                while let Some(longer) = characters.peek().and_then(digit).map(|digit| group * 10 + digit)
-                    && longer < regex.captures_len()
-                {
-                    group = longer;
-                    characters.next();
-                }
-                Piece::Group(group)
-            }
-            _ => Piece::Character(character),
-        });
-    }
-    Some(pieces)
-}
-
-/// Java's `replaceAll`. Unlike the crate `regex`, it also replaces an empty match that directly follows another match.
-fn replace_all(regex: &Regex, subject: &str, replacement: &[Piece]) -> String {
-    let mut name = String::new();
-    let (mut copied, mut from) = (0, 0);
-    while let Some(groups) = (from <= subject.len()).then(|| regex.captures_at(subject, from)).flatten() {
-        let found = groups.get_match();
-        name.push_str(&subject[copied..found.start()]);
-        expand(replacement, &groups, &mut name);
-        copied = found.end();
-        let next_length = subject[copied..].chars().next().map_or(1, char::len_utf8);
-        from = copied + if found.is_empty() { next_length } else { 0 };
-    }
-    name + &subject[copied..]
-}
-
-fn expand(replacement: &[Piece], groups: &Captures<'_>, name: &mut String) {
-    for piece in replacement {
-        match piece {
-            Piece::Character(character) => name.push(*character),
-            Piece::Group(group) => name.push_str(groups.get(*group).map_or("", |found| found.as_str())),
-        }
-    }
 }

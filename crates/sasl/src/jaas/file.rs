@@ -10,8 +10,7 @@ const FILE: &str = "java.security.auth.login.config";
 const SECTION_PREFIX: &str = "jaas.section.";
 
 /// The system properties that are passed on under their own names.
-const PASSED_ON: [&str; 6] = [
-    "java.security.krb5.conf",
+const PASSED_ON: [&str; 5] = [
     "javax.net.ssl.trustStore",
     "javax.net.ssl.trustStorePassword",
     "javax.net.ssl.trustStoreType",
