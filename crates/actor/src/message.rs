@@ -32,6 +32,8 @@ pub struct RequestContext {
     pub peer: SocketAddr,
     pub client_id: Option<Arc<str>>,
     pub principal: Arc<str>,
+    /// Whether the client has logged in with a delegation token.
+    pub is_token_authenticated: bool,
     pub api_version: i16,
     /// True if the node itself makes the request, and not one of its clients. Its own controller authorizes no such
     /// request, and another node's controller authorizes it for the principal with which this node has logged in.
@@ -53,6 +55,7 @@ impl RequestContext {
             principal: Arc::from("User:ANONYMOUS"),
             api_version,
             is_own: true,
+            is_token_authenticated: false,
         }
     }
 }

@@ -10,7 +10,6 @@ const MISSING: &[(&str, &str)] = &[
     ("connect-plugin-path", CONNECT),
     ("connect-standalone", CONNECT),
     ("kafka-console-share-consumer", SHARE_GROUPS),
-    ("kafka-delegation-tokens", "Barnabas has no authentication (SASL) yet, which delegation tokens need"),
     ("kafka-jmx", "Barnabas has no JMX. It serves Prometheus metrics at barnabas.metrics.listener"),
     ("kafka-share-consumer-perf-test", SHARE_GROUPS),
     ("kafka-share-groups", SHARE_GROUPS),

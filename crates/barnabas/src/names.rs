@@ -40,7 +40,7 @@ Kafka's tools, with the same options (the prefix kafka- is optional):
   kafka-console-producer  kafka-console-consumer  kafka-log-dirs  kafka-dump-log  kafka-storage  kafka-cluster
   kafka-features  kafka-metadata-quorum  kafka-leader-election  kafka-reassign-partitions
   kafka-metadata-shell  kafka-replica-verification  kafka-transactions  kafka-streams-groups
-  kafka-acls  kafka-broker-api-versions  kafka-client-metrics  kafka-producer-perf-test
+  kafka-acls  kafka-broker-api-versions  kafka-client-metrics  kafka-delegation-tokens  kafka-producer-perf-test
   kafka-consumer-perf-test  kafka-e2e-latency  kafka-verifiable-producer  kafka-verifiable-consumer
   kafka-run-class
 

@@ -163,6 +163,10 @@ pub(crate) fn dispatch(shard: &mut Shard, turn: &mut Turn, call: Call, request: 
         request @ (Request::AlterConfigs(_) | Request::IncrementalAlterConfigs(_)) => {
             handlers::alter_configs::handle(shard, turn, call, request)
         }
+        request @ (Request::CreateDelegationToken(_)
+        | Request::RenewDelegationToken(_)
+        | Request::ExpireDelegationToken(_)
+        | Request::DescribeDelegationToken(_)) => handlers::tokens::handle(shard, turn, call, request),
         request => handlers::controller::forward(shard, turn, call, request),
     }
 }

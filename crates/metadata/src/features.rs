@@ -93,6 +93,10 @@ impl MetadataVersion {
         self.0 >= 13
     }
 
+    pub fn supports_delegation_tokens(self) -> bool {
+        self.0 >= 14
+    }
+
     pub fn supports_controller_registration(self) -> bool {
         self.0 >= 15
     }

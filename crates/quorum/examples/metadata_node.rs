@@ -168,6 +168,7 @@ impl Node {
             principal: "User:ANONYMOUS".into(),
             api_version: 7,
             is_own: false,
+            is_token_authenticated: false,
         };
         let request = Box::new(Request::CreateTopics(request));
         let message = Message::ControllerRequest { id: WorkId(1), context, request };

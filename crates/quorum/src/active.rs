@@ -16,6 +16,8 @@ pub(super) struct Active {
     pub epoch: LeaderEpoch,
     /// The token buckets of the `controller_mutation_rate` quota.
     pub mutations: quota::Ledger,
+    /// When expired delegation tokens are removed next.
+    pub token_sweep_us: u64,
     /// The ACLs have not changed after this offset.
     pub acls_changed_offset: i64,
 }
@@ -40,7 +42,13 @@ impl Quorum {
         self.acls_loaded_at = Some(self.applied);
         let activated = controller.activate(&self.bootstrap);
         let mutations = quota::Ledger::new(self.node.settings.controller_quota_windows);
-        self.active = Some(Active { controller, epoch: self.raft.epoch(), mutations, acls_changed_offset });
+        self.active = Some(Active {
+            controller,
+            epoch: self.raft.epoch(),
+            mutations,
+            acls_changed_offset,
+            token_sweep_us: 0,
+        });
         match activated {
             Ok(outcome) => drop(self.append(outcome, turn)),
             Err(error) => return self.fail(error.to_string(), turn),

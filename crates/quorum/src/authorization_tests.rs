@@ -74,6 +74,7 @@ fn context(api_version: i16) -> RequestContext {
         peer: "10.1.2.3:5".parse().unwrap(),
         principal: CLIENT.into(),
         is_own: false,
+        is_token_authenticated: false,
         ..RequestContext::for_own_request(api_version)
     }
 }

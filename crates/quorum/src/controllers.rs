@@ -66,6 +66,9 @@ impl Quorum {
             }
             return self.ask_raft(caller, asked, turn);
         }
+        if let Some(response) = self.answer_about_tokens(&request, &caller, principal) {
+            return self.answer(caller, response, turn);
+        }
         // If this node is not the active controller, forward its own requests to the node that is. That node also
         // authorizes them.
         if caller.is_own() && self.active.is_none() {
@@ -181,6 +184,12 @@ impl Quorum {
                 let keys = &super::security::scram_keys;
                 let outcome = self.decide(turn, |c, _| c.alter_user_scram_credentials(&request, keys));
                 self.append_and_answer(outcome, caller, Response::AlterUserScramCredentials, turn);
+            }
+            Request::CreateDelegationToken(_)
+            | Request::RenewDelegationToken(_)
+            | Request::ExpireDelegationToken(_) => {
+                let outcome = self.decide_on_token(&request, &principal.name, turn);
+                self.append_and_answer(outcome, caller, |reply| reply, turn);
             }
             other => self.on_broker_request(other, caller, turn),
         }
@@ -407,6 +416,9 @@ pub(super) fn refused_with(response: &Response, error: ErrorCode) -> Response {
         Response::CreateAcls(reply) => reply.results.iter_mut().for_each(|one| one.error_code = code),
         Response::DeleteAcls(reply) => reply.filter_results.iter_mut().for_each(|one| one.error_code = code),
         Response::AlterClientQuotas(reply) => reply.entries.iter_mut().for_each(|one| one.error_code = code),
+        Response::CreateDelegationToken(reply) => (reply.error_code, reply.hmac) = (code, Default::default()),
+        Response::RenewDelegationToken(reply) => reply.error_code = code,
+        Response::ExpireDelegationToken(reply) => reply.error_code = code,
         Response::AlterUserScramCredentials(reply) => {
             reply.results.iter_mut().for_each(|one| one.error_code = code)
         }

@@ -23,6 +23,7 @@ pub(super) struct Inner {
     pub api_version: i16,
     pub correlation_id: i32,
     pub principal: Arc<str>,
+    pub is_token_authenticated: bool,
     pub address: IpAddr,
     pub client_id: Option<Arc<str>>,
 }
@@ -43,31 +44,30 @@ pub(super) fn wrap(request: &Request, context: &RequestContext) -> Result<Envelo
     };
     Ok(EnvelopeRequest {
         request_data: writer.into_bytes()?,
-        request_principal: Some(principal(&context.principal)?),
+        request_principal: Some(principal(&context.principal, context.is_token_authenticated)?),
         client_host_address: address,
     })
 }
 
 /// Encodes the principal `type:name` as Kafka's default serialization does.
-fn principal(text: &str) -> Result<Bytes, EncodeError> {
+fn principal(text: &str, token_authenticated: bool) -> Result<Bytes, EncodeError> {
     let (kind, name) = text.split_once(':').unwrap_or(("User", text));
-    let data =
-        DefaultPrincipalData { r#type: Str::from(kind), name: Str::from(name), token_authenticated: false };
+    let data = DefaultPrincipalData { r#type: Str::from(kind), name: Str::from(name), token_authenticated };
     let mut writer = Writer::new();
     writer.i16(PRINCIPAL_VERSION);
     data.encode(&mut writer, PRINCIPAL_VERSION)?;
     writer.into_bytes()
 }
 
-/// Decodes a principal to `type:name`. Returns `None` if it is invalid.
-fn read_principal(bytes: Bytes) -> Option<Arc<str>> {
+/// Decodes a principal to `type:name`, and whether it has logged in with a delegation token. Returns `None` if it is invalid.
+fn read_principal(bytes: Bytes) -> Option<(Arc<str>, bool)> {
     let mut reader = Reader::new(bytes);
     let version = reader.i16();
     let data = DefaultPrincipalData::decode(&mut reader, version).ok()?;
     if version != PRINCIPAL_VERSION {
         return None;
     }
-    Some(format!("{}:{}", data.r#type, data.name).into())
+    Some((format!("{}:{}", data.r#type, data.name).into(), data.token_authenticated))
 }
 
 fn read_address(bytes: &[u8]) -> Option<IpAddr> {
@@ -90,10 +90,13 @@ pub(super) fn unwrap(request: &EnvelopeRequest) -> Result<(Inner, Request), Erro
     let decoded = Request::decode(api_key, header.api_version, &mut reader);
     let decoded = decoded.map_err(|_| ErrorCode::UnsupportedVersion)?;
     let principal = request.request_principal.clone().and_then(read_principal);
-    let principal = principal.ok_or(ErrorCode::PrincipalDeserializationFailure)?;
+    let (principal, is_token_authenticated) = principal.ok_or(ErrorCode::PrincipalDeserializationFailure)?;
     let RequestHeader { api_version, correlation_id, .. } = header;
     let client_id = header.client_id.as_deref().map(Arc::from);
-    Ok((Inner { api_key, api_version, correlation_id, principal, address, client_id }, decoded))
+    Ok((
+        Inner { api_key, api_version, correlation_id, principal, is_token_authenticated, address, client_id },
+        decoded,
+    ))
 }
 
 pub(super) fn wrap_answer(inner: &Inner, response: &Response) -> Response {
@@ -145,6 +148,7 @@ mod tests {
             principal: "User:ANONYMOUS".into(),
             api_version: 6,
             is_own: false,
+            is_token_authenticated: false,
         }
     }
 

@@ -45,6 +45,7 @@ mod snapshot_schedule;
 #[cfg(test)]
 mod tests;
 mod timers;
+mod tokens;
 mod wire;
 mod wire_answers;
 mod wire_requests;
@@ -271,6 +272,7 @@ impl Quorum {
             self.publish(turn);
             self.release(turn);
             self.poll_timers(turn);
+            self.poll_token_sweep(turn);
             self.poll_probes(turn);
             has_news |= self.poll_acl_changes(turn);
             let after = (self.applied, self.published, self.waiting.len(), self.local_broker.state());

@@ -4,7 +4,8 @@
 
 use std::collections::BTreeSet;
 
-use actor::requests::describe_configs;
+use actor::authentication::ANONYMOUS;
+use actor::requests::{describe_configs, tokens};
 use protocol::messages as m;
 use protocol::{ErrorCode, Request, Response, Str};
 
@@ -69,7 +70,9 @@ pub(super) fn refusal(request: &Request, error: ErrorCode) -> Option<Response> {
             let results = request.resources.iter().map(|one| describe_configs::refuse(one, error)).collect();
             Response::DescribeConfigs(m::DescribeConfigsResponse { results, ..Default::default() })
         }
-        other => return other_refusal(other, code, text),
+        other => {
+            return tokens::refusal(other, ANONYMOUS, error).or_else(|| other_refusal(other, code, text));
+        }
     })
 }
 
@@ -253,6 +256,9 @@ pub(super) fn says_not_controller(response: &Response) -> bool {
         Response::AlterUserScramCredentials(r) => {
             r.results.iter().any(|one| one.error_code == not_controller)
         }
+        Response::CreateDelegationToken(r) => r.error_code == not_controller,
+        Response::RenewDelegationToken(r) => r.error_code == not_controller,
+        Response::ExpireDelegationToken(r) => r.error_code == not_controller,
         Response::ElectLeaders(r) => r.error_code == not_controller,
         Response::AlterPartitionReassignments(r) => r.error_code == not_controller,
         Response::ListPartitionReassignments(r) => r.error_code == not_controller,

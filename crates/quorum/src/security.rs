@@ -1,6 +1,6 @@
 //! Requests that any controller answers locally, whether it is active or not. They describe effective configs and
-//! stored credentials. Other security requests get the errors that Kafka returns when it has no authorizer, no SASL
-//! listener and no delegation tokens.
+//! stored credentials. Other security requests get the errors that Kafka returns when it has no authorizer, or when no
+//! login is due.
 
 use actor::dynamic_configs::DynamicConfigs;
 use actor::event::ActorId;
@@ -19,8 +19,6 @@ use super::reply::Caller;
 use super::{Quorum, Turn};
 
 const NO_AUTHORIZER: &str = "No Authorizer is configured.";
-/// The value of the timestamp fields in a response that contains no delegation token.
-const NO_TIME: i64 = -1;
 
 impl Quorum {
     /// Answers a request that any controller can serve, whether or not it is the active one. Returns `None` for all
@@ -42,7 +40,7 @@ impl Quorum {
             Request::DescribeAcls(request) => acls::describe(&self.node.settings, &image.acls, request),
             Request::CreateAcls(request) if self.refuses_acl_changes(caller) => refused_creations(request),
             Request::DeleteAcls(request) if self.refuses_acl_changes(caller) => refused_deletions(request),
-            request => return without_sasl(request, caller),
+            request => return refuse_sasl(request),
         })
     }
 
@@ -87,15 +85,8 @@ fn refused_deletions(request: &m::DeleteAclsRequest) -> Response {
     Response::DeleteAcls(m::DeleteAclsResponse { filter_results, ..Default::default() })
 }
 
-/// Rejects SASL and delegation token requests. A directly connected client may not request tokens, because its
-/// connection is plaintext. A client whose request was forwarded may have authenticated with its broker, but is
-/// rejected too, because this node has no secret key for tokens.
-fn without_sasl(request: &Request, caller: &Caller) -> Option<Response> {
-    let no_tokens = match caller {
-        Caller::Enveloped(..) => ErrorCode::DelegationTokenAuthDisabled,
-        _ => ErrorCode::DelegationTokenRequestNotAllowed,
-    }
-    .code();
+/// Rejects the SASL requests of a client that needs no login, or has a session that it cannot renew now.
+fn refuse_sasl(request: &Request) -> Option<Response> {
     let not_now = ErrorCode::IllegalSaslState.code();
     Some(match request {
         Request::SaslHandshake(_) => {
@@ -108,37 +99,6 @@ fn without_sasl(request: &Request, caller: &Caller) -> Option<Response> {
             )),
             ..Default::default()
         }),
-        Request::CreateDelegationToken(_) => {
-            Response::CreateDelegationToken(m::CreateDelegationTokenResponse {
-                error_code: no_tokens,
-                principal_type: Str::from_static("User"),
-                principal_name: Str::from_static("ANONYMOUS"),
-                token_requester_principal_type: Str::from_static("User"),
-                token_requester_principal_name: Str::from_static("ANONYMOUS"),
-                issue_timestamp_ms: NO_TIME,
-                expiry_timestamp_ms: NO_TIME,
-                max_timestamp_ms: NO_TIME,
-                ..Default::default()
-            })
-        }
-        Request::RenewDelegationToken(_) => Response::RenewDelegationToken(m::RenewDelegationTokenResponse {
-            error_code: no_tokens,
-            expiry_timestamp_ms: NO_TIME,
-            ..Default::default()
-        }),
-        Request::ExpireDelegationToken(_) => {
-            Response::ExpireDelegationToken(m::ExpireDelegationTokenResponse {
-                error_code: no_tokens,
-                expiry_timestamp_ms: NO_TIME,
-                ..Default::default()
-            })
-        }
-        Request::DescribeDelegationToken(_) => {
-            Response::DescribeDelegationToken(m::DescribeDelegationTokenResponse {
-                error_code: no_tokens,
-                ..Default::default()
-            })
-        }
         _ => return None,
     })
 }

@@ -87,7 +87,12 @@ fn security_requests_are_refused_like_on_a_plaintext_listener_of_kafka() {
 }
 
 #[test]
-fn forwarded_token_requests_are_refused_as_disabled() {
+fn a_forwarded_token_request_tells_whether_its_client_has_used_a_token() {
+    check_forwarded_renewal(false, ErrorCode::DelegationTokenAuthDisabled);
+    check_forwarded_renewal(true, ErrorCode::DelegationTokenRequestNotAllowed);
+}
+
+fn check_forwarded_renewal(is_token_authenticated: bool, expected: ErrorCode) {
     let mut node = started();
     let context = RequestContext {
         connection: CONNECTION,
@@ -97,13 +102,14 @@ fn forwarded_token_requests_are_refused_as_disabled() {
         principal: "User:a".into(),
         api_version: 2,
         is_own: false,
+        is_token_authenticated,
     };
     let inner = Request::RenewDelegationToken(Default::default());
     let Response::Envelope(answer) = ask(&mut node, 0, envelope::wrap(&inner, &context).unwrap()) else {
         panic!()
     };
     let answer = envelope::unwrap_answer(answer, ApiKey::RenewDelegationToken, 2).unwrap();
-    assert_eq!(first_error(&answer), ErrorCode::DelegationTokenAuthDisabled);
+    assert_eq!(first_error(&answer), expected);
 }
 
 /// One user's described SCRAM credentials: the user name, the error code, and each mechanism with its iteration count.

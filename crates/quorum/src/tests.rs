@@ -271,6 +271,7 @@ impl Node {
             principal: "User:ANONYMOUS".into(),
             api_version,
             is_own: false,
+            is_token_authenticated: false,
         };
         self.ask_for_client(context, request);
     }

@@ -2,11 +2,10 @@
 //! own thread, so that a slow provider delays no other. If a fetch fails, the actors keep the keys that they have.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender, SyncSender};
 use std::thread;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
 use actor::authentication::SaslUpdate;
 use sasl::KeySource;
@@ -15,8 +14,8 @@ use crate::mailboxes::Mailboxes;
 
 /// How long a listener waits for the first keys before it opens without them.
 const FIRST_FETCH_MAX: Duration = Duration::from_secs(10);
-/// A thread looks this often whether a fetch is due or its file has changed.
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// The shortest interval between two regular fetches.
+const REFRESH_MIN: Duration = Duration::from_millis(500);
 /// Tokens with unknown keys cause at most one fetch in this time, because anyone can send them.
 const HURRIED_INTERVAL: Duration = Duration::from_secs(10);
 /// The pause after a failed fetch. It doubles with each further failure.
@@ -61,44 +60,38 @@ impl KeyFetchers {
 /// Fails if the source is a file without valid keys. That is a mistake in the configuration, unlike a provider that is
 /// down.
 pub fn check_file(source: &KeySource) -> Result<(), sasl::Error> {
-    file_of(source).map_or(Ok(()), |_| source.fetch().map(drop))
-}
-
-fn file_of(source: &KeySource) -> Option<&Path> {
-    source.url.strip_prefix("file:").map(Path::new)
-}
-
-/// Changes whenever the source's file is written or replaced.
-fn file_version(source: &KeySource) -> Option<(SystemTime, u64)> {
-    let metadata = file_of(source)?.metadata().ok()?;
-    Some((metadata.modified().ok()?, metadata.len()))
+    if source.url.starts_with("file:") { source.fetch().map(drop) } else { Ok(()) }
 }
 
 /// Drops `fetching` after the first attempt.
 fn keep_fetching(source: &KeySource, mailboxes: &Mailboxes, fetching: Sender<()>, hurried: &Receiver<()>) {
     let started = Instant::now();
     let mut schedule = Schedule::new(Duration::from_millis(u64::try_from(source.refresh_ms).unwrap_or(0)));
-    let (mut fetching, mut version) = (Some(fetching), None);
+    let (mut fetching, mut last_error) = (Some(fetching), None);
     loop {
-        let old_version = std::mem::replace(&mut version, file_version(source));
-        if schedule.is_due(started.elapsed()) || version != old_version {
-            let fetched = source.fetch();
-            schedule.on_fetch(started.elapsed(), fetched.is_ok());
-            match fetched {
-                Ok(keys) => {
-                    let update = SaslUpdate::Keys { url: source.url.clone(), keys: Arc::new(keys) };
-                    crate::sasl_listeners::send(mailboxes, &update);
-                }
-                Err(error) => tracing::warn!("cannot fetch the OAuth keys, and will try again: {error}"),
+        if schedule.is_due(started.elapsed()) {
+            let error = fetch(source, mailboxes).err();
+            schedule.on_fetch(started.elapsed(), error.is_none());
+            match &error {
+                _ if error == last_error => {}
+                Some(error) => tracing::warn!("cannot fetch the OAuth keys, and will keep trying: {error}"),
+                None => tracing::warn!("the OAuth keys can be fetched again"),
             }
+            last_error = error;
             drop(fetching.take());
         }
-        match hurried.recv_timeout(POLL_INTERVAL) {
+        match hurried.recv_timeout(schedule.due.saturating_sub(started.elapsed())) {
             Ok(()) => schedule.hurry(started.elapsed()),
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => return,
         }
     }
+}
+
+fn fetch(source: &KeySource, mailboxes: &Mailboxes) -> Result<(), sasl::Error> {
+    let update = SaslUpdate::Keys { url: source.url.clone(), keys: Arc::new(source.fetch()?) };
+    crate::sasl_listeners::send(mailboxes, &update);
+    Ok(())
 }
 
 /// When a thread fetches. Times count from the thread's start.
@@ -114,13 +107,7 @@ struct Schedule {
 impl Schedule {
     fn new(refresh: Duration) -> Schedule {
         let (due, hurried_from) = (Duration::ZERO, Duration::ZERO);
-        Schedule {
-            refresh: refresh.max(POLL_INTERVAL),
-            due,
-            retry: RETRY_MIN,
-            hurried_from,
-            is_hurried: false,
-        }
+        Schedule { refresh: refresh.max(REFRESH_MIN), due, retry: RETRY_MIN, hurried_from, is_hurried: false }
     }
 
     fn is_due(&self, now: Duration) -> bool {

@@ -18,6 +18,7 @@ mod console_producer;
 mod consumer_groups;
 mod consumer_perf_test;
 pub mod dates;
+mod delegation_tokens;
 mod delete_records;
 mod dump_log;
 mod e2e_latency;
@@ -106,6 +107,7 @@ const TOOLS: &[(&str, Main, ToolArguments)] = &[
     ("cluster", cluster::main, ToolArguments::Subcommands(cluster::COMMANDS)),
     ("configs", configs::main, ToolArguments::Options(&configs::COMMAND_LINE)),
     ("consumer-groups", consumer_groups::main, ToolArguments::Options(&consumer_groups::COMMAND_LINE)),
+    ("delegation-tokens", delegation_tokens::main, ToolArguments::Options(&delegation_tokens::COMMAND_LINE)),
     ("delete-records", delete_records::main, ToolArguments::Options(&delete_records::COMMAND_LINE)),
     ("dump-log", dump_log::main, ToolArguments::Options(&dump_log::COMMAND_LINE)),
     ("features", features::main, ToolArguments::Subcommands(features::COMMANDS)),

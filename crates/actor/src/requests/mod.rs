@@ -6,3 +6,4 @@ pub mod broker_loggers;
 pub mod describe_cluster;
 pub mod describe_configs;
 pub mod scram;
+pub mod tokens;

@@ -27,6 +27,7 @@ pub(crate) mod produce;
 pub(crate) mod replica_fetch;
 pub(crate) mod scram;
 pub(crate) mod streams_groups;
+pub(crate) mod tokens;
 pub(crate) mod topic_creation;
 pub(crate) mod transactions;
 pub(crate) mod txn_offset_commit;

@@ -193,6 +193,7 @@ impl Shard {
             principal: connection.principal.clone(),
             api_version: call.api_version,
             is_own: false,
+            is_token_authenticated: connection.is_token_authenticated,
         })
     }
 

@@ -28,6 +28,7 @@ mod reassignment;
 mod registration;
 mod scram;
 mod sessions;
+mod tokens;
 mod topic_policy;
 mod unregister;
 mod update_features;
@@ -53,6 +54,7 @@ pub use partition_change::Election;
 pub use periodic::{Schedule, Task};
 pub use placement::{UsableBroker, place};
 pub use scram::{SCRAM_ITERATIONS_MAX, SCRAM_ITERATIONS_MIN, ScramKeys, ScramMechanism};
+pub use tokens::{NewToken, TokenChange};
 pub use update_features::FeaturesReply;
 
 /// The maximum number of records that one CreateTopics or CreatePartitions request may generate. It is also the batch
