@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use metadata::configs::Properties;
 use metadata::configs::unsupported::has_variable;
 use metadata::image::{ConfigResource, MetadataImage};
 use types::{NodeId, Uuid};
@@ -191,6 +192,9 @@ pub struct Settings {
     /// Resolves variables in dynamic configs. The server provides this function, because it reads environment variables
     /// and files, which actors may not do.
     pub resolve_variables: ResolveVariables,
+    /// Checks the key stores for a dynamic change from the first effective configuration to the second. The server
+    /// provides this function too.
+    pub check_key_stores: fn(&Properties, &Properties) -> Result<(), String>,
 }
 
 impl Default for Settings {
@@ -261,6 +265,7 @@ impl Default for Settings {
             transaction_abort_timed_out_transaction_cleanup_interval_ms: 10_000,
             log_levels: Levels::new(),
             resolve_variables: |_| Ok(Vec::new()),
+            check_key_stores: |_, _| Ok(()),
         }
     }
 }

@@ -66,7 +66,12 @@ impl DynamicConfigs {
         wanted.extend(providers(others));
         resolve(&mut wanted)?;
         wanted.retain(|name, _| !name.starts_with(PROVIDERS));
-        validate_broker_change(layers, &wanted, per_broker).map_err(|error| error.message)
+        validate_broker_change(layers, &wanted, per_broker).map_err(|error| error.message)?;
+        let changed = match per_broker {
+            true => ConfigLayers { broker: &wanted, ..layers },
+            false => ConfigLayers { cluster: &wanted, ..layers },
+        };
+        (node.settings.check_key_stores)(&layers.merged(), &changed.merged())
     }
 }
 

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use metadata::configs::{Properties, SecurityProtocol};
+use metadata::configs::Properties;
 use metadata::image::Acls;
 use platform::File;
 use storage::Cleaning;
@@ -200,12 +200,14 @@ pub enum Effect {
     NoReply {
         connection: ConnectionId,
     },
-    /// Connect to a peer. `Event::Dialed` or `Event::DialFailed` follows, unless `Effect::Close` comes first.
+    /// Connect to a peer. `Event::Dialed` or `Event::DialFailed` follows, unless `Effect::Close` comes first, or
+    /// `Event::ConnectionClosed` if the TLS handshake fails. The server logs in where the listener asks for it.
     /// Responses arrive as `Event::Frame`, and the end of the connection as `Event::ConnectionClosed`.
     Dial {
         connection: ConnectionId,
         address: Address,
-        security: SecurityProtocol,
+        /// Whether the connection only shows that the address accepts connections. It then needs no TLS and no login.
+        is_probe: bool,
     },
     /// Send a request on a dialed connection. `chunks` includes the size prefix and can be written to the socket as is.
     Request {
@@ -222,8 +224,8 @@ pub enum Effect {
         connection: ConnectionId,
         until_monotonic_us: u64,
     },
-    /// The client on a SASL listener has logged in. Until then the server accepts only small frames from it, one at
-    /// a time. The actor emits this before the reply that tells the client.
+    /// The client on a SASL listener has logged in. Until then the server accepts only small frames from it.
+    /// The actor emits this before the reply that tells the client.
     Authenticated {
         connection: ConnectionId,
     },

@@ -24,6 +24,7 @@ const CRATES: &[&str] = &[
     "telemetry",
     "text",
     "sasl",
+    "tls",
 ];
 /// Source paths that only validate config values. A config that appears only there does not count as being read.
 const VALIDATION_CODE: &[&str] = &[

@@ -13,7 +13,6 @@
 use std::collections::BTreeMap;
 
 use actor::event::{Address, ConnectionId, Effect, Event, Level};
-use metadata::configs::SecurityProtocol;
 use protocol::messages::BrokerHeartbeatRequest;
 use types::NodeId;
 
@@ -109,8 +108,7 @@ impl DeadBrokerDetection {
     fn dial(&mut self, address: Address, turn: &mut Turn<'_>) -> ConnectionId {
         self.last_connection += 1;
         let connection = ConnectionId::dialed(LANE, self.last_connection);
-        let security = SecurityProtocol::Plaintext;
-        turn.effects.push(Effect::Dial { connection, address, security });
+        turn.effects.push(Effect::Dial { connection, address, is_probe: true });
         connection
     }
 

@@ -10,6 +10,7 @@ use actor::event::{ActorId, ListenerId, ShardId};
 use rustix::net::{AddressFamily, SocketFlags, SocketType, sockopt};
 
 use crate::limits::{ConnectionLimits, LimitReached, Slot};
+use crate::transport::ListenerSecurity;
 
 /// Which threads serve the connections that a listener accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,12 +29,14 @@ pub struct ListenerOptions<'a> {
     pub backlog: i32,
     pub owner: ConnectionOwner,
     pub limits: &'a Arc<ConnectionLimits>,
+    pub security: &'a Arc<ListenerSecurity>,
 }
 
 #[derive(Debug)]
 pub struct Acceptor {
     socket: TcpListener,
     listener: ListenerId,
+    pub security: Arc<ListenerSecurity>,
     limits: Arc<ConnectionLimits>,
     owner: ConnectionOwner,
     backlog: i32,
@@ -58,7 +61,7 @@ impl Acceptor {
     /// Binds all sockets of one listener. With port 0 the system chooses a port, which is the same for all
     /// addresses.
     pub fn bind(options: ListenerOptions<'_>) -> io::Result<Vec<Acceptor>> {
-        let ListenerOptions { id, host, mut port, backlog, owner, limits } = options;
+        let ListenerOptions { id, host, mut port, backlog, owner, limits, security } = options;
         let mut acceptors = Vec::new();
         let (addresses, needs_all) = addresses(host, port)?;
         let mut last_error = None;
@@ -71,6 +74,7 @@ impl Acceptor {
                     acceptors.push(Acceptor {
                         socket,
                         listener: id,
+                        security: Arc::clone(security),
                         limits,
                         owner,
                         backlog,
@@ -98,7 +102,8 @@ impl Acceptor {
         limits: &Arc<ConnectionLimits>,
     ) -> io::Result<Vec<Acceptor>> {
         let owner = ConnectionOwner::Shards;
-        Acceptor::bind(ListenerOptions { id, host, port, backlog: 50, owner, limits })
+        let security = &ListenerSecurity::new("PLAINTEXT", metadata::configs::SecurityProtocol::Plaintext);
+        Acceptor::bind(ListenerOptions { id, host, port, backlog: 50, owner, limits, security })
     }
 
     /// Sets `socket.send.buffer.bytes` and `socket.receive.buffer.bytes` for future connections. `None` leaves the

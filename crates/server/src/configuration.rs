@@ -178,10 +178,9 @@ impl ConfigurationValues {
         for folder in &mut config.log_dirs {
             *folder = absolute(folder).display().to_string();
         }
-        unsupported::refuse(&config).map_err(|error| {
-            let name = error.name.as_deref().unwrap_or_default();
-            let blamed = if PROTOCOL_KEYS.contains(&name) { &PROTOCOL_KEYS[..] } else { &[name] };
-            Invalid { place: self.place_set_last(blamed.iter().copied()), message: error.message.clone() }
+        unsupported::refuse(&config).map_err(|error| Invalid {
+            place: self.place_text(error.name.as_deref()),
+            message: error.message,
         })?;
         crate::audit::check(&config).map_err(|error| self.explain(&error))?;
         crate::http::check(&config).map_err(|error| self.explain(&error))?;
@@ -344,43 +343,6 @@ mod tests {
     }
 
     #[test]
-    fn only_plaintext_listeners_are_accepted() {
-        let broker_only = "process.roles=broker\nnode.id=1\nlog.dirs=/d\n\
-            controller.quorum.bootstrap.servers=c:9093\ncontroller.listener.names=CONTROLLER\n\
-            listeners=CLIENTS://:9092,INTERNAL://:9094\ninter.broker.listener.name=INTERNAL\n\
-            advertised.listeners=CLIENTS://a:1,INTERNAL://b:2\nlistener.security.protocol.map=";
-        for (map, refused) in [
-            ("CLIENTS:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT", None),
-            (
-                "CLIENTS:SSL,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT",
-                Some("Listener CLIENTS has the security protocol SSL"),
-            ),
-            (
-                "CLIENTS:PLAINTEXT,INTERNAL:SASL_SSL,CONTROLLER:PLAINTEXT",
-                Some("Listener INTERNAL has the security protocol SASL_SSL"),
-            ),
-            (
-                "CLIENTS:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
-                Some("Listener CONTROLLER has"),
-            ),
-        ] {
-            let checked = file(&format!("{broker_only}{map}\n")).check();
-            match (checked, refused) {
-                (Ok(config), None) => {
-                    assert_eq!(config.inter_broker_listener, "INTERNAL");
-                    let warning = config.advertised_listeners.iter().map(|at| (at.host.as_str(), at.port));
-                    assert_eq!(warning.collect::<Vec<_>>(), [("a", 1), ("b", 2)]);
-                }
-                (Err(error), Some(text)) => {
-                    let error = error.to_string();
-                    assert!(error.starts_with("server.properties:9: ") && error.contains(text), "{error}");
-                }
-                (checked, _) => panic!("{map}: {checked:?}"),
-            }
-        }
-    }
-
-    #[test]
     fn security_settings_that_are_not_supported_are_refused() {
         let standard: String = ConfigurationValues::standard(Path::new("/d"))
             .values()
@@ -429,7 +391,6 @@ mod tests {
         assert_eq!(
             given.warnings(),
             [
-                "server.properties:5: listener.name.internal.ssl.client.auth has no effect: TLS is not supported yet",
                 "server.properties:1: num.io.threads, num.replica.fetchers have no effect: barnabas.shards sets \
                  the number of threads",
                 "server.properties:3: log.preallocate has no effect: files are not preallocated",

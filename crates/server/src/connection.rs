@@ -17,6 +17,7 @@ use crate::output::{FlushStatus, Output};
 use crate::parts::{Frame, JoinError, Part, ResponseJoiner, Sizes, ends_request};
 use crate::receive_threshold::ReceiveThreshold;
 use crate::request_memory::{HeldBytes, Permit, RequestKind, Room};
+use crate::transport::{NodeLogin, TlsSession};
 
 /// No further request is read while this many bytes of responses wait to be sent.
 const OUTPUT_MAX: usize = 4 << 20;
@@ -36,6 +37,11 @@ const PROGRESS_MIN: usize = 16 << 10;
 pub struct TcpConnection {
     pub id: ConnectionId,
     pub socket: TcpStream,
+    pub tls: Option<Box<TlsSession>>,
+    /// On an accepted connection of a SASL listener: the time by which the client must log in, until it has done so.
+    pub login_deadline_us: Option<u64>,
+    /// On a dialed connection to a SASL listener: this node's login.
+    pub node_login: Option<Box<NodeLogin>>,
     pub output: Output,
     reader: FrameReader,
     receive_threshold: ReceiveThreshold,
@@ -140,6 +146,9 @@ impl TcpConnection {
         TcpConnection {
             id,
             socket,
+            tls: None,
+            login_deadline_us: None,
+            node_login: None,
             output: Output::default(),
             reader,
             receive_threshold: ReceiveThreshold::default(),
@@ -211,7 +220,9 @@ impl TcpConnection {
             self.other_bytes += other_bytes(frame);
         }
         self.undelivered.extend(frames);
-        self.receive_threshold.on_read(self.socket.as_fd(), self.reader.missing_of_frame());
+        let at_socket = |missing| self.tls.as_ref().map_or(missing, |tls| tls.missing_at_socket(missing));
+        let missing = self.reader.missing_of_frame().map(at_socket);
+        self.receive_threshold.on_read(self.socket.as_fd(), missing);
         result
     }
 
@@ -275,7 +286,18 @@ impl TcpConnection {
     /// Whether the socket has unread bytes, or an unread end of the stream.
     pub fn has_unread(&self) -> bool {
         let flags = rustix::net::RecvFlags::PEEK | rustix::net::RecvFlags::DONTWAIT;
-        !matches!(rustix::net::recv(self.socket.as_fd(), &mut [0u8; 1], flags), Err(Errno::AGAIN))
+        self.has_buffered_input()
+            || !matches!(rustix::net::recv(self.socket.as_fd(), &mut [0u8; 1], flags), Err(Errno::AGAIN))
+    }
+
+    /// Whether the TLS session holds input that epoll will not report.
+    pub fn has_buffered_input(&self) -> bool {
+        self.tls.as_ref().is_some_and(|tls| tls.has_input())
+    }
+
+    /// Whether bytes wait to be sent.
+    pub fn has_output(&self) -> bool {
+        !self.output.is_empty() || self.tls.as_ref().is_some_and(|tls| tls.has_output() && !self.is_gone())
     }
 
     /// Whether the socket's `SO_RCVLOWAT` is raised, so that bytes may have arrived without waking this thread.
@@ -297,6 +319,15 @@ impl TcpConnection {
         frame_max: usize,
         frames: &mut Vec<Frame>,
     ) -> Result<bool, ReadEnd> {
+        if let Some(tls) = &mut self.tls {
+            let room = if frame_by_frame { self.reader.missing_of_piece() } else { usize::MAX };
+            let whole = frames.len();
+            let has_more = tls.read(&self.socket, room, |plain| {
+                self.bytes_since_progress += plain.len();
+                self.reader.push(plain, frame_max, frames).map_err(ReadEnd::Invalid)
+            })?;
+            return Ok(has_more && frames.len() == whole);
+        }
         let socket = self.socket.as_fd();
         let is_known = !frame_by_frame || self.reader.arriving().is_some();
         if is_known && let Some(mut direct) = self.reader.direct_read() {
@@ -386,7 +417,7 @@ impl TcpConnection {
             PeerState::Open => false,
             PeerState::HalfClosed if self.is_dialed() => self.undelivered.is_empty(),
             PeerState::HalfClosed => {
-                self.undelivered.is_empty() && self.unanswered.is_empty() && self.output.is_empty()
+                self.undelivered.is_empty() && self.unanswered.is_empty() && !self.has_output()
             }
             PeerState::Gone => self.undelivered.is_empty() && self.are_all_started(),
         }
@@ -415,7 +446,10 @@ impl TcpConnection {
     }
 
     pub fn flush(&mut self) -> io::Result<FlushStatus> {
-        let progress = self.output.flush(self.socket.as_fd())?;
+        let progress = match &mut self.tls {
+            Some(tls) => self.output.flush_encrypted(&self.socket, tls)?,
+            None => self.output.flush(self.socket.as_fd())?,
+        };
         self.socket_full = progress == FlushStatus::Full;
         Ok(progress)
     }

@@ -39,3 +39,4 @@ mod request_memory;
 mod sasl_listeners;
 mod slab;
 pub mod start_check;
+mod transport;

@@ -27,6 +27,7 @@ use crate::process::{self, Node, ProcessEnd};
 use crate::reactor::{Actor, Settings};
 use crate::request_memory::RequestMemory;
 use crate::sasl_listeners::Logins;
+use crate::transport::Transport;
 
 impl Actor for Shard {
     fn step(&mut self, now: Time, event: Event, effects: &mut Vec<Effect>) {
@@ -58,7 +59,9 @@ pub fn run_and_report(given: &ConfigurationValues, on_ready: impl FnOnce()) -> R
     crate::logging::start();
     crate::logging::abort_on_panic();
     let config = given.check()?;
-    for warning in given.warnings() {
+    let (transport, key_warnings) = Transport::open(&config)?;
+    let transport = Arc::new(transport);
+    for warning in given.warnings().into_iter().chain(key_warnings) {
         warn(&warning);
     }
     let logins = Logins::load(&config)?;
@@ -96,7 +99,7 @@ pub fn run_and_report(given: &ConfigurationValues, on_ready: impl FnOnce()) -> R
         quorum_effects: actors.quorum_effects,
         file_system,
         clock,
-        settings: settings(&config),
+        settings: settings(&config, transport),
         controller_listeners: listeners.controllers,
         client_listeners: listeners.clients,
         node_id: config.node_id,
@@ -133,7 +136,7 @@ fn seed() -> Result<u64> {
     Ok(u64::from_le_bytes(bytes))
 }
 
-fn settings(config: &StaticConfig) -> Settings {
+fn settings(config: &StaticConfig, transport: Arc<Transport>) -> Settings {
     Settings {
         frame_max: config.i32("socket.request.max.bytes") as usize,
         unanswered_max: 16,
@@ -143,6 +146,7 @@ fn settings(config: &StaticConfig) -> Settings {
         held_max: (config.i32("socket.request.max.bytes") as usize).saturating_mul(2),
         stalled_after_us: 5_000_000,
         request_memory: RequestMemory::new(request_memory_max(config)),
+        transport,
     }
 }
 
@@ -197,7 +201,8 @@ pub fn bind_listener(
     let receive =
         size("socket.receive.buffer.bytes").filter(|_| config.is_given("socket.receive.buffer.bytes"));
     let owner = if bind.is_controller { ConnectionOwner::Quorum } else { ConnectionOwner::Shards };
-    let options = ListenerOptions { id, host: &bind.host, port: bind.port, backlog, owner, limits };
+    let Bind { host, port, security, .. } = bind;
+    let options = ListenerOptions { id, host, port: *port, backlog, owner, limits, security };
     let acceptors = Acceptor::bind(options).context("cannot open a listener (listeners)")?;
     acceptors.iter().try_for_each(|acceptor| acceptor.set_buffers(send, receive))?;
     let port = acceptors.first().and_then(|a| a.address().ok()).map_or(bind.port, |a| a.port());

@@ -12,6 +12,7 @@ use platform::KernelVersion;
 use types::NodeId;
 
 use crate::configuration::{absolute, resolve_variables};
+use crate::transport::ListenerSecurity;
 
 /// The identity of a node. Formatting writes it to `meta.properties` in each log directory.
 #[derive(Clone, Debug)]
@@ -28,6 +29,7 @@ pub struct Bind {
     pub host: String,
     pub port: u16,
     pub is_controller: bool,
+    pub security: Arc<ListenerSecurity>,
 }
 
 /// Returns one address for each entry of `listeners`, in the order of `NodeConfig::listeners`.
@@ -36,6 +38,7 @@ pub fn binds(config: &StaticConfig) -> Vec<Bind> {
         host: address.host.clone(),
         port: address.port,
         is_controller: config.controller_listener_names.contains(&address.name),
+        security: ListenerSecurity::new(&address.name, address.protocol),
     };
     config.listeners.iter().map(bind).collect()
 }
@@ -187,6 +190,7 @@ fn settings(config: &StaticConfig) -> Settings {
             .i32("transaction.abort.timed.out.transaction.cleanup.interval.ms"),
         log_levels: crate::logging::initial_levels(),
         resolve_variables,
+        check_key_stores: crate::transport::check_change,
     }
 }
 

@@ -1,14 +1,18 @@
 //! The output queue of a connection. Bytes are sent with `writev` and file ranges with `sendfile`, in order. If the
-//! file system or a sandbox does not support `sendfile`, file ranges are read into memory piece by piece.
+//! file system or a sandbox does not support `sendfile`, file ranges are read into memory piece by piece. With TLS,
+//! all output is copied into the thread's buffer and encrypted from there.
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
+use std::net::TcpStream;
 use std::os::fd::{BorrowedFd, RawFd};
 
 use bytes::{Buf, Bytes};
 use platform::FileSlice;
 use protocol::Chunk;
 use rustix::io::Errno;
+
+use crate::transport::{TlsSession, with_buffer};
 
 /// The largest number of buffers for one `writev`.
 const BUFFERS_MAX: usize = 64;
@@ -95,6 +99,49 @@ impl Output {
                 return Ok(FlushStatus::Full);
             }
         }
+    }
+
+    /// Like `flush`, for a connection with TLS. It encrypts a piece only when the one before is sent.
+    pub fn flush_encrypted(&mut self, socket: &TcpStream, tls: &mut TlsSession) -> io::Result<FlushStatus> {
+        with_buffer(|buffer| {
+            while tls.send(socket)? {
+                if self.chunks.is_empty() {
+                    return Ok(FlushStatus::Done);
+                }
+                match self.take(buffer)? {
+                    0 => return Ok(FlushStatus::Cold),
+                    count => tls.encrypt(&buffer[..count])?,
+                }
+            }
+            Ok(FlushStatus::Full)
+        })
+    }
+
+    /// Moves queued output into `buffer`, until it is full or the next file range is not in the page cache. Returns the
+    /// number of bytes.
+    fn take(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let mut filled = 0;
+        while let (Some(chunk), room @ [_, ..]) = (self.chunks.front_mut(), &mut buffer[filled..]) {
+            match chunk {
+                Chunk::Bytes(bytes) => {
+                    let count = bytes.len().min(room.len());
+                    room[..count].copy_from_slice(&bytes[..count]);
+                    self.consume(count);
+                    filled += count;
+                }
+                Chunk::File(slice) => {
+                    let may_wait = std::mem::take(&mut self.is_warmed);
+                    let Some(count) = read_start(slice, room, may_wait)? else { break };
+                    slice.position += count as u64;
+                    slice.size -= count as u64;
+                    if slice.size == 0 {
+                        self.chunks.pop_front();
+                    }
+                    filled += count;
+                }
+            }
+        }
+        Ok(filled)
     }
 
     /// Sends the in-memory chunks at the front of the queue. Returns false if the socket's send buffer is full.
@@ -190,6 +237,27 @@ fn sendfile(
     #[cfg(test)]
     tests::fail_if_requested()?;
     rustix::fs::sendfile(socket, file, Some(position), count)
+}
+
+/// Reads the first bytes of `slice` into `buffer`. Returns `None` if they are not in the page cache, unless `may_wait`.
+fn read_start(slice: &FileSlice, buffer: &mut [u8], may_wait: bool) -> io::Result<Option<usize>> {
+    let count = slice.size.min(buffer.len() as u64) as usize;
+    let buffer = &mut buffer[..count];
+    if let Some(file) = slice.file.raw_fd().filter(|_| !may_wait) {
+        // SAFETY: the slice keeps its file open
+        let file = unsafe { BorrowedFd::borrow_raw(file) };
+        let flags = rustix::io::ReadWriteFlags::NOWAIT;
+        match rustix::io::preadv2(file, &mut [io::IoSliceMut::new(buffer)], slice.position, flags) {
+            Err(Errno::AGAIN) => return Ok(None),
+            Ok(count @ 1..) => return Ok(Some(count)),
+            // Some file systems lack this flag. The ordinary read below reports real errors.
+            Ok(0) | Err(_) => {}
+        }
+    }
+    match slice.file.read_at(buffer, slice.position)? {
+        0 => Err(io::ErrorKind::UnexpectedEof.into()),
+        count => Ok(Some(count)),
+    }
 }
 
 /// Whether the part of `slice` that the next `sendfile` would send is missing from the page cache. Tests this with a

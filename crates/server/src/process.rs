@@ -24,9 +24,10 @@ use crate::dynamic_listeners::{BoundListener, DynamicListeners};
 use crate::http::{MetricsListener, MetricsService};
 use crate::mailbox::{Receiver, Sender, mailbox};
 use crate::mailboxes::Mailboxes;
-use crate::metrics::ScrapeCollector;
+use crate::metrics::{Scrape, ScrapeCollector};
 use crate::reactor::{Actor, Mail, Notice, Reactor, ReactorOptions, Settings};
 use crate::sasl_listeners::Logins;
+use crate::transport::Transport;
 
 /// A configured node that is not running yet. `S` is the type of its shards, `Q` that of its quorum.
 pub struct Node<S, Q> {
@@ -93,6 +94,8 @@ where
         quorum: quorum_sender.clone(),
         shards: shard_mailboxes.iter().map(|(sender, _)| sender.clone()).collect(),
     };
+    let transport = Arc::clone(&settings.transport);
+    transport.watch_files();
     let spawner =
         Spawner { clock, settings, file_system, mailboxes: mailboxes.clone(), notices: notices.clone() };
     let mut threads = Vec::new();
@@ -123,6 +126,7 @@ where
         node_id,
         dynamic_listeners,
         logins,
+        transport,
         pending_configs: None,
         scrape_collector,
         http,
@@ -240,6 +244,7 @@ struct Supervisor {
     node_id: i32,
     dynamic_listeners: DynamicListeners,
     logins: Logins,
+    transport: Arc<Transport>,
     /// Dynamic configs that arrived before the node was ready.
     pending_configs: Option<Arc<Properties>>,
     scrape_collector: ScrapeCollector,
@@ -285,6 +290,8 @@ impl Supervisor {
                     if let Some(http) = &self.http {
                         http.reconfigure(&properties, &self.logins);
                     }
+                    // New keys apply at once, because the node may need them to become ready.
+                    self.transport.apply(&properties);
                     match waiting {
                         Some(_) => self.pending_configs = Some(properties),
                         None => self.reconfigure(&properties),
@@ -310,7 +317,9 @@ impl Supervisor {
                     }
                 }
                 Notice::Scrape(reply) => {
-                    let about = (self.node_id, self.dynamic_listeners.names());
+                    let (node_id, listeners) = (self.node_id, self.dynamic_listeners.names());
+                    let certificates = self.transport.keys.certificates();
+                    let about = Scrape { node_id, listeners, certificates, ..Scrape::default() };
                     if self.scrape_collector.begin(reply, self.mailboxes.shard_count() + 1, about) {
                         self.mailboxes
                             .actors()
@@ -508,6 +517,7 @@ mod tests {
                 held_max: 64 << 20,
                 stalled_after_us: 5_000_000,
                 request_memory: RequestMemory::new(64 << 20),
+                transport: Transport::with(&[]),
             },
             controller_listeners: Vec::new(),
             client_listeners: Acceptor::bind_for_shards(ListenerId(0), "127.0.0.1", 0, &limits).unwrap(),

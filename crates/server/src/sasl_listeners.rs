@@ -6,7 +6,7 @@ use std::sync::Arc;
 use actor::authentication::{Mechanism, SaslListeners, SaslUpdate};
 use actor::event::Event;
 use anyhow::{Result, anyhow, bail};
-use metadata::configs::{Properties, SecurityProtocol, StaticConfig};
+use metadata::configs::{Properties, StaticConfig};
 use sasl::{Verifier, listener_properties};
 
 use crate::key_fetcher::KeyFetchers;
@@ -126,9 +126,7 @@ impl Logins {
 }
 
 fn sasl_listeners(config: &StaticConfig) -> impl Iterator<Item = &str> {
-    let uses_sasl =
-        |protocol| matches!(protocol, SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl);
-    config.listeners.iter().filter(move |one| uses_sasl(one.protocol)).map(|one| one.name.as_str())
+    config.listeners.iter().filter(|one| one.protocol.has_sasl()).map(|one| one.name.as_str())
 }
 
 fn mechanism(properties: &Properties) -> Result<Mechanism> {

@@ -15,6 +15,7 @@ use crate::directories::{cluster_id, is_log_dir, lost_replicas, paths, require_o
 use crate::first_start::{Formatting, formatting, unmounted_but_formatted};
 use crate::mounts::MountFiles;
 use crate::sasl_listeners::Logins;
+use crate::transport::KeyRing;
 
 /// The result of a successful check: the node can start, although the operator may have to format its directories
 /// first.
@@ -29,9 +30,10 @@ pub struct Startable {
 /// Checks whether a node could start with `config`, and fails with the error that startup would report. `file` is the
 /// name of the configuration file.
 pub fn check(config: &StaticConfig, file: &str) -> Result<Startable> {
+    let (_, key_warnings) = KeyRing::load(config)?;
     let logins = Logins::load(config)?;
     let mut startable = check_with(config, file, &MountFiles::of_system())?;
-    startable.warnings.extend(logins.warnings());
+    startable.warnings.extend(key_warnings.into_iter().chain(logins.warnings()));
     Ok(startable)
 }
 

@@ -44,7 +44,6 @@ impl ClientTls {
             Some(keys) => builder.with_client_cert_resolver(Arc::new(keys)),
             None => builder.with_no_client_auth(),
         };
-        config.enable_secret_extraction = true;
         // A resumed session would skip the check of the server's certificate.
         config.resumption = Resumption::disabled();
         Ok(ClientTls { config: Arc::new(config), files, warnings })

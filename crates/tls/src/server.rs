@@ -164,7 +164,6 @@ fn config(
         .with_client_cert_verifier(verifier)
         .with_cert_resolver(keys);
     config.ignore_client_order = true;
-    config.enable_secret_extraction = true;
     // A resumed session skips the check of the client's certificate, so only listeners without such certificates
     // resume. They keep the session in a ticket that the client stores.
     config.session_storage = Arc::new(NoServerSessionStorage {});

@@ -20,7 +20,7 @@ pub(super) enum ApiVersionsAnswer {
 }
 
 /// Encodes the whole frame of a request: size, header, body.
-pub(super) fn encode(
+pub fn encode(
     mut request: Request,
     version: i16,
     correlation_id: i32,
@@ -44,12 +44,8 @@ pub(super) fn encode(
     writer.finish_frame()
 }
 
-pub(super) fn decode(
-    frame: Bytes,
-    api_key: ApiKey,
-    version: i16,
-    correlation_id: i32,
-) -> Result<Response, String> {
+/// Decodes a response without its size prefix, and checks its correlation id.
+pub fn decode(frame: Bytes, api_key: ApiKey, version: i16, correlation_id: i32) -> Result<Response, String> {
     let mut reader = Reader::new(frame);
     let header = ResponseHeader::decode(&mut reader, api_key, version).map_err(|error| error.to_string())?;
     if header.correlation_id != correlation_id {

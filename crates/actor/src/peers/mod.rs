@@ -13,7 +13,6 @@ mod tests;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use metadata::configs::SecurityProtocol;
 use platform::{Random, Time};
 use protocol::{Request, Response};
 use types::NodeId;
@@ -23,7 +22,7 @@ use crate::turn::Turn;
 
 use peer::{Peer, PeerOutput};
 
-pub use frames::api_versions_request;
+pub use frames::{api_versions_request, decode as decode_response, encode as encode_request};
 
 /// Settings for connections to other nodes, named after Kafka's configs. Times are in milliseconds.
 #[derive(Clone, Debug)]
@@ -155,8 +154,7 @@ impl<T> PeerConnections<T> {
             let setup_us = self.settings.connection_setup_timeout_ms.saturating_mul(1000);
             peer.dial(connection, now.monotonic_us.saturating_add(setup_us));
             self.by_connection.insert(connection, id);
-            let (address, security) = (peer.address.clone(), SecurityProtocol::Plaintext);
-            effects.push(Effect::Dial { connection, address, security });
+            effects.push(Effect::Dial { connection, address: peer.address.clone(), is_probe: false });
         }
         let outcome = peer.write(&self.settings);
         self.carry_out(now, id, outcome, effects);

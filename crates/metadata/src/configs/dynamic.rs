@@ -165,11 +165,7 @@ mod tests {
         for (before, after, message) in [
             (one, two, None),
             (two, one, None),
-            (
-                one,
-                "PLAINTEXT://:9092,CONTROLLER://:9093,TLS://:9094",
-                Some("Listener TLS has the security protocol SSL, which is not supported yet"),
-            ),
+            (one, "PLAINTEXT://:9092,CONTROLLER://:9093,TLS://:9094", None),
             (
                 two,
                 "CONTROLLER://:9093,NEW://:9094",

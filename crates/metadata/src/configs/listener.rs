@@ -36,6 +36,14 @@ impl SecurityProtocol {
         }
     }
 
+    pub fn has_tls(self) -> bool {
+        matches!(self, SecurityProtocol::Ssl | SecurityProtocol::SaslSsl)
+    }
+
+    pub fn has_sasl(self) -> bool {
+        matches!(self, SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl)
+    }
+
     /// The security protocol that has this numeric id in registration requests.
     pub fn from_id(id: i16) -> Option<SecurityProtocol> {
         use SecurityProtocol::*;

@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use super::authorizer;
 use super::entry::Properties;
 use super::error::ConfigError;
-use super::listener::SecurityProtocol;
 use super::registry::{Scope, lookup};
 use super::static_config::StaticConfig;
 use super::synonyms::{of_broker_config, without_listener_prefix};
@@ -55,7 +54,6 @@ const BROKER: &[(&str, &[&str])] = &[
             "remote.log.storage.manager.*",
         ],
     ),
-    ("TLS is not supported yet", &["ssl.*"]),
     ("Java classes are not supported", &["security.providers"]),
     (
         "metrics are served on barnabas.metrics.listener",
@@ -122,7 +120,7 @@ pub fn reason_without_effect(scope: Scope, name: &str) -> Option<&'static str> {
     if scope == Scope::Broker && without_listener_prefix(name).is_some() {
         let all = "it applies to all listeners: set it without the prefix";
         let plain = of_broker_config(name).pop().filter(|plain| lookup(scope, plain).is_some())?;
-        return reason_without_effect(scope, &plain).or((!is_sasl_of_listener(&plain)).then_some(all));
+        return reason_without_effect(scope, &plain).or((!is_of_listener(&plain)).then_some(all));
     }
     if scope == Scope::Broker && lookup(scope, name).is_none() {
         return is_of_plugin(name).then_some("Java classes are not supported");
@@ -130,9 +128,10 @@ pub fn reason_without_effect(scope: Scope, name: &str) -> Option<&'static str> {
     rows.iter().find(|(_, patterns)| patterns.iter().any(matches_name)).map(|(why, _)| *why)
 }
 
-/// Whether each listener can have its own value of this SASL setting.
-fn is_sasl_of_listener(name: &str) -> bool {
-    name == "connections.max.reauth.ms" || name.starts_with("sasl.") && !name.starts_with("sasl.mechanism.")
+/// Whether each listener can have its own value of this setting.
+fn is_of_listener(name: &str) -> bool {
+    let is_of_node = name.starts_with("sasl.mechanism.") || name == "sasl.server.max.receive.size";
+    !is_of_node && ["sasl.", "ssl.", "connections.max.reauth.ms"].iter().any(|start| name.starts_with(start))
 }
 
 /// The dynamic configs that do not support variables (`config.providers`), each with a description of what happens if a
@@ -179,7 +178,6 @@ pub fn no_effect_warning(names: &[&str], why: &str) -> String {
 /// Rejects security settings that Barnabas does not support. A node that ignored them would be less secure than its
 /// operator expects. The error says what to do.
 pub fn refuse(config: &StaticConfig) -> Result<(), ConfigError> {
-    refuse_protocols(config)?;
     for (name, class) in &config.given {
         // The name without its listener prefix, if it has one.
         let plain = of_broker_config(name).pop().unwrap_or_default();
@@ -247,23 +245,6 @@ const CLASSES: &[(&str, &[&str], &str)] = &[
 /// The class name for `replica.selector.class` that Barnabas implements natively.
 pub const RACK_AWARE_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 
-/// Refuses TLS on listeners of this node, and TLS and SASL for connections to other nodes. They are not supported yet.
-fn refuse_protocols(config: &StaticConfig) -> Result<(), ConfigError> {
-    let is = |name: &String, wanted| config.listener_security.get(name).is_none_or(|one| *one == wanted);
-    let own = config.listeners.iter().map(|listener| &listener.name);
-    let own = own.filter(|name| !is(name, SecurityProtocol::SaslPlaintext));
-    let of_others = config.controller_listener_names.iter().chain([&config.inter_broker_listener]);
-    let Some(name) = own.chain(of_others).find(|name| !is(name, SecurityProtocol::Plaintext)) else {
-        return Ok(());
-    };
-    let protocol = config.listener_security.get(name).map_or("", |protocol| protocol.name());
-    let key = ["listener.security.protocol.map", "listeners"].into_iter().find(|key| config.is_given(key));
-    let message = format!(
-        "Listener {name} has the security protocol {protocol}, which is not supported yet. Use PLAINTEXT"
-    );
-    Err(ConfigError::about(key.unwrap_or("listeners"), message))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -290,7 +271,7 @@ mod tests {
             ("num.partitions", "9", None),
             ("security.providers", "x", Some("Java classes")),
             ("security.providers", "", None),
-            ("listener.name.a.ssl.keystore.location", "/x", Some("TLS")),
+            ("listener.name.a.ssl.keystore.location", "/x", None),
             ("listener.name.a.fetch.max.bytes", "5000", Some("all listeners")),
             ("rsm.config.bucket", "x", Some("Java classes")),
             ("listener.name.a.plain.sasl.jaas.config", "x", None),

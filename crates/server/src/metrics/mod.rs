@@ -1,6 +1,7 @@
 //! Collects the metrics of all threads on request, and writes them as text.
 
 mod audit;
+mod certificates;
 mod cleaner;
 mod client_telemetry;
 mod cluster;
@@ -24,12 +25,15 @@ use actor::metrics::Metrics;
 use text::Exposition;
 pub use traffic::Traffic;
 
+use crate::transport::Certificate;
+
 /// The content of one scrape.
 #[derive(Debug, Default)]
 pub struct Scrape {
     pub node_id: i32,
     /// The names of the listeners, by `ListenerId`.
     pub listeners: Arc<[String]>,
+    pub certificates: Vec<Certificate>,
     pub metrics: Metrics,
     pub traffic: Vec<(ActorId, Traffic)>,
 }
@@ -44,6 +48,7 @@ impl Scrape {
         cleaner::write(&self.metrics.cleaner, out)?;
         topics::write(self, out)?;
         cluster::write(self, out)?;
+        certificates::write(&self.certificates, out)?;
         quotas::write(&self.metrics.quotas, out)?;
         if let Some(snapshot) = &self.metrics.telemetry {
             client_telemetry::write(snapshot, out)?;
@@ -65,14 +70,13 @@ pub struct ScrapeCollector {
 impl ScrapeCollector {
     /// Registers a scrape request. Returns true if no collection is in progress yet, in which case the caller must ask
     /// the actors for their metrics.
-    pub fn begin(&mut self, reply: Sender<Arc<Scrape>>, actors: usize, about: (i32, Arc<[String]>)) -> bool {
+    pub fn begin(&mut self, reply: Sender<Arc<Scrape>>, actors: usize, about: Scrape) -> bool {
         self.replies.push(reply);
         if self.missing > 0 {
             return false;
         }
         self.missing = actors;
-        let (node_id, listeners) = about;
-        self.scrape = Scrape { node_id, listeners, ..Scrape::default() };
+        self.scrape = about;
         true
     }
 

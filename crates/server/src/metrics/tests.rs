@@ -87,7 +87,13 @@ fn scrape() -> Scrape {
     }
     assert!(traffic.api_mut(-1).is_none() && traffic.api_mut(i16::MAX).is_none());
     let listeners = Arc::from(["PLAINTEXT".to_owned()]);
-    Scrape { node_id: 1, listeners, metrics, traffic: vec![(ActorId::Quorum, traffic)] }
+    Scrape {
+        node_id: 1,
+        listeners,
+        certificates: Vec::new(),
+        metrics,
+        traffic: vec![(ActorId::Quorum, traffic)],
+    }
 }
 
 fn text(scrape: &Scrape) -> String {

@@ -1,16 +1,27 @@
-//! Accepts connections and passes each one to the thread that will serve it.
+//! Accepts connections and passes each one to the thread that will serve it, after its TLS handshake if it has one.
 
 use std::net::{SocketAddr, TcpStream};
+use std::sync::Arc;
 
 use actor::event::{ActorId, Event, ListenerId};
 use platform::Time;
 use rustix::event::epoll::{self, EventData, EventFlags};
 use rustix::io::Errno;
 
-use super::{Actor, LISTENERS, Mail, Notice, Reactor};
+use super::{Actor, LISTENERS, Mail, Notice, Reactor, mark_dirty};
 use crate::acceptor::{Accepted, Acceptor};
+use crate::audit;
 use crate::connection::{Side, TcpConnection};
 use crate::limits::Slot;
+use crate::transport::{Handshake, HandshakeError, ListenerSecurity, TlsSession};
+
+/// What is known of an accepted connection before a thread serves it.
+pub struct Arrival {
+    pub peer: SocketAddr,
+    pub listener: ListenerId,
+    pub security: Arc<ListenerSecurity>,
+    pub slot: Slot,
+}
 
 /// How long to stop accepting after `accept` fails. The usual cause, too many open files, does not go away immediately.
 const ACCEPT_PAUSE_US: u64 = 200_000;
@@ -45,6 +56,7 @@ impl<A: Actor> Reactor<A> {
         for slot in &mut self.acceptors {
             if let Some(acceptor) = slot.take_if(|acceptor| acceptor.listener() == listener) {
                 let _ = epoll::delete(&self.epoll, acceptor.socket());
+                acceptor.security.close();
                 accepts = true;
             }
         }
@@ -83,13 +95,16 @@ impl<A: Actor> Reactor<A> {
                 self.warn_about_client(now, &text);
                 continue;
             }
-            let listener = acceptor.listener();
+            let (listener, security) = (acceptor.listener(), Arc::clone(&acceptor.security));
+            let arrival = Arrival { peer, listener, security, slot };
             let pause_us = acceptor.pause_us(now.monotonic_us);
             let owner = acceptor.next_owner(self.mailboxes.shard_count());
-            if owner == self.id {
-                self.open(now, socket, peer, listener, slot);
+            if arrival.security.protocol.has_tls() {
+                self.begin_handshake(now, socket, arrival, owner);
+            } else if owner == self.id {
+                self.open(now, socket, arrival, None);
             } else {
-                self.mailboxes.post(owner, Mail::Accepted { socket, peer, listener, slot });
+                self.mailboxes.post(owner, Mail::Accepted(socket, arrival));
             }
             if let Some(pause_us) = pause_us {
                 return self.pause_accepting(now, index, pause_us);
@@ -116,14 +131,53 @@ impl<A: Actor> Reactor<A> {
         }
     }
 
+    /// Has a worker run the TLS handshake, and pass the connection to `owner`.
+    fn begin_handshake(&mut self, now: Time, socket: TcpStream, arrival: Arrival, owner: ActorId) {
+        let transport = &self.settings.transport;
+        let Some(keys) = transport.keys.server(&arrival.security.name) else {
+            let (peer, name) = (arrival.peer, &arrival.security.name);
+            return self
+                .warn_about_client(now, &format!("{peer}: connection refused: listener {name} has no keys"));
+        };
+        // With SASL, the login decides the principal, even if the client has a certificate.
+        let wants_principal = !arrival.security.protocol.has_sasl();
+        let mailboxes = self.mailboxes.clone();
+        let done = move |handshake| mailboxes.post(owner, Mail::AcceptSecured(arrival, Box::new(handshake)));
+        transport.handshakes.accept(socket, keys, wants_principal, transport.login_timeout, done);
+    }
+
+    pub(super) fn on_accept_secured(&mut self, now: Time, arrival: Arrival, handshake: Handshake) {
+        match handshake {
+            Ok(_) if arrival.security.is_closed() => {}
+            Ok(established) => {
+                // With SASL, the actor counts the login.
+                let counts = self.traffic.logins.entry(arrival.listener).or_default();
+                counts.successful += u64::from(!arrival.security.protocol.has_sasl());
+                if let Some(principal) = &established.principal {
+                    audit::record_handshake(&arrival.security.name, arrival.peer.ip(), Ok(principal));
+                }
+                let tls = (established.session, established.principal);
+                self.open(now, established.socket, arrival, Some(tls));
+            }
+            Err(HandshakeError::Closed) => {}
+            Err(why) => {
+                let (peer, name) = (arrival.peer, &arrival.security.name);
+                audit::record_handshake(name, peer.ip(), Err(&why.to_string()));
+                self.traffic.logins.entry(arrival.listener).or_default().failed += 1;
+                self.warn_about_client(now, &format!("{peer}: closed on listener {name}: {why}"));
+            }
+        }
+    }
+
+    /// Begins to serve a connection. `tls` has its session and the principal of the client's certificate.
     pub(super) fn open(
         &mut self,
         now: Time,
         socket: TcpStream,
-        peer: SocketAddr,
-        listener: ListenerId,
-        slot: Slot,
+        arrival: Arrival,
+        tls: Option<(Box<TlsSession>, Option<Arc<str>>)>,
     ) {
+        let Arrival { peer, listener, security, slot } = arrival;
         let Ok(local) = socket.local_addr() else { return };
         let id = self.connections.next_id();
         let added = epoll::add(&self.epoll, &socket, EventData::new_u64(id.0), EventFlags::IN);
@@ -134,8 +188,20 @@ impl<A: Actor> Reactor<A> {
         let side = Side::Accepted { listener, address: peer, _slot: slot };
         let mut connection = TcpConnection::new(id, socket, side, now.monotonic_us);
         connection.interest = EventFlags::IN;
+        if security.protocol.has_sasl() {
+            let timeout_us = self.settings.transport.login_timeout_us();
+            connection.login_deadline_us = Some(now.monotonic_us.saturating_add(timeout_us));
+        }
+        let (session, principal) = tls.unzip();
+        connection.tls = session;
+        if connection.has_buffered_input() {
+            mark_dirty(&mut connection, &mut self.dirty);
+        }
         self.connections.insert(connection);
         let event = Event::ConnectionOpened { connection: id, listener, peer, local };
         self.actor.step(now, event, &mut self.effects);
+        if let Some(principal) = principal.flatten() {
+            self.actor.step(now, Event::ClientCertificate { connection: id, principal }, &mut self.effects);
+        }
     }
 }

@@ -33,16 +33,11 @@ impl<A: Actor> Reactor<A> {
         match effect {
             Effect::Reply { connection, chunks } => self.on_response(now, connection, chunks),
             Effect::NoReply { connection } => self.on_response(now, connection, Vec::new()),
-            Effect::Dial { connection, address, security } => self.dial(now, connection, &address, security),
-            Effect::Request { connection, chunks } => {
-                if let Some(connection) = self.connections.get_mut(connection) {
-                    connection.last_active_us = now.monotonic_us;
-                    chunks.into_iter().for_each(|chunk| connection.output.push(chunk));
-                    mark_dirty(connection, &mut self.dirty);
-                }
-            }
+            Effect::Dial { connection, address, is_probe } => self.dial(now, connection, address, is_probe),
+            Effect::Request { connection, chunks } => self.send_request(now, connection, chunks),
             Effect::Close { connection } if connection.is_dialed() => {
                 self.dials.cancel(connection);
+                self.secure_dials.remove(&connection);
                 self.remove(connection);
             }
             Effect::Close { connection } => {
@@ -53,8 +48,12 @@ impl<A: Actor> Reactor<A> {
                 }
             }
             Effect::Mute { connection, until_monotonic_us } => self.mute(connection, until_monotonic_us),
-            Effect::Authenticated { .. } => {}
             Effect::FetchKeys { url } => self.notify(Notice::FetchKeys(url)),
+            Effect::Authenticated { connection } => {
+                if let Some(connection) = self.connections.get_mut(connection) {
+                    connection.login_deadline_us = None;
+                }
+            }
             Effect::Send { to, message } => self.send(to, message),
             Effect::Audit(entry) => crate::audit::record(*entry),
             Effect::Permissions(permissions) => self.notify(Notice::Permissions(permissions)),

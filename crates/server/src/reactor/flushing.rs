@@ -26,7 +26,7 @@ impl<A: Actor> Reactor<A> {
     /// Writes one connection's queued output. Returns false if the connection must be closed.
     pub(super) fn flush_one(&mut self, id: ConnectionId, now: Time) -> bool {
         let Some(connection) = self.connections.get_mut(id) else { return true };
-        if !connection.socket_full && !connection.warming && !connection.output.is_empty() {
+        if !connection.socket_full && !connection.warming && connection.has_output() {
             match connection.flush() {
                 Ok(FlushStatus::Cold) => {
                     if let Some(slice) = connection.output.cold_piece() {
@@ -42,12 +42,15 @@ impl<A: Actor> Reactor<A> {
             }
         }
         let Some(connection) = self.connections.get_mut(id) else { return true };
-        if connection.is_done() || connection.closing && connection.output.is_empty() {
+        if connection.is_done() || connection.closing && !connection.has_output() {
             return false;
         }
         update_held(connection, &mut self.held);
         let reads = self.may_read(id, now);
         let Some(connection) = self.connections.get_mut(id) else { return true };
+        if reads && connection.has_buffered_input() {
+            self.buffered_input.push(id);
+        }
         let mut interest = EventFlags::empty();
         interest.set(EventFlags::IN, reads);
         interest.set(EventFlags::OUT, connection.socket_full);

@@ -70,7 +70,8 @@ impl<A: Actor> Reactor<A> {
     pub(super) fn may_read(&mut self, id: ConnectionId, now: Time) -> bool {
         let room = self.room();
         let Some(connection) = self.connections.get_mut(id) else { return false };
-        let (unanswered_max, held_max) = (self.settings.unanswered_max, self.settings.held_max);
+        let (unanswered_max, held_max) =
+            (self.settings.unanswered_max, self.settings.held_max_of(connection));
         let wants = connection.wants_read(unanswered_max, held_max, now.monotonic_us);
         if connection.permit.is_some() && (!wants || connection.is_idle()) {
             connection.permit = None;

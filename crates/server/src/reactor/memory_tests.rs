@@ -12,15 +12,15 @@ use super::tests::{SHARD, Seen, TestReactor, UNANSWERED, UNWRITTEN, connect, set
 use super::{Mail, Settings};
 use crate::request_memory::RequestMemory;
 
-const PRODUCE: u8 = 0;
-const HEARTBEAT: u8 = 12;
-const ANSWERED: u8 = 9;
-const MIB: usize = 1 << 20;
+pub const PRODUCE: u8 = 0;
+pub const HEARTBEAT: u8 = 12;
+pub const ANSWERED: u8 = 9;
+pub const MIB: usize = 1 << 20;
 /// How long a test waits to confirm that nothing happens.
 const QUIET: Duration = Duration::from_millis(100);
 
 /// Builds a request in wire format.
-fn frame(api_key: u8, version: u8, number: u8, size: usize) -> Vec<u8> {
+pub fn frame(api_key: u8, version: u8, number: u8, size: usize) -> Vec<u8> {
     let mut frame = (size as u32).to_be_bytes().to_vec();
     frame.extend([0, api_key, 0, version, number]);
     frame.resize(4 + size, 7);

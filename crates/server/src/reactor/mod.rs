@@ -16,7 +16,10 @@ mod sockets;
 mod tests;
 mod throttling;
 mod timers;
+#[cfg(test)]
+mod tls_tests;
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::{SocketAddr, TcpStream};
 use std::os::fd::OwnedFd;
@@ -35,12 +38,13 @@ use crate::connection::TcpConnection;
 use crate::connections::Connections;
 use crate::dial::Dials;
 use crate::disk::Disk;
-use crate::limits::Slot;
 use crate::log_limiter::LogLimiter;
 use crate::mailbox::{Receiver, Sender};
 use crate::mailboxes::Mailboxes;
 use crate::metrics::{Scrape, Traffic};
 use crate::request_memory::{HeldBytes, RequestMemory};
+use crate::transport::{Handshake, Transport};
+pub use accepting::Arrival;
 use memory::StarvedConnections;
 
 /// The actor of a thread: a shard or the quorum.
@@ -55,18 +59,19 @@ pub trait Actor {
 pub enum Mail {
     Event(Event),
     /// A connection that another thread has accepted and is handing over to the receiving thread.
-    Accepted {
-        socket: TcpStream,
-        peer: SocketAddr,
-        listener: ListenerId,
-        slot: Slot,
-    },
+    Accepted(TcpStream, Arrival),
+    /// The result of the TLS handshake of an accepted connection.
+    AcceptSecured(Arrival, Box<Handshake>),
+    /// The result of the TLS handshake of an outgoing connection.
+    DialSecured(ConnectionId, Box<Handshake>),
+    /// A worker has prepared this node's login on an outgoing connection.
+    LoginPrepared(ConnectionId, Box<Result<sasl::Exchange, String>>),
     /// Tells the receiving thread to accept connections on these listeners and distribute them among the threads.
     Listen(Vec<Acceptor>),
     /// Closes a listener. Sent to the thread that accepts the listener's connections, which then informs the other
     /// threads.
     StopListening(ListenerId),
-    /// The file range that this connection sends next is now in the page cache. A disk worker loaded it.
+    /// Replaces the quotas that limit the rate of new connections.
     AddressQuotas(Box<AddressQuotas>),
     /// A disk thread has loaded the next file range that this connection will send into the page cache.
     Warmed(ConnectionId),
@@ -118,6 +123,22 @@ pub struct Settings {
     pub stalled_after_us: u64,
     /// The memory budget for requests, shared by all of the node's connections.
     pub request_memory: Arc<RequestMemory>,
+    pub transport: Arc<Transport>,
+}
+
+impl Settings {
+    /// The largest frame that an accepted connection may send now.
+    fn frame_max_of(&self, connection: &TcpConnection) -> usize {
+        match connection.login_deadline_us {
+            Some(_) => self.frame_max.min(self.transport.login_frame_max),
+            None => self.frame_max,
+        }
+    }
+
+    /// The limit for the unanswered requests of a connection. Before a login, one request reaches it.
+    fn held_max_of(&self, connection: &TcpConnection) -> usize {
+        if connection.login_deadline_us.is_some() { 1 } else { self.held_max }
+    }
 }
 
 pub struct Reactor<A> {
@@ -134,6 +155,9 @@ pub struct Reactor<A> {
     epoll: OwnedFd,
     connections: Connections,
     dials: Dials,
+    secure_dials: BTreeMap<ConnectionId, dialing::SecureDial>,
+    /// Connections to read in the next turn, because their TLS session holds input.
+    buffered_input: Vec<ConnectionId>,
     /// The listeners of this thread. The entry of a closed listener is `None`.
     acceptors: Vec<Option<Acceptor>>,
     effects: Vec<Effect>,
@@ -216,6 +240,8 @@ impl<A: Actor> Reactor<A> {
             epoll,
             connections: Connections::default(),
             dials: Dials::default(),
+            secure_dials: BTreeMap::new(),
+            buffered_input: Vec::new(),
             acceptors: Vec::new(),
             effects,
             dirty: Vec::new(),
@@ -251,6 +277,9 @@ impl<A: Actor> Reactor<A> {
             }
             let now = self.clock.now();
             self.traffic.idle_us += now.monotonic_us.saturating_sub(before_us);
+            if !self.buffered_input.is_empty() {
+                self.read_buffered_input(now);
+            }
             for event in &events {
                 self.on_event(now, event.data.u64(), event.flags);
             }
@@ -267,6 +296,9 @@ impl<A: Actor> Reactor<A> {
     }
 
     fn timeout(&self, now_us: u64) -> Option<Timespec> {
+        if !self.buffered_input.is_empty() {
+            return Some(Timespec::default());
+        }
         let sweep = (!self.connections.is_empty()).then_some(self.next_sweep_us);
         let starved = self.starved.next_recheck(now_us);
         let log_limits = [&self.actor_log_limiter, &self.network_log_limiter, &self.refusal_log_limiter]
@@ -295,8 +327,13 @@ impl<A: Actor> Reactor<A> {
             match self.mailbox.take() {
                 None => return,
                 Some(Mail::Event(event)) => self.actor.step(now, event, &mut self.effects),
-                Some(Mail::Accepted { socket, peer, listener, slot }) => {
-                    self.open(now, socket, peer, listener, slot)
+                Some(Mail::Accepted(socket, arrival)) => self.open(now, socket, arrival, None),
+                Some(Mail::AcceptSecured(arrival, handshake)) => {
+                    self.on_accept_secured(now, arrival, *handshake)
+                }
+                Some(Mail::DialSecured(id, handshake)) => self.on_dial_secured(now, id, *handshake),
+                Some(Mail::LoginPrepared(id, exchange)) => {
+                    self.continue_login(now, id, |login| login.on_prepared((*exchange)?))
                 }
                 Some(Mail::Listen(acceptors)) => self.listen(acceptors),
                 Some(Mail::AddressQuotas(quotas)) => self.throttling.addresses = *quotas,

@@ -14,7 +14,25 @@ use crate::request_memory::{HeldBytes, Room};
 /// The maximum size of a response from another node.
 const RESPONSE_MAX: usize = 256 << 20;
 
+/// Whether the size of a frame is really the start of a TLS record: an alert or a handshake message.
+fn looks_like_tls(size: usize) -> bool {
+    matches!(size >> 16, 0x1503 | 0x1603)
+}
+
 impl<A: Actor> Reactor<A> {
+    /// Reads the connections whose TLS session holds input, as if epoll had reported them.
+    pub(super) fn read_buffered_input(&mut self, now: Time) {
+        let mut ids = std::mem::take(&mut self.buffered_input);
+        ids.sort_unstable();
+        ids.dedup();
+        for id in ids {
+            let is_read = |one: &mut TcpConnection| one.is_open() && one.interest.contains(EventFlags::IN);
+            if self.connections.get_mut(id).is_some_and(is_read) {
+                self.on_socket(now, id, EventFlags::IN);
+            }
+        }
+    }
+
     pub(super) fn on_socket(&mut self, now: Time, id: ConnectionId, flags: EventFlags) {
         if self.dials.has(id) {
             let progress = self.dials.on_socket(id, &self.epoll);
@@ -47,8 +65,10 @@ impl<A: Actor> Reactor<A> {
         let is_over = flags.intersects(EventFlags::HUP | EventFlags::ERR);
         let room = if is_over { Room::ALL } else { self.room() };
         let Some(connection) = self.connections.get_mut(id) else { return };
-        let frame_max = if connection.is_dialed() { RESPONSE_MAX } else { self.settings.frame_max };
-        let limits = ReadLimits { frame_max, held_max: self.settings.held_max, room };
+        let awaits_login = connection.login_deadline_us.is_some();
+        let frame_max =
+            if connection.is_dialed() { RESPONSE_MAX } else { self.settings.frame_max_of(connection) };
+        let limits = ReadLimits { frame_max, held_max: self.settings.held_max_of(connection), room };
         let end = connection.read(&mut self.scratch, limits);
         self.deliver_frames(now, id);
         let Some(connection) = self.connections.get_mut(id) else { return };
@@ -57,9 +77,17 @@ impl<A: Actor> Reactor<A> {
         match end {
             Ok(()) => mark_dirty(connection, &mut self.dirty),
             Err(ReadEnd::Invalid(why)) => {
-                let is_request = !id.is_dialed() && matches!(why, FrameError::TooLarge { .. });
-                let setting = if is_request { " (socket.request.max.bytes)" } else { "" };
-                self.warn_closed(now, id, &format!("{why}{setting}"));
+                let hint = match why {
+                    FrameError::TooLarge { size, .. } if looks_like_tls(size) => {
+                        " (the peer uses TLS, but this side of the connection does not)"
+                    }
+                    FrameError::TooLarge { .. } if awaits_login => {
+                        " (sasl.server.max.receive.size, before a login)"
+                    }
+                    FrameError::TooLarge { .. } if !id.is_dialed() => " (socket.request.max.bytes)",
+                    _ => "",
+                };
+                self.warn_closed(now, id, &format!("{why}{hint}"));
                 self.stop_reading(id);
             }
             Err(ReadEnd::Failed(why)) => {
@@ -102,7 +130,7 @@ impl<A: Actor> Reactor<A> {
             self.traffic.bytes_received += bytes.len() as u64;
             let has_more = connection.has_undelivered();
             if id.is_dialed() {
-                self.actor.step(now, Event::Frame { connection: id, bytes }, &mut self.effects);
+                self.on_dialed_frame(now, id, bytes);
                 continue;
             }
             if ends_request(part)
@@ -135,7 +163,10 @@ impl<A: Actor> Reactor<A> {
     }
 
     pub(super) fn remove(&mut self, id: ConnectionId) -> Option<TcpConnection> {
-        let connection = self.connections.remove(id)?;
+        let mut connection = self.connections.remove(id)?;
+        if let Some(tls) = &mut connection.tls {
+            tls.close(&connection.socket);
+        }
         self.throttling.muted.remove(&(connection.muted_until_us, id));
         self.held.change(connection.counted_bytes, HeldBytes::default());
         if let Some(listener) = connection.listener() {

@@ -11,16 +11,18 @@ use std::thread;
 use actor::event::{ActorId, ConnectionId, Effect, Event, ListenerId, ShardId};
 use actor::loggers::Levels;
 use bytes::Bytes;
+use metadata::configs::SecurityProtocol;
 use platform::{OsFileSystem, Time};
 use rustix::net::sockopt;
 
-use super::{Actor, Mail, Reactor, ReactorOptions, Settings};
+use super::{Actor, Arrival, Mail, Reactor, ReactorOptions, Settings};
 use crate::clock::Clock;
 use crate::disk::Disk;
 use crate::limits::ConnectionLimits;
 use crate::mailbox;
 use crate::mailboxes::Mailboxes;
 use crate::request_memory::RequestMemory;
+use crate::transport::{ListenerSecurity, Transport};
 
 /// The per-connection limit on unanswered frames. The tests deliberately send more than this.
 const UNANSWERED_MAX: usize = 2;
@@ -101,6 +103,7 @@ pub fn settings() -> Settings {
         held_max: 32 << 20,
         stalled_after_us: 5_000_000,
         request_memory: RequestMemory::new(16 << 20),
+        transport: Transport::with(&[]),
     }
 }
 
@@ -135,14 +138,21 @@ pub fn start_with(id: ActorId, settings: Settings) -> TestReactor {
 
 /// Opens a connection to the reactor.
 pub fn connect(reactor: &TestReactor) -> TcpStream {
+    let (client, socket, arrival) = arrive(SecurityProtocol::Plaintext);
+    reactor.mail.send(Mail::Accepted(socket, arrival));
+    client
+}
+
+/// Connects to a listener with this protocol. Returns the client's socket and the accepted one.
+pub fn arrive(protocol: SecurityProtocol) -> (TcpStream, TcpStream, Arrival) {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let client = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
     let (socket, peer) = listener.accept().unwrap();
     socket.set_nonblocking(true).unwrap();
     let limits = ConnectionLimits::new(10, 10, Default::default());
     let slot = limits.take(peer.ip()).unwrap();
-    reactor.mail.send(Mail::Accepted { socket, peer, listener: ListenerId(0), slot });
-    client
+    let security = ListenerSecurity::new(protocol.name(), protocol);
+    (client, socket, Arrival { peer, listener: ListenerId(0), security, slot })
 }
 
 /// Builds `count` numbered frames of one API in wire format, followed by an incomplete frame.

@@ -32,13 +32,14 @@ impl<A: Actor> Reactor<A> {
             self.actor.step(now, Event::Tick, &mut self.effects);
         }
         if now.monotonic_us >= self.next_sweep_us {
-            self.next_sweep_us = now.monotonic_us
-                + SWEEP_US.min(self.settings.idle_us / 2 + 1).min(self.settings.stalled_after_us);
+            let shortest_us = self.settings.idle_us.min(self.settings.transport.login_timeout_us());
+            self.next_sweep_us =
+                now.monotonic_us + SWEEP_US.min(shortest_us / 2 + 1).min(self.settings.stalled_after_us);
             self.sweep(now);
         }
     }
 
-    /// Closes connections that were idle for too long.
+    /// Closes connections that were idle for too long, or whose client has not logged in.
     pub(super) fn sweep(&mut self, now: Time) {
         let idle_us = self.settings.idle_us;
         // A connection that is waiting for a response from the broker does not count as idle, unless its peer is not
@@ -48,10 +49,14 @@ impl<A: Actor> Reactor<A> {
             now.monotonic_us.saturating_sub(c.last_active_us) > idle_us
                 && !c.starved
                 && !c.delays_wakeups()
-                && (c.unanswered.is_empty() || c.closing || !c.is_open() || !c.output.is_empty())
+                && (c.unanswered.is_empty() || c.closing || !c.is_open() || c.has_output())
         });
         for id in idle {
             self.traffic.closed_idle += 1;
+            self.close(now, id);
+        }
+        for id in self.connections.ids(|c| c.login_deadline_us.is_some_and(|at| at <= now.monotonic_us)) {
+            self.warn_closed(now, id, "the client did not log in within barnabas.login.timeout.ms");
             self.close(now, id);
         }
         self.close_stalled(now);

@@ -18,6 +18,9 @@ pub(crate) static ROWS: &[Definition] = &[
         .doc("Maximum memory for Produce requests, which hold it until they are written to the log, not while they wait \
               for followers. When it is full, producers are read one at a time, and a connection whose request makes no \
               progress is closed. All other requests share a reserve of 32 MiB."),
+    long("barnabas.login.timeout.ms", Text("30000"))
+        .at_least(1)
+        .doc("How long a new connection may take for its TLS handshake, and again for its SASL login."),
     long("barnabas.broker.probe.timeout.ms", Text("100"))
         .at_least(0)
         .doc("How long the controller tries to reconnect to a broker whose connection was closed, before it fences the \

@@ -1,0 +1,92 @@
+//! A node with a properties file of its own, and clients for it.
+
+use std::fs::{self, File};
+use std::net::TcpListener;
+use std::path::PathBuf;
+use std::process::{Child, Command};
+use std::sync::atomic::{AtomicU16, Ordering};
+use std::time::{Duration, Instant};
+
+use client::Cluster;
+use tempfile::TempDir;
+use tls::Properties;
+
+pub const PROGRAM: &str = env!("CARGO_BIN_EXE_barnabas");
+
+pub struct Node {
+    folder: TempDir,
+    process: Option<Child>,
+}
+
+impl Node {
+    pub fn new() -> Node {
+        Node { folder: TempDir::new().unwrap(), process: None }
+    }
+
+    pub fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
+    }
+
+    pub fn configure(&self, properties: &str) -> PathBuf {
+        let (file, data) = (self.path("server.properties"), self.path("data"));
+        fs::write(&file, format!("{properties}\nlog.dirs={}\nbarnabas.shards=2\n", data.display())).unwrap();
+        file
+    }
+
+    /// Stops the node if it runs, and starts it with these properties.
+    pub fn launch(&mut self, properties: &str) {
+        if let Some(mut process) = self.process.take() {
+            assert!(Command::new("kill").arg(process.id().to_string()).status().unwrap().success());
+            assert!(process.wait().unwrap().success(), "{}", self.log());
+        }
+        let log = File::create(self.path("log")).unwrap();
+        let mut command = Command::new(PROGRAM);
+        command.arg("server").arg(self.configure(properties)).env("BARNABAS_LOG", "info");
+        self.process = Some(command.stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap());
+    }
+
+    pub fn log(&self) -> String {
+        fs::read_to_string(self.path("log")).unwrap()
+    }
+
+    /// Waits until the node has logged `text` at least `count` times since its start.
+    pub async fn until_logged(&self, text: &str, count: usize) {
+        until(async || self.log().matches(text).count() >= count, || format!("{text}:\n{}", self.log()))
+            .await;
+    }
+}
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        if let Some(process) = &mut self.process {
+            let _ = process.kill();
+            let _ = process.wait();
+        }
+    }
+}
+
+pub async fn until(mut holds: impl AsyncFnMut() -> bool, what: impl Fn() -> String) {
+    let began = Instant::now();
+    while !holds().await {
+        assert!(began.elapsed() < Duration::from_secs(90), "waited in vain for {}", what());
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}
+
+/// A free port below the range of outgoing connections, so that it stays free while its node restarts.
+pub fn free_port() -> u16 {
+    static TAKEN: AtomicU16 = AtomicU16::new(0);
+    let next = || 25_000 + (std::process::id() % 50) as u16 * 100 + TAKEN.fetch_add(1, Ordering::Relaxed);
+    std::iter::repeat_with(next).find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok()).unwrap()
+}
+
+pub fn cluster(ports: &[u16], mut properties: Properties) -> Cluster {
+    let servers: Vec<String> = ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
+    properties.insert("bootstrap.servers".to_owned(), servers.join(","));
+    Cluster::from_properties(&properties).unwrap()
+}
+
+pub fn with(mut properties: Properties, more: &[(&str, &str)]) -> Properties {
+    properties.extend(more.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())));
+    properties
+}
