@@ -1,5 +1,6 @@
 //! Does the least that the machine has to do for a load, without a broker. `sink` writes bytes from a socket to files
-//! and computes their CRC, `echo` answers each frame with a small one, and `sendfile` sends a file to a socket.
+//! and computes their CRC, `echo` answers each frame with a small one, `sendfile` sends a file to a socket, and
+//! `copy` does that through a buffer, as TLS must.
 
 mod echo;
 
@@ -17,7 +18,7 @@ const BUFFER: usize = 1 << 20;
 fn main() -> Result<()> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let [what, address, rest @ ..] = arguments.as_slice() else {
-        bail!("usage: sink|echo|sendfile ADDRESS [FILE [FILES PIECE]]")
+        bail!("usage: sink|echo|sendfile|copy ADDRESS [FILE [FILES PIECE]]")
     };
     let listener = TcpListener::bind(address)?;
     match what.as_str() {
@@ -29,6 +30,7 @@ fn main() -> Result<()> {
             })
         }
         "sendfile" => each(&listener, rest.first().context("no file")?, send),
+        "copy" => each(&listener, rest.first().context("no file")?, copy),
         other => bail!("unknown: {other}"),
     }
 }
@@ -113,4 +115,17 @@ fn send(connection: TcpStream, file: &str) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// Sends the whole file by reading and writing it, with the send buffer that a broker has by default.
+fn copy(mut connection: TcpStream, file: &str) -> Result<()> {
+    rustix::net::sockopt::set_socket_send_buffer_size(&connection, 100 << 10)?;
+    let mut file = File::open(file)?;
+    let mut buffer = vec![0; 128 << 10];
+    loop {
+        match file.read(&mut buffer)? {
+            0 => return Ok(()),
+            count => connection.write_all(&buffer[..count])?,
+        }
+    }
 }

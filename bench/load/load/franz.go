@@ -17,6 +17,9 @@ import (
 )
 
 func client(s settings, options ...kgo.Opt) (*kgo.Client, error) {
+	if s.tls {
+		options = append(options, kgo.DialTLSConfig(tlsConfig))
+	}
 	return kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(strings.Split(s.bootstrap, ",")...)}, options...)...)
 }
 

@@ -17,7 +17,8 @@ type settings struct {
 	partition, partitions, recordBytes, connections, rate, count int
 	seconds                                                      float64
 	linger                                                       time.Duration
-	buffered, replicas                                           int
+	buffered, replicas, process                                  int
+	tls                                                          bool
 	bytes                                                        int64
 }
 
@@ -54,6 +55,10 @@ var loads = map[string]func(settings) (result, error){
 	"reload":     reload,
 	"replicated": replicated,
 	"probe":      probe,
+	"adduser":    addUser,
+	"logins":     logins,
+	"idle":       idle,
+	"slow":       slowHandshakes,
 }
 
 func main() {
@@ -77,6 +82,8 @@ func main() {
 	flags.IntVar(&s.buffered, "buffered", 50_000, "how many records a producer holds at most")
 	flags.Float64Var(&s.seconds, "seconds", 10, "how long")
 	flags.Int64Var(&s.bytes, "bytes", 1<<30, "how many bytes")
+	flags.BoolVar(&s.tls, "tls", false, "connect with TLS, in the loads that can")
+	flags.IntVar(&s.process, "process", 0, "process id of the broker, in a load that reads its memory")
 	_ = flags.Parse(os.Args[2:])
 	answer, err := loads[os.Args[1]](s)
 	if err != nil {

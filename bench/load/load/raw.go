@@ -215,7 +215,7 @@ func stream(s settings) (result, error) {
 // fetch reads s.bytes bytes with Fetch requests that are written by hand. It reads the partitions in turn, and begins
 // each one again when it has reached its end. The floor's server sends a file without any request.
 func fetch(s settings) (result, error) {
-	connection, err := net.Dial("tcp", s.bootstrap)
+	connection, err := dialListener(s)
 	if err != nil {
 		return result{}, err
 	}

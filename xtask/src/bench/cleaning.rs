@@ -14,7 +14,7 @@ use storage::{CLEANER_OFFSET, LogDirectory, PartitionOffset, read_offsets};
 use types::{LeaderEpoch, TopicPartition};
 
 use super::MeasuredSystem;
-use super::run::{Bench, Figure, less, measured};
+use super::run::{Bench, Figure, less, measured, thread_cpu_time};
 use crate::subject::Settings;
 
 const VALUE_BYTES: usize = 1024;
@@ -122,13 +122,12 @@ fn until_cleaned(
 /// Measures the lower bound for cleaning: the CPU seconds needed to decompress every batch once and to recompress half
 /// of its data.
 fn codec_seconds(bytes: u64, codec: Codec) -> Result<f64> {
-    let cpu_time = || Duration::try_from(rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime));
     let mut total = Duration::ZERO;
     for batch in batches(bytes, codec) {
-        let began = cpu_time()?;
+        let began = thread_cpu_time()?;
         let data = decompress(codec, &batch?[HEADER_SIZE..], usize::MAX)?;
         compress(Compression::new(codec), &data[..data.len() / 2], &mut Vec::new())?;
-        total += cpu_time()? - began;
+        total += thread_cpu_time()? - began;
     }
     Ok(total.as_secs_f64())
 }

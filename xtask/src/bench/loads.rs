@@ -11,7 +11,7 @@ use super::cleaning::clean;
 use super::floor::Floor;
 use super::groups;
 use super::run::{Bench, Figure, less, measured, more};
-use super::transactions;
+use super::{secure, transactions};
 use crate::subject::{Settings, Subject};
 
 pub struct Load {
@@ -82,6 +82,32 @@ pub const LOADS: &[Load] = &[
         about: "the same with zstd; the floor decompresses everything once and compresses half",
         run: |b, p| clean(b, p, Codec::Zstd),
     },
+    Load { name: "tls-produce", about: "1 KiB records over TLS, 6 partitions, acks=1", run: secure::produce },
+    Load {
+        name: "tls-fetch",
+        about: "fetch from page cache over TLS; the floor reads, encrypts and writes",
+        run: secure::fetch,
+    },
+    Load {
+        name: "tls-logins-ecdsa",
+        about: "new connections with an ECDSA P-256 certificate and SCRAM",
+        run: |b, p| secure::logins(b, p, secure::ECDSA),
+    },
+    Load {
+        name: "tls-logins-rsa",
+        about: "the same with RSA-2048; the floor only signs",
+        run: |b, p| secure::logins(b, p, secure::RSA),
+    },
+    Load {
+        name: "tls-idle",
+        about: "10,000 idle TLS connections that have each produced a record",
+        run: secure::idle,
+    },
+    Load {
+        name: "tls-slow",
+        about: "3,000 records a second over TLS, beside 1,000 slow handshakes",
+        run: secure::slow_handshakes,
+    },
     Load { name: "members", about: "1,000 members join one group", run: members },
     Load {
         name: "groups-members",
@@ -97,7 +123,7 @@ pub const LOADS: &[Load] = &[
     Load { name: "reload", about: "a start that reads 10,000,000 offset commits of one group", run: reload },
 ];
 
-const GIB: f64 = (1 << 30) as f64;
+pub const GIB: f64 = (1 << 30) as f64;
 
 /// Starts a broker, and creates the topic.
 pub fn broker(bench: &Bench, settings: &Settings, partitions: u64) -> Result<Subject> {

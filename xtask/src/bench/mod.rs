@@ -9,6 +9,7 @@ mod loads;
 mod memory;
 mod report;
 mod run;
+mod secure;
 mod transactions;
 
 use std::fs;

@@ -4,6 +4,7 @@
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 use serde_json::Value;
@@ -167,6 +168,11 @@ pub fn measured<T>(subject: &Subject, action: impl FnOnce() -> Result<T>) -> Res
     let before = subject.cpu_seconds()?;
     let result = action().with_context(|| format!("end of the broker's log:\n{}", subject.log_tail()))?;
     Ok((result, subject.cpu_seconds()? - before))
+}
+
+/// The CPU time that this thread has used.
+pub fn thread_cpu_time() -> Result<Duration> {
+    Ok(Duration::try_from(rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime))?)
 }
 
 /// The processors that the broker is pinned to: the first `count`.
