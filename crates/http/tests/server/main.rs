@@ -4,3 +4,7 @@ mod https;
 mod limits;
 mod logins;
 mod support;
+mod tokens;
+#[allow(dead_code, reason = "these tests need a part")]
+#[path = "../../../sasl/tests/support/provider.rs"]
+mod provider;
