@@ -64,7 +64,7 @@ pub(crate) fn check(kinds: &[ClientKind], properties: &Properties) -> Result<Vec
     for (name, value) in properties {
         let found = kinds.iter().filter_map(|kind| kind.find(name));
         let Some((definition, works)) = found.max_by_key(|(_, works)| *works) else {
-            warnings.extend(unknown(name));
+            warnings.extend(stray_line(name, properties).or_else(|| unknown(name)));
             continue;
         };
         let parsed = definition.parse(value).map_err(|error| Error::Config(error.message))?;
@@ -80,6 +80,7 @@ pub(crate) fn check(kinds: &[ClientKind], properties: &Properties) -> Result<Vec
             ));
         }
     }
+    warnings.dedup();
     if kinds.contains(&ClientKind::Consumer) {
         warnings.extend(of_other_group_protocol(properties));
     }
@@ -111,6 +112,16 @@ fn unknown(name: &str) -> Option<String> {
     }
     let hint = closest_name(name).map_or_else(String::new, |meant| format!(" Did you mean '{meant}'?"));
     Some(format!("The configuration '{name}' was supplied but isn't a known config.{hint}"))
+}
+
+/// In a file, a secret over several lines turns into unknown names if a `\` is missing. The warning must not quote them.
+fn stray_line(name: &str, properties: &Properties) -> Option<String> {
+    let is_like_a_name = name.contains('.') || closest_name(name).is_some();
+    let secret =
+        ["ssl.keystore.key", "sasl.jaas.config"].into_iter().find(|key| properties.contains_key(*key));
+    secret.filter(|_| !is_like_a_name).map(|secret| {
+        format!("A line is not a setting. If it continues the value of '{secret}', end the line before it with \\.")
+    })
 }
 
 fn closest_name(name: &str) -> Option<&'static str> {
@@ -246,6 +257,18 @@ mod tests {
                 (outcome, _) => panic!("{row}: {outcome:?}"),
             }
         }
+    }
+
+    #[test]
+    fn the_lines_of_a_key_are_not_quoted() {
+        let text =
+            "security.protocol=SSL\nssl.keystore.key=-----BEGIN PRIVATE KEY-----\nMIIcanary\nMIJcanary==";
+        let warnings =
+            check(&[ClientKind::Producer], &crate::parse_properties(text.as_bytes()).unwrap()).unwrap();
+        assert!(
+            matches!(&warnings[..], [only] if only.starts_with("A line is not a setting.")),
+            "{warnings:?}"
+        );
     }
 
     #[test]

@@ -254,7 +254,12 @@ impl ConfigurationValues {
         let heartbeats = heartbeats.map(|text| format!("{place}: {text}"));
         let read_warnings = self.read_warnings.iter().cloned();
         let mistakes = checked.iter().flat_map(|config| {
-            [self.stale_addresses(config), self.too_many_replicas(config), self.authorizer_mistakes(config)]
+            [
+                self.stale_addresses(config),
+                self.too_many_replicas(config),
+                self.authorizer_mistakes(config),
+                self.unserved_metrics(config),
+            ]
         });
         let open = checked.as_ref().and_then(|config| open_listeners_warning(config, &config.listeners));
         let open = open.map(|text| format!("{}: {text}", self.place_text(Some("listeners"))));

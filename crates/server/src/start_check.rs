@@ -32,7 +32,9 @@ pub struct Startable {
 pub fn check(config: &StaticConfig, file: &str) -> Result<Startable> {
     let (_, key_warnings) = KeyRing::load(config)?;
     let logins = Logins::load(config)?;
+    crate::http::try_security(config, &logins)?;
     let mut startable = check_with(config, file, &MountFiles::of_system())?;
+    startable.warnings.extend(crate::audit::file_warning(config));
     startable.warnings.extend(key_warnings.into_iter().chain(logins.warnings()));
     Ok(startable)
 }

@@ -95,10 +95,14 @@ pub fn check_servers(servers: &str) -> Result<(), ToolExit> {
 pub fn key_values(arguments: &[&str], allow_bare_keys: bool) -> Result<Properties, ToolExit> {
     let mut found = BTreeMap::new();
     for argument in arguments {
+        let shown = crate::secrets::without_secrets(argument);
         match argument.split_once('=') {
             Some((key, value)) => drop(found.insert(key.to_owned(), value.to_owned())),
-            None if allow_bare_keys => drop(found.insert((*argument).to_owned(), String::new())),
-            None => return Err(ToolExit::usage(format!("Missing value for key {argument}"))),
+            // A key with a secret in it would appear in the warning about unknown keys.
+            None if allow_bare_keys && shown == *argument => {
+                drop(found.insert((*argument).to_owned(), String::new()))
+            }
+            None => return Err(ToolExit::usage(format!("Missing value for key {shown}"))),
         }
     }
     Ok(found)

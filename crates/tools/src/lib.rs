@@ -43,6 +43,7 @@ mod producer_perf_test;
 mod prompts;
 mod reassign;
 mod replica_verification;
+mod secrets;
 mod short_forms;
 pub mod spelling;
 mod streams_groups;

@@ -172,6 +172,7 @@ fn properties(arguments: &Arguments) -> Result<Properties, ToolExit> {
     })?;
     for property in [arguments.values("--producer-props"), arguments.values("--command-property")].concat() {
         let Some((key, value)) = property.split_once('=') else {
+            let property = crate::secrets::without_secrets(property);
             let text = format!("java.lang.IllegalArgumentException: Invalid property: {property}");
             return Err(ToolExit::error(main_thread_exception(&text)));
         };

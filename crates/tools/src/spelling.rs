@@ -33,7 +33,8 @@ pub fn hint<'a>(typed: &str, known: impl IntoIterator<Item = &'a str>) -> String
 
 /// The message of argparse4j about an unknown flag, with a hint.
 pub fn unrecognized<'a>(typed: &str, known: impl IntoIterator<Item = &'a str>) -> String {
-    format!("unrecognized arguments: '{typed}' {}", hint(typed, known.into_iter().chain(["--help"])))
+    let shown = crate::secrets::without_secrets(typed);
+    format!("unrecognized arguments: '{shown}' {}", hint(typed, known.into_iter().chain(["--help"])))
 }
 
 /// The message of argparse4j about an unknown subcommand, with a hint.

@@ -2,5 +2,6 @@
 
 mod commands;
 mod outage;
+mod secrets;
 mod starts;
 mod user;

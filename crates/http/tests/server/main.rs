@@ -3,8 +3,8 @@
 mod https;
 mod limits;
 mod logins;
-mod support;
-mod tokens;
 #[allow(dead_code, reason = "these tests need a part")]
 #[path = "../../../sasl/tests/support/provider.rs"]
 mod provider;
+mod support;
+mod tokens;

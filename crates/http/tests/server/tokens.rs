@@ -17,11 +17,14 @@ fn a_token_needs_a_key_that_the_provider_has_now() {
     let (old, new) = (Key::new("P-256"), Key::new("P-256"));
     publish(&old, "old");
     let url = format!("file:{}", path.display());
-    let settings = properties(&[("sasl.mechanism", "OAUTHBEARER"), ("sasl.oauthbearer.jwks.endpoint.url", &url)]);
-    let (mechanisms, users) = (Mechanisms::new(&[Verifier::new(&settings).unwrap()]), Arc::new(Users::default()));
+    let settings =
+        properties(&[("sasl.mechanism", "OAUTHBEARER"), ("sasl.oauthbearer.jwks.endpoint.url", &url)]);
+    let (mechanisms, users) =
+        (Mechanisms::new(&[Verifier::new(&settings).unwrap()]), Arc::new(Users::default()));
     let (address, _) = start(PATIENT, Some(Security { mechanisms, ..logins(&[], &users) }));
     let present = |key: &Key, id: &str, expires: i64| {
-        let token = key.token(json!({"alg": "ES256", "kid": id}), &json!({"sub": "ann", "iat": 1, "exp": expires}));
+        let token =
+            key.token(json!({"alg": "ES256", "kid": id}), &json!({"sub": "ann", "iat": 1, "exp": expires}));
         ask(address, "GET /who", &[&format!("Authorization: Bearer {token}")])
     };
     const FAR: i64 = 1 << 33;
@@ -30,7 +33,10 @@ fn a_token_needs_a_key_that_the_provider_has_now() {
     let expired = present(&old, "old", 2);
     assert!(expired.status == 401 && expired.head.contains("Authenticate: Bearer "), "{expired:?}");
     assert_eq!(present(&new, "old", FAR).status, 401);
-    assert_eq!(users.take_reports(), ["OAUTHBEARER User:ann ok", "OAUTHBEARER  failed", "OAUTHBEARER  failed"]);
+    assert_eq!(
+        users.take_reports(),
+        ["OAUTHBEARER User:ann ok", "OAUTHBEARER  failed", "OAUTHBEARER  failed"]
+    );
     publish(&new, "new");
     wait_until(|| present(&new, "new", FAR).status == 200);
     assert_eq!(present(&old, "old", FAR).status, 401);

@@ -41,6 +41,13 @@ pub fn check(config: &StaticConfig) -> Result<(), ConfigError> {
     topic::check(config)
 }
 
+/// Tells `check-config` if this user could not create the audit file. The node may run as another user.
+pub fn file_warning(config: &StaticConfig) -> Option<String> {
+    let path = std::path::absolute(file::path(config)?).ok().filter(|path| !path.exists())?;
+    let error = crate::start_check::check_writable(path.parent()?).err()?;
+    Some(format!("barnabas.audit.file: this user cannot create {}: {error}", path.display()))
+}
+
 /// Opens the configured destinations. `ports` has the bound port of each entry of `listeners`.
 pub fn start(config: &StaticConfig, ports: &[u16]) -> Result<()> {
     let mut queues = Vec::new();

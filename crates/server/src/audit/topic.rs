@@ -78,7 +78,6 @@ impl AuditTopic {
         let protocol = config.listener_security.get(&listener).copied();
         let protocol =
             protocol.with_context(|| format!("{TOPIC}: listener.security.protocol.map lacks {listener}"))?;
-        let has_sasl = matches!(protocol, SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl);
         let target = Target {
             name: name.to_owned(),
             replicas: config.i32("offsets.topic.replication.factor") as i16,
@@ -87,7 +86,11 @@ impl AuditTopic {
             listener,
             protocol,
             started_with: Arc::new(config.given.clone()),
-            java_options: if has_sasl { sasl::java_options_from_environment()? } else { Properties::new() },
+            java_options: if protocol.has_sasl() {
+                sasl::java_options_from_environment()?
+            } else {
+                Properties::new()
+            },
         };
         target
             .cluster()

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use metadata::configs::{SecurityProtocol, StaticConfig};
+use metadata::configs::StaticConfig;
 
 use super::defaults::ADVERTISED;
 use super::{ConfigurationValues, Invalid, ValueSource};
@@ -82,9 +82,8 @@ fn unescaped(value: &str) -> String {
 
 fn uses_tls(config: &StaticConfig) -> bool {
     let own = config.listeners.iter().map(|listener| &listener.name);
-    own.chain(&config.controller_listener_names).chain([&config.inter_broker_listener]).any(|name| {
-        matches!(config.listener_security.get(name), Some(SecurityProtocol::Ssl | SecurityProtocol::SaslSsl))
-    })
+    let mut all = own.chain(&config.controller_listener_names).chain([&config.inter_broker_listener]);
+    all.any(|name| config.listener_security.get(name).is_some_and(|protocol| protocol.has_tls()))
 }
 
 impl SecretFile {

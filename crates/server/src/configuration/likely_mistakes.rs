@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use metadata::configs::StaticConfig;
 
 use super::defaults::{ADVERTISED, BOOTSTRAP_SERVERS, LISTENERS, VOTERS};
-use super::{ConfigurationValues, ValueSource};
+use super::{ConfigurationValues, METRICS_LISTENER, ValueSource};
 use crate::first_start::is_only_controller;
 
 /// The replication factor settings, each with the feature that fails if the cluster has fewer brokers than the factor.
@@ -32,6 +32,16 @@ impl ConfigurationValues {
             }
         }
         warnings
+    }
+
+    pub(super) fn unserved_metrics(&self, config: &StaticConfig) -> Vec<String> {
+        const SECURITY: &str = "barnabas.metrics.security";
+        let is_set = |key| config.str(key).is_some_and(|value| !value.is_empty());
+        let warning = format!(
+            "{}: {SECURITY} has no effect without {METRICS_LISTENER}",
+            self.place_text(Some(SECURITY))
+        );
+        Vec::from_iter((is_set(SECURITY) && !is_set(METRICS_LISTENER)).then_some(warning))
     }
 
     pub(super) fn authorizer_mistakes(&self, config: &StaticConfig) -> Vec<String> {

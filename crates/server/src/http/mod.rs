@@ -58,6 +58,11 @@ impl MetricsListener {
     }
 }
 
+/// Fails as the start would if `barnabas.metrics.security` cannot be used.
+pub fn try_security(config: &StaticConfig, logins: &Logins) -> anyhow::Result<()> {
+    MetricsSecurity::of(config)?.map_or(Ok(()), |security| security.load(&config.given, logins).map(drop))
+}
+
 /// The running service.
 pub struct MetricsService {
     server: Arc<Server>,

@@ -15,14 +15,7 @@ const SECURITY: &str = "barnabas.metrics.security";
 
 /// Checks that the setting names a listener with TLS or SASL.
 pub fn check(config: &StaticConfig) -> Result<(), ConfigError> {
-    let is_served = config.str("barnabas.metrics.listener").is_some_and(|address| !address.is_empty());
-    if listener(config)?.is_some() && !is_served {
-        return Err(ConfigError::about(
-            SECURITY,
-            format!("{SECURITY} needs barnabas.metrics.listener=HOST:PORT"),
-        ));
-    }
-    Ok(())
+    listener(config).map(drop)
 }
 
 fn listener(config: &StaticConfig) -> Result<Option<&Listener>, ConfigError> {
@@ -62,13 +55,13 @@ impl MetricsSecurity {
     }
 
     pub fn has_tls(&self) -> bool {
-        matches!(self.listener.protocol, SecurityProtocol::Ssl | SecurityProtocol::SaslSsl)
+        self.listener.protocol.has_tls()
     }
 
     /// Reads the listener's key stores, and takes its mechanisms from `logins`.
     pub fn load(&self, all: &Properties, logins: &Logins) -> Result<Security> {
         let name = &self.listener.name;
-        let has_sasl = self.listener.protocol != SecurityProtocol::Ssl;
+        let has_sasl = self.listener.protocol.has_sasl();
         let mut own = sasl::listener_properties(all, name, "");
         // As on the listener itself, SASL asks for a client certificate only by a setting with the listener's prefix.
         if has_sasl
@@ -100,18 +93,13 @@ mod tests {
     #[test]
     fn the_setting_must_name_a_listener_that_protects() {
         let map = "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,TLS:SSL,UNUSED:SSL";
-        for (name, address, expected) in [
-            ("tls", "localhost:1", None),
-            ("", "", None),
-            ("PLAINTEXT", "localhost:1", Some("must name a listener with TLS or SASL. Choose one of: TLS")),
-            ("UNUSED", "localhost:1", Some("Choose one of: TLS")),
-            ("TLS", "", Some("needs barnabas.metrics.listener=HOST:PORT")),
+        for (name, expected) in [
+            ("tls", None),
+            ("", None),
+            ("PLAINTEXT", Some("must name a listener with TLS or SASL. Choose one of: TLS")),
+            ("UNUSED", Some("Choose one of: TLS")),
         ] {
-            let others = [
-                ("listener.security.protocol.map", map),
-                (SECURITY, name),
-                ("barnabas.metrics.listener", address),
-            ];
+            let others = [("listener.security.protocol.map", map), (SECURITY, name)];
             let given = properties("PLAINTEXT://127.0.0.1:1,TLS://127.0.0.1:2", &others);
             match (check(&StaticConfig::parse(&given).unwrap()), expected) {
                 (Ok(()), None) => {}

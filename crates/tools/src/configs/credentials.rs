@@ -12,7 +12,7 @@ use protocol::messages::{AlterUserScramCredentialsRequest, DescribeUserScramCred
 
 use super::alter::Change;
 use super::entity::Entity;
-use super::{refused, without_secrets};
+use super::refused;
 use crate::ToolExit;
 use crate::admin::Admin;
 use crate::output::say;
@@ -66,8 +66,10 @@ impl<'a> Credential<'a> {
     /// Parses `iterations=8192,password=…`; `iterations` is optional.
     fn read(name: &str, text: &'a str) -> Result<Credential<'a>, ToolExit> {
         let invalid = || {
+            // The word `password` may be misspelled, so any value but the iterations is hidden.
+            let secret = text.match_indices('=').find(|(at, _)| !text[..*at].ends_with("iterations"));
+            let text = secret.map_or(text.to_owned(), |(at, _)| format!("{}[hidden]", &text[..=at]));
             // Kafka's message spells the mechanism like its Java enum constant, with underscores.
-            let text = without_secrets(text);
             ToolExit::error(format!("Invalid credential property {}={text}", name.replace('-', "_")))
         };
         let (iterations, rest) = match text.strip_prefix("iterations=") {

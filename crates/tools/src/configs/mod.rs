@@ -14,6 +14,7 @@ use crate::ToolExit;
 use crate::admin::java_text;
 use crate::connecting::block_on;
 use crate::options::Parsed;
+use crate::secrets::without_secrets;
 
 pub use alter::{Change, send_change};
 pub use describe::resources;
@@ -24,15 +25,6 @@ pub fn main(arguments: Vec<String>) -> ExitCode {
     // The whole command line is kept, because error messages quote it.
     GIVEN_ARGUMENTS.with(|given| given.replace(line));
     crate::options::main(&options::COMMAND_LINE, arguments, run)
-}
-
-/// Cuts an argument off at its first secret. The end of a secret cannot be found in text that may be malformed.
-fn without_secrets(argument: &str) -> String {
-    let keys = ["password=", "jaas.config=", "keystore.key=", "secret=", "secret.key=", "passphrase="];
-    match keys.iter().filter_map(|key| Some(argument.find(key)? + key.len())).min() {
-        Some(end) => format!("{}[hidden]", &argument[..end]),
-        None => argument.to_owned(),
-    }
 }
 
 thread_local! {
