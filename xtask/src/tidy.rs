@@ -30,7 +30,10 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("actor", &["types", "platform", "protocol", "storage", "metadata", "quota", "telemetry", "sasl"]),
     (
         "quorum",
-        &["types", "platform", "records", "protocol", "storage", "raft", "metadata", "quota", "actor"],
+        &[
+            "types", "platform", "records", "protocol", "storage", "raft", "metadata", "quota", "actor",
+            "sasl",
+        ],
     ),
     (
         "broker",
@@ -102,6 +105,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "storage",
             "metadata",
             "raft",
+            "sasl",
         ],
     ),
     (

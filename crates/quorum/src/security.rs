@@ -6,14 +6,11 @@ use actor::dynamic_configs::DynamicConfigs;
 use actor::event::ActorId;
 use actor::requests::describe_configs::Known;
 use actor::requests::{acls, alter_configs, broker_loggers, describe_configs, scram};
-use bytes::Bytes;
-use hmac::digest::KeyInit;
-use hmac::{Hmac, Mac};
 use metadata::controller::{ScramKeys, ScramMechanism};
 use metadata::image::ConfigResource;
 use protocol::messages as m;
 use protocol::{ErrorCode, Request, Response, Str};
-use sha2::{Digest, Sha256, Sha512};
+use sasl::ScramHash;
 
 use super::reply::Caller;
 use super::{Quorum, Turn};
@@ -105,20 +102,13 @@ fn refuse_sasl(request: &Request) -> Option<Response> {
 
 /// Derives the SCRAM StoredKey and ServerKey from a salted password (RFC 5802).
 pub(super) fn scram_keys(mechanism: ScramMechanism, salted_password: &[u8]) -> ScramKeys {
-    match mechanism {
-        ScramMechanism::Sha256 => keys::<Hmac<Sha256>, Sha256>(salted_password),
-        ScramMechanism::Sha512 => keys::<Hmac<Sha512>, Sha512>(salted_password),
-    }
-}
-
-fn keys<M: Mac + KeyInit, D: Digest>(salted_password: &[u8]) -> ScramKeys {
-    let sign = |text: &[u8]| {
-        let mac = <M as Mac>::new_from_slice(salted_password).expect("HMAC takes a key of any length");
-        mac.chain_update(text).finalize().into_bytes()
+    let hash = match mechanism {
+        ScramMechanism::Sha256 => ScramHash::Sha256,
+        ScramMechanism::Sha512 => ScramHash::Sha512,
     };
     ScramKeys {
-        stored_key: Bytes::copy_from_slice(&D::digest(sign(b"Client Key"))),
-        server_key: Bytes::copy_from_slice(&sign(b"Server Key")),
+        stored_key: hash.stored_key(salted_password).into(),
+        server_key: hash.server_key(salted_password).into(),
     }
 }
 

@@ -102,11 +102,8 @@ impl<'a> Credential<'a> {
     }
 
     fn salted(&self, salt: &[u8]) -> Vec<u8> {
-        let (password, iterations) = (self.password.as_bytes(), self.iterations.unsigned_abs());
-        match self.mechanism {
-            1 => pbkdf2::pbkdf2_hmac_array::<sha2::Sha256, 32>(password, salt, iterations).to_vec(),
-            _ => pbkdf2::pbkdf2_hmac_array::<sha2::Sha512, 64>(password, salt, iterations).to_vec(),
-        }
+        let hash = if self.mechanism == 1 { sasl::ScramHash::Sha256 } else { sasl::ScramHash::Sha512 };
+        hash.salted_password(self.password.as_bytes(), salt, self.iterations.unsigned_abs())
     }
 }
 
