@@ -22,10 +22,11 @@ fn rules_give_the_names_that_kafka_gives() {
 fn the_default_mechanism_says_what_it_needs() {
     let of_server = Verifier::new(&listener_properties(&Properties::new(), "A", "GSSAPI")).unwrap_err();
     let of_client = Login::new(&Properties::new()).unwrap_err();
-    assert_has(&of_server, "sasl.enabled.mechanisms");
     if cfg!(feature = "gssapi") {
+        assert_has(of_server, "a principal and its keytab");
         assert_has(of_client, "sasl.kerberos.service.name");
     } else {
+        assert_has(&of_server, "Set sasl.enabled.mechanisms");
         assert_has(of_server, "--features gssapi");
         assert_has(of_client, "Set sasl.mechanism");
     }

@@ -60,7 +60,7 @@ impl KeyFetchers {
 /// Fails if the source is a file without valid keys. That is a mistake in the configuration, unlike a provider that is
 /// down.
 pub fn check_file(source: &KeySource) -> Result<(), sasl::Error> {
-    if source.url.starts_with("file:") { source.fetch().map(drop) } else { Ok(()) }
+    if source.is_file() { source.fetch().map(drop) } else { Ok(()) }
 }
 
 /// Drops `fetching` after the first attempt.
@@ -89,8 +89,13 @@ fn keep_fetching(source: &KeySource, mailboxes: &Mailboxes, fetching: Sender<()>
 }
 
 fn fetch(source: &KeySource, mailboxes: &Mailboxes) -> Result<(), sasl::Error> {
-    let update = SaslUpdate::Keys { url: source.url.clone(), keys: Arc::new(source.fetch()?) };
-    crate::sasl_listeners::send(mailboxes, &update);
+    let keys = Arc::new(source.fetch()?);
+    let is_empty = keys.is_empty();
+    crate::sasl_listeners::send(mailboxes, &SaslUpdate::Keys { url: source.url.clone(), keys });
+    if is_empty {
+        let text = "the key set has no key for signatures, so all tokens are refused";
+        return Err(sasl::Error::Unavailable(format!("sasl.oauthbearer.jwks.endpoint.url: {text}")));
+    }
     Ok(())
 }
 

@@ -56,6 +56,11 @@ const BROKER: &[(&str, &[&str])] = &[
     ),
     ("Java classes are not supported", &["security.providers"]),
     (
+        "the Kerberos library gets new tickets from the keytab",
+        &["sasl.kerberos.kinit.cmd", "sasl.kerberos.min.time.before.relogin", "sasl.kerberos.ticket.renew.*"],
+    ),
+    ("ACLs decide what a user may do, not the scopes of a token", &["sasl.oauthbearer.scope.claim.name"]),
+    (
         "metrics are served on barnabas.metrics.listener",
         &["kafka.metrics.*", "metric.reporters", "metrics.*"],
     ),

@@ -13,7 +13,7 @@ pub(crate) struct Initiating(Infallible);
 
 fn refusal(keys: &str) -> Error {
     Error::Config(format!(
-        "The SASL mechanism is GSSAPI (Kerberos), which is the default, but this build does not have it. Set {keys} to \
+        "This build does not have the SASL mechanism GSSAPI (Kerberos). Set {keys} to \
          PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER, or build with `cargo build --release --features gssapi`"
     ))
 }

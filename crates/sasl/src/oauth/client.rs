@@ -14,6 +14,8 @@ use crate::mechanism::{Mechanism, kafka_class};
 use crate::properties::{get, read_text};
 use crate::{Error, Properties};
 
+const RETRY: [&str; 2] = ["sasl.login.retry.backoff.ms", "sasl.login.retry.backoff.max.ms"];
+
 pub(crate) struct OAuthLogin {
     source: Source,
     extensions: String,
@@ -43,7 +45,7 @@ impl OAuthLogin {
                  provider, or to file:/path/of/a/token"
             )));
         }
-        let source = match Endpoint::locate(TOKEN_URL, "sasl.login.retry", properties, &options)? {
+        let source = match Endpoint::locate(TOKEN_URL, RETRY, properties, &options)? {
             Location::File(path) => Source::File(path),
             Location::Http(endpoint) => {
                 Source::Endpoint(Grant::new(endpoint, properties, &options)?, TokenCache::new(properties)?)

@@ -32,10 +32,10 @@ pub(super) struct Endpoint {
 }
 
 impl Endpoint {
-    /// Reads the URL in the setting `key`. `retry` is the prefix of its settings `backoff.ms` and `backoff.max.ms`.
+    /// Reads the URL in the setting `key`. `retry` names the settings of the first pause and of the time for all retries.
     pub fn locate(
         key: &'static str,
-        retry: &str,
+        retry: [&str; 2],
         properties: &Properties,
         options: &Options,
     ) -> Result<Location, Error> {
@@ -75,8 +75,8 @@ impl Endpoint {
             shown: format!("{scheme}://{authority}{}", uri.path()),
             uri,
             agent: https::agent(config, trust),
-            first_pause: time(&format!("{retry}.backoff.ms"), 100, 0)?.max(Duration::from_millis(1)),
-            retry_time: time(&format!("{retry}.backoff.max.ms"), 10_000, 0)?,
+            first_pause: time(retry[0], 100, 0)?.max(Duration::from_millis(1)),
+            retry_time: time(retry[1], 10_000, 0)?,
         })))
     }
 

@@ -9,6 +9,10 @@ use crate::jaas::Options;
 use crate::properties::{number, read_text};
 use crate::{Error, Properties};
 
+const RETRY: [&str; 2] = [
+    "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms",
+    "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms",
+];
 /// A file costs little to read, and Kafka notices its changes at once.
 const FILE_REFRESH_MS: i64 = 1000;
 
@@ -22,8 +26,7 @@ pub struct KeySource {
 
 impl KeySource {
     pub(super) fn new(url: &str, properties: &Properties, options: &Options) -> Result<KeySource, Error> {
-        let location =
-            Endpoint::locate(JWKS_URL, "sasl.oauthbearer.jwks.endpoint.retry", properties, options)?;
+        let location = Endpoint::locate(JWKS_URL, RETRY, properties, options)?;
         let refresh_ms =
             number(properties, "sasl.oauthbearer.jwks.endpoint.refresh.ms", 3_600_000, 1..=i64::MAX)?;
         let refresh_ms = match location {
@@ -31,6 +34,10 @@ impl KeySource {
             Location::Http(_) => refresh_ms,
         };
         Ok(KeySource { url: url.to_owned(), refresh_ms, location: Arc::new(location) })
+    }
+
+    pub fn is_file(&self) -> bool {
+        matches!(*self.location, Location::File(_))
     }
 
     /// Reads the keys. It blocks, and tries again for `sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms`.
