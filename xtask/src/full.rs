@@ -10,7 +10,7 @@ use clap::Args;
 
 use crate::shell::{cargo, root};
 
-const STEPS: [&str; 22] = [
+const STEPS: [&str; 23] = [
     "sim --planted",
     "sim --nodes 3 --planted",
     "sim --nodes 3 --seeds 15000 --keep-going",
@@ -27,6 +27,7 @@ const STEPS: [&str; 22] = [
     "package --test",
     "upgrade --from-kafka",
     "monitoring",
+    "kerberos",
     "compat --all",
     "library",
     "library --macos",

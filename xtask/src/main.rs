@@ -13,6 +13,7 @@ mod full;
 mod fuzz;
 mod group_referee;
 mod install;
+mod kerberos;
 mod library;
 mod metadata_referee;
 mod model;
@@ -58,6 +59,8 @@ enum Command {
     Fuzz(fuzz::Fuzz),
     /// Test real clients against the release binary, or against Apache Kafka as the control
     Compat(compat::Compat),
+    /// Test GSSAPI with a real KDC: clients of Kafka and Barnabas log in, and nodes log in to each other
+    Kerberos,
     /// Build the examples of barnabas-client in a separate project, by path and by git, and run them
     Library(library::Library),
     /// Check Barnabas' logs with Apache Kafka's own tool
@@ -100,6 +103,7 @@ fn main() -> Result<()> {
         Command::Full(full) => full.run(),
         Command::Fuzz(fuzz) => fuzz.run(),
         Command::Compat(compat) => compat.run(),
+        Command::Kerberos => kerberos::run(),
         Command::Library(library) => library.run(),
         Command::StorageReferee(referee) => referee.run(),
         Command::MetadataReferee(referee) => referee.run(),

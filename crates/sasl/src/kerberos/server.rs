@@ -22,7 +22,8 @@ impl Acceptor {
     pub fn new(properties: &Properties, jaas: &Jaas) -> Result<Acceptor, Error> {
         let example = r#"useKeyTab=true keyTab="FILE" principal="kafka/HOST@REALM""#;
         let options = jaas.options(Mechanism::Gssapi).filter(|options| options.contains_key("principal"));
-        let options = options.ok_or_else(|| jaas::missing(Mechanism::Gssapi, "a principal and its keytab", example))?;
+        let options =
+            options.ok_or_else(|| jaas::missing(Mechanism::Gssapi, "a principal and its keytab", example))?;
         let store = keytab(&options)?.map(|path| (c"keytab", path));
         let credential = acquire(Role::Server, principal(&options), store.as_slice()).map_err(|error| {
             Error::Config(format!(
