@@ -112,7 +112,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         "barnabas",
         &[
             "types", "text", "platform", "records", "protocol", "storage", "metadata", "server", "tools",
-            "client", "broker",
+            "client", "broker", "tls",
         ],
     ),
 ];

@@ -21,6 +21,7 @@ mod node;
 #[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
 mod resolver;
 mod run_class;
+mod secure;
 mod stop;
 mod storage;
 mod zookeeper;
@@ -85,6 +86,7 @@ fn run(name: &str, mut arguments: Vec<OsString>) -> ExitCode {
         "run-class" => run_class::run(&arguments[1..]),
         "container" => container::run(arguments),
         "links" => links::run(arguments),
+        "secure" => secure::run(arguments),
         "server-stop" => stop::run(arguments),
         "storage" => storage::run(arguments.get(1..).unwrap_or_default()),
         "completion" => completion::run(arguments.get(1..).unwrap_or_default()),

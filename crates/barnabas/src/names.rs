@@ -10,6 +10,7 @@ Run a node:
                                             keeps its data in the user's data folder, as plain `barnabas` does
          [--port PORT] [--data DIR]         another port and another folder, as a second node needs
   check-config FILE                         checks a properties file without starting a node
+  secure --host HOST                        creates a cluster with TLS, logins and ACLs, on one machine or several
   server-stop                               shuts down the nodes on this machine
   storage random-uuid|info|format           describes and formats log directories
   container                                 formats and starts a node as Kafka's container image does

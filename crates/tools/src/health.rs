@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::ToolExit;
 use crate::connecting::block_on;
-use crate::live::{View, plain_cluster, query};
+use crate::live::{View, local_cluster, query};
 
 /// The state of a cluster as its brokers report it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -28,10 +28,10 @@ pub struct Health {
     pub under_replicated: usize,
 }
 
-/// Queries the cluster at these bootstrap servers (`host:port,…`). If no server responds within `timeout`, returns an
-/// error message for the operator.
-pub fn health(servers: &str, timeout: Duration) -> Result<Health, String> {
-    block_on(async { query(&plain_cluster(servers)?, timeout).await })
+/// Queries the cluster at these bootstrap servers (`host:port,…`). `file` has the client's properties, if the cluster is
+/// secured. If no server responds within `timeout`, returns an error message for the operator.
+pub fn health(servers: &str, file: Option<&str>, timeout: Duration) -> Result<Health, String> {
+    block_on(async { query(&local_cluster(servers, file)?, timeout).await })
         .map(|view| Health::from(&view))
         .map_err(|stop| match stop {
             ToolExit::Usage(text) | ToolExit::Error(text) => text,

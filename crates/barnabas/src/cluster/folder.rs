@@ -1,9 +1,12 @@
-//! The files of a local cluster: `node-N.properties`, `node-N/` with the data, `node-N.log` and `node-N.pid`.
+//! The files of a local cluster: `node-N.properties`, `node-N/` with the data, `node-N.log` and `node-N.pid`. A
+//! secured cluster also has the files of `barnabas secure`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
+
+use crate::secure::{ADMIN_FILE, AUTHORITY_FILE};
 
 pub struct Folder(PathBuf);
 
@@ -11,8 +14,16 @@ pub struct Folder(PathBuf);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Node {
     pub id: u16,
+    /// The host for clients. An IPv6 address is in brackets.
+    pub host: String,
     /// The port for clients.
     pub port: u16,
+}
+
+impl Node {
+    pub fn address(&self) -> String {
+        format!("{}:{}", self.host, self.port)
+    }
 }
 
 impl Folder {
@@ -40,6 +51,12 @@ impl Folder {
         self.0.join(format!("node-{id}.pid"))
     }
 
+    /// The absolute path of the properties with which clients log in, if the cluster is secured.
+    pub fn command_config(&self) -> Option<String> {
+        let path = std::path::absolute(self.0.join(ADMIN_FILE)).ok()?;
+        self.0.join(AUTHORITY_FILE).exists().then(|| path.display().to_string())
+    }
+
     /// The nodes that have a properties file in this folder, ordered by id.
     pub fn nodes(&self) -> Result<Vec<Node>> {
         let mut nodes = Vec::new();
@@ -48,10 +65,18 @@ impl Folder {
             let Ok(bytes) = fs::read(&path) else { break };
             let entries = text::properties::parse(&bytes)
                 .map_err(|error| anyhow::anyhow!("{}: {error}", path.display()))?;
-            let listeners = entries.iter().rev().find(|entry| entry.key == "listeners");
-            let port = listeners.and_then(|entry| client_port(&entry.value));
-            let port = port.with_context(|| format!("{}: no PLAINTEXT port in listeners", path.display()))?;
-            nodes.push(Node { id, port });
+            let find = |key: &str, name: &str| {
+                listener(&entries.iter().rev().find(|entry| entry.key == key)?.value, name)
+            };
+            let plain = find("listeners", "PLAINTEXT").map(|(_, port)| ("localhost".to_owned(), port));
+            let (host, port) =
+                plain.or_else(|| find("advertised.listeners", "SASL_SSL")).with_context(|| {
+                    format!(
+                        "{}: no PLAINTEXT port in listeners, and no SASL_SSL in advertised.listeners",
+                        path.display()
+                    )
+                })?;
+            nodes.push(Node { id, host, port });
         }
         Ok(nodes)
     }
@@ -119,10 +144,12 @@ impl Folder {
     }
 }
 
-fn client_port(listeners: &str) -> Option<u16> {
-    let client =
-        listeners.split(',').map(str::trim).find_map(|listener| listener.strip_prefix("PLAINTEXT://"))?;
-    client.rsplit_once(':')?.1.parse().ok()
+/// The host and the port of the listener with this name.
+fn listener(listeners: &str, name: &str) -> Option<(String, u16)> {
+    let address =
+        listeners.split(',').find_map(|listener| listener.trim().strip_prefix(name)?.strip_prefix("://"))?;
+    let (host, port) = address.rsplit_once(':')?;
+    Some((host.to_owned(), port.parse().ok()?))
 }
 
 #[cfg(test)]

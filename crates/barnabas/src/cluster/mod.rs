@@ -21,6 +21,7 @@ const DEFAULT_FOLDER: &str = "barnabas-cluster";
     name = "barnabas cluster",
     after_help = "Examples:
   barnabas cluster start --nodes 3
+  barnabas cluster start --secure         with TLS, logins and ACLs
   barnabas cluster status
   barnabas cluster status --watch         leaders, lag and in-sync replicas, every second
   barnabas cluster status --json --bootstrap-server localhost:9092
@@ -48,6 +49,9 @@ enum Command {
         /// 9092, or the next free ports]
         #[arg(long)]
         port: Option<u16>,
+        /// Create the nodes with TLS, logins and ACLs, as `barnabas secure --host localhost` does
+        #[arg(long)]
+        secure: bool,
     },
     /// Prints the state of the cluster. Fails if anything is wrong with it
     Status {
@@ -81,7 +85,11 @@ pub fn is_cluster_command(arguments: &[OsString]) -> bool {
 
 fn print_first_steps(folder: &Folder) -> anyhow::Result<()> {
     let nodes = folder.existing_nodes()?;
-    print!("\n{}", first_steps(&nodes::servers(&nodes[..1])));
+    println!();
+    if let Some(file) = folder.command_config() {
+        println!("  log in    {}", crate::secure::login_command(file.as_ref()));
+    }
+    print!("{}", first_steps(&nodes::servers(&nodes[..1])));
     println!("  stop      {} cluster stop --folder {}", program(), quoted(&folder.path().canonicalize()?));
     Ok(())
 }
@@ -103,10 +111,10 @@ pub fn run(arguments: &[OsString]) -> ExitCode {
     let arguments: Arguments = crate::arguments::parse(std::iter::once(&name).chain(arguments).cloned());
     let folder = Folder::new(arguments.folder);
     let outcome = match arguments.command {
-        Command::Start { nodes, port } => {
+        Command::Start { nodes, port, secure } => {
             // `start` succeeds once all nodes are serving. Replicas that have not caught up yet are reported, but do
             // not make the command fail.
-            nodes::start(&folder, nodes, port)
+            nodes::start(&folder, nodes, port, secure)
                 .and_then(|()| status::print(&folder))
                 .and_then(|_| print_first_steps(&folder))
                 .map(|()| true)
@@ -114,14 +122,16 @@ pub fn run(arguments: &[OsString]) -> ExitCode {
         Command::Status { watch, json, bootstrap_server, command_config } => {
             let options = tools::live::Options { watch, json };
             let local = folder.existing_nodes().map(|nodes| nodes::servers(&nodes));
-            // The variable does not apply to the cluster in the folder, which is not secured.
+            // The variable does not apply to the cluster in the folder.
             let uses_variable = local.is_err() && tools::default_config().is_some();
             if bootstrap_server.is_some() || command_config.is_some() || uses_variable {
                 let (servers, file) = (bootstrap_server.as_deref(), command_config.as_deref());
                 return tools::live::print_status_with(servers, file, local.as_deref().ok(), options);
             }
             match local {
-                Ok(servers) if watch || json => return tools::live::print_status(&servers, options),
+                Ok(servers) if watch || json => {
+                    return tools::live::print_status(&servers, folder.command_config().as_deref(), options);
+                }
                 Ok(_) => status::print(&folder),
                 Err(error) => Err(error),
             }

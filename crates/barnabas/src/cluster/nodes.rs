@@ -12,6 +12,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use tools::health::Health;
 
 use super::folder::{Folder, Node};
+use crate::secure::{self, Plan};
 
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 /// Nodes that are not ready after this time are stopped, so it must be long enough to recover large logs.
@@ -23,14 +24,23 @@ const DEFAULT_COUNT: u16 = 3;
 const DEFAULT_PORT: u16 = 9092;
 
 /// Starts all nodes and waits until they serve requests. `count` and `port` are `None` unless the user specified them.
-pub fn start(folder: &Folder, count: Option<u16>, port: Option<u16>) -> Result<()> {
+pub fn start(folder: &Folder, count: Option<u16>, port: Option<u16>, is_secure: bool) -> Result<()> {
     let existing = folder.nodes()?;
     if existing.is_empty() {
         let count = count.unwrap_or(DEFAULT_COUNT);
         let port = port.map_or_else(|| choose_port(DEFAULT_PORT, count), Ok)?;
         check_ports((0..count * 2).filter_map(|at| port.checked_add(at)))?;
-        folder.create(count, port)?;
-        format(folder)?;
+        if is_secure {
+            secure::create(&Plan::new(folder.path(), &["localhost".to_owned()], Some(count), port)?)?;
+        } else {
+            folder.create(count, port)?;
+            format(folder)?;
+        }
+    } else if is_secure && folder.command_config().is_none() {
+        bail!(
+            "the cluster in {} was created without --secure. Create another one: --folder OTHER",
+            folder.path().display()
+        );
     } else {
         check_unchanged(folder, &existing, count, port)?;
     }
@@ -64,7 +74,8 @@ fn launch_and_wait(folder: &Folder, nodes: &[Node], launched: &mut BTreeMap<u16,
                 folder.write_pid(id, launched.entry(id).or_insert(child).id())?;
             }
         }
-        let health = tools::health::health(&servers, Duration::from_secs(1));
+        let health =
+            tools::health::health(&servers, folder.command_config().as_deref(), Duration::from_secs(1));
         if health.is_ok_and(|health| all_serve(&health, nodes)) {
             return Ok(());
         }
@@ -144,7 +155,7 @@ fn check_unchanged(folder: &Folder, nodes: &[Node], count: Option<u16>, port: Op
 
 /// The client addresses of all nodes, separated by commas.
 pub fn servers(nodes: &[Node]) -> String {
-    nodes.iter().map(|node| format!("localhost:{}", node.port)).collect::<Vec<_>>().join(",")
+    nodes.iter().map(Node::address).collect::<Vec<_>>().join(",")
 }
 
 /// Formats the directory of each node as `kafka-storage format` does, with one cluster id for all.
@@ -223,7 +234,7 @@ mod tests {
 
     #[test]
     fn nodes_serve_if_the_controller_lists_them_and_they_answer() {
-        let nodes = [1, 2].map(|id| Node { id, port: 9090 + id * 2 });
+        let nodes = [1, 2].map(|id| Node { id, host: "localhost".into(), port: 9090 + id * 2 });
         let rows = [
             (1, false, [(1, 0), (2, 0)].into(), vec![1, 2], true),
             // Node 2 was just killed. The controller still considers it alive, but the node does not respond.
@@ -260,7 +271,7 @@ mod tests {
     #[test]
     fn existing_clusters_cannot_be_changed() {
         let folder = Folder::new("here".into());
-        let nodes = [1, 2, 3].map(|id| Node { id, port: 19090 + id * 2 });
+        let nodes = [1, 2, 3].map(|id| Node { id, host: "localhost".into(), port: 19090 + id * 2 });
         for (count, port, good) in [
             (None, None, true),
             (Some(3), Some(19092), true),

@@ -17,13 +17,14 @@ pub fn print(folder: &Folder) -> Result<bool> {
     let health = if running.is_empty() {
         Err("no node is running; start them with: barnabas cluster start".to_owned())
     } else {
-        tools::health::health(&servers(&running), Duration::from_secs(5))
+        tools::health::health(&servers(&running), folder.command_config().as_deref(), Duration::from_secs(5))
     };
-    println!("{:<6}{:<18}{:<10}state", "node", "address", "process");
+    let width = nodes.iter().map(|node| node.address().len() + 2).fold(18, usize::max);
+    println!("{:<6}{:<width$}{:<10}state", "node", "address", "process");
     for (node, pid) in nodes.iter().zip(&pids) {
         let process = pid.map_or("-".to_owned(), |pid| pid.to_string());
         let state = state(node, *pid, health.as_ref().ok());
-        println!("{:<6}{:<18}{process:<10}{state}", node.id, format!("localhost:{}", node.port));
+        println!("{:<6}{:<width$}{process:<10}{state}", node.id, node.address());
     }
     let (text, good) = summary(&health, nodes.len(), running.len());
     println!("\n{text}");
@@ -133,7 +134,7 @@ mod tests {
 
     #[test]
     fn states_of_nodes() {
-        let node = |id| Node { id, port: 9092 };
+        let node = |id| Node { id, host: "localhost".into(), port: 9092 };
         let rows = [
             (1, None, Some(without_majority()), "stopped"),
             (1, Some(7), None, "running, does not answer"),

@@ -48,7 +48,7 @@ impl Drop for Nodes {
 }
 
 /// The first of `count` consecutive ports that are free at the moment.
-fn free_ports(count: u16) -> u16 {
+pub fn free_ports(count: u16) -> u16 {
     loop {
         let first = TcpListener::bind("localhost:0").unwrap().local_addr().unwrap().port();
         let free = |port: u16| TcpListener::bind(("localhost", port)).is_ok();

@@ -39,10 +39,10 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// most likely down.
 const NODE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Prints the state of the cluster at these bootstrap servers (`host:port,…`), whose listeners are not secured. Returns
-/// a failure exit code if the cluster has a problem.
-pub fn print_status(servers: &str, options: Options) -> ExitCode {
-    exit_code(block_on(async { run(&plain_cluster(servers)?, options).await }))
+/// Prints the state of the cluster at these bootstrap servers (`host:port,…`). `file` has the client's properties, if
+/// the cluster is secured. Returns a failure exit code if the cluster has a problem.
+pub fn print_status(servers: &str, file: Option<&str>, options: Options) -> ExitCode {
+    exit_code(block_on(async { run(&local_cluster(servers, file)?, options).await }))
 }
 
 /// Like `print_status`, with the client properties in `file` or in the file of `BARNABAS_COMMAND_CONFIG`. Without
@@ -63,8 +63,12 @@ pub fn print_status_with(
     }))
 }
 
-pub(crate) fn plain_cluster(servers: &str) -> Result<Cluster, Error> {
-    Cluster::from_properties(&Properties::from([("bootstrap.servers".to_owned(), servers.to_owned())]))
+/// A client for the cluster of `barnabas cluster start`, to which `BARNABAS_COMMAND_CONFIG` does not apply.
+pub(crate) fn local_cluster(servers: &str, file: Option<&str>) -> Result<Cluster, ToolExit> {
+    let properties = file.map_or_else(|| Ok(Properties::new()), connecting::properties_file);
+    let mut properties = properties.map_err(connecting::without_java_class)?;
+    properties.insert("bootstrap.servers".to_owned(), servers.to_owned());
+    Ok(Cluster::from_properties(&properties)?)
 }
 
 fn exit_code(is_healthy: Result<bool, ToolExit>) -> ExitCode {
