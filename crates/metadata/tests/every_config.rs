@@ -133,7 +133,7 @@ fn every_config_takes_effect_or_is_listed_as_without_effect() {
 
 /// The dynamic broker configs that take effect at runtime. Topic defaults are not listed, because shards always look up
 /// their current values. These configs are implemented in the broker's `cleaner`, `cluster`, `dynamic_configs`,
-/// `directories` and `throttles` modules, and in the server's `dynamic_listeners`.
+/// `directories` and `throttles` modules, and in the server's `dynamic_listeners`, `sasl_listeners` and `transport`.
 const WHILE_RUNNING: &[&str] = &[
     "config.providers",
     "cordoned.log.dirs",
@@ -155,6 +155,35 @@ const WHILE_RUNNING: &[&str] = &[
     "max.connections.per.ip.overrides",
     "producer.id.expiration.ms",
     "replica.alter.log.dirs.io.max.bytes.per.second",
+    "sasl.enabled.mechanisms",
+    "sasl.jaas.config",
+    "sasl.kerberos.principal.to.local.rules",
+    "sasl.kerberos.service.name",
+    "sasl.login.refresh.buffer.seconds",
+    "sasl.login.refresh.min.period.seconds",
+    "sasl.login.refresh.window.factor",
+    "sasl.login.refresh.window.jitter",
+    "sasl.mechanism.inter.broker.protocol",
+    "ssl.cipher.suites",
+    "ssl.client.auth",
+    "ssl.enabled.protocols",
+    "ssl.endpoint.identification.algorithm",
+    "ssl.engine.factory.class",
+    "ssl.key.password",
+    "ssl.keymanager.algorithm",
+    "ssl.keystore.certificate.chain",
+    "ssl.keystore.key",
+    "ssl.keystore.location",
+    "ssl.keystore.password",
+    "ssl.keystore.type",
+    "ssl.protocol",
+    "ssl.provider",
+    "ssl.secure.random.implementation",
+    "ssl.trustmanager.algorithm",
+    "ssl.truststore.certificates",
+    "ssl.truststore.location",
+    "ssl.truststore.password",
+    "ssl.truststore.type",
     "transaction.partition.verification.enable",
 ];
 
