@@ -50,7 +50,7 @@ pub fn test() -> Result<()> {
     cargo(&["xtask", "storage-referee"])?;
     cargo(&["xtask", "metadata-referee"])?;
     cargo(&["build", "--release", "--package", "barnabas"])?;
-    cargo(&["xtask", "library", "--check"])?;
+    cargo(&["xtask", "library", "--quick"])?;
     // Test the release binary with real clients. CI uses only the clients that are quick to install.
     cargo(&["xtask", "compat"])?;
     // Run two of these clients against a three-node cluster, and kill each node in turn while the clients are busy.

@@ -1,11 +1,13 @@
 //! `cargo xtask library`: uses the client library as other projects do. A separate workspace builds the examples twice,
 //! with a path dependency and with a git dependency. The examples are then run against a broker.
 
+mod c_libraries;
+
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use clap::Args;
 
 use crate::install::quietly;
@@ -26,9 +28,9 @@ incremental = false
 
 #[derive(Args)]
 pub struct Library {
-    /// Only check that the project compiles; do not link or run it
+    /// Link the C libraries that the workspace has built, instead of compiling them again
     #[arg(long, conflicts_with = "macos")]
-    check: bool,
+    quick: bool,
     /// Only check that the client and the tools compile for macOS; installs that target with rustup
     #[arg(long)]
     macos: bool,
@@ -41,15 +43,11 @@ impl Library {
         }
         let folder = root().join("target/library");
         write_project(&folder)?;
-        if self.check {
-            let host = quietly(Command::new("rustc").args(["--print", "host-tuple"]))?;
-            let options = without_c_code(host.trim())?;
-            return compile(
-                &folder,
-                &["check"].into_iter().chain(options.iter().map(String::as_str)).collect::<Vec<_>>(),
-            );
+        if self.quick {
+            compile(&folder, &["build", &c_libraries::reuse(&c_libraries::host()?)?])?;
+        } else {
+            compile(&folder, &["build"])?;
         }
-        compile(&folder, &["build"])?;
         subject::build(Kind::Barnabas)?;
         let _ = fs::remove_dir_all(folder.join("broker"));
         let settings = Settings::new(Kind::Barnabas, folder.join("broker"))?;
@@ -94,23 +92,6 @@ fn compile(folder: &Path, arguments: &[&str]) -> Result<()> {
     cargo(&[arguments, &["--quiet", &manifest, &target]].concat())
 }
 
-/// Options for `cargo check` that skip the C code of the codecs and the ciphers, which is slow to build and needs a C
-/// compiler for the target.
-fn without_c_code(target: &str) -> Result<Vec<String>> {
-    // The name of the ciphers' library contains its version.
-    let lock = fs::read_to_string(root().join("Cargo.lock"))?;
-    let version =
-        lock.split_once("name = \"aws-lc-sys\"\nversion = \"").and_then(|(_, rest)| rest.split('"').next());
-    let ciphers = format!("aws_lc_{}", version.context("Cargo.lock has no aws-lc-sys")?.replace('.', "_"));
-    let overrides = [
-        "zstd.rustc-link-lib=[]".to_owned(),
-        "lz4.rustc-link-lib=[]".to_owned(),
-        format!("{ciphers}.rustc-cfg=['universal']"),
-        format!("{ciphers}.include=''"),
-    ];
-    Ok(overrides.map(|setting| format!("--config=target.{target}.{setting}")).into())
-}
-
 /// Writes the `Cargo.toml` of a package. `rest` is the text that follows the `[dependencies]` heading.
 fn write_package(folder: &Path, name: &str, rest: &str) -> Result<()> {
     fs::create_dir_all(folder.join(name))?;
@@ -152,8 +133,7 @@ fn run_examples(folder: &Path, package: &str, bootstrap: &str) -> Result<()> {
 
 fn check_for_macos() -> Result<()> {
     shell::run("rustup", &["target", "add", MACOS])?;
-    let options = without_c_code(MACOS)?;
-    let mut arguments = vec!["check", "--target", MACOS, "--package=barnabas-client", "--package=tools"];
-    arguments.extend(options.iter().map(String::as_str));
-    cargo(&arguments)
+    // The C code is not compiled, because that needs a C compiler for macOS.
+    let libraries = c_libraries::reuse(MACOS)?;
+    cargo(&["check", "--target", MACOS, &libraries, "--package=barnabas-client", "--package=tools"])
 }
