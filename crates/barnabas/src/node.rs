@@ -56,9 +56,12 @@ struct Overrides {
 
 /// Checks a properties file for errors and unknown names. Exit code 1 if a node would not start with it.
 #[derive(Parser)]
-#[command(after_help = "Examples:
+#[command(
+    bin_name = "barnabas check-config",
+    after_help = "Examples:
   barnabas check-config config/server.properties
-  barnabas check-config config/server.properties --override num.partitions=3")]
+  barnabas check-config config/server.properties --override num.partitions=3"
+)]
 pub struct Check {
     /// The properties file
     file: PathBuf,

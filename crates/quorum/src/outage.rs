@@ -35,7 +35,7 @@ fn watch(outage: &mut Option<Outage>, has_leader: bool, is_broker: bool, turn: &
         outage.take().unwrap_or(Outage { since_us: now_us, warned_us: None });
     let seconds = now_us.saturating_sub(since_us) / 1_000_000;
     let text = if has_leader {
-        warned_us.map(|_| format!("the active controller answers again, after {seconds} s"))
+        warned_us.map(|_| format!("there is an active controller again, after {seconds} s"))
     } else {
         let is_due = now_us >= warned_us.map_or(since_us + GRACE_US, |at| at + REPEAT_US);
         *outage = Some(Outage { since_us, warned_us: is_due.then_some(now_us).or(warned_us) });
@@ -70,7 +70,7 @@ mod tests {
         (15_000, false, Some("no active controller for 5 s")),
         (74_999, false, None),
         (75_000, false, Some("no active controller for 65 s")),
-        (80_000, true, Some("answers again, after 70 s")),
+        (80_000, true, Some("controller again, after 70 s")),
         (81_000, true, None),
     ];
 

@@ -38,5 +38,5 @@ fn a_controller_without_a_majority_warns_and_is_not_ready() {
     drop(other);
     wait_for("503", "has reached no active controller");
     let _other = user.launch("barnabas server 2.properties", two);
-    wait_for("200", "answers again");
+    wait_for("200", "active controller again");
 }

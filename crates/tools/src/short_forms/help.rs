@@ -1,5 +1,6 @@
 //! The help texts of the short forms. They are printed for `--help`, and also when the verb is missing or unknown.
 
+use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::process::ExitCode;
 
@@ -49,8 +50,8 @@ fn noun_help(noun: &str, forms: &[&Form]) -> String {
     }
     out.push_str("\nEach command has its own --help.\n");
     out.push_str("The broker is --bootstrap-server host:port,… (default: localhost:9092).\n");
-    if TOOLS.iter().any(|(name, ..)| *name == noun) {
-        let _ = writeln!(out, "The options of Kafka's tool work too, see: barnabas kafka-{noun} --help");
+    for tool in forms.iter().map(|form| form.tool).collect::<BTreeSet<_>>() {
+        let _ = writeln!(out, "The options of Kafka's tool work too, see: barnabas kafka-{tool} --help");
     }
     out
 }
