@@ -5,7 +5,6 @@ use std::fs;
 use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use client::{Admin, Cluster, Producer, ProducerConfig, ProducerRecord};
 use tls::{Authority, Properties, Validity};
@@ -14,6 +13,8 @@ use tokio::task::JoinHandle;
 use crate::node::{Node, PROGRAM, cluster, free_port, until, with};
 
 const LOGIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
+const AUTHORIZER: &str = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n\
+                          super.users=User:node;User:CN=node;User:app\n";
 const SESSION_MS: u64 = 2000;
 const DIRECTORY_IDS: [&str; 3] =
     ["AQAAAAAAAAAAAAAAAAAAAQ", "AgAAAAAAAAAAAAAAAAAAAg", "AwAAAAAAAAAAAAAAAAAAAw"];
@@ -60,8 +61,11 @@ impl Rolling {
         };
         let [keys, trust] =
             ["node.pem", "ca.pem"].map(|name| self.nodes[index].path(name).display().to_string());
+        let audit = self.nodes[index].path("audit").display().to_string();
+        let authorizer = if stage == Stage::SecureOnly { AUTHORIZER } else { "" };
         format!(
-            "process.roles=broker,controller\nnode.id={index}\nlisteners={listeners}\nbarnabas.metrics.listener=\n\
+            "{authorizer}barnabas.audit.file={audit}\n\
+             process.roles=broker,controller\nnode.id={index}\nlisteners={listeners}\nbarnabas.metrics.listener=\n\
              controller.listener.names={controller_names}\ninter.broker.listener.name={between_brokers}\n\
              controller.quorum.{quorum}\nmin.insync.replicas=2\ndefault.replication.factor=3\nnum.partitions=3\n\
              listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SECURE:SASL_SSL,SECURE_CONTROLLER:SSL\n\
@@ -171,8 +175,9 @@ async fn become_secure(has_static_voters: bool) {
     rolling.roll(Stage::SecureUsed, &secure).await;
     let written_plain = old.stop().await;
     rolling.roll(Stage::SecureOnly, &secure).await;
-    // Every session between the brokers ends in this time, unless it is renewed.
-    tokio::time::sleep(Duration::from_millis(SESSION_MS * 3 / 2)).await;
+    let is_renewal = |line: &str| line.contains("\"User:node\"") && line.contains("reauthentication");
+    let audit = || rolling.nodes.iter().map(|node| fs::read_to_string(node.path("audit")).unwrap()).collect::<String>();
+    until(async || audit().lines().any(is_renewal), || "a broker to renew its login".to_owned()).await;
     let written_secure = new.stop().await;
     assert!(written_plain > 0 && written_secure > 0);
 
