@@ -1,12 +1,10 @@
 //! The TLS configuration of the server. A new connection makes the server look at the files, so no timer runs.
 
 use std::collections::BTreeMap;
-use std::os::unix::fs::MetadataExt;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tls::ServerTls;
+use tls::{FileVersions, ServerTls};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
@@ -25,14 +23,9 @@ pub struct Certificates {
 #[derive(Clone)]
 struct Loaded {
     tls: Arc<ServerTls>,
-    /// The versions of the files before they were last read. `None` until the first connection, because the names of
-    /// the files are known only after they are read.
-    versions: Option<Vec<Option<Version>>>,
+    files: FileVersions,
     next_look: Instant,
 }
-
-/// A file's inode, size and time of change.
-type Version = (u64, u64, i64, i64);
 
 impl Certificates {
     /// Reads the stores that the `ssl.*` properties name.
@@ -43,8 +36,9 @@ impl Certificates {
         if are_required_of_clients {
             properties.insert(CLIENT_AUTH.to_owned(), "requested".to_owned());
         }
+        let files = FileVersions::of_stores(&properties);
         let tls = Arc::new(ServerTls::load(&properties)?);
-        let loaded = Mutex::new(Loaded { tls, versions: None, next_look: Instant::now() });
+        let loaded = Mutex::new(Loaded { tls, files, next_look: Instant::now() });
         Ok(Certificates { properties: Arc::new(properties), are_required_of_clients, loaded })
     }
 
@@ -63,18 +57,13 @@ impl Certificates {
 impl Loaded {
     /// Reads the files again if they have changed. Files that cannot be used leave the old certificates in place.
     fn refreshed(mut self, properties: &BTreeMap<String, String>) -> Loaded {
-        let versions = Some(self.tls.files.iter().map(version).collect());
-        if versions != self.versions {
+        if self.files.has_changed() {
             let new = ServerTls::load(properties);
             match new.and_then(|new| self.tls.check_replacement(&new, properties).map(|()| new)) {
                 Ok(new) => self.tls = Arc::new(new),
                 Err(error) => tracing::warn!("HTTPS keeps its certificates: {error}"),
             }
         }
-        Loaded { versions, next_look: Instant::now() + LOOK_INTERVAL, ..self }
+        Loaded { next_look: Instant::now() + LOOK_INTERVAL, ..self }
     }
-}
-
-fn version(path: &PathBuf) -> Option<Version> {
-    std::fs::metadata(path).ok().map(|file| (file.ino(), file.size(), file.ctime(), file.ctime_nsec()))
 }

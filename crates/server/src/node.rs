@@ -7,7 +7,7 @@ use std::sync::Arc;
 use actor::event::{Effect, Event, ListenerId, ShardId};
 use anyhow::{Context, Result};
 use broker::{Directories, Shard, ShardLogs, ShardOptions};
-use metadata::configs::StaticConfig;
+use metadata::configs::{SecurityProtocol, StaticConfig};
 use platform::{FileSystem, OsFileSystem, Random, Time};
 use quorum::{Quorum, QuorumOptions};
 use storage::{LogDirectory, OpenError};
@@ -337,13 +337,17 @@ fn announce(config: &StaticConfig, announcement: &Announcement<'_>) {
     if let Some(url) = &announcement.metrics_url {
         text += &format!("  metrics   {url}\n");
     }
-    if let Some(first) = announcement.addresses.first() {
+    let secure = || config.listeners.iter().filter(|one| one.protocol != SecurityProtocol::Plaintext);
+    let is_plain = |address: &&SocketAddr| secure().all(|one| one.port != address.port());
+    if let Some(first) = announcement.addresses.iter().find(is_plain) {
         let server = if first.ip().is_unspecified() {
             format!("localhost:{}", first.port())
         } else {
             first.to_string()
         };
         text += &crate::example_commands::first_steps(&server);
+    } else if !announcement.addresses.is_empty() {
+        text += "  clients   need their security settings: give the tools --command-config FILE, or set BARNABAS_COMMAND_CONFIG\n";
     }
     if std::io::stdout().is_terminal() {
         text += "  stop      Ctrl-C\n";

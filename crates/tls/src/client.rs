@@ -1,6 +1,5 @@
 //! The TLS of a client, and of a node's connections to other nodes.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use rustls::client::{ResolvesClientCert, Resumption};
@@ -18,8 +17,6 @@ use crate::{Error, Properties};
 #[derive(Clone, Debug)]
 pub struct ClientTls {
     pub config: Arc<ClientConfig>,
-    /// The files that the settings name.
-    pub files: Vec<PathBuf>,
     pub warnings: Vec<String>,
 }
 
@@ -31,9 +28,6 @@ impl ClientTls {
         let checks_host = checks_host(properties)?;
         let keys = KeyStore::load(properties, &mut warnings)?;
         let store = TrustStore::load(properties, &mut warnings)?;
-        let mut files: Vec<PathBuf> =
-            keys.iter().filter_map(|keys| keys.file.clone()).chain(store.file).collect();
-        files.dedup();
         let verifier = ServerVerifier::new(Trust::new(store.certificates, &suites.provider), checks_host);
         let builder = ClientConfig::builder_with_provider(suites.provider)
             .with_protocol_versions(&suites.versions)
@@ -46,7 +40,7 @@ impl ClientTls {
         };
         // A resumed session would skip the check of the server's certificate.
         config.resumption = Resumption::disabled();
-        Ok(ClientTls { config: Arc::new(config), files, warnings })
+        Ok(ClientTls { config: Arc::new(config), warnings })
     }
 }
 

@@ -1,6 +1,5 @@
 //! The TLS of one listener.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use rustls::ServerConfig;
@@ -21,8 +20,6 @@ use crate::{CertificateFacts, Error, PrincipalRules, Properties, host, server_na
 #[derive(Clone, Debug)]
 pub struct ServerTls {
     pub config: Arc<ServerConfig>,
-    /// The files that the settings name. When one of them changes, the settings should be loaded again.
-    pub files: Vec<PathBuf>,
     /// The chains of the key store, and the trust store if the listener asks for client certificates.
     pub certificates: Vec<CertificateFacts>,
     pub warnings: Vec<String>,
@@ -44,14 +41,12 @@ impl ServerTls {
                  ssl.keystore.certificate.chain. `barnabas secure` makes them"
             );
         };
-        let mut files: Vec<PathBuf> = keys.file.iter().cloned().collect();
         let mut certificates: Vec<CertificateFacts> =
             keys.certificates().map(|own| own.facts(false)).collect();
         let verifier: Arc<dyn ClientCertVerifier> = match client_certificates(properties)? {
             None => Arc::new(NoClientAuth),
             Some(need) => {
                 let store = client_trust(properties, &mut warnings)?;
-                files.extend(store.file.clone().filter(|file| !files.contains(file)));
                 if !store.is_the_systems {
                     certificates.extend(store.certificates.iter().map(|anchor| anchor.facts(true)));
                 }
@@ -62,7 +57,7 @@ impl ServerTls {
             }
         };
         let config = Arc::new(config(&suites, verifier, keys.clone())?);
-        Ok(ServerTls { config, files, certificates, warnings, keys, rules })
+        Ok(ServerTls { config, certificates, warnings, keys, rules })
     }
 
     /// `User:` and the name that `ssl.principal.mapping.rules` gives the subject of a client's certificate.

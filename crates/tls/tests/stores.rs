@@ -208,7 +208,6 @@ fn the_name_that_a_client_sends_selects_the_key() {
     assert_refused(connect(&client, &server, "three"), "is for *.two, not for three");
     let loaded =
         ServerTls::load(&with(&joined(&server, &client), &[("ssl.client.auth", "requested")])).unwrap();
-    assert_eq!(loaded.files, [folder.path().join("all.pem")]);
     let mut nameless = ClientTls::load(&client).unwrap();
     Arc::make_mut(&mut nameless.config).enable_sni = false;
     tls::trial_handshake(&nameless, &loaded, "a.two").unwrap();

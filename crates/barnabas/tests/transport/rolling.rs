@@ -176,7 +176,9 @@ async fn become_secure(has_static_voters: bool) {
     let written_plain = old.stop().await;
     rolling.roll(Stage::SecureOnly, &secure).await;
     let is_renewal = |line: &str| line.contains("\"User:node\"") && line.contains("reauthentication");
-    let audit = || rolling.nodes.iter().map(|node| fs::read_to_string(node.path("audit")).unwrap()).collect::<String>();
+    let audit = || {
+        rolling.nodes.iter().map(|node| fs::read_to_string(node.path("audit")).unwrap()).collect::<String>()
+    };
     until(async || audit().lines().any(is_renewal), || "a broker to renew its login".to_owned()).await;
     let written_secure = new.stop().await;
     assert!(written_plain > 0 && written_secure > 0);

@@ -10,6 +10,7 @@ use metadata::configs::{ConfigError, Listener, Properties, SecurityProtocol, Sta
 
 use super::accounts::NodeAccounts;
 use crate::sasl_listeners::Logins;
+use crate::transport::ssl_properties;
 
 const SECURITY: &str = "barnabas.metrics.security";
 
@@ -62,13 +63,7 @@ impl MetricsSecurity {
     pub fn load(&self, all: &Properties, logins: &Logins) -> Result<Security> {
         let name = &self.listener.name;
         let has_sasl = self.listener.protocol.has_sasl();
-        let mut own = sasl::listener_properties(all, name, "");
-        // As on the listener itself, SASL asks for a client certificate only by a setting with the listener's prefix.
-        if has_sasl
-            && !all.contains_key(&format!("listener.name.{}.ssl.client.auth", name.to_ascii_lowercase()))
-        {
-            own.remove("ssl.client.auth");
-        }
+        let own = ssl_properties(all, name, self.listener.protocol);
         let mechanisms = Mechanisms::new(&logins.verifiers(name));
         ensure!(
             mechanisms.is_some() || !has_sasl,

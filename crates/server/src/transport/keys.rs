@@ -2,14 +2,13 @@
 //! that is open keeps its own. If a store cannot be loaded while the node runs, the old keys stay in use.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
-use std::sync::{Arc, LazyLock, Mutex, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use metadata::configs::{Properties, SecurityProtocol, StaticConfig};
-use tls::{ClientTls, ServerTls};
+use tls::{ClientTls, FileVersions, ServerTls};
 
-use super::reload::FileVersions;
+use super::settings::{KeySettings, controller_listener, key_settings, protocol_of};
 
 /// The keys of all secure listeners that this node opens or connects to, by the listener's name.
 pub struct KeyRing {
@@ -36,19 +35,6 @@ pub struct Certificate {
     pub not_after_ms: i64,
 }
 
-/// The settings from which the keys of one listener are loaded.
-#[derive(Clone, Default, PartialEq, Eq)]
-struct KeySettings {
-    /// The `ssl.*` settings, if the listener has TLS.
-    ssl: Option<Properties>,
-    /// The advertised host, if this node opens the listener.
-    served_as: Option<String>,
-    /// Whether this node connects to this listener of other nodes.
-    is_dialed: bool,
-    /// The `sasl.*` settings of the node's own login, if it connects to the listener and the listener has SASL.
-    login: Option<Properties>,
-}
-
 struct ListenerKeys {
     settings: KeySettings,
     server: Option<Arc<ServerTls>>,
@@ -59,8 +45,7 @@ struct ListenerKeys {
 
 impl ListenerKeys {
     fn load(name: &str, settings: KeySettings, warnings: &mut Vec<String>) -> Result<Arc<ListenerKeys>> {
-        // The versions are read before the files, so that a change in between causes another load.
-        let files = FileVersions::read(store_files(&settings));
+        let files = FileVersions::of_stores(settings.ssl.as_ref().unwrap_or(&Properties::new()));
         let mut found = Vec::new();
         let mut server = None;
         if let (Some(ssl), Some(host)) = (&settings.ssl, &settings.served_as) {
@@ -70,15 +55,33 @@ impl ListenerKeys {
             server = Some(Arc::new(keys));
         }
         let route = load_route(&settings).map_err(|error| format!("{error:#}"));
-        match &route {
-            Ok(Route { tls: Some(tls), .. }) if server.is_none() => {
-                found.extend(tls.warnings.iter().cloned())
-            }
-            Ok(_) => {}
-            Err(error) => found.push(format!("this node cannot connect to other nodes: {error}")),
+        if let (Ok(Route { tls: Some(client), .. }), None) = (&route, &server) {
+            found.extend(client.warnings.iter().cloned());
         }
+        let keys = ListenerKeys { settings, server, route, files: Mutex::new(files) };
+        found.extend(keys.connection_fault());
         warnings.extend(found.iter().map(|text| format!("listener {name}: {text}")));
-        Ok(Arc::new(ListenerKeys { settings, server, route, files: Mutex::new(files) }))
+        Ok(Arc::new(keys))
+    }
+
+    /// Says why nodes with these keys could not connect to each other.
+    fn connection_fault(&self) -> Option<String> {
+        let fault = match (&self.route, &self.server, &self.settings.served_as) {
+            (Err(error), ..) => error.clone(),
+            (Ok(Route { tls: Some(client), .. }), Some(server), Some(host)) if !host.is_empty() => {
+                tls::trial_handshake(client, server, host).err()?.to_string()
+            }
+            _ => return None,
+        };
+        Some(format!("nodes cannot connect to each other with these settings: {fault}"))
+    }
+
+    /// Checks that a change to `new` does not cut this node off from the others.
+    fn check_connections(&self, name: &str, new: &ListenerKeys) -> Result<()> {
+        match new.connection_fault() {
+            Some(fault) if self.connection_fault().is_none() => bail!("listener {name}: {fault}"),
+            _ => Ok(()),
+        }
     }
 
     /// Checks that `new` has the same subjects and host names, unless the settings allow a change.
@@ -88,11 +91,6 @@ impl ListenerKeys {
         };
         old.check_replacement(server, ssl).with_context(|| format!("listener {name}"))
     }
-}
-
-fn store_files(settings: &KeySettings) -> Vec<PathBuf> {
-    let location = |name: &str| settings.ssl.as_ref()?.get(name).map(|path| PathBuf::from(path.trim()));
-    ["ssl.keystore.location", "ssl.truststore.location"].into_iter().filter_map(location).collect()
 }
 
 fn load_route(settings: &KeySettings) -> Result<Route> {
@@ -151,7 +149,7 @@ impl KeyRing {
     }
 
     pub fn has_files(&self) -> bool {
-        self.all().values().any(|keys| !store_files(&keys.settings).is_empty())
+        self.all().values().any(|keys| !keys.files.lock().unwrap_or_else(PoisonError::into_inner).is_empty())
     }
 
     pub fn certificates(&self) -> Vec<Certificate> {
@@ -192,11 +190,8 @@ impl KeyRing {
         let mut warnings = Vec::new();
         let loaded = ListenerKeys::load(name, settings, &mut warnings).and_then(|new| {
             old.map_or(Ok(()), |old| old.check_replacement(name, &new))?;
-            let had_route = self.get(name).is_some_and(|current| current.route.is_ok());
-            match &new.route {
-                Err(error) if had_route => anyhow::bail!("listener {name}: {error}"),
-                _ => Ok(new),
-            }
+            self.get(name).map_or(Ok(()), |current| current.check_connections(name, &new))?;
+            Ok(new)
         });
         match loaded {
             Ok(new) => {
@@ -219,98 +214,8 @@ pub fn check_change(old: &Properties, new: &Properties) -> Result<(), String> {
         let new = load(wanted).map_err(|error| format!("{error:#}"))?;
         // The old files may be gone. Then nothing is left to compare with.
         let Some(Ok(old)) = old.get(&name).cloned().map(load) else { continue };
-        old.check_replacement(&name, &new).map_err(|error| format!("{error:#}"))?;
-        if let (Ok(_), Err(error)) = (&old.route, &new.route) {
-            return Err(format!("listener {name}: {error}"));
-        }
+        let checked = old.check_replacement(&name, &new).and_then(|()| old.check_connections(&name, &new));
+        checked.map_err(|error| format!("{error:#}"))?;
     }
     Ok(())
-}
-
-fn protocol_of(config: &StaticConfig, listener: &str) -> SecurityProtocol {
-    config.listener_security.get(listener).copied().unwrap_or(SecurityProtocol::Plaintext)
-}
-
-/// The listener at which this node connects to controllers.
-fn controller_listener(config: &StaticConfig) -> &str {
-    config.controller_listener_names.first().map_or("", String::as_str)
-}
-
-/// The settings of each secure listener that this node opens or connects to.
-fn key_settings(config: &StaticConfig) -> BTreeMap<String, KeySettings> {
-    let mut all: BTreeMap<String, KeySettings> = BTreeMap::new();
-    for listener in &config.listeners {
-        let mut advertised =
-            config.advertised_listeners.iter().chain(&config.advertised_controller_listeners);
-        let advertised = advertised.find(|one| one.name == listener.name).unwrap_or(listener);
-        all.entry(listener.name.clone()).or_default().served_as = Some(advertised.host.clone());
-    }
-    let to_controllers = (controller_listener(config), "sasl.mechanism.controller.protocol");
-    let to_brokers = (config.inter_broker_listener.as_str(), "sasl.mechanism.inter.broker.protocol");
-    for (name, mechanism) in [to_controllers].into_iter().chain(config.roles.broker.then_some(to_brokers)) {
-        let settings = all.entry(name.to_owned()).or_default();
-        settings.is_dialed = true;
-        if protocol_of(config, name).has_sasl() {
-            settings.login = Some(login_properties(config, name, config.str(mechanism).unwrap_or_default()));
-        }
-    }
-    for (name, settings) in &mut all {
-        let protocol = protocol_of(config, name);
-        settings.ssl = protocol.has_tls().then(|| ssl_properties(&config.given, name, protocol));
-    }
-    all.retain(|_, settings| settings.ssl.is_some() || settings.login.is_some());
-    all
-}
-
-/// The settings with which this node logs in at a listener of other nodes.
-fn login_properties(config: &StaticConfig, listener: &str, mechanism: &str) -> Properties {
-    // Like Kafka, the node reads its JAAS file once. `Logins::load` reports a file that cannot be read.
-    static JAVA_OPTIONS: LazyLock<Properties> =
-        LazyLock::new(|| sasl::java_options_from_environment().unwrap_or_default());
-    let is_relevant = |name: &str| name.contains("sasl.") || name.contains("ssl.");
-    let mut all = JAVA_OPTIONS.clone();
-    all.extend(
-        config.given.iter().filter(|(name, _)| is_relevant(name)).map(|(a, b)| (a.clone(), b.clone())),
-    );
-    sasl::listener_properties(&all, listener, mechanism)
-}
-
-/// The `ssl.*` settings of a listener, without their prefix. As in Kafka (KIP-684), a SASL_SSL listener asks for client
-/// certificates only if `ssl.client.auth` has its prefix.
-fn ssl_properties(all: &Properties, listener: &str, protocol: SecurityProtocol) -> Properties {
-    let prefix = format!("listener.name.{listener}.");
-    let general = all.iter().map(|(name, value)| (name.as_str(), value));
-    let general = general.filter(|(name, _)| !(protocol.has_sasl() && *name == "ssl.client.auth"));
-    let own = all.iter().filter_map(|(name, value)| {
-        let (start, rest) = name.split_at_checked(prefix.len())?;
-        start.eq_ignore_ascii_case(&prefix).then_some((rest, value))
-    });
-    let ssl = general.chain(own).filter(|(name, _)| name.starts_with("ssl."));
-    ssl.map(|(name, value)| (name.to_owned(), value.clone())).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_prefix_overrides_the_general_setting() {
-        let all: Properties = [
-            ("ssl.client.auth", "required"),
-            ("ssl.keystore.location", "general"),
-            ("listener.name.a.ssl.keystore.location", "own"),
-            ("listener.name.b.ssl.client.auth", "requested"),
-            ("log.dirs", "data"),
-        ]
-        .map(|(name, value)| (name.to_owned(), value.to_owned()))
-        .into();
-        for (listener, protocol, expected) in [
-            ("A", SecurityProtocol::Ssl, &["required", "own"][..]),
-            ("A", SecurityProtocol::SaslSsl, &["own"]),
-            ("B", SecurityProtocol::SaslSsl, &["requested", "general"]),
-        ] {
-            let values: Vec<String> = ssl_properties(&all, listener, protocol).into_values().collect();
-            assert_eq!(values, expected, "{listener} {protocol:?}");
-        }
-    }
 }

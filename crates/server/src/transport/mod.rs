@@ -7,6 +7,7 @@ mod keys;
 mod node_login;
 mod reload;
 mod session;
+mod settings;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,6 +19,7 @@ pub use handshakes::{Handshake, HandshakeError, Handshakes};
 pub use keys::{Certificate, KeyRing, Route, check_change};
 pub use node_login::{LoginStep, NodeLogin};
 pub use session::{TlsSession, with_buffer};
+pub use settings::ssl_properties;
 
 use crate::parts::Sizes;
 

@@ -1,8 +1,5 @@
-//! Notices when the file of a key store or trust store changes. It polls the files, because that also works through the
-//! symbolic links that Kubernetes swaps, and on network file systems.
+//! Loads the key stores again when their files or their dynamic configs change.
 
-use std::os::unix::fs::MetadataExt;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::thread;
@@ -13,41 +10,6 @@ use metadata::configs::{Properties, StaticConfig};
 use super::Transport;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-
-/// What tells two versions of a file apart: its inode, size and time of change. `None` if the file is missing.
-type Version = Option<(u64, u64, i64, i64)>;
-
-fn version(path: &Path) -> Version {
-    let file = path.metadata().ok()?;
-    Some((file.ino(), file.size(), file.ctime(), file.ctime_nsec()))
-}
-
-/// The versions of the files of one listener.
-pub struct FileVersions {
-    paths: Vec<PathBuf>,
-    /// The versions that were last loaded, with or without success.
-    loaded: Vec<Version>,
-    seen: Vec<Version>,
-}
-
-impl FileVersions {
-    pub fn read(paths: Vec<PathBuf>) -> FileVersions {
-        let loaded: Vec<Version> = paths.iter().map(|path| version(path)).collect();
-        FileVersions { paths, seen: loaded.clone(), loaded }
-    }
-
-    /// Returns true once for each change, at the first call that finds the files as the call before did. A file that is
-    /// still being written is not loaded.
-    pub fn has_settled_change(&mut self) -> bool {
-        let current: Vec<Version> = self.paths.iter().map(|path| version(path)).collect();
-        let is_due = current == self.seen && current != self.loaded;
-        if is_due {
-            self.loaded.clone_from(&current);
-        }
-        self.seen = current;
-        is_due
-    }
-}
 
 impl Transport {
     /// Starts the thread that reloads changed stores, unless it runs already or no listener has a store in a file.
@@ -74,25 +36,5 @@ impl Transport {
             self.keys.apply(&config);
             self.watch_files();
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_change_counts_once_after_the_file_has_settled() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("store");
-        std::fs::write(&path, "old").unwrap();
-        let mut files = FileVersions::read(vec![path.clone()]);
-        assert!(!files.has_settled_change());
-        for content in ["half", "half and the rest"] {
-            std::fs::write(&path, content).unwrap();
-            assert!(!files.has_settled_change(), "{content}");
-        }
-        assert!(files.has_settled_change());
-        assert!(!files.has_settled_change());
     }
 }

@@ -1,6 +1,6 @@
 //! The key store that the settings describe: private keys, each with its chain of certificates.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use rustls::crypto::aws_lc_rs::sign::any_supported_type;
@@ -32,7 +32,6 @@ const DSA: &[u8] = &[0x06, 0x07, 0x2a, 0x86, 0x48, 0xce, 0x38, 0x04, 0x01];
 pub(crate) struct KeyStore {
     /// Never empty.
     pub identities: Vec<Identity>,
-    pub file: Option<PathBuf>,
     /// The setting and the file, for messages.
     pub place: String,
 }
@@ -79,7 +78,7 @@ impl KeyStore {
             return Err(Error(unusable.into_iter().next().unwrap_or_else(missing)));
         }
         warnings.extend(unusable);
-        let store = KeyStore { identities, file: value(properties, LOCATION).map(PathBuf::from), place };
+        let store = KeyStore { identities, place };
         warnings.extend(store.certificates().filter_map(|own| own.validity_warning(&store.place, now_ms())));
         Ok(Some(store))
     }

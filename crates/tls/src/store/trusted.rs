@@ -29,7 +29,6 @@ const CERTIFICATES_WITH_WARNINGS_MAX: usize = 20;
 pub(crate) struct TrustStore {
     /// Never empty.
     pub certificates: Vec<Certificate>,
-    pub file: Option<PathBuf>,
     pub is_the_systems: bool,
 }
 
@@ -60,7 +59,7 @@ impl TrustStore {
             warnings
                 .extend(certificates.iter().filter_map(|trusted| trusted.validity_warning(&place, now_ms())));
         }
-        Ok(TrustStore { certificates, file: location.map(PathBuf::from), is_the_systems: false })
+        Ok(TrustStore { certificates, is_the_systems: false })
     }
 
     /// OpenSSL's variable `SSL_CERT_FILE` overrides the usual places.
@@ -80,7 +79,7 @@ impl TrustStore {
         if certificates.is_empty() {
             refuse!("{place}: there is no certificate. Set {LOCATION}");
         }
-        Ok(TrustStore { certificates, file: None, is_the_systems: true })
+        Ok(TrustStore { certificates, is_the_systems: true })
     }
 }
 
