@@ -2,7 +2,7 @@
 
 mod acceptor;
 mod address_quotas;
-pub mod audit;
+mod audit;
 mod clock;
 pub mod configuration;
 mod connection;

@@ -71,8 +71,8 @@ fn queues() -> &'static [(&'static str, Arc<Queue>)] {
 /// Adds an entry to the audit log, if the node has one. Never waits for a disk or a socket.
 pub fn record(mut entry: AuditEntry) {
     line::shorten(&mut entry);
-    let entry = Arc::new(entry);
-    queues().iter().for_each(|(_, queue)| queue.push(now_ms(), &entry));
+    let (time_ms, entry) = (now_ms(), Arc::new(entry));
+    queues().iter().for_each(|(_, queue)| queue.push(time_ms, &entry));
 }
 
 /// Records the end of a TLS handshake on a listener: `Ok` with the principal of the client's certificate, or `Err` with

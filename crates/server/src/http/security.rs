@@ -95,7 +95,7 @@ mod tests {
             ("UNUSED", Some("Choose one of: TLS")),
         ] {
             let others = [("listener.security.protocol.map", map), (SECURITY, name)];
-            let given = properties("PLAINTEXT://127.0.0.1:1,TLS://127.0.0.1:2", &others);
+            let given = properties("PLAINTEXT://127.0.0.1:2,TLS://127.0.0.1:3", &others);
             match (check(&StaticConfig::parse(&given).unwrap()), expected) {
                 (Ok(()), None) => {}
                 (Err(error), Some(end)) => assert!(error.message.ends_with(end), "{error}"),
