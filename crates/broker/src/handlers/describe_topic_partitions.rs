@@ -54,6 +54,7 @@ pub(crate) fn handle(shard: &Shard, call: &Call, request: DescribeTopicPartition
         let Some(topic) = shard.cluster.topic_by_name(&name) else {
             response.topics.push(DescribeTopicPartitionsResponseTopic {
                 is_internal: cluster::is_internal(&name),
+                topic_authorized_operations: shard.authorized_operations(call, Resource::Topic(&name)),
                 ..refuse(name.clone(), cluster::unknown_name(&name))
             });
             continue;

@@ -72,9 +72,13 @@ fn describe(shard: &Shard, call: &Call, request: &MetadataRequest) -> MetadataRe
         }
     };
     if request.include_topic_authorized_operations {
-        for topic in topics.iter_mut().filter(|topic| topic.error_code == 0) {
-            let name = topic.name.as_deref().unwrap_or_default();
-            topic.topic_authorized_operations = shard.authorized_operations(call, Resource::Topic(name));
+        // As in Kafka, a topic that does not exist has authorized operations too.
+        for topic in
+            topics.iter_mut().filter(|topic| topic.error_code != ErrorCode::TopicAuthorizationFailed.code())
+        {
+            if let Some(name) = &topic.name {
+                topic.topic_authorized_operations = shard.authorized_operations(call, Resource::Topic(name));
+            }
         }
     }
     MetadataResponse {
@@ -172,7 +176,9 @@ fn topics_to_create(shard: &Shard, call: &Call, response: &mut MetadataResponse)
         };
         match may_create(name) {
             Ok(()) => names.push(name.clone()),
-            Err(error) => topic.error_code = error.code(),
+            Err(error) => {
+                (topic.error_code, topic.topic_authorized_operations) = (error.code(), NOT_REQUESTED)
+            }
         }
     }
     names.sort();
