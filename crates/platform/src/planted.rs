@@ -208,7 +208,7 @@ pub enum Planted {
 
 impl Planted {
     /// The planted bugs that apply to a single node.
-    pub const ALONE: [Planted; 40] = [
+    pub const ALONE: [Planted; 42] = [
         Planted::AckBeforeFlush,
         Planted::TornBatchKept,
         Planted::RecoveredUnwritten,
@@ -249,10 +249,12 @@ impl Planted {
         Planted::StartOffsetForgotten,
         Planted::RetentionTimeIgnored,
         Planted::ClosedSegmentUnsynced,
+        Planted::VerdictsKept,
+        Planted::WaitingFetchStaysAllowed,
     ];
 
     /// The planted bugs that apply to a cluster of several nodes.
-    pub const AMONG_NODES: [Planted; 72] = [
+    pub const AMONG_NODES: [Planted; 75] = [
         Planted::WakeLost,
         Planted::AckBeforeInSync,
         Planted::HighWatermarkAlone,
@@ -325,6 +327,9 @@ impl Planted {
         Planted::StaleEpochCommitted,
         Planted::TaskWithTwoOwners,
         Planted::StaleTaskCommitAccepted,
+        Planted::VerdictsKept,
+        Planted::WaitingFetchStaysAllowed,
+        Planted::AclChangeAnsweredEarly,
     ];
 }
 

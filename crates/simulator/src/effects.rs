@@ -6,7 +6,7 @@ use bytes::Bytes;
 use protocol::Chunk;
 use protocol::{Reader, Response, ResponseHeader};
 
-use crate::clients::{CONTROLLERS, Program};
+use crate::clients::{CONTROLLERS, Program, acls};
 use crate::commands::{ClientContext, Command, Reply};
 use crate::disk::Job;
 use crate::invariants::{confirmed_topics, replies, request_memory};
@@ -182,6 +182,19 @@ impl World {
             local: ([127, 0, 0, 1], 9092).into(),
         };
         self.step(machine, actor, event);
+        if let Some(principal) = self.principal_of(connection) {
+            let (connection, principal) = (ConnectionId(connection), principal.into());
+            self.step(machine, actor, Event::ClientCertificate { connection, principal });
+        }
+    }
+
+    /// The principal that a connection logs in as, in runs with an authorizer.
+    fn principal_of(&self, connection: u64) -> Option<&'static str> {
+        let link = self.network.links.get(&connection).filter(|_| self.model.permissions.has_authorizer)?;
+        match link.owner {
+            Owner::Client(client) if link.listener != CONTROLLERS => self.clients[client].program.principal(),
+            _ => Some(acls::SUPER_USER),
+        }
     }
 
     /// The machine and actor that serve a connection, while it is open at the node.

@@ -28,6 +28,7 @@ use crate::invariants::majorities::Majorities;
 use crate::invariants::metadata_log::MetadataLog;
 use crate::invariants::moves::Moves;
 use crate::invariants::ownership::Ownership;
+use crate::invariants::permissions::Permissions;
 use crate::invariants::placement::Placement;
 use crate::invariants::quotas::Quotas;
 use crate::invariants::reassignments::Reassignments;
@@ -152,6 +153,7 @@ pub struct Model {
     /// The broker that is added during the run, if there is one.
     pub added_broker: Option<AddedBroker>,
     pub leadership_gaps: LeadershipGaps,
+    pub permissions: Permissions,
     pub placement: Placement,
     /// The newest epoch that has had an active controller.
     pub controller_epoch: i32,

@@ -85,6 +85,7 @@ pub fn run(options: Options) -> Report {
     let disks: Vec<u64> = (0..nodes).map(|_| random.next_u64()).collect();
     let mut settings = settings(&mut random, nodes);
     settings.offsets_commit_timeout_ms = write_timeout_ms(options.seed);
+    settings.authorizer = crate::clients::acls::authorizer(options.seed);
     let write_timeout_us = settings.offsets_commit_timeout_ms as u64 * 1000;
     let may_name = nodes > 1 && nodes <= VOTERS_MAX;
     let metadata_version = metadata_version(options.seed, nodes, directories);
@@ -152,6 +153,7 @@ pub fn run(options: Options) -> Report {
     crate::clients::over_quota::add_clients(&mut world, options.seed);
     crate::clients::copying::add_clients(&mut world, options.seed);
     crate::clients::application::add_clients(&mut world, options.seed);
+    crate::clients::acls::add_clients(&mut world, options.seed);
     world.run();
     Report {
         events: world.events,

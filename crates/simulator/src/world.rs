@@ -400,6 +400,12 @@ impl World {
                 self.model.violations.extend(found.err());
             }
         }
+        if actor == 0 && self.model.permissions.has_authorizer && !files.is_halted() {
+            let status = node.quorum.inspect();
+            if let Some(image) = status.controller {
+                self.model.permissions.on_controller(self.now, status.epoch.0, image);
+            }
+        }
         let needs_turn = actor > 0 && !std::mem::replace(&mut node.turn_pending[actor], true);
         self.apply_effects_after_writes(machine, actor, writes, effects);
         if needs_turn {

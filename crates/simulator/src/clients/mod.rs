@@ -1,6 +1,7 @@
 //! The client programs. Each has one connection at a time, knows which requests it has sent, and checks the answers
 //! against the invariants.
 
+pub mod acls;
 mod admin;
 mod all_topics_client;
 pub mod application;
@@ -67,6 +68,10 @@ pub trait Program {
     /// The listener to which the program connects.
     fn listener(&self) -> u16 {
         CLIENTS
+    }
+    /// The principal of the program in runs with an authorizer. `None` stands for `User:ANONYMOUS`.
+    fn principal(&self) -> Option<&'static str> {
+        None
     }
     /// The name of the program in violation reports.
     fn name(&self) -> &'static str;

@@ -25,6 +25,7 @@ pub mod majorities;
 pub mod metadata_log;
 pub mod moves;
 pub mod ownership;
+pub mod permissions;
 pub mod placement;
 pub mod producers;
 pub mod quotas;

@@ -1,0 +1,60 @@
+//! Every fifth seed has an authorizer. The `operator` gives the `guest`s a permission on one topic and takes it away
+//! again, while their requests run. The nodes are super users. All other clients are `User:ANONYMOUS`, which an ACL
+//! allows that topic, and `allow.everyone.if.no.acl.found` everything else.
+
+mod guest;
+mod operator;
+
+use std::sync::Arc;
+
+use actor::authorizer::Authorizer;
+use metadata::configs::authorizer::{ALLOW_EVERYONE, CLASS_NAME, STANDARD_AUTHORIZER, SUPER_USERS};
+use platform::Random;
+use protocol::messages::ProduceRequest;
+use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use records::{BatchBuilder, BatchOptions};
+use types::Uuid;
+
+use super::Program;
+use crate::commands::ClientContext;
+use crate::world::{Client, SECOND, World, WorldEvent};
+
+pub const GUEST: &str = "User:guest";
+/// The principal of nodes, and of all connections to the controllers' listener.
+pub const SUPER_USER: &str = "User:node";
+
+const TOPIC: &str = "guarded";
+const PARTITIONS: i32 = 3;
+const GUESTS: usize = 3;
+
+/// The authorizer of a seed. The remainder is one that no seed in `tests/seeds.rs` with a found bug has.
+pub fn authorizer(seed: u64) -> Option<Arc<Authorizer>> {
+    let properties = [(CLASS_NAME, STANDARD_AUTHORIZER), (SUPER_USERS, SUPER_USER), (ALLOW_EVERYONE, "true")];
+    let properties = properties.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+    Authorizer::from_properties(&properties).filter(|_| seed % 5 == 3).map(Arc::new)
+}
+
+pub fn add_clients(world: &mut World, seed: u64) {
+    if authorizer(seed).is_none() {
+        return;
+    }
+    world.model.permissions.has_authorizer = true;
+    let mut random = Random::new(seed ^ 0x0ac1_5eed_0000_0000);
+    let guests = (0..GUESTS).map(|_| Box::<guest::Guest>::default() as Box<dyn Program>);
+    for program in guests.chain([Box::<operator::Operator>::default() as Box<dyn Program>]) {
+        let client = world.clients.len();
+        world.clients.push(Client { program, link: None, random: random.fork(), token: 0 });
+        world.schedule(300_000 + random.below(SECOND), WorldEvent::Wake { client, token: 0 });
+    }
+}
+
+/// Writes one record to each partition. Its value is the time at which it is sent.
+fn produce(api: &ClientContext<'_>, topic_id: Uuid) -> ProduceRequest {
+    let mut batch = BatchBuilder::new(BatchOptions::default());
+    batch.append(api.wall_ms, None, Some(&api.now.to_be_bytes()), &[]).expect("a small record");
+    let records = batch.build().ok();
+    let partition_data =
+        (0..PARTITIONS).map(|index| PartitionProduceData { index, records: records.clone() }).collect();
+    let topic_data = vec![TopicProduceData { name: TOPIC.into(), topic_id, partition_data }];
+    ProduceRequest { acks: 1, timeout_ms: 1000, topic_data, transactional_id: None }
+}

@@ -1,0 +1,57 @@
+//! Invariant: once a change of the ACLs is answered, it decides every request that is sent afterwards, on every
+//! connection of every broker. A fetch that was sent earlier gets no record that was written after its permission ended.
+//!
+//! A broker that is fenced is excepted, until the controller unfences it. Nothing is promised while another change is
+//! under way. That can also be a late copy of an earlier request, because a broker repeats what it has forwarded.
+
+use std::collections::BTreeMap;
+
+use metadata::image::MetadataImage;
+
+use crate::clients::acls::GUEST;
+use crate::world::MachineIndex;
+
+/// What is known about the permission of the guests.
+#[derive(Default)]
+pub struct Permissions {
+    /// Whether the nodes of this run have an authorizer.
+    pub has_authorizer: bool,
+    /// The epoch of the newest active controller, and whether its state has the guests' ACL.
+    newest: (i32, bool),
+    /// How often that ACL has come or gone since the operator sent its last request.
+    changes: u32,
+    /// Whether the guests are allowed, and when that was answered.
+    settled: Option<(bool, u64)>,
+    /// For each machine, since when the controller has its broker unfenced.
+    unfenced_since: BTreeMap<MachineIndex, u64>,
+}
+
+impl Permissions {
+    /// Follows the state of an active controller, which includes records that are not committed yet.
+    pub fn on_controller(&mut self, now: u64, epoch: i32, image: &MetadataImage) {
+        if epoch < self.newest.0 {
+            return;
+        }
+        let is_allowed = image.acls.iter().any(|acl| acl.principal == GUEST);
+        if std::mem::replace(&mut self.newest, (epoch, is_allowed)).1 != is_allowed {
+            (self.changes, self.settled) = (self.changes + 1, None);
+        }
+        let unfenced = image.cluster.brokers.values().filter(|broker| !broker.fenced);
+        let since = |machine| (machine, self.unfenced_since.get(&machine).copied().unwrap_or(now));
+        self.unfenced_since = unfenced.map(|broker| since(broker.id as usize - 1)).collect();
+    }
+
+    pub fn on_change_sent(&mut self) {
+        (self.changes, self.settled) = (0, None);
+    }
+
+    pub fn on_change_answered(&mut self, now: u64, allows: bool) {
+        self.settled = (self.changes <= 1 && self.newest.1 == allows).then_some((allows, now));
+    }
+
+    /// Whether the broker has to allow or to refuse what began at `began_at` and ends now. `None` if it may do either.
+    pub fn promise(&self, machine: MachineIndex, began_at: u64) -> Option<bool> {
+        let (allows, answered_at) = self.settled?;
+        (began_at > answered_at.max(*self.unfenced_since.get(&machine)?)).then_some(allows)
+    }
+}
