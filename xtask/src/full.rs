@@ -20,6 +20,7 @@ const STEPS: [&str; 23] = [
     "fuzz",
     "quorum-referee",
     "group-referee",
+    "acl-referee",
     "tls-referee",
     "quotas",
     "torture",

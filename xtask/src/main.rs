@@ -3,6 +3,7 @@
 use anyhow::Result;
 use clap::{Parser, Subcommand};
 
+mod acl_referee;
 mod bench;
 mod chaos;
 mod ci;
@@ -69,6 +70,8 @@ enum Command {
     MetadataReferee(metadata_referee::MetadataReferee),
     /// Check that Apache Kafka and Barnabas continue each other's consumer groups
     GroupReferee,
+    /// Record which requests Apache Kafka authorizes, and compare Barnabas with it: docs/ACLS.md
+    AclReferee,
     /// Compare certificate checks and principals with Apache Kafka's, and read the stores of keytool
     TlsReferee,
     /// Check the alert rules, the dashboard and docs/MONITORING.md with Prometheus and three nodes
@@ -108,6 +111,7 @@ fn main() -> Result<()> {
         Command::StorageReferee(referee) => referee.run(),
         Command::MetadataReferee(referee) => referee.run(),
         Command::GroupReferee => group_referee::run(),
+        Command::AclReferee => acl_referee::run(),
         Command::TlsReferee => tls_referee::run(),
         Command::Monitoring => monitoring::run(),
         Command::Model(model) => model.run(),
