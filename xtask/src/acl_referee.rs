@@ -7,8 +7,6 @@ use crate::install::kafka_class_path;
 use crate::shell::cargo;
 
 pub fn run() -> Result<()> {
-    let variable = format!("env.KAFKA_CLASSPATH={:?}", kafka_class_path()?);
-    let test = ["test", "--config", &variable, "--package", "barnabas", "--test", "authorization"];
-    cargo(&[&test[..], &["--", "--ignored"]].concat())?;
-    cargo(&test)
+    let variable = format!("env.RECORD_FROM_KAFKA={:?}", kafka_class_path()?);
+    cargo(&["test", "--config", &variable, "--package", "barnabas", "--test", "authorization", "table"])
 }

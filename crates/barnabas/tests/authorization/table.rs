@@ -1,5 +1,6 @@
 //! Sends a request of every API of both listeners with each kind of client, and compares the answers with those of Apache
-//! Kafka in `kafka.txt`. `cargo xtask acl-referee` records that file with the same code.
+//! Kafka in `kafka.txt`. `cargo xtask acl-referee` records that file with the same code, by setting
+//! `RECORD_FROM_KAFKA` to Kafka's class path.
 //!
 //! Each request has its own users. One has exactly the permissions that the request is said to need, and logs in with a
 //! certificate. For each of these permissions, another user has all of them and an ACL that denies that one.
@@ -83,6 +84,10 @@ fn cases(facts: &Facts) -> Vec<(bool, Case)> {
 
 #[test]
 fn every_api_answers_each_client_as_kafka_does() {
+    if let Ok(class_path) = std::env::var("RECORD_FROM_KAFKA") {
+        let (_, lines) = answers(Some(&class_path));
+        std::fs::write(RECORDED, format!("{HEADER}{}\n", lines.join("\n"))).unwrap();
+    }
     let (node, lines) = answers(None);
     let recorded = std::fs::read_to_string(RECORDED).unwrap();
     let recorded: Vec<&str> = recorded.lines().filter(|line| !line.starts_with('#')).collect();
@@ -103,14 +108,6 @@ fn every_api_answers_each_client_as_kafka_does() {
     }
     let refusal = "refused Produce from 127.0.0.1: User:stranger may not Write on Topic:orders, because no ACL allows it";
     assert!(node.log().contains(refusal), "{}", node.log());
-}
-
-#[test]
-#[ignore = "needs Apache Kafka: cargo xtask acl-referee"]
-fn record_the_answers_of_kafka() {
-    let class_path = std::env::var("KAFKA_CLASSPATH").expect("run cargo xtask acl-referee");
-    let (_, lines) = answers(Some(&class_path));
-    std::fs::write(RECORDED, format!("{HEADER}{}\n", lines.join("\n"))).unwrap();
 }
 
 /// The line that Barnabas must have, given that of Kafka.
