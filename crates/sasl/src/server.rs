@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::error::printable;
 use crate::jaas::Jaas;
 use crate::kerberos::{Accepting, Acceptor};
-use crate::mechanism::{Mechanism, SERVER_CLASSES, refuse_other_classes};
+use crate::mechanism::{CLIENT_CLASSES, Mechanism, SERVER_CLASSES, refuse_other_classes};
 use crate::oauth::{Validator, Verdict};
 use crate::{
     Error, KeySet, KeySource, Properties, ScramCredential, ScramHash, TokenCredential, plain, scram,
@@ -126,7 +126,9 @@ impl Verifier {
         let mechanism = Mechanism::of(properties)?;
         refuse_other_classes(properties, SERVER_CLASSES)?;
         let jaas = Jaas::of(properties)?;
-        let mut warnings = Vec::new();
+        // These classes check nothing on a server. `Login::new` refuses them if the node logs in with this listener.
+        let unused = refuse_other_classes(properties, CLIENT_CLASSES).err();
+        let mut warnings: Vec<String> = unused.iter().map(Error::to_string).collect();
         let check = match mechanism {
             Mechanism::Plain => Check::Plain(Arc::new(plain::Users::new(&jaas, &mut warnings)?)),
             Mechanism::Scram(hash) => Check::Scram(hash),

@@ -175,3 +175,9 @@ fn a_wrong_configuration_says_what_to_do() {
         }
     }
 }
+
+#[test]
+fn a_server_warns_of_a_login_class_that_it_does_not_need() {
+    let given = properties("sasl.mechanism=SCRAM-SHA-256\nsasl.login.callback.handler.class=a.B");
+    assert_has(&Verifier::new(&given).unwrap().warnings()[0], "sasl.login.callback.handler.class is a.B");
+}

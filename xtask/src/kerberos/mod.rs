@@ -1,6 +1,7 @@
 //! `cargo xtask kerberos`: three nodes with GSSAPI on all listeners, a real KDC, and the clients of Kafka and Barnabas.
 //! `BARNABAS_BINARY` must name a build with the feature `gssapi`.
 
+mod garbage;
 mod kdc;
 
 use std::fs;
@@ -43,7 +44,6 @@ pub fn run() -> Result<()> {
         ("kinit", "krb5-user"),
     ])?;
     let mut trial = Trial::start(build()?)?;
-    let started = Instant::now();
     let alice = trial.kdc.add("Alice", HOUR)?;
     let with_keytab = trial.client("alice", "kafka", &keytab_line("Alice", &alice))?;
     trial.replicate("first", &with_keytab)?;
@@ -51,10 +51,14 @@ pub fn run() -> Result<()> {
     trial.expect_entry(&["User:kafka", "CONTROLLER"])?;
     println!("ok: our client logs in with a keytab, and the nodes log in to each other");
 
+    let with_tickets_since = Instant::now();
     trial.accept_other_clients()?;
     trial.refuse_wrong_principals(&alice)?;
+    garbage::send(&trial.nodes.node(1)?.settings.bootstrap())?;
+    trial.nodes.check()?;
+    println!("ok: random tokens are refused");
 
-    std::thread::sleep(NODE_TICKET_LIFE.saturating_sub(started.elapsed()));
+    std::thread::sleep(NODE_TICKET_LIFE.saturating_sub(with_tickets_since.elapsed()));
     trial.kdc.change_key("kafka/localhost", &trial.folder.join("kdc/kafka-localhost.keytab"))?;
     let node = trial.nodes.node(3)?;
     node.stop()?;

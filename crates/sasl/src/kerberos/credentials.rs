@@ -40,11 +40,14 @@ pub(super) fn default_realm() -> Option<String> {
     Some(name.to_string().split_once('@')?.1.to_owned())
 }
 
-/// The library's text, without its general first sentence.
+/// The library writes `kind (detail)`. The detail says more, unless the error has none.
 pub(super) fn explain(error: GssError) -> String {
     let text = error.to_string();
-    let detail = text.split_once("more information").map_or(text.as_str(), |(_, detail)| detail);
-    printable(detail.trim_matches(|c: char| c.is_whitespace() || "()".contains(c)))
+    let (kind, detail) = text.split_once(" (").unwrap_or((&text, ""));
+    printable(match detail.trim().strip_suffix(')') {
+        Some("Success" | "Unknown error") | None => kind.split('.').next().unwrap_or(kind),
+        Some(detail) => detail,
+    })
 }
 
 /// Calls `gss_acquire_cred_from`, which `libgssapi` does not wrap. The other way to name a keytab is an environment
