@@ -9,6 +9,7 @@ Both use the same broker. A list has one command line a line, with these placeho
     $C      the controller's address
     $D      the folder with the lists
     $DATA   a log directory
+    $LOGIN, $CONTROLLER_LOGIN   the option --command-config for a secured broker and a secured controller
     @       a letter that differs between the two sides, so that each can create its own topics and groups
 
 Some output always differs. The comparison ignores the order of lines (Kafka prints them in the order of its hash maps),
@@ -18,6 +19,7 @@ import argparse, atexit, glob, os, re, shlex, subprocess, sys, tempfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 CLASSES = {
+    'acls': 'org.apache.kafka.tools.AclCommand',
     'broker-api-versions': 'org.apache.kafka.tools.BrokerApiVersionsCommand',
     'cluster': 'org.apache.kafka.tools.ClusterTool',
     'configs': 'kafka.admin.ConfigCommand',
@@ -83,6 +85,8 @@ def settled(text, names, said=False):
     # the end of the metadata log, and the time of the last fetch, differ from run to run
     text = re.sub(r'(?m)^(\d+ +\tID\t)\d+', r'\1N', text)
     text = re.sub(r'\d+ ms ago', 'N ms ago', text)
+    # the first ACL of a list starts with a space, and the order of Kafka's lists differs from run to run
+    text = text.replace('\n \t(', '\n\t(')
     text = re.sub(r'\b1[6-9]\d{11}\b', 'TIME', text)
     text = re.sub(r'\.+ Enable debug logging for additional detail\.', '.', text)
     # after a misspelled word, our tools add a hint and print no usage
@@ -99,7 +103,7 @@ def settled(text, names, said=False):
         if line.strip() and not ((lines or said) and NOISE.match(line)) and not line.startswith('WARN '):
             # only the message of an uncaught exception counts, and the order of a set in the message does not
             line = re.sub(r'^([a-z]+(\.[\w$]+)+(Exception|Error)): ', '', line)
-            if 'ption' in line or 'Valid ' in line:
+            if 'ption' in line or 'Valid ' in line or 'only supports' in line:
                 line = ' '.join(sorted(line.replace('[', ' ').replace(']', ' ').replace(',', ' ').split()))
             lines.append(line)
     return lines
@@ -112,12 +116,16 @@ def main():
     parser.add_argument('--server', default='localhost:9092')
     parser.add_argument('--controller', default='localhost:9093')
     parser.add_argument('--data', default='/tmp/kraft-combined-logs')
+    parser.add_argument('--login', help='client properties for the broker')
+    parser.add_argument('--controller-login', help='client properties for the controller')
     parser.add_argument('lists', nargs='+')
     arguments = parser.parse_args()
     lines = []
     for path in arguments.lists:
         for line in open(path):
             if line.strip() and not line.startswith('#'):
+                for word, file in [('$LOGIN', arguments.login), ('$CONTROLLER_LOGIN', arguments.controller_login)]:
+                    line = line.replace(word, f'--command-config {file}' if file else '')
                 lines.append(line.strip().replace('$B', arguments.server).replace('$C', arguments.controller).replace('$DATA', arguments.data).replace('$D', HERE + '/lists'))
     names = sorted({word for line in lines for word in re.findall(r'[\w.]+@', line)}, key=len, reverse=True)
     theirs = kafka(arguments.jars, [line.replace('@', 'K') for line in lines])

@@ -11,7 +11,7 @@ const SHELLS: [&str; 3] = ["bash", "fish", "zsh"];
 
 const HELP: &str = "\
 Prints a script that lets a shell complete commands, options and their values. The names of topics and groups come
-from the --bootstrap-server on the command line, or else from localhost:9092.
+from the --bootstrap-server on the command line, or else from $BARNABAS_COMMAND_CONFIG or localhost:9092.
 
 Usage: barnabas completion bash|zsh|fish
 

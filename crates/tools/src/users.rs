@@ -74,8 +74,9 @@ fn mechanisms(parsed: &Parsed) -> Result<Vec<i8>, ToolExit> {
     })
 }
 
+/// An empty list asks for all users. So does a null, but Kafka does not answer that one if it refuses the request.
 async fn users(admin: &Admin) -> Result<Users, Error> {
-    let response = admin.call(&DescribeUserScramCredentialsRequest { users: None }).await?;
+    let response = admin.call(&DescribeUserScramCredentialsRequest { users: Some(Vec::new()) }).await?;
     Error::check(response.error_code, response.error_message.as_ref())?;
     Ok(response.results.into_iter().map(|one| (one.user.to_string(), one.credential_infos)).collect())
 }

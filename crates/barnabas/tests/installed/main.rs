@@ -3,5 +3,6 @@
 mod commands;
 mod outage;
 mod secrets;
+mod secured;
 mod starts;
 mod user;

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::ToolExit;
 use crate::admin::{Admin, java_text};
-use crate::connecting::block_on;
+use crate::connecting::{block_on, without_java_class};
 use crate::options::Parsed;
 use crate::output::say;
 use crate::prompts::confirm;
@@ -25,7 +25,7 @@ pub fn main(arguments: Vec<String>) -> ExitCode {
 
 fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     options::check(parsed)?;
-    match carry_out(parsed) {
+    match carry_out(parsed).map_err(without_java_class) {
         Err(ToolExit::Error(text)) if !parsed.has("json") => {
             say!("Error while executing ACL command: {text}");
             Err(ToolExit::Code(1))

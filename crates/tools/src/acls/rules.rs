@@ -22,7 +22,7 @@ pub fn pattern_type(parsed: &Parsed) -> Result<PatternType, ToolExit> {
     let name = parsed.value("resource-pattern-type")?.unwrap_or_default();
     let found = PatternType::VALUES.iter().find(|known| known.name().eq_ignore_ascii_case(name));
     found.copied().ok_or_else(|| {
-        ToolExit::error(format!("Value [{name}] is not one of [[UNKNOWN, ANY, MATCH, LITERAL, PREFIXED]]"))
+        ToolExit::error(format!("Cannot parse argument '{name}' of option resource-pattern-type"))
     })
 }
 
@@ -208,7 +208,7 @@ mod tests {
             ("--allow-principal User:a --group g --operation Write", "GROUP only supports operations"),
             ("--allow-principal User:a --topic t --operation Wirte", "did you mean Write?"),
             ("--allow-principal User:a --cluster --resource-pattern-type prefixed", "at least one resource"),
-            ("--topic t --resource-pattern-type glob", "is not one of"),
+            ("--topic t --resource-pattern-type glob", "Cannot parse argument 'glob'"),
         ] {
             assert!(rules_of(line).contains(part), "{line}: {}", rules_of(line));
         }

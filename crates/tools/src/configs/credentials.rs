@@ -124,7 +124,7 @@ pub async fn alter(admin: &Admin, user: &str, change: &Change) -> Result<(), Too
 }
 
 pub async fn describe(admin: &Admin, user: Option<&str>) -> Result<(), ToolExit> {
-    let users = user.map(|user| vec![UserName { name: Str::from(user) }]);
+    let users = Some(user.into_iter().map(|user| UserName { name: Str::from(user) }).collect());
     let response = match admin.call(&DescribeUserScramCredentialsRequest { users }).await {
         Ok(response) => response,
         Err(Error::Unsupported(_)) => return Ok(()),
