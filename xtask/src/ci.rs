@@ -53,6 +53,7 @@ pub fn test() -> Result<()> {
     cargo(&["xtask", "library", "--quick"])?;
     // Test the release binary with real clients. CI uses only the clients that are quick to install.
     cargo(&["xtask", "compat"])?;
+    cargo(&["xtask", "compat", "--secure"])?;
     // Run two of these clients against a three-node cluster, and kill each node in turn while the clients are busy.
     cargo(&["xtask", "compat", "--nodes", "3", "--only", "confluent", "--records", "2000"])
 }

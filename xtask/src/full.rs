@@ -10,7 +10,7 @@ use clap::Args;
 
 use crate::shell::{cargo, root};
 
-const STEPS: [&str; 24] = [
+const STEPS: [&str; 25] = [
     "sim --planted",
     "sim --nodes 3 --planted",
     "sim --nodes 3 --seeds 15000 --keep-going",
@@ -30,6 +30,7 @@ const STEPS: [&str; 24] = [
     "monitoring",
     "kerberos",
     "compat --all",
+    "compat --secure --all",
     "library",
     "library --macos",
     "exactly-once streams streams-group connect mirror flink",

@@ -22,6 +22,7 @@ type franz struct {
 }
 
 func main() {
+	contract.RunSecure(produceAndConsume)
 	name := contract.Name("franz-go")
 	contract.Run("github.com/twmb/franz-go", name, franz{os.Args[1], name})
 }

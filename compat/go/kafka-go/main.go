@@ -19,6 +19,7 @@ type client struct {
 }
 
 func main() {
+	contract.RunSecure(produceAndConsume)
 	name := contract.Name("kafka-go")
 	contract.Run("github.com/segmentio/kafka-go", name, client{os.Args[1], name})
 }

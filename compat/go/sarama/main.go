@@ -18,6 +18,7 @@ type client struct {
 }
 
 func main() {
+	contract.RunSecure(produceAndConsume)
 	name := contract.Name("sarama")
 	contract.Run("github.com/IBM/sarama", name, client{os.Args[1], name})
 }

@@ -2,6 +2,7 @@
 
 mod client;
 mod records;
+mod secure;
 mod transactions;
 
 use std::io::Read;
@@ -15,6 +16,10 @@ use client::{Client, NotApplicable};
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
+    if arguments.first().is_some_and(|first| first == "secure") {
+        secure::run_all(&arguments[1..]);
+        return ExitCode::SUCCESS;
+    }
     let name = std::env::var("COMPAT_NAME").unwrap_or_else(|_| "rdkafka".to_owned());
     match run(&arguments, name) {
         Ok(0) => ExitCode::SUCCESS,

@@ -49,10 +49,20 @@ pub fn reads_of(other: &str) -> Vec<String> {
 
 /// Runs the checks. If the program hangs or exits before it reports the result of a check, that check counts as failed.
 pub fn run(program: &Program, bootstrap: &str, checks: &[String], folder: &Path) -> Result<Vec<Row>> {
+    run_with(program, &[&[bootstrap.to_owned()], checks].concat(), checks, folder)
+}
+
+/// Like `run`, with any arguments.
+pub fn run_with(
+    program: &Program,
+    arguments: &[String],
+    checks: &[String],
+    folder: &Path,
+) -> Result<Vec<Row>> {
     let errors =
         File::options().create(true).append(true).open(folder.join(format!("{}.stderr", program.name)))?;
     let mut command = program.command();
-    command.arg(bootstrap).args(checks).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(errors);
+    command.args(arguments).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(errors);
     let mut process = Process::spawn(program.name, &mut command)?;
     let lines = process.lines()?;
     let deadline = Instant::now() + Duration::from_secs(SECONDS_A_RUN);

@@ -166,13 +166,7 @@ pub const CLIENTS: &[Client] = &[
         outlives_brokers: true,
         consumer_protocol: true,
         transactions: Transactions::Complete,
-        install: || {
-            java_program(
-                "spring",
-                "Main",
-                &["java/src/Records.java", "java/src/Failure.java", "java/src/Values.java"],
-            )
-        },
+        install: || spring("Main"),
     },
 ];
 
@@ -180,6 +174,19 @@ impl Client {
     /// Installs the client if necessary. Returns the program to start.
     pub fn install(&self) -> Result<Program> {
         Ok(Program { name: self.name, words: (self.install)()?, environment: Vec::new() })
+    }
+
+    /// Like `install`, for the program that runs the secure cases.
+    pub fn install_secure(&self) -> Result<Program> {
+        let words = match self.name {
+            "java" => java_program("java", "Secure", &[])?,
+            "spring" => spring("Secure")?,
+            "confluent" | "kafka-python" | "aiokafka" => python("secure.py")?,
+            "kcat" => install::debian("kcat").and_then(|()| python("secure.py"))?,
+            "kafkajs" | "platformatic" => javascript("secure.mjs")?,
+            _ => [(self.install)()?, words(&["secure"])].concat(),
+        };
+        Ok(Program { name: self.name, words, environment: Vec::new() })
     }
 }
 
@@ -217,6 +224,11 @@ fn in_tree(path: &str) -> String {
 
 fn java() -> Result<Vec<String>> {
     java_program("java", "Main", &[])
+}
+
+fn spring(class: &str) -> Result<Vec<String>> {
+    let shared = ["Records", "Failure", "Values", "SecureCase"].map(|name| format!("java/src/{name}.java"));
+    java_program("spring", class, &shared.each_ref().map(String::as_str))
 }
 
 fn java_program(folder: &str, class: &str, shared: &[&str]) -> Result<Vec<String>> {

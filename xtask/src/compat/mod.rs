@@ -10,6 +10,7 @@ mod growth;
 mod members;
 mod own_producer;
 mod report;
+mod secure;
 mod session;
 mod transactions;
 
@@ -62,6 +63,9 @@ pub struct Compat {
     /// Only run the groups with group.protocol=consumer (KIP-848), which otherwise need --all or --write
     #[arg(long, conflicts_with_all = ["write", "transactions"])]
     consumer_protocol: bool,
+    /// Run the logins and refusals of a secured cluster instead: TLS, SASL and ACLs
+    #[arg(long, conflicts_with_all = ["transactions", "consumer_protocol", "alike", "shards", "records", "port"])]
+    secure: bool,
     /// Only install the clients
     #[arg(long)]
     install: bool,
@@ -78,7 +82,8 @@ impl Compat {
         let clients = self.clients()?;
         let mut programs = Vec::new();
         for client in &clients {
-            let mut program = client.install().with_context(|| client.title)?;
+            let program = if self.secure { client.install_secure() } else { client.install() };
+            let mut program = program.with_context(|| client.title)?;
             if let Some(records) = self.records {
                 program = program.with("COMPAT_RECORDS", records);
             }
@@ -91,10 +96,16 @@ impl Compat {
         subject::build(Kind::Barnabas)?;
         let mut runs = Vec::new();
         for nodes in self.nodes() {
+            if self.secure {
+                let folder = self.folder().join(format!("secure-{nodes}"));
+                let rows = secure::run(self.subject, &folder, nodes, &programs, self.jobs)?;
+                runs.push(Run { nodes, shards: 2, is_secure: true, rows });
+                continue;
+            }
             for shards in self.shards(nodes) {
                 let rows = self.one(&clients, &programs, nodes, shards);
                 let rows = rows.with_context(|| format!("{nodes} node(s), {shards} shard(s)"))?;
-                runs.push(Run { nodes, shards, rows });
+                runs.push(Run { nodes, shards, is_secure: false, rows });
             }
         }
         self.finish(&clients, &runs)
@@ -109,7 +120,7 @@ impl Compat {
         }
         let wanted = |client: &&Client| match self.only.as_slice() {
             [] => self.all || client.quick,
-            names => client.name == "java" || names.iter().any(|name| name == client.name),
+            names => (client.name == "java" && !self.secure) || names.iter().any(|name| name == client.name),
         };
         Ok(CLIENTS
             .iter()

@@ -30,15 +30,28 @@ const COLUMNS: &[(&str, &str)] = &[
     ("stale commit", "error.stale-generation"),
 ];
 
+const SECURE_COLUMNS: &[(&str, &str)] = &[
+    ("PLAIN", "PLAIN"),
+    ("SCRAM-SHA-256", "SCRAM-SHA-256"),
+    ("SCRAM-SHA-512", "SCRAM-SHA-512"),
+    ("OAUTHBEARER", "OAUTHBEARER"),
+    ("client certificate", "SSL"),
+    ("wrong password or token", "wrong."),
+    ("no ACL for the topic", "no-topic-acl"),
+    ("no ACL for the group", "no-group-acl"),
+];
+
 /// The results of one cluster.
 pub struct Run {
     pub nodes: usize,
     pub shards: usize,
+    pub is_secure: bool,
     pub rows: Vec<Row>,
 }
 
 const ONE: &str = "## One node";
 const THREE: &str = "## Three nodes";
+const SECURED: &str = "## Secured";
 
 /// Returns the document, updated with the results of these runs. A table that has no new results is copied unchanged
 /// from `before`.
@@ -52,12 +65,34 @@ pub fn document(subject: &str, clients: &[&Client], runs: &[Run], before: &str) 
          `compacted` is two cleaned topics, one written in transactions; a client without transactions reads only the `plain` one.\n"
     );
     for (heading, nodes) in [(ONE, 1), (THREE, 3)] {
-        let mine: Vec<&Run> = runs.iter().filter(|run| run.nodes == nodes).collect();
+        let mine: Vec<&Run> = runs.iter().filter(|run| run.nodes == nodes && !run.is_secure).collect();
         if mine.is_empty() {
             text.push_str(&section(before, heading));
         } else {
             let _ = write!(text, "\n{heading}\n\n{}", table(clients, &mine));
         }
+    }
+    match runs.iter().any(|run| run.is_secure) {
+        true => text + &format!("\n{SECURED}\n\n{}", secure_table(clients, runs)),
+        false => text + &section(before, SECURED),
+    }
+}
+
+fn secure_table(clients: &[&Client], runs: &[Run]) -> String {
+    let nodes: Vec<String> = runs.iter().map(|run| count(run.nodes, "node")).collect();
+    let mut text = format!(
+        "Written by `cargo xtask compat --secure`, run with: {}. Every listener has TLS, and the authorizer is on. With each \
+         login the client\nproduces, and consumes in a group. In the last three columns it must be refused. – the client cannot do it:\n\
+         kcat and kafka-go cannot be given a token, and Debian's kcat has a librdkafka before 2.6.1, whose SCRAM Apache Kafka 4 refuses too.\n\n",
+        nodes.join("; ")
+    );
+    let headings: Vec<&str> = SECURE_COLUMNS.iter().map(|(heading, _)| *heading).collect();
+    let _ = writeln!(text, "| client | {} |\n|--|{}", headings.join(" | "), "--|".repeat(headings.len()));
+    for client in clients {
+        let mine = runs.iter().flat_map(|run| &run.rows).filter(|row| row.client == client.name);
+        let rows: Vec<&Row> = mine.filter(|row| row.outcome != Outcome::NotApplicable).collect();
+        let cells: Vec<String> = SECURE_COLUMNS.iter().map(|(_, prefix)| cell(&rows, prefix)).collect();
+        let _ = writeln!(text, "| {} | {} |", client.title, cells.join(" | "));
     }
     text
 }
