@@ -1,4 +1,5 @@
-# Proves that the binary needs no library: in an empty root, it resolves names from /etc/hosts and from DNS.
+# Proves that the binary needs no library: in an empty root, it resolves names from /etc/hosts and from DNS, and
+# speaks TLS.
 source "$(dirname "$0")/checks.sh"
 
 mkdir -p root/etc
@@ -15,3 +16,10 @@ write_records "${empty[@]}"
 # The binary must ignore the machine's choice of modules, because it cannot load them safely.
 echo "hosts: resolve" >root/etc/nsswitch.conf
 read_records_in_group "${empty[@]}"
+
+echo "    TLS and SCRAM"
+"${empty[@]}" barnabas secure --host broker.test --port 19092 --folder /secure >secure.log 2>&1
+"${empty[@]}" barnabas server /secure/node-1.properties >secure-node.log 2>&1 &
+eventually grep "is ready" secure-node.log
+prints Created "${empty[@]}" barnabas topics create orders --bootstrap-server broker.test:19092 \
+    --command-config /secure/admin.properties
