@@ -246,6 +246,19 @@ fn a_controller_without_a_leader_serves_only_super_users() {
     assert_eq!(errors(BROKER), [ErrorCode::None, ErrorCode::InvalidRequest]);
 }
 
+#[test]
+fn a_request_that_is_too_large_for_its_envelope_is_not_forwarded() {
+    let file_system = Arc::new(MemoryFileSystem::new(1));
+    format_with(&*file_system, false);
+    let voters = ("controller.quorum.voters", "1@a:9093,2@b:9093,3@c:9093");
+    let mut node =
+        Node::start_in(&file_system, 1, 1, &[voters, ("socket.request.max.bytes", "1000")], usize::MAX);
+    node.ask_for_client(context(7), creation(&["small"]));
+    assert!(node.replies.is_empty(), "the request waits for a controller");
+    node.ask_for_client(context(7), creation(&[&"x".repeat(950)]));
+    assert_eq!(node.replies.iter().map(first_error).collect::<Vec<_>>(), [ErrorCode::MessageTooLarge]);
+}
+
 fn everything() -> m::DescribeAclsRequest {
     m::DescribeAclsRequest {
         resource_type_filter: ANY,

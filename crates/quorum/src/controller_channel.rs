@@ -216,6 +216,18 @@ fn request_on_the_wire(one: &Pending) -> Option<Request> {
 }
 
 impl Quorum {
+    /// Whether the request's envelope would exceed `socket.request.max.bytes`. The controller would then close the
+    /// connection, on which the requests of other clients travel too.
+    pub(super) fn is_too_large_to_forward(&self, caller: &Caller, request: &Request) -> bool {
+        /// More than the envelope's header and address take.
+        const OVERHEAD: usize = 256;
+        let Caller::Shard { context, .. } = caller else { return false };
+        envelope::wrap(request, context).is_ok_and(|envelope| {
+            let size = envelope.request_data.len() + envelope.request_principal.map_or(0, |name| name.len());
+            size + OVERHEAD > self.config.i32("socket.request.max.bytes") as usize
+        })
+    }
+
     /// Sends a request to the active controller, whichever node that is.
     pub(super) fn send_to_controller(
         &mut self,

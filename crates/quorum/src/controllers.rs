@@ -74,6 +74,9 @@ impl Quorum {
         if caller.is_own() && self.active.is_none() {
             return match self.answer_locally(&request, &caller) {
                 Some(response) => self.answer(caller, response, turn),
+                None if self.is_too_large_to_forward(&caller, &request) => {
+                    self.answer_refusal(caller, &request, ErrorCode::MessageTooLarge, turn)
+                }
                 None => self.send_to_controller(Requester::Caller(caller), request, turn),
             };
         }

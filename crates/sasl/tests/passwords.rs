@@ -78,6 +78,9 @@ fn an_unknown_user_gets_a_steady_salt_like_a_real_one() {
     assert!(bob.len() == real.len() && bob.ends_with(",i=4100") && bob != real, "{bob}");
     assert_eq!(bob, salt("bob", &mut node));
     assert_ne!(bob, salt("eve", &mut node));
+    let mut other_password = node_with(ScramHash::Sha256, "alice", "y");
+    assert_eq!(real, salt("alice", &mut other_password));
+    assert_ne!(bob, salt("bob", &mut other_password), "it follows from more than a client can see");
     node.cluster_id = "other".into();
     assert_ne!(bob, salt("bob", &mut node));
 }

@@ -40,6 +40,8 @@ pub struct TcpConnection {
     pub tls: Option<Box<TlsSession>>,
     /// On an accepted connection of a SASL listener: the time by which the client must log in, until it has done so.
     pub login_deadline_us: Option<u64>,
+    /// How many bytes this connection contributes to its thread's total of frames that arrive before a login.
+    pub login_bytes: usize,
     /// On a dialed connection to a SASL listener: this node's login.
     pub node_login: Option<Box<NodeLogin>>,
     pub output: Output,
@@ -148,6 +150,7 @@ impl TcpConnection {
             socket,
             tls: None,
             login_deadline_us: None,
+            login_bytes: 0,
             node_login: None,
             output: Output::default(),
             reader,
@@ -180,6 +183,20 @@ impl TcpConnection {
         matches!(self.side, Side::Dialed)
     }
 
+    pub fn awaits_login(&self) -> bool {
+        self.login_deadline_us.is_some()
+    }
+
+    /// A client that has not logged in has a separate budget, so that it cannot take memory from producers.
+    fn uses_request_memory(&self) -> bool {
+        !self.is_dialed() && !self.awaits_login()
+    }
+
+    /// The size of the incomplete frame of a client that has not logged in.
+    pub fn arrived_before_login(&self) -> usize {
+        if self.awaits_login() { self.reader.arrived() } else { 0 }
+    }
+
     /// The peer's address, formatted for log messages.
     pub fn peer_name(&self) -> String {
         self.address.map_or_else(|| "unknown address".to_owned(), |address| address.to_string())
@@ -199,8 +216,8 @@ impl TcpConnection {
     pub fn read(&mut self, scratch: &mut [u8], limits: ReadLimits) -> Result<(), ReadEnd> {
         let mut frames = Vec::new();
         let mut result = Ok(());
-        let frame_by_frame =
-            !self.is_dialed() && (!limits.room.is_ample || self.frame_bytes >= limits.held_max);
+        let is_limited = !limits.room.is_ample || self.frame_bytes >= limits.held_max || self.awaits_login();
+        let frame_by_frame = !self.is_dialed() && is_limited;
         for _ in 0..READS_PER_TURN {
             if frame_by_frame && self.blocked_kind(limits.room).is_some() {
                 break;
@@ -238,7 +255,7 @@ impl TcpConnection {
     /// Returns the kind of the arriving request if reading it has to pause for lack of memory, or `None` if reading may
     /// continue. The first bytes of a frame may always be read, because they are needed to determine its kind.
     pub fn blocked_kind(&self, room: Room) -> Option<RequestKind> {
-        let (kind, length) = self.reader.arriving().filter(|_| !self.is_dialed())?;
+        let (kind, length) = self.reader.arriving().filter(|_| self.uses_request_memory())?;
         let has_permit = self.permit.as_ref().is_some_and(|permit| permit.kind == kind);
         let is_small = kind == RequestKind::Other && length <= ALWAYS_READ_MAX;
         let may = room.is_for(kind) || self.is_next_unblocked() && (has_permit || is_small);
@@ -273,7 +290,7 @@ impl TcpConnection {
 
     /// Whether the connection holds a partly received request while the memory for that kind of request is exhausted.
     pub fn holds_scarce_memory(&self, room: Room) -> bool {
-        !self.is_dialed() && self.reader.arriving().is_some_and(|(kind, _)| !room.is_for(kind))
+        self.uses_request_memory() && self.reader.arriving().is_some_and(|(kind, _)| !room.is_for(kind))
     }
 
     /// Whether the peer has stalled in the middle of a request: there has been no progress for `stalled_after_us`, and
@@ -493,7 +510,7 @@ impl TcpConnection {
     /// The request memory that this connection holds. Fully received Produce requests are excluded, because they are
     /// counted separately.
     pub fn held(&self) -> HeldBytes {
-        if self.is_dialed() {
+        if !self.uses_request_memory() {
             return HeldBytes::default();
         }
         let (arrived, others) = (self.reader.arrived() as isize, self.other_bytes as isize);

@@ -24,7 +24,7 @@ const RETRY_MAX: Duration = Duration::from_secs(60);
 
 /// The threads, by URL. A thread ends when its sender is dropped.
 #[derive(Default)]
-pub struct KeyFetchers(BTreeMap<String, SyncSender<()>>);
+pub struct KeyFetchers(BTreeMap<String, (KeySource, SyncSender<()>)>);
 
 impl KeyFetchers {
     /// Starts and ends threads so that exactly these sources are followed. Waits for the first fetch of new ones.
@@ -32,17 +32,18 @@ impl KeyFetchers {
         let mut sources: Vec<KeySource> = sources.collect();
         // If listeners share a URL, the shortest interval applies.
         sources.sort_by_key(|source| source.refresh_ms);
-        self.0.retain(|url, _| sources.iter().any(|source| source.url == *url));
+        self.0
+            .retain(|url, (followed, _)| sources.iter().find(|source| source.url == *url) == Some(followed));
         let (fetching, all_fetched) = mpsc::channel::<()>();
         for source in sources {
             if self.0.contains_key(&source.url) {
                 continue;
             }
             let (hurry, hurried) = mpsc::sync_channel(1);
-            let (url, mailboxes, fetching) = (source.url.clone(), mailboxes.clone(), fetching.clone());
+            let (followed, mailboxes, fetching) = (source.clone(), mailboxes.clone(), fetching.clone());
             let run = move || keep_fetching(&source, &mailboxes, fetching, &hurried);
             match thread::Builder::new().name("oauth-keys".to_owned()).spawn(run) {
-                Ok(_) => drop(self.0.insert(url, hurry)),
+                Ok(_) => drop(self.0.insert(followed.url.clone(), (followed, hurry))),
                 Err(error) => tracing::error!("cannot start a thread that fetches the OAuth keys: {error}"),
             }
         }
@@ -51,7 +52,7 @@ impl KeyFetchers {
     }
 
     pub fn hurry(&self, url: &str) {
-        if let Some(hurry) = self.0.get(url) {
+        if let Some((_, hurry)) = self.0.get(url) {
             let _ = hurry.try_send(());
         }
     }

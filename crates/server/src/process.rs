@@ -287,7 +287,7 @@ impl Supervisor {
                     // This comes first, so that no listener opens with the users of the old configuration.
                     self.logins.reconfigure(&properties, &self.mailboxes);
                     crate::audit::reconfigure(&properties);
-                    if let Some(http) = &self.http {
+                    if let Some(http) = &mut self.http {
                         http.reconfigure(&properties, &self.logins);
                     }
                     // New keys apply at once, because the node may need them to become ready.

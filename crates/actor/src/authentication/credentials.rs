@@ -39,7 +39,7 @@ impl sasl::Context for Credentials<'_> {
     }
 
     fn scram(&self, mechanism: &str, user: &str) -> Option<ScramCredential> {
-        self.image.scram.get(&(Str::from(user), code_of(mechanism)?)).map(credential)
+        scram_credential(&self.image.scram, mechanism, user)
     }
 
     fn token(&self, mechanism: &str, token_id: &str) -> Option<TokenCredential> {
@@ -72,6 +72,15 @@ impl sasl::Context for Credentials<'_> {
     fn cluster_id(&self) -> String {
         self.authenticator.node.cluster_id.to_string()
     }
+}
+
+/// Looks a user up among the SCRAM credentials of a metadata image.
+pub fn scram_credential(
+    stored: &BTreeMap<(Str, i8), UserScramCredentialRecord>,
+    mechanism: &str,
+    user: &str,
+) -> Option<ScramCredential> {
+    stored.get(&(Str::from(user), code_of(mechanism)?)).map(credential)
 }
 
 /// The number of a SCRAM mechanism in the metadata.

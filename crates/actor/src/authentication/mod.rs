@@ -26,6 +26,7 @@ use crate::event::{ConnectionId, ListenerId};
 use crate::served_apis::ServedApis;
 use crate::turn::Turn;
 
+pub use credentials::scram_credential;
 pub use listeners::{Mechanism, SaslListeners, SaslUpdate};
 pub(crate) use login::Login;
 pub use report::LoginCounts;

@@ -8,8 +8,12 @@ use super::{Controller, Outcome};
 
 /// A cluster has at most this many tokens. Any user may create them, and every node keeps them in memory.
 const TOKENS_MAX: usize = 100_000;
+/// One user may have created at most this many of them, so that others can still get theirs.
+const TOKENS_OF_REQUESTER_MAX: usize = 5000;
 /// The limit for the names of a token's owner and renewers together.
-const NAMES_BYTES_MAX: usize = 16 << 10;
+const NAMES_BYTES_MAX: usize = 2 << 10;
+/// How many tokens of other users a renewal compares with its HMAC, which is slow. A match only changes the error.
+const FOREIGN_TOKENS_COMPARED_MAX: usize = 1000;
 /// One sweep removes at most this many tokens.
 const SWEEP_RECORDS_MAX: usize = 1000;
 
@@ -63,11 +67,14 @@ impl Controller {
 
     fn check_new_token(&self, new: &NewToken) -> Result<(), ErrorCode> {
         let principals = || new.renewers.iter().chain([&new.owner]);
+        let tokens = &self.image().delegation_tokens;
         if !self.metadata_version().supports_delegation_tokens() {
             Err(ErrorCode::UnsupportedVersion)
         } else if principals().any(|principal| !principal.starts_with("User:")) {
             Err(ErrorCode::InvalidPrincipalType)
-        } else if self.image().delegation_tokens.len() >= TOKENS_MAX
+        } else if tokens.len() >= TOKENS_MAX
+            || tokens.values().filter(|token| token.requester == new.requester).count()
+                >= TOKENS_OF_REQUESTER_MAX
             || principals().map(|principal| principal.len()).sum::<usize>() > NAMES_BYTES_MAX
         {
             Err(ErrorCode::PolicyViolation)
@@ -88,16 +95,20 @@ impl Controller {
         if !self.metadata_version().supports_delegation_tokens() {
             return refuse(ErrorCode::UnsupportedVersion);
         }
-        let Some(token) = self.image().delegation_tokens.values().find(|token| is_meant(&token.token_id))
+        let may_change = |token: &&DelegationTokenRecord| {
+            token.renewers.iter().chain([&token.owner]).any(|one| **one == *principal)
+        };
+        let tokens = || self.image().delegation_tokens.values();
+        let foreign = tokens().filter(|token| !may_change(token)).take(FOREIGN_TOKENS_COMPARED_MAX);
+        let Some(token) = tokens().filter(may_change).chain(foreign).find(|token| is_meant(&token.token_id))
         else {
             return refuse(ErrorCode::DelegationTokenNotFound);
         };
         let is_expired = is_token_expired(token, now_ms);
-        let may_change = token.renewers.iter().chain([&token.owner]).any(|one| **one == *principal);
         // The order of the errors is Kafka's, and differs between the two requests.
         let period_ms = match change {
             TokenChange::Renew { .. } if is_expired => return refuse(ErrorCode::DelegationTokenExpired),
-            _ if !may_change => return refuse(ErrorCode::DelegationTokenOwnerMismatch),
+            _ if !may_change(&token) => return refuse(ErrorCode::DelegationTokenOwnerMismatch),
             TokenChange::Expire { period_ms: ..0 } => {
                 return Outcome::atomic(vec![removal(token)], Ok(now_ms));
             }

@@ -22,6 +22,14 @@ pub struct KeySource {
     /// The time between two fetches.
     pub refresh_ms: i64,
     location: Arc<Location>,
+    /// What `location` was made from.
+    settings: Arc<(Properties, Options)>,
+}
+
+impl PartialEq for KeySource {
+    fn eq(&self, other: &KeySource) -> bool {
+        self.settings == other.settings
+    }
 }
 
 impl KeySource {
@@ -33,7 +41,10 @@ impl KeySource {
             Location::File(_) => refresh_ms.min(FILE_REFRESH_MS),
             Location::Http(_) => refresh_ms,
         };
-        Ok(KeySource { url: url.to_owned(), refresh_ms, location: Arc::new(location) })
+        let mut own = properties.clone();
+        own.retain(|key, _| key.starts_with("sasl.") || key.starts_with("ssl."));
+        let settings = Arc::new((own, options.clone()));
+        Ok(KeySource { url: url.to_owned(), refresh_ms, location: Arc::new(location), settings })
     }
 
     pub fn is_file(&self) -> bool {

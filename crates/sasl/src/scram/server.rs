@@ -74,9 +74,10 @@ fn look_up(
 /// A credential that looks like the stored ones, and is the same at each attempt and on each node.
 fn decoy(hash: ScramHash, user: &str, context: &dyn Context) -> ScramCredential {
     let model = context.any_scram(hash.mechanism());
-    let (model_salt, iterations) =
-        model.map_or((vec![b'0'; 25], ITERATIONS_MIN), |it| (it.salt, it.iterations));
-    let seed = [context.cluster_id().as_bytes(), hash.mechanism().as_bytes(), &model_salt].concat();
+    let (model_salt, iterations, secret) = model
+        .map_or((vec![b'0'; 25], ITERATIONS_MIN, Vec::new()), |it| (it.salt, it.iterations, it.server_key));
+    // Without the secret, a client could compute the decoy's salt and tell it from a real one.
+    let seed = [context.cluster_id().as_bytes(), hash.mechanism().as_bytes(), &secret].concat();
     let mut salt = ScramHash::Sha512.sign(&seed, user.as_bytes());
     salt.truncate(model_salt.len());
     if model_salt.is_ascii() {

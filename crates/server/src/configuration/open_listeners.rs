@@ -28,8 +28,8 @@ fn needs_login(config: &StaticConfig, listener: &Listener) -> bool {
     match listener.protocol {
         SecurityProtocol::Plaintext => false,
         SecurityProtocol::Ssl => {
-            let own = format!("listener.name.{}.ssl.client.auth", listener.name.to_ascii_lowercase());
-            let client_auth = config.given.get(&own).or(config.given.get("ssl.client.auth"));
+            let own = crate::transport::ssl_properties(&config.given, &listener.name, listener.protocol);
+            let client_auth = own.get("ssl.client.auth");
             client_auth.is_some_and(|value| value.trim().eq_ignore_ascii_case("required"))
         }
         SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl => true,

@@ -3,10 +3,11 @@
 use std::sync::{Arc, PoisonError, RwLock};
 
 use actor::audit::{AuditEntry, AuditKind};
+use actor::authentication::scram_credential;
 use actor::authorizer::{Authorizer, Client, Operation, Resource};
 use actor::event::Permissions;
 use barnabas_http::{Accounts, Attempt, Caller};
-use sasl::{ScramCredential, ScramHash};
+use sasl::ScramCredential;
 
 /// The name of the listener in the audit log.
 const LISTENER: &str = "HTTP";
@@ -60,18 +61,7 @@ impl NodeAccounts {
 
 impl Accounts for NodeAccounts {
     fn scram(&self, mechanism: &str, user: &str) -> Option<ScramCredential> {
-        let number = match ScramHash::of_mechanism(mechanism)? {
-            ScramHash::Sha256 => 1,
-            ScramHash::Sha512 => 2,
-        };
-        let permissions = self.permissions()?;
-        let record = permissions.scram.get(&(user.into(), number))?;
-        Some(ScramCredential {
-            salt: record.salt.to_vec(),
-            stored_key: record.stored_key.to_vec(),
-            server_key: record.server_key.to_vec(),
-            iterations: u32::try_from(record.iterations).ok()?,
-        })
+        scram_credential(&self.permissions()?.scram, mechanism, user)
     }
 
     fn report(&self, Attempt { address, mechanism, principal, failure }: Attempt<'_>) {

@@ -95,8 +95,8 @@ impl MetricsService {
     }
 
     /// Follows the dynamic configs of the listener whose TLS and logins the service has.
-    pub fn reconfigure(&self, properties: &Properties, logins: &Logins) {
-        match self.security.as_ref().map(|security| security.load(properties, logins)) {
+    pub fn reconfigure(&mut self, properties: &Properties, logins: &Logins) {
+        match self.security.as_mut().and_then(|security| security.load_if_changed(properties, logins)) {
             Some(Ok(security)) => self.server.replace_security(security),
             Some(Err(error)) => tracing::error!("/metrics keeps its certificates and logins: {error:#}"),
             None => {}

@@ -10,7 +10,7 @@ use metadata::configs::{ConfigError, Listener, Properties, SecurityProtocol, Sta
 
 use super::accounts::NodeAccounts;
 use crate::sasl_listeners::Logins;
-use crate::transport::ssl_properties;
+use crate::transport::{security_settings, ssl_properties};
 
 const SECURITY: &str = "barnabas.metrics.security";
 
@@ -40,6 +40,8 @@ fn listener(config: &StaticConfig) -> Result<Option<&Listener>, ConfigError> {
 
 pub struct MetricsSecurity {
     listener: Listener,
+    /// The `sasl.*` and `ssl.*` settings that were last loaded.
+    settings: Properties,
     failure_delay: Duration,
     pub(super) accounts: Arc<NodeAccounts>,
 }
@@ -50,6 +52,7 @@ impl MetricsSecurity {
         let delay_ms = config.i64("connection.failed.authentication.delay.ms");
         Ok(listener(config)?.map(|listener| MetricsSecurity {
             listener: listener.clone(),
+            settings: security_settings(&config.given),
             failure_delay: Duration::from_millis(delay_ms.max(0).unsigned_abs()),
             accounts: Arc::new(NodeAccounts::new(Authorizer::from_properties(&config.given))),
         }))
@@ -57,6 +60,12 @@ impl MetricsSecurity {
 
     pub fn has_tls(&self) -> bool {
         self.listener.protocol.has_tls()
+    }
+
+    /// Like `load`, but `None` if no security setting has changed. The service then keeps the keys that it has fetched.
+    pub fn load_if_changed(&mut self, all: &Properties, logins: &Logins) -> Option<Result<Security>> {
+        let before = std::mem::replace(&mut self.settings, security_settings(all));
+        (before != self.settings).then(|| self.load(all, logins))
     }
 
     /// Reads the listener's key stores, and takes its mechanisms from `logins`.

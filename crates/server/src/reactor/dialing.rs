@@ -15,7 +15,7 @@ use rustix::event::epoll::{self, EventData, EventFlags};
 use super::{Actor, Mail, Reactor, mark_dirty};
 use crate::connection::{Side, TcpConnection};
 use crate::dial::DialStatus;
-use crate::transport::{Handshake, LoginStep, NodeLogin, Route, TlsSession};
+use crate::transport::{Handshake, NodeLogin, RequestStep, Route, TlsSession};
 
 /// A connection to a secure listener that is not open yet.
 pub struct SecureDial {
@@ -101,7 +101,7 @@ impl<A: Actor> Reactor<A> {
         connection.last_active_us = now.monotonic_us;
         let step = match &mut connection.node_login {
             Some(login) => login.on_request(now.monotonic_us, chunks),
-            None => LoginStep { send: chunks, prepare: false },
+            None => RequestStep { send: chunks, prepare: false },
         };
         connection.push(step.send);
         mark_dirty(connection, &mut self.dirty);

@@ -129,15 +129,15 @@ pub struct Settings {
 impl Settings {
     /// The largest frame that an accepted connection may send now.
     fn frame_max_of(&self, connection: &TcpConnection) -> usize {
-        match connection.login_deadline_us {
-            Some(_) => self.frame_max.min(self.transport.login_frame_max),
-            None => self.frame_max,
+        match connection.awaits_login() {
+            true => self.frame_max.min(self.transport.login_frame_max),
+            false => self.frame_max,
         }
     }
 
     /// The limit for the unanswered requests of a connection. Before a login, one request reaches it.
     fn held_max_of(&self, connection: &TcpConnection) -> usize {
-        if connection.login_deadline_us.is_some() { 1 } else { self.held_max }
+        if connection.awaits_login() { 1 } else { self.held_max }
     }
 }
 
@@ -169,6 +169,8 @@ pub struct Reactor<A> {
     /// The request bytes that this thread holds now, and the amount that it last reported to the node.
     held: HeldBytes,
     reported_held: HeldBytes,
+    /// The bytes of incomplete frames from clients that have not logged in.
+    login_bytes: usize,
     /// The time at which the actor had finished producing the current effects. Response times are measured up to this
     /// point.
     decided_us: u64,
@@ -251,6 +253,7 @@ impl<A: Actor> Reactor<A> {
             traffic: Traffic::default(),
             held: HeldBytes::default(),
             reported_held: HeldBytes::default(),
+            login_bytes: 0,
             decided_us: 0,
             starved: StarvedConnections::default(),
             throttling: throttling::Throttling::default(),

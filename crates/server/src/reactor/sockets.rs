@@ -65,11 +65,15 @@ impl<A: Actor> Reactor<A> {
         let is_over = flags.intersects(EventFlags::HUP | EventFlags::ERR);
         let room = if is_over { Room::ALL } else { self.room() };
         let Some(connection) = self.connections.get_mut(id) else { return };
-        let awaits_login = connection.login_deadline_us.is_some();
+        let awaits_login = connection.awaits_login();
         let frame_max =
             if connection.is_dialed() { RESPONSE_MAX } else { self.settings.frame_max_of(connection) };
         let limits = ReadLimits { frame_max, held_max: self.settings.held_max_of(connection), room };
         let end = connection.read(&mut self.scratch, limits);
+        if awaits_login && !self.count_login_bytes(id) {
+            self.warn_closed(now, id, "too many clients are sending large requests before their login");
+            return self.close(now, id);
+        }
         self.deliver_frames(now, id);
         let Some(connection) = self.connections.get_mut(id) else { return };
         connection.update_progress(now.monotonic_us);
@@ -167,6 +171,7 @@ impl<A: Actor> Reactor<A> {
         if let Some(tls) = &mut connection.tls {
             tls.close(&connection.socket);
         }
+        self.login_bytes -= connection.login_bytes;
         self.throttling.muted.remove(&(connection.muted_until_us, id));
         self.held.change(connection.counted_bytes, HeldBytes::default());
         if let Some(listener) = connection.listener() {

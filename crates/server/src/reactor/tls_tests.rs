@@ -100,3 +100,25 @@ fn a_client_that_has_not_logged_in_gets_little_room_and_time() {
         stop(reactor);
     }
 }
+
+#[test]
+fn clients_that_have_not_logged_in_take_no_memory_from_producers() {
+    let reactor = start_with(SHARD, Settings { request_memory: RequestMemory::new(MIB), ..settings() });
+    let connect = |protocol, bytes: &[u8]| {
+        let (mut client, socket, arrival) = arrive(protocol);
+        reactor.mail.send(Mail::Accepted(socket, arrival));
+        // The reactor may close the connection meanwhile.
+        let _ = client.write_all(bytes);
+        client
+    };
+    // Only 16 of these fit into the thread's budget.
+    let incomplete = &frame(PRODUCE, ANSWERED, 0, 510_000)[..500_000];
+    let strangers: Vec<_> = (0..17).map(|_| connect(SecurityProtocol::SaslPlaintext, incomplete)).collect();
+    assert_eq!(next(&reactor), Seen::Closed);
+    let producer = connect(SecurityProtocol::Plaintext, &frame(PRODUCE, ANSWERED, 1, 100_000));
+    assert_eq!(next(&reactor), Seen::Frame(1));
+    let newcomer = connect(SecurityProtocol::SaslPlaintext, &frame(HEARTBEAT, ANSWERED, 2, 1000));
+    assert_eq!(next(&reactor), Seen::Frame(2));
+    drop((strangers, producer, newcomer));
+    stop(reactor);
+}

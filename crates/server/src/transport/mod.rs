@@ -17,9 +17,9 @@ use metadata::configs::{SecurityProtocol, StaticConfig};
 
 pub use handshakes::{Handshake, HandshakeError, Handshakes};
 pub use keys::{Certificate, KeyRing, Route, check_change};
-pub use node_login::{LoginStep, NodeLogin};
+pub use node_login::{NodeLogin, RequestStep};
 pub use session::{TlsSession, with_buffer};
-pub use settings::ssl_properties;
+pub use settings::{security_settings, ssl_properties};
 
 use crate::parts::Sizes;
 

@@ -26,7 +26,7 @@ enum State {
 
 /// What the reactor has to do next.
 #[derive(Default)]
-pub struct LoginStep {
+pub struct RequestStep {
     pub send: Vec<Chunk>,
     /// Whether to prepare an exchange on a worker, and to pass it to `on_prepared`.
     pub prepare: bool,
@@ -53,7 +53,7 @@ impl NodeLogin {
     }
 
     /// Sends or holds a request of the actor.
-    pub fn on_request(&mut self, now_us: u64, request: Vec<Chunk>) -> LoginStep {
+    pub fn on_request(&mut self, now_us: u64, request: Vec<Chunk>) -> RequestStep {
         let prepare = matches!(self.state, State::LoggedIn) && now_us >= self.renew_at_us;
         if prepare {
             self.state = State::Preparing;
@@ -64,7 +64,7 @@ impl NodeLogin {
             State::Handshake(_) | State::Authenticating(_) => false,
         };
         self.held.push(request);
-        LoginStep { send: if may_send { self.release() } else { Vec::new() }, prepare }
+        RequestStep { send: if may_send { self.release() } else { Vec::new() }, prepare }
     }
 
     fn release(&mut self) -> Vec<Chunk> {

@@ -1,7 +1,7 @@
 //! Decrypts and encrypts the bytes of a connection whose TLS handshake is complete.
 //!
 //! A session can hold input that it has taken from the socket but not yet passed on. epoll does not report that input,
-//! so the reactor asks `has_input` before it sleeps.
+//! so the end of a turn (`reactor/flushing`) asks `has_input` and lists the connection for the next turn.
 
 use std::cell::RefCell;
 use std::io::{self, BufRead, ErrorKind, Read, Write};

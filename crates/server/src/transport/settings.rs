@@ -58,12 +58,15 @@ fn login_properties(config: &StaticConfig, listener: &str, mechanism: &str) -> P
     // Like Kafka, the node reads its JAAS file once. `Logins::load` reports a file that cannot be read.
     static JAVA_OPTIONS: LazyLock<Properties> =
         LazyLock::new(|| sasl::java_options_from_environment().unwrap_or_default());
-    let is_relevant = |name: &str| name.contains("sasl.") || name.contains("ssl.");
     let mut all = JAVA_OPTIONS.clone();
-    all.extend(
-        config.given.iter().filter(|(name, _)| is_relevant(name)).map(|(a, b)| (a.clone(), b.clone())),
-    );
+    all.extend(security_settings(&config.given));
     sasl::listener_properties(&all, listener, mechanism)
+}
+
+/// The `sasl.*` and `ssl.*` settings, with and without prefixes.
+pub fn security_settings(all: &Properties) -> Properties {
+    let relevant = all.iter().filter(|(name, _)| name.contains("sasl.") || name.contains("ssl."));
+    relevant.map(|(name, value)| (name.clone(), value.clone())).collect()
 }
 
 /// The `ssl.*` settings of a listener, without their prefix. As in Kafka (KIP-684), a SASL_SSL listener asks for client
