@@ -37,7 +37,7 @@ pub struct RequestContext {
     pub api_version: i16,
     /// True if the node itself makes the request, and not one of its clients. Its own controller authorizes no such
     /// request, and another node's controller authorizes it for the principal with which this node has logged in.
-    pub is_own: bool,
+    pub acts_as_node: bool,
 }
 
 impl RequestContext {
@@ -54,7 +54,7 @@ impl RequestContext {
             client_id: None,
             principal: Arc::from("User:ANONYMOUS"),
             api_version,
-            is_own: true,
+            acts_as_node: true,
             is_token_authenticated: false,
         }
     }

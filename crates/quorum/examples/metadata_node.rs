@@ -167,7 +167,7 @@ impl Node {
             client_id: None,
             principal: "User:ANONYMOUS".into(),
             api_version: 7,
-            is_own: false,
+            acts_as_node: false,
             is_token_authenticated: false,
         };
         let request = Box::new(Request::CreateTopics(request));

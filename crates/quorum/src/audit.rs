@@ -31,7 +31,7 @@ enum RequestId {
 impl RequestId {
     fn of(caller: &Caller) -> Option<RequestId> {
         match caller {
-            Caller::Shard { context, .. } if context.is_own => None,
+            Caller::Shard { context, .. } if context.acts_as_node => None,
             Caller::Shard { shard, id, .. } => Some(RequestId::Shard(*shard, id.0)),
             Caller::Connection(call, _) | Caller::Enveloped(call, ..) => {
                 Some(RequestId::Connection(call.connection.0, call.sequence))

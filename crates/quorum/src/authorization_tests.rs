@@ -73,7 +73,7 @@ fn context(api_version: i16) -> RequestContext {
         connection: ConnectionId(1),
         peer: "10.1.2.3:5".parse().unwrap(),
         principal: CLIENT.into(),
-        is_own: false,
+        acts_as_node: false,
         is_token_authenticated: false,
         ..RequestContext::for_own_request(api_version)
     }
@@ -195,7 +195,7 @@ fn a_deletion_does_not_reveal_that_a_name_and_an_id_belong_together() {
 fn the_clients_of_this_node_are_authorized_but_the_node_is_not() {
     let node = &mut started();
     node.ask_for_client(context(7), creation(&["t"]));
-    node.ask_for_client(RequestContext { is_own: true, ..context(7) }, creation(&["own"]));
+    node.ask_for_client(RequestContext { acts_as_node: true, ..context(7) }, creation(&["own"]));
     allow(node, Operation::Create, TOPIC);
     node.ask_for_client(context(7), creation(&["t"]));
     let errors: Vec<_> = node.replies.iter().map(first_error).collect();

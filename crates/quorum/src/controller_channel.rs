@@ -207,7 +207,7 @@ impl ControllerChannel {
 fn request_on_the_wire(one: &Pending) -> Option<Request> {
     match &one.requester {
         Requester::Caller(Caller::Shard { context, .. })
-            if !context.is_own && one.request.api_key().is_forwarded() =>
+            if !context.acts_as_node && one.request.api_key().is_forwarded() =>
         {
             envelope::wrap(&one.request, context).ok().map(Request::Envelope)
         }

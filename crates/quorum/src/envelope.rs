@@ -147,7 +147,7 @@ mod tests {
             client_id: Some("admin".into()),
             principal: "User:ANONYMOUS".into(),
             api_version: 6,
-            is_own: false,
+            acts_as_node: false,
             is_token_authenticated: false,
         }
     }

@@ -46,7 +46,7 @@ impl Quorum {
 
     fn mutation_limit(&self, caller: &Caller) -> Option<Limit> {
         let (principal, client_id) = match caller {
-            Caller::Shard { context, .. } if context.is_own => return None,
+            Caller::Shard { context, .. } if context.acts_as_node => return None,
             Caller::Shard { context, .. } => (&context.principal, &context.client_id),
             Caller::Enveloped(_, _, inner) => (&inner.principal, &inner.client_id),
             Caller::Connection(call, _) => {

@@ -42,7 +42,7 @@ impl Caller {
     /// Whether this node makes the request in its own name.
     pub fn is_this_node(&self) -> bool {
         match self {
-            Caller::Shard { context, .. } => context.is_own,
+            Caller::Shard { context, .. } => context.acts_as_node,
             Caller::ProducerIds(_) => true,
             Caller::Connection(..) | Caller::Enveloped(..) => false,
         }

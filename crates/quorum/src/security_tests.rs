@@ -101,7 +101,7 @@ fn check_forwarded_renewal(is_token_authenticated: bool, expected: ErrorCode) {
         client_id: None,
         principal: "User:a".into(),
         api_version: 2,
-        is_own: false,
+        acts_as_node: false,
         is_token_authenticated,
     };
     let inner = Request::RenewDelegationToken(Default::default());

@@ -270,7 +270,7 @@ impl Node {
             client_id: None,
             principal: "User:ANONYMOUS".into(),
             api_version,
-            is_own: false,
+            acts_as_node: false,
             is_token_authenticated: false,
         };
         self.ask_for_client(context, request);

@@ -28,7 +28,7 @@ pub(crate) fn create(shard: &mut Shard, turn: &mut Turn, call: &Call, names: &[S
 /// the client needs no permission to create that topic.
 pub(crate) fn create_internal(shard: &mut Shard, turn: &mut Turn, call: &Call, topic: InternalTopic) {
     if let Some(context) = shard.context(call) {
-        let context = RequestContext { is_own: shard.has_authorizer(), ..context };
+        let context = RequestContext { acts_as_node: shard.has_authorizer(), ..context };
         create_as(shard, turn, context, &[Str::from_static(topic.name())]);
     }
 }

@@ -192,7 +192,7 @@ impl Shard {
             client_id: connection.client_id.clone(),
             principal: connection.principal.clone(),
             api_version: call.api_version,
-            is_own: false,
+            acts_as_node: false,
             is_token_authenticated: connection.is_token_authenticated,
         })
     }

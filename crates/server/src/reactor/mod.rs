@@ -280,11 +280,11 @@ impl<A: Actor> Reactor<A> {
             }
             let now = self.clock.now();
             self.traffic.idle_us += now.monotonic_us.saturating_sub(before_us);
-            if !self.buffered_input.is_empty() {
-                self.read_buffered_input(now);
-            }
             for event in &events {
                 self.on_event(now, event.data.u64(), event.flags);
+            }
+            if !self.buffered_input.is_empty() {
+                self.read_buffered_input(now);
             }
             self.on_time(now);
             self.actor.end_of_turn(now, &mut self.effects);

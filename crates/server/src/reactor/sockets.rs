@@ -20,13 +20,11 @@ fn looks_like_tls(size: usize) -> bool {
 }
 
 impl<A: Actor> Reactor<A> {
-    /// Reads the connections whose TLS session holds input, as if epoll had reported them.
+    /// Reads the connections whose TLS session holds input, as if epoll had reported them. A dirty connection has had
+    /// its event in this turn, and the flush lists it again.
     pub(super) fn read_buffered_input(&mut self, now: Time) {
-        let mut ids = std::mem::take(&mut self.buffered_input);
-        ids.sort_unstable();
-        ids.dedup();
-        for id in ids {
-            let is_read = |one: &mut TcpConnection| one.is_open() && one.interest.contains(EventFlags::IN);
+        for id in std::mem::take(&mut self.buffered_input) {
+            let is_read = |one: &mut TcpConnection| !one.dirty && one.interest.contains(EventFlags::IN);
             if self.connections.get_mut(id).is_some_and(is_read) {
                 self.on_socket(now, id, EventFlags::IN);
             }
