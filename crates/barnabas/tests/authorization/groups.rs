@@ -128,8 +128,7 @@ impl Case<'_> {
     fn assigned(&self) -> Consumer {
         let mut consumer = self.consumer();
         let partition = TopicPartition { topic: self.name.as_str().into(), partition: 0 };
-        consumer.assign([partition.clone()]);
-        consumer.seek(&partition, 0);
+        consumer.assign([partition]);
         consumer
     }
 

@@ -165,7 +165,8 @@ impl Consumer {
 
     /// Schedules a retry of a failed offset lookup. Returns the error if the application has to handle it.
     fn retry_later(&mut self, task: Id, error: Error) -> Result<(), Error> {
-        let is_rejoining = self.group.as_ref().is_some_and(|group| group.needs_join());
+        let is_rejoining =
+            self.subscription.is_group() && self.group.as_ref().is_some_and(|group| group.needs_join());
         let due_again = self.due_again();
         let mut is_awaited = false;
         for (_, position) in awaiting(&mut self.positions, task) {

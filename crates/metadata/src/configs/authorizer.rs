@@ -24,8 +24,9 @@ pub(super) fn refuse(config: &StaticConfig) -> Result<(), ConfigError> {
     if !is_configured(config) {
         let is_prefixed = |name: &str| name.starts_with("listener.name.") && name.ends_with(CLASS_NAME);
         let found = config.given.iter().find(|(name, class)| is_prefixed(name) && !class.trim().is_empty());
-        let Some((name, _)) = found else { return Ok(()) };
-        let message = format!("{name} is set, but an authorizer applies to all listeners: set {CLASS_NAME}");
+        let Some((name, class)) = found else { return Ok(()) };
+        let message =
+            format!("{name} is {class}, but an authorizer applies to all listeners: set {CLASS_NAME}");
         return Err(ConfigError::about(name, message));
     }
     match super_users(&config.given).find(|principal| !principal.contains(':')) {
