@@ -29,7 +29,7 @@ fn a_mistake_gets_one_line() {
         ("kafka-metadata-shell --snapshto f", 1, "did you mean --snapshot?"),
         ("storage fromat", 1, "did you mean format?"),
         ("storage format --standalon", 1, "did you mean --standalone?"),
-        ("acls --list", 1, "One of --bootstrap-server or --bootstrap-controller"),
+        ("acls alow alice", 2, "did you mean allow?"),
         ("kafka-share-groups", 1, "no share groups"),
         ("run-class kafka.tools.JmxTool", 1, "no JMX"),
         ("run-class kafka.tools.GetOfsetShell", 1, "did you mean GetOffsetShell?"),
