@@ -65,7 +65,7 @@ pub fn run_and_report(given: &ConfigurationValues, on_ready: impl FnOnce()) -> R
         warn(&warning);
     }
     let logins = Logins::load(&config)?;
-    logins.warnings().iter().for_each(|warning| warn(warning));
+    logins.warnings().iter().chain(&logins.mechanism_warnings(&config)).for_each(|warning| warn(warning));
     let clock = Clock::start();
     let file_system: Arc<dyn FileSystem> = Arc::new(OsFileSystem);
     let mut random = Random::new(seed()?);

@@ -12,6 +12,7 @@ use sasl::{Verifier, listener_properties};
 use crate::key_fetcher::KeyFetchers;
 use crate::mailboxes::Mailboxes;
 use crate::reactor::Mail;
+use crate::transport::dialed_listeners;
 
 const MECHANISMS: &str = "sasl.enabled.mechanisms";
 const SESSION_MS_MAX: &str = "connections.max.reauth.ms";
@@ -50,6 +51,17 @@ impl Logins {
             warnings.extend(texts.map(|text| format!("listener {name}: {text}")));
         }
         warnings
+    }
+
+    /// Warns if this node logs in at other nodes with a mechanism that its own listener of that name does not offer.
+    pub fn mechanism_warnings(&self, config: &StaticConfig) -> Vec<String> {
+        let warning = |(name, key): (&str, &str)| {
+            let (offered, used) = (self.listeners.get(name)?, config.str(key)?);
+            offered.iter().all(|one| one.verifier.mechanism() != used).then(|| {
+                format!("listener {name}: nodes cannot log in to each other: {key} is {used}, which {MECHANISMS} lacks")
+            })
+        };
+        dialed_listeners(config).filter_map(warning).collect()
     }
 
     /// Gives the actors the mechanisms, and the keys of OAuth providers that can be reached now.
@@ -163,6 +175,17 @@ mod tests {
     fn shown(logins: &Logins) -> String {
         let one = |one: &Arc<Mechanism>| format!("{one:?} {:?}", one.session_ms_max);
         logins.listeners.values().flatten().map(one).collect::<Vec<_>>().join(", ")
+    }
+
+    #[test]
+    fn a_mechanism_between_brokers_must_be_enabled() {
+        for (used, count) in [("PLAIN", 0), ("SCRAM-SHA-512", 1)] {
+            let between =
+                [("inter.broker.listener.name", "NEW"), ("sasl.mechanism.inter.broker.protocol", used)];
+            let own = [(MECHANISMS, "PLAIN"), JAAS, ("advertised.listeners", "NEW://127.0.0.1:9094")];
+            let config = StaticConfig::parse(&configs(&[&between[..], &own].concat())).unwrap();
+            assert_eq!(Logins::load(&config).unwrap().mechanism_warnings(&config).len(), count, "{used}");
+        }
     }
 
     #[test]

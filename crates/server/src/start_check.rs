@@ -36,6 +36,7 @@ pub fn check(config: &StaticConfig, file: &str) -> Result<Startable> {
     let mut startable = check_with(config, file, &MountFiles::of_system())?;
     startable.warnings.extend(crate::audit::file_warning(config));
     startable.warnings.extend(key_warnings.into_iter().chain(logins.warnings()));
+    startable.warnings.extend(logins.mechanism_warnings(config));
     Ok(startable)
 }
 

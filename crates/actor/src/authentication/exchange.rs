@@ -109,11 +109,9 @@ impl LoginStep<'_, '_> {
         };
         let Some(mechanism) = enabled.iter().find(|one| one.verifier.mechanism() == &*request.mechanism)
         else {
-            let reason = format!(
-                "sasl.enabled.mechanisms is [{}], but the client asks for {}",
-                names.join(", "),
-                request.mechanism
-            );
+            let asked = if request.mechanism.is_empty() { "no mechanism" } else { &request.mechanism };
+            let reason =
+                format!("sasl.enabled.mechanisms is [{}], but the client asks for {asked}", names.join(", "));
             return self.fail(Refusal::new(None, &reason), response(ErrorCode::UnsupportedSaslMechanism));
         };
         let mechanism = Arc::clone(mechanism);

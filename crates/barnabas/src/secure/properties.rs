@@ -21,6 +21,8 @@ pub fn of_node(plan: &Plan, node: &Node, password: &str) -> String {
     let data = path("log.dirs", &node.data_name());
     let stores = path("ssl.keystore.location", &node.key_store_name())
         + &path("ssl.truststore.location", AUTHORITY_FILE);
+    let audit = path("barnabas.audit.file", &format!("audit-{id}.log"));
+    let (metrics_host, metrics_port) = (if bound.is_empty() { "0.0.0.0" } else { &bound }, 9463 + id);
     let replicas = plan.nodes.len().min(3);
     let login = login(NODE_USER, password);
     let mut text = format!(
@@ -51,6 +53,10 @@ listener.name.controller.ssl.client.auth=required
 # All other users may do only what an ACL allows.
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:{ADMIN_USER};User:{NODE_USER};User:CN={NODE_USER}
+
+# Remove a # to get an audit log, or metrics over HTTPS for users who may describe the cluster.
+#{audit}#barnabas.metrics.listener={metrics_host}:{metrics_port}
+#barnabas.metrics.security=SASL_SSL
 "
     );
     if node.is_on_loopback() {

@@ -111,7 +111,7 @@ pub(crate) fn missing(mechanism: Mechanism, what: &str, options: &str) -> Error 
     let (name, class) = (mechanism.name(), classes_of(mechanism)[0]);
     Error::Config(format!(
         "The SASL mechanism {name} needs {what}. Set {CONFIG}={class} required {options}; (on a node, with the prefix \
-         listener.name.<listener>.{}.)",
+         listener.name.<listener>.{}.), or name a JAAS file in KAFKA_OPTS=-Djava.security.auth.login.config=FILE",
         name.to_ascii_lowercase()
     ))
 }

@@ -196,7 +196,8 @@ impl KeyRing {
         match loaded {
             Ok(new) => {
                 self.listeners.write().unwrap_or_else(PoisonError::into_inner).insert(name.to_owned(), new);
-                tracing::info!("listener {name}: new connections use the new keys");
+                // This is the only level that operators see by default, and they wait for this line.
+                tracing::warn!("listener {name}: new connections use the new keys");
                 warnings.iter().for_each(|text| tracing::warn!("{text}"));
             }
             Err(error) => tracing::error!("the new keys are not used: {error:#}"),

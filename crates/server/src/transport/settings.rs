@@ -27,6 +27,13 @@ pub fn controller_listener(config: &StaticConfig) -> &str {
     config.controller_listener_names.first().map_or("", String::as_str)
 }
 
+/// The listeners of other nodes that this node connects to, each with the key that names its SASL mechanism.
+pub fn dialed_listeners(config: &StaticConfig) -> impl Iterator<Item = (&str, &str)> {
+    let to_controllers = (controller_listener(config), "sasl.mechanism.controller.protocol");
+    let to_brokers = (config.inter_broker_listener.as_str(), "sasl.mechanism.inter.broker.protocol");
+    [to_controllers].into_iter().chain(config.roles.broker.then_some(to_brokers))
+}
+
 /// The settings of each secure listener that this node opens or connects to.
 pub fn key_settings(config: &StaticConfig) -> BTreeMap<String, KeySettings> {
     let mut all: BTreeMap<String, KeySettings> = BTreeMap::new();
@@ -36,9 +43,7 @@ pub fn key_settings(config: &StaticConfig) -> BTreeMap<String, KeySettings> {
         let advertised = advertised.find(|one| one.name == listener.name).unwrap_or(listener);
         all.entry(listener.name.clone()).or_default().served_as = Some(advertised.host.clone());
     }
-    let to_controllers = (controller_listener(config), "sasl.mechanism.controller.protocol");
-    let to_brokers = (config.inter_broker_listener.as_str(), "sasl.mechanism.inter.broker.protocol");
-    for (name, mechanism) in [to_controllers].into_iter().chain(config.roles.broker.then_some(to_brokers)) {
+    for (name, mechanism) in dialed_listeners(config) {
         let settings = all.entry(name.to_owned()).or_default();
         settings.is_dialed = true;
         if protocol_of(config, name).has_sasl() {
