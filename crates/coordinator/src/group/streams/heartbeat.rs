@@ -211,7 +211,13 @@ impl StreamsGroup {
     ) {
         let id = &response.member_id;
         let mut has_new_tasks = request.member_epoch == JOIN_EPOCH;
-        if let Some(next) = self.next_assignment(request) {
+        let mut next = self.next_assignment(request);
+        // A member that has lost the reply with a task would never confirm that it has given the task up, because its
+        // tasks would not change. So it first gets the lost reply again.
+        let is_unaware = self.repetitions_us.contains_key(id) && tasks::reported(request).is_none();
+        let repeats_first =
+            next.take_if(|next| is_unaware && next.state == MemberState::UnrevokedTasks).is_some();
+        if let Some(next) = next {
             has_new_tasks |= self.assignments.get(id).is_none_or(|old| old.assigned != next.assigned);
             let deadline =
                 (next.state == MemberState::UnrevokedTasks).then(|| self.revocation_deadline(id, turn));
@@ -224,7 +230,7 @@ impl StreamsGroup {
         self.note_reported_tasks(id, request, turn);
         let Some(current) = self.assignments.get(id) else { return };
         response.member_epoch = current.epoch;
-        if has_new_tasks || self.repetitions_us.get(id).is_some_and(|at| turn.is_due(*at)) {
+        if has_new_tasks || repeats_first || self.repetitions_us.get(id).is_some_and(|at| turn.is_due(*at)) {
             self.repetitions_us.remove(id);
             let lists = tasks::to_lists(current.assigned.keys(), |subtopology_id, partitions| TaskIds {
                 subtopology_id,
