@@ -83,7 +83,9 @@ impl Producer {
 
     fn make_batches(&mut self, api: &mut ClientContext<'_>) {
         let live = api.model.live_topics();
-        if live.is_empty() || api.model.producing_ended {
+        // A cluster may need nearly all the time for producing to recover, so the first success is awaited beyond it.
+        let has_recovered = self.acks == 0 || self.acknowledged_after_faults > 0;
+        if live.is_empty() || api.model.producing_ended && has_recovered {
             return;
         }
         let clock_error_ms =
