@@ -6,5 +6,7 @@ mod node;
 mod of_brokers;
 mod of_controllers;
 mod of_coordinators;
+#[path = "../nodes/ports.rs"]
+mod ports;
 mod table;
 mod wire;

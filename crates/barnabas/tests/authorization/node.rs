@@ -1,7 +1,6 @@
 //! A node of Barnabas or of Apache Kafka with an authorizer. Both start from the same properties.
 
 use std::fs::{self, File};
-use std::net::TcpListener;
 use std::path::PathBuf;
 use std::process::{Child, Command};
 use std::time::{Duration, Instant};
@@ -42,8 +41,7 @@ impl Node {
     /// log in with `PASSWORD`.
     pub fn start(kafka_class_path: Option<&str>, users: &[String]) -> Node {
         let (folder, authority) = (TempDir::new().unwrap(), Authority::new("test").unwrap());
-        let ports = [(); 5].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-        let ports = ports.map(|listener| listener.local_addr().unwrap().port());
+        let ports = [(); 5].map(|()| crate::ports::free_port());
         let file = folder.path().join("server.properties");
         fs::write(&file, properties(&folder, &authority, ports, users)).unwrap();
         let mut command = match kafka_class_path {

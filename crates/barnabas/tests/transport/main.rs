@@ -3,4 +3,6 @@
 
 mod certificates;
 mod node;
+#[path = "../nodes/ports.rs"]
+mod ports;
 mod rolling;

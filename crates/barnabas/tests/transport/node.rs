@@ -1,15 +1,15 @@
 //! A node with a properties file of its own, and clients for it.
 
 use std::fs::{self, File};
-use std::net::TcpListener;
 use std::path::PathBuf;
 use std::process::{Child, Command};
-use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::{Duration, Instant};
 
 use client::Cluster;
 use tempfile::TempDir;
 use tls::Properties;
+
+pub use crate::ports::free_port;
 
 pub const PROGRAM: &str = env!("CARGO_BIN_EXE_barnabas");
 
@@ -71,13 +71,6 @@ pub async fn until(mut holds: impl AsyncFnMut() -> bool, what: impl Fn() -> Stri
         assert!(began.elapsed() < Duration::from_secs(90), "waited in vain for {}", what());
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
-}
-
-/// A free port below the range of outgoing connections, so that it stays free while its node restarts.
-pub fn free_port() -> u16 {
-    static TAKEN: AtomicU16 = AtomicU16::new(0);
-    let next = || 25_000 + (std::process::id() % 50) as u16 * 100 + TAKEN.fetch_add(1, Ordering::Relaxed);
-    std::iter::repeat_with(next).find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok()).unwrap()
 }
 
 pub fn cluster(ports: &[u16], mut properties: Properties) -> Cluster {
