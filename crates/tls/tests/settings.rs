@@ -31,7 +31,7 @@ fn handshake(client: &ClientTls, server: &ServerTls) -> Connection {
         }
     }
     let [client, server] = ends;
-    server.dangerous_extract_secrets().unwrap();
+    assert!(!server.is_handshaking());
     client
 }
 
