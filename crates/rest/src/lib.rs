@@ -1,0 +1,1 @@
+//! The REST API, with the paths of Confluent's REST Proxy.

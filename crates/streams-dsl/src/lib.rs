@@ -1,0 +1,1 @@
+//! Streams, tables, windows and joins of Barnabas Streams.

@@ -1,0 +1,1 @@
+//! The state stores of Barnabas Streams.

@@ -1,0 +1,1 @@
+//! Topologies, processors and the test driver of Barnabas Streams.

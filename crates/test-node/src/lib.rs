@@ -1,0 +1,1 @@
+//! Nodes and HTTP requests for the tests of services.
