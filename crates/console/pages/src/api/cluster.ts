@@ -285,7 +285,15 @@ export type LagFinding =
   | { kind: "partitions_unassigned"; count: number; topics: string[] }
   | { kind: "partitions_offline"; count: number; topics: string[] }
   /** A member owns the partition, but its offset has not moved for `seconds`. */
-  | { kind: "stuck"; count: number; topic: string; partition: number; offset: number; client_id: string; seconds: number }
+  | {
+      kind: "stuck";
+      count: number;
+      topic: string;
+      partition: number;
+      offset: number;
+      client_id: string;
+      seconds: number;
+    }
   /** The group reads more slowly than the producers write. More members help while there are fewer than partitions. */
   | { kind: "too_slow"; read_per_second: number; written_per_second: number; members: number; partitions: number }
   | { kind: "catching_up"; seconds_left: number }
@@ -425,7 +433,15 @@ export interface Plan {
   partitions: number;
   replicas_to_copy: number;
   bytes: number | null;
-  brokers: { id: number; replicas_before: number; replicas_after: number; leaders_before: number; leaders_after: number; bytes_in: number; bytes_out: number }[];
+  brokers: {
+    id: number;
+    replicas_before: number;
+    replicas_after: number;
+    leaders_before: number;
+    leaders_after: number;
+    bytes_in: number;
+    bytes_out: number;
+  }[];
 }
 
 /** POST /reassignments. The console removes the throttle when the moves have ended. */

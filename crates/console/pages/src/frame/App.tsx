@@ -1,0 +1,63 @@
+// The root: it asks who is logged in, and shows the login or the frame with the page that the address names.
+
+import "./frame.css";
+import { useEffect, useErrorBoundary, useLayoutEffect } from "preact/hooks";
+import { closeDialog, Empty, ErrorNotice, LinkButton, Loaded, language, Notice, ui, useAddress, useLoad } from "../kit";
+import { DialogHost } from "../kit/dialogs";
+import { pages } from "../kit/registry";
+import { match } from "../kit/router";
+import { currentCluster, isLoggedOut, type Me, session } from "../kit/session";
+import { useStore } from "../kit/store";
+import { Toasts } from "../kit/toasts";
+import { Frame } from "./Frame";
+import { Login } from "./Login";
+import { t } from "./texts";
+
+document.documentElement.lang = language;
+
+export function App() {
+  const load = useLoad<Me>("/api/me", { refreshMs: 10_000 });
+  const wasRefused = useStore(isLoggedOut);
+  const me = load.data;
+  // Addresses of the API need the cluster's id, so the session is set before any page is drawn.
+  session.value = me;
+  if (!me) {
+    return (
+      <main class="alone">
+        <Loaded load={load}>{() => null}</Loaded>
+      </main>
+    );
+  }
+  if (wasRefused || (me.needs_login && me.principal === null)) return <Login mechanisms={me.mechanisms} />;
+  return (
+    <>
+      <Frame me={me}>
+        <Content />
+      </Frame>
+      <DialogHost />
+      <Toasts />
+    </>
+  );
+}
+
+function Content() {
+  const { pathname } = useAddress();
+  const [failure, forgetFailure] = useErrorBoundary((error) => console.error(error));
+  useLayoutEffect(closeDialog, [pathname]);
+  useEffect(forgetFailure, [pathname]);
+  const cluster = currentCluster();
+  if (!cluster) return <Empty title={t.noCluster} icon="brokers" />;
+  if (cluster.cluster_id === null) {
+    return (
+      <Notice tone="bad" title={t.clusterDown(cluster.name)}>
+        {cluster.error}
+      </Notice>
+    );
+  }
+  if (failure) return <ErrorNotice title={t.pageFailed} error={failure} onRetry={forgetFailure} />;
+  for (const { pattern, component: Page } of pages) {
+    const params = match(pattern, pathname);
+    if (params) return <Page key={pattern} params={params} />;
+  }
+  return <Empty title={t.noPage} icon="search" action={<LinkButton href={ui`/`}>{t.toOverview}</LinkButton>} />;
+}

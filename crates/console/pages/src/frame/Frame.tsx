@@ -1,0 +1,104 @@
+// What surrounds every page: the sidebar with the cluster switch, and the top bar.
+
+import type { ComponentChildren } from "preact";
+import { useRef, useState } from "preact/hooks";
+import {
+  ActionButton,
+  Badge,
+  Button,
+  currentCluster,
+  Icon,
+  Select,
+  send,
+  ui,
+  useAddress,
+  Visible,
+  withQuery,
+} from "../kit";
+import { sidebarEntries } from "../kit/registry";
+import { pageAddress } from "../kit/router";
+import type { Me } from "../kit/session";
+import { Preferences } from "./Preferences";
+import { t } from "./texts";
+
+export function Frame({ me, children }: { me: Me; children: ComponentChildren }) {
+  const address = useAddress();
+  const main = useRef<HTMLElement>(null);
+  // On a narrow screen the sidebar is open only until the address changes.
+  const [openedAt, setOpenedAt] = useState<URL>();
+  const isOpen = openedAt === address;
+  const logOut = () => send("POST", "/api/logout").then(() => location.reload());
+  return (
+    <div class="frame">
+      <button type="button" class="button skip" onClick={() => main.current?.focus()}>
+        {t.skip}
+      </button>
+      <aside class={isOpen ? "sidebar open" : "sidebar"}>
+        <a class="brand" href={ui`/`}>
+          <img src="/ui/assets/icon.svg" alt="" />
+          Barnabas
+        </a>
+        <ClusterSwitch me={me} />
+        <Navigation section={`/${address.pathname.split("/")[2] ?? ""}`} />
+        <a class="licences muted" href="/ui/assets/licences.txt" target="_blank" rel="noopener">
+          {t.licences}
+        </a>
+      </aside>
+      <header class="top-bar">
+        <span class="menu-switch">
+          <Button
+            kind="quiet"
+            icon={isOpen ? "close" : "menu"}
+            label={t.menu}
+            onClick={() => setOpenedAt(isOpen ? undefined : address)}
+          />
+        </span>
+        <span class="spacer" />
+        {me.is_read_only && <Badge>{t.readOnly}</Badge>}
+        <Preferences />
+        {me.mechanisms.length > 0 && me.principal !== null && (
+          <>
+            <span class="minor">
+              <Visible text={me.principal.replace(/^User:/, "")} />
+            </span>
+            <ActionButton kind="quiet" action={logOut}>
+              {t.logOut}
+            </ActionButton>
+          </>
+        )}
+      </header>
+      <main ref={main} tabIndex={-1}>
+        {children}
+      </main>
+    </div>
+  );
+}
+
+function ClusterSwitch({ me }: { me: Me }) {
+  const cluster = currentCluster();
+  const options = me.clusters.map(({ name, error }) => [name, error === null ? name : `${name} ⚠`] as const);
+  const open = (name: string) => location.assign(withQuery("/ui/", { cluster: name }));
+  return (
+    <div class="cluster">
+      <span class={`dot ${cluster?.error === null ? "good" : "bad"}`} />
+      {cluster && options.length === 1 ? (
+        <span title={cluster.cluster_id ?? ""}>{cluster.name}</span>
+      ) : (
+        <Select aria-label={t.cluster} value={cluster?.name ?? ""} options={options} onChange={open} />
+      )}
+    </div>
+  );
+}
+
+function Navigation({ section }: { section: string }) {
+  return (
+    <nav aria-label={t.pages}>
+      {sidebarEntries.map(({ title, icon, path }) => (
+        <a key={path} href={pageAddress(path)} aria-current={path === section ? "page" : undefined}>
+          <Icon name={icon} />
+          {title}
+        </a>
+      ))}
+    </nav>
+  );
+}

@@ -1,0 +1,27 @@
+// The switches for the language, and for light and dark. Until the user chooses, the browser decides both.
+
+import { Button, language } from "../kit";
+import { switchLanguage } from "../kit/language";
+import { recall, remember } from "../kit/store";
+import { t } from "./texts";
+
+const root = document.documentElement;
+root.dataset.theme = recall("theme") ?? "";
+
+function switchTheme() {
+  const usual = matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light";
+  const next = (root.dataset.theme || usual) === "dark" ? "light" : "dark";
+  root.dataset.theme = next === usual ? "" : next;
+  remember("theme", root.dataset.theme);
+}
+
+export function Preferences() {
+  return (
+    <>
+      <Button kind="quiet" onClick={() => switchLanguage(language === "en" ? "zh-CN" : "en")}>
+        {t.otherLanguage}
+      </Button>
+      <Button kind="quiet" icon="theme" label={t.theme} onClick={switchTheme} />
+    </>
+  );
+}

@@ -1,0 +1,78 @@
+// A table of rows that the caller already has. `List` adds loading, search and pages.
+
+import type { ComponentChildren } from "preact";
+import { Empty } from "./layout";
+import { common } from "./texts";
+
+export interface Column<Row> {
+  title: string;
+  cell: (row: Row) => ComponentChildren;
+  /** The field by which the server sorts this column. */
+  sort?: string;
+  /** Aligns right, and sorts the largest first. */
+  isNumber?: boolean;
+  /** Narrow screens leave the column out. */
+  isMinor?: boolean;
+  /** Explains the column when the pointer rests on its title. */
+  hint?: string;
+}
+
+export interface TableProps<Row> {
+  columns: Column<Row>[];
+  rows: Row[];
+  rowKey: (row: Row) => string | number;
+  /** Stands in place of a table without rows. */
+  empty?: ComponentChildren;
+  /** A field, with `-` before it for descending order. */
+  sort?: string;
+  onSort?: (sort: string) => void;
+}
+
+function classOf<Row>(column: Column<Row>): string {
+  return `${column.isNumber ? "number" : ""} ${column.isMinor ? "minor" : ""}`;
+}
+
+function Heading<Row>({ column, sort, onSort }: { column: Column<Row> } & Pick<TableProps<Row>, "sort" | "onSort">) {
+  const [up, down] = [`${column.sort}`, `-${column.sort}`];
+  const order = sort === up ? "ascending" : sort === down ? "descending" : undefined;
+  const next = order === "ascending" || (order === undefined && column.isNumber) ? down : up;
+  return (
+    <th scope="col" class={classOf(column)} aria-sort={order} title={column.hint}>
+      {column.sort && onSort ? (
+        <button type="button" onClick={() => onSort(next)}>
+          {column.title}
+        </button>
+      ) : (
+        column.title
+      )}
+    </th>
+  );
+}
+
+export function Table<Row>({ columns, rows, rowKey, empty, sort, onSort }: TableProps<Row>) {
+  if (rows.length === 0) return <div class="table">{empty ?? <Empty title={common.nothing} />}</div>;
+  return (
+    <div class="table">
+      <table>
+        <thead>
+          <tr>
+            {columns.map((column) => (
+              <Heading key={column.title} column={column} sort={sort} onSort={onSort} />
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {rows.map((row) => (
+            <tr key={rowKey(row)}>
+              {columns.map((column) => (
+                <td key={column.title} class={classOf(column)}>
+                  {column.cell(row)}
+                </td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </div>
+  );
+}

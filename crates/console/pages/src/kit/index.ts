@@ -1,0 +1,20 @@
+// Everything that a page needs. Pages import from here only.
+
+export { Chart, type Point, type Series } from "./Chart";
+export { ActionButton, Button, CopyButton, copyText, LinkButton, Menu, type MenuItem } from "./controls";
+export { ConfirmDialog, closeDialog, Dialog, FormDialog, showDialog } from "./dialogs";
+export * from "./format";
+export { Checkbox, Field, Form, NumberInput, SearchBox, Select, TextArea, TextInput } from "./forms";
+export { ApiError, api, get, messageOf, request, send, v3, withQuery } from "./http";
+export { Icon, type IconName } from "./Icon";
+export { List, type Listed } from "./List";
+export { defineTexts, language } from "./language";
+export * from "./layout";
+export { ErrorNotice, type Load, Loaded, refreshAll, useLoad } from "./load";
+export { addGroupTab, addPage, addSidebarEntry, addTopicTab, type PageProps } from "./registry";
+export { navigate, setQuery, ui, useAddress, useQuery } from "./router";
+export { currentCluster, isReadOnly } from "./session";
+export { type Column, Table } from "./Table";
+export { common } from "./texts";
+export { toast } from "./toasts";
+export { GroupLink, TopicLink, Visible, visibleText } from "./Visible";

@@ -1,0 +1,55 @@
+// What the folders of pages add to the frame. Each folder's `register.tsx` calls these functions.
+
+import type { ComponentType } from "preact";
+import type { IconName } from "./Icon";
+
+export interface PageProps {
+  /** The decoded `:parameters` of the page's pattern. */
+  params: Record<string, string>;
+}
+
+interface SidebarEntry {
+  title: string;
+  icon: IconName;
+  /** Such as `/topics`. The entry is marked on all pages below it. */
+  path: string;
+  /** Overview 10, Brokers 20, Topics 30, Groups 40, Transactions 50, Charts 60, Alerts 70, Access 80, Reassignment 90, Metadata 100. */
+  order: number;
+}
+
+export interface Tab<Props> {
+  /** The last segment of the tab's address. */
+  id: string;
+  title: string;
+  order: number;
+  component: ComponentType<Props>;
+}
+
+export const pages: { pattern: string; component: ComponentType<PageProps> }[] = [];
+export const sidebarEntries: SidebarEntry[] = [];
+export const topicTabs: Tab<{ topic: string }>[] = [];
+export const groupTabs: Tab<{ group: string }>[] = [];
+
+function insert<T extends { order: number }>(list: T[], item: T) {
+  list.push(item);
+  list.sort((a, b) => a.order - b.order);
+}
+
+/** Adds a page at a pattern below /ui, such as `/access/:tab?`. */
+export function addPage(pattern: string, component: ComponentType<PageProps>) {
+  pages.push({ pattern, component });
+}
+
+export function addSidebarEntry(entry: SidebarEntry) {
+  insert(sidebarEntries, entry);
+}
+
+/** Adds `/topics/NAME/ID`. Orders: messages 10, produce 20, partitions 30, groups 40, configs 50, charts 60, access 70. */
+export function addTopicTab(tab: Tab<{ topic: string }>) {
+  insert(topicTabs, tab);
+}
+
+/** Adds `/groups/NAME/ID`. Orders: lag 10, members 20. */
+export function addGroupTab(tab: Tab<{ group: string }>) {
+  insert(groupTabs, tab);
+}
