@@ -93,7 +93,7 @@ pub fn exit_code(outcome: anyhow::Result<()>) -> ExitCode {
 
 fn run(start: &Start) -> anyhow::Result<()> {
     let given = given(start.file.as_ref(), &start.overrides).map_err(anyhow::Error::msg)?;
-    check_end(server::node::run(&given)?)
+    check_end(server::node::run(&given, &|_| Ok(Vec::new()), &|| {})?)
 }
 
 /// Returns `Ok` if the node stopped normally, or an error with the reason if it failed.

@@ -39,6 +39,21 @@ impl Security {
         Ok(security)
     }
 
+    /// The same TLS, with a login by `PLAIN`, `SCRAM-SHA-256` or `SCRAM-SHA-512`.
+    pub fn with_password(&self, mechanism: &str, user: &str, password: &str) -> Result<Security, Error> {
+        self.with_login(Login::with_password(mechanism, user, password))
+    }
+
+    /// The same TLS, with a login by `OAUTHBEARER`. The token is never renewed.
+    pub fn with_token(&self, token: &str) -> Result<Security, Error> {
+        self.with_login(Login::with_token(token))
+    }
+
+    fn with_login(&self, login: Result<Login, sasl::Error>) -> Result<Security, Error> {
+        let login = login.map_err(|error| Error::Config(error.to_string()))?;
+        Ok(Security { tls: self.tls.clone(), login: Some(Arc::new(login)), warnings: Vec::new() })
+    }
+
     pub(crate) fn protocol(&self) -> SecurityProtocol {
         SecurityProtocol { has_tls: self.tls.is_some(), has_login: self.login.is_some() }
     }

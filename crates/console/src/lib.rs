@@ -1,1 +1,12 @@
 //! The web console: its pages and the API behind them.
+
+use gateway::Routes;
+
+/// The pages, their API and the REST API.
+pub fn routes() -> Routes {
+    let areas = [
+        // One line for each area.
+        rest::routes(),
+    ];
+    areas.into_iter().fold(Routes::new(), Routes::merge)
+}

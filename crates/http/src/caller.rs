@@ -1,6 +1,8 @@
 //! What a handler knows about the client of a request.
 
 use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::Credentials;
 
@@ -20,5 +22,19 @@ impl Caller {
 
     pub(crate) fn anonymous(address: IpAddr) -> Caller {
         Caller { principal: Caller::ANONYMOUS.to_owned(), address, login: None }
+    }
+}
+
+/// An extension of each request. A service that checks logins by itself lets the client keep its connection with it.
+#[derive(Clone, Debug, Default)]
+pub struct KeepAlive(Arc<AtomicBool>);
+
+impl KeepAlive {
+    pub fn grant(&self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_granted(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
     }
 }

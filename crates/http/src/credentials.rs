@@ -15,7 +15,7 @@ pub enum Credentials {
 impl Credentials {
     /// The error says what is wrong, and never quotes the header. The texts of the result are free of the bytes that
     /// separate the fields of SASL messages.
-    pub(crate) fn parse(header: &[u8]) -> Result<Credentials, &'static str> {
+    pub fn parse(header: &[u8]) -> Result<Credentials, &'static str> {
         const SCHEMES: &str = "the header Authorization must begin with Basic or Bearer";
         let (scheme, value) =
             str::from_utf8(header).ok().and_then(|text| text.split_once(' ')).ok_or(SCHEMES)?;
@@ -29,7 +29,8 @@ impl Credentials {
         }
     }
 
-    pub(crate) fn user(&self) -> Option<&str> {
+    /// The user who is claimed. A token names none.
+    pub fn user(&self) -> Option<&str> {
         match self {
             Credentials::Password { user, .. } => Some(user),
             Credentials::Token(_) => None,

@@ -41,16 +41,22 @@ pub fn is_forged(method: &Method, headers: &HeaderMap) -> bool {
 }
 
 /// Whether the request names a host that another party's DNS could point at loopback (DNS rebinding). That is every
-/// name but `localhost` and those below it.
-pub fn has_foreign_host(headers: &HeaderMap) -> bool {
-    headers.get_all(header::HOST).iter().any(|host| !host.to_str().is_ok_and(is_local_or_address))
+/// name but `localhost`, those below it, and the `own` ones.
+pub fn has_foreign_host(headers: &HeaderMap, own: &[String]) -> bool {
+    let is_own = |host: &str| own.iter().any(|name| name.eq_ignore_ascii_case(without_port(host)));
+    let mut hosts = headers.get_all(header::HOST).iter();
+    hosts.any(|host| !host.to_str().is_ok_and(|host| is_local_or_address(host) || is_own(host)))
+}
+
+fn without_port(authority: &str) -> &str {
+    match authority.rsplit_once(':') {
+        Some((host, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => host,
+        _ => authority,
+    }
 }
 
 fn is_local_or_address(authority: &str) -> bool {
-    let host = match authority.rsplit_once(':') {
-        Some((host, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => host,
-        _ => authority,
-    };
+    let host = without_port(authority);
     if let Some(address) = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
         return address.parse::<Ipv6Addr>().is_ok();
     }

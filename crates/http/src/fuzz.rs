@@ -55,7 +55,7 @@ fn no_name_in_another_domain_passes_as_this_server() {
         };
         let mut headers = HeaderMap::new();
         headers.insert("host", host);
-        assert!(cross_site::has_foreign_host(&headers), "{headers:?}");
+        assert!(cross_site::has_foreign_host(&headers, &[]), "{headers:?}");
         headers.insert("host", HeaderValue::from_static(known));
         headers.insert("origin", origin);
         assert!(cross_site::is_forged(&Method::POST, &headers), "{headers:?}");

@@ -14,8 +14,10 @@ mod fuzz;
 #[cfg(test)]
 #[path = "../../../fuzz/fuzzing.rs"]
 mod fuzzing;
+mod lazy;
 mod login;
 mod mechanisms;
+mod paced_body;
 mod request;
 mod server;
 mod signing_keys;
@@ -23,10 +25,11 @@ mod streamed;
 mod write_timeout;
 
 pub use axum;
-pub use caller::Caller;
+pub use caller::{Caller, KeepAlive};
 pub use certificates::Certificates;
 pub use credentials::Credentials;
+pub use lazy::lazy;
 pub use login::{Accounts, Attempt, Security};
 pub use mechanisms::Mechanisms;
-pub use server::{Limits, Server, Service, start};
+pub use server::{Limits, Server, Service, start, start_with_hosts};
 pub use streamed::streamed;

@@ -12,16 +12,19 @@ use hyper_util::service::TowerToHyperService;
 use tokio::time::timeout;
 
 use crate::login::{self, Client};
-use crate::{Caller, Limits, Server, cross_site};
+use crate::paced_body::PacedBody;
+use crate::{Caller, KeepAlive, Limits, Server, cross_site};
 
 pub async fn answer(server: &Server, client: &Client, request: Request<Incoming>) -> Response {
     let (mut response, keeps_connection) = match admit(server, client, request).await {
         Ok((mut request, caller)) => {
             // A client without a login gets one answer for each connection, so it cannot hold one of the places.
             let has_login = caller.principal != Caller::ANONYMOUS;
+            let keep_alive = KeepAlive::default();
             request.extensions_mut().insert(caller);
+            request.extensions_mut().insert(keep_alive.clone());
             let Ok(response) = TowerToHyperService::new(server.service.router.clone()).call(request).await;
-            (response, has_login)
+            (response, has_login || keep_alive.is_granted() || server.service.limits.keeps_all_connections)
         }
         Err(refusal) => (refusal, false),
     };
@@ -47,8 +50,10 @@ async fn admit(
         let security = server.security();
         // With TLS, the browser itself refuses a name that the certificate does not have.
         let has_tls = security.as_ref().is_some_and(|security| security.certificates.is_some());
-        if server.is_on_loopback && !has_tls && cross_site::has_foreign_host(&head.headers) {
-            let text = "this server listens on loopback: name it localhost, or by its address";
+        let is_foreign = |hosts: &Vec<String>| cross_site::has_foreign_host(&head.headers, hosts);
+        if !has_tls && server.hosts.as_ref().is_some_and(is_foreign) {
+            let text = "this server does not know that host name: name it localhost, or by its address, or add the \
+                        name to its hosts (barnabas.console.hosts)";
             return Err(refusal(StatusCode::MISDIRECTED_REQUEST, text));
         }
         if let Some(security) = security {
@@ -56,6 +61,10 @@ async fn admit(
         }
     }
     let limits = &server.service.limits;
+    if limits.streams_bodies {
+        let body = Body::new(PacedBody::new(body, limits.idle_time));
+        return Ok((Request::from_parts(head, body), caller));
+    }
     let body = timeout(limits.body_time, read_body(body, limits)).await;
     let body =
         body.map_err(|_| refusal(StatusCode::REQUEST_TIMEOUT, "the body did not arrive in time"))??;

@@ -29,6 +29,11 @@ pub struct Limits {
     pub body_time: Duration,
     /// How long a client may leave a response unread.
     pub write_time: Duration,
+    /// Whether a handler gets the body while it arrives. The handler then limits its size, and each piece has
+    /// `idle_time`.
+    pub streams_bodies: bool,
+    /// Whether clients without a login keep their connections too.
+    pub keeps_all_connections: bool,
 }
 
 impl Default for Limits {
@@ -42,6 +47,8 @@ impl Default for Limits {
             idle_time: Duration::from_secs(150),
             body_time: Duration::from_secs(10),
             write_time: Duration::from_secs(5),
+            streams_bodies: false,
+            keeps_all_connections: false,
         }
     }
 }
@@ -56,7 +63,8 @@ pub struct Service {
 /// A running server. It runs until the process ends.
 pub struct Server {
     pub(crate) service: Service,
-    pub(crate) is_on_loopback: bool,
+    /// The names under which the server may be asked without TLS, beside `localhost` and addresses. `None` allows all.
+    pub(crate) hosts: Option<Vec<String>>,
     security: RwLock<Option<Arc<Security>>>,
 }
 
@@ -74,11 +82,18 @@ impl Server {
 
 /// Serves the listener on a new thread. Without `security`, the server speaks plain HTTP and asks for no login.
 pub fn start(listener: TcpListener, service: Service, security: Option<Security>) -> io::Result<Arc<Server>> {
-    let server = Arc::new(Server {
-        service,
-        is_on_loopback: listener.local_addr()?.ip().to_canonical().is_loopback(),
-        security: RwLock::new(security.map(Arc::new)),
-    });
+    let is_on_loopback = listener.local_addr()?.ip().to_canonical().is_loopback();
+    start_with_hosts(listener, service, security, is_on_loopback.then(Vec::new))
+}
+
+/// Like `start`. With `hosts`, a request without TLS must name one of them, `localhost` or an address.
+pub fn start_with_hosts(
+    listener: TcpListener,
+    service: Service,
+    security: Option<Security>,
+    hosts: Option<Vec<String>>,
+) -> io::Result<Arc<Server>> {
+    let server = Arc::new(Server { service, hosts, security: RwLock::new(security.map(Arc::new)) });
     let serving = Arc::clone(&server);
     thread::Builder::new().name("http".to_owned()).spawn(move || {
         loop {

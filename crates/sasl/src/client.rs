@@ -6,7 +6,7 @@ use std::sync::Arc;
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 
-use crate::jaas::Jaas;
+use crate::jaas::{Account, Jaas};
 use crate::kerberos::{Initiating, Initiator};
 use crate::mechanism::{CLIENT_CLASSES, Mechanism, refuse_other_classes};
 use crate::oauth::{OAuthExchange, OAuthLogin};
@@ -41,6 +41,27 @@ impl Login {
             Mechanism::Gssapi => Credentials::Kerberos(Initiator::new(properties, &jaas)?),
         };
         Ok(Login { mechanism, credentials })
+    }
+
+    /// A login by PLAIN or SCRAM, for a service that has got the password from its own client.
+    pub fn with_password(mechanism: &str, user: &str, password: &str) -> Result<Login, Error> {
+        if [user, password].iter().any(|text| text.contains('\0')) {
+            return Err(Error::Config("A user name or a password may not have a zero byte".to_owned()));
+        }
+        let account = Account { user: user.to_owned(), password: password.to_owned(), is_token: false };
+        let mechanism = Mechanism::of(&[("sasl.mechanism".to_owned(), mechanism.to_owned())].into())?;
+        let credentials = match mechanism {
+            Mechanism::Plain => Credentials::Plain(plain::message(&account)),
+            Mechanism::Scram(hash) => Credentials::Scram(Arc::new(ScramLogin::new(hash, account))),
+            other => return Err(Error::Config(format!("{} takes no password", other.name()))),
+        };
+        Ok(Login { mechanism, credentials })
+    }
+
+    /// A login by OAUTHBEARER, for a service that has got the token from its own client.
+    pub fn with_token(token: &str) -> Result<Login, Error> {
+        let credentials = Credentials::OAuth(Arc::new(OAuthLogin::with_token(token)?));
+        Ok(Login { mechanism: Mechanism::OAuthBearer, credentials })
     }
 
     pub fn mechanism(&self) -> &str {

@@ -27,7 +27,7 @@ const DEFAULT_CLUSTER_ID: &str = "5L6g3nShT-eMCtK--X86sw";
 const READY_LINES: &str = "Transitioning from RECOVERY to RUNNING.\nKafka Server started\n";
 
 /// Runs the node until a signal stops it.
-pub fn run() -> Result<ProcessEnd> {
+pub fn run(services: crate::services::StartServices<'_>) -> Result<ProcessEnd> {
     let given = ConfigurationValues::of_container(Path::new("/"), environment_variables()?)?;
     let config = given.check()?;
     let cluster_id = std::env::var("CLUSTER_ID").ok();
@@ -36,7 +36,7 @@ pub fn run() -> Result<ProcessEnd> {
         Formatting::Done => cluster_id.map_or(Ok(()), |id| require_cluster_id(&config, id))?,
         _ => format_directories(&config, cluster_id.unwrap_or(DEFAULT_CLUSTER_ID))?,
     }
-    crate::node::run_and_report(&given, || {
+    crate::node::run(&given, services, &|| {
         // Ignore write errors, so that the node keeps running if stdout is closed.
         let _ = std::io::stdout().write_all(READY_LINES.as_bytes());
     })

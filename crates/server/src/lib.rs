@@ -37,6 +37,9 @@ mod reactor;
 mod receive_threshold;
 mod request_memory;
 mod sasl_listeners;
+pub mod services;
 mod slab;
 pub mod start_check;
 mod transport;
+
+pub use logging::start as start_logging;

@@ -27,6 +27,7 @@ use crate::process::{self, Node, ProcessEnd};
 use crate::reactor::{Actor, Settings};
 use crate::request_memory::RequestMemory;
 use crate::sasl_listeners::Logins;
+use crate::services::{NodeHandle, StartServices};
 use crate::transport::Transport;
 
 impl Actor for Shard {
@@ -50,14 +51,32 @@ impl Actor for Quorum {
 
 /// Runs the node in this process until a signal stops it. If the configuration is invalid, the error names the
 /// offending value and where it was set.
-pub fn run(given: &ConfigurationValues) -> Result<ProcessEnd> {
-    run_and_report(given, || {})
-}
-
-/// Runs the node like [`run`], and calls `on_ready` once the node is ready to serve requests.
-pub fn run_and_report(given: &ConfigurationValues, on_ready: impl FnOnce()) -> Result<ProcessEnd> {
+/// `on_ready` is called once the node serves requests.
+pub fn run(
+    given: &ConfigurationValues,
+    services: StartServices<'_>,
+    on_ready: &dyn Fn(),
+) -> Result<ProcessEnd> {
     crate::logging::start();
     crate::logging::abort_on_panic();
+    run_as(false, given, services, on_ready)
+}
+
+/// Runs the node for a test, until [`NodeHandle::stop`]. It announces nothing, and leaves signals and panics to the test.
+pub fn run_as_guest(
+    given: &ConfigurationValues,
+    services: StartServices<'_>,
+    on_ready: &dyn Fn(),
+) -> Result<ProcessEnd> {
+    run_as(true, given, services, on_ready)
+}
+
+fn run_as(
+    is_guest: bool,
+    given: &ConfigurationValues,
+    services: StartServices<'_>,
+    on_ready: &dyn Fn(),
+) -> Result<ProcessEnd> {
     let config = given.check()?;
     let (transport, key_warnings) = Transport::open(&config)?;
     let transport = Arc::new(transport);
@@ -77,8 +96,9 @@ pub fn run_and_report(given: &ConfigurationValues, on_ready: impl FnOnce()) -> R
     let opened =
         directories::open(&config, &file_system, &mut random, clock.now()).map_err(advise_second_node)?;
     let formatted = opened.formatted;
-    crate::audit::start(&config, &listeners.ports)?;
     let config = Arc::new(config);
+    let handle = NodeHandle::new(Arc::clone(&config), &listeners.ports);
+    crate::audit::start(&handle)?;
     let options = ActorOptions {
         config: &config,
         opened,
@@ -93,6 +113,7 @@ pub fn run_and_report(given: &ConfigurationValues, on_ready: impl FnOnce()) -> R
         bind_metrics_listener(&config, given)?.map(|socket| MetricsListener::new(socket, &config, &logins));
     let http = http.transpose()?;
     let metrics_url = http.as_ref().and_then(MetricsListener::url);
+    let services = services(&handle)?;
     let node = Node {
         shards: actors.shards,
         quorum: actors.quorum,
@@ -106,9 +127,16 @@ pub fn run_and_report(given: &ConfigurationValues, on_ready: impl FnOnce()) -> R
         dynamic_listeners: DynamicListeners::new(&config.listeners, limits),
         logins,
         http,
+        handle: Some(handle),
+        is_guest,
     };
     let end = process::run(node, |addresses| {
-        announce(&config, &Announcement { addresses, formatted, metrics_url, shards: shard_count });
+        if !is_guest {
+            announce(
+                &config,
+                &Announcement { addresses, formatted, metrics_url, services, shards: shard_count },
+            );
+        }
         on_ready();
     });
     crate::audit::finish();
@@ -313,6 +341,7 @@ struct Announcement<'a> {
     addresses: &'a [SocketAddr],
     formatted: bool,
     metrics_url: Option<String>,
+    services: Vec<String>,
     shards: usize,
 }
 
@@ -352,6 +381,7 @@ fn announce(config: &StaticConfig, announcement: &Announcement<'_>) {
     if std::io::stdout().is_terminal() {
         text += "  stop      Ctrl-C\n";
     }
+    text.extend(announcement.services.iter().map(|line| format!("{line}\n")));
     // Ignore write errors, so that the node keeps running if stdout is closed.
     let _ = std::io::stdout().write_all(text.as_bytes());
 }

@@ -27,6 +27,7 @@ use crate::mailboxes::Mailboxes;
 use crate::metrics::{Scrape, ScrapeCollector};
 use crate::reactor::{Actor, Mail, Notice, Reactor, ReactorOptions, Settings};
 use crate::sasl_listeners::Logins;
+use crate::services::NodeHandle;
 use crate::transport::Transport;
 
 /// A configured node that is not running yet. `S` is the type of its shards, `Q` that of its quorum.
@@ -48,6 +49,9 @@ pub struct Node<S, Q> {
     pub logins: Logins,
     /// Serves metrics and health checks, if configured.
     pub http: Option<MetricsListener>,
+    pub handle: Option<Arc<NodeHandle>>,
+    /// Whether the node is a guest in a test's process, and leaves the signals alone.
+    pub is_guest: bool,
 }
 
 /// How a node's process ended.
@@ -87,6 +91,8 @@ where
         dynamic_listeners,
         mut logins,
         http,
+        handle,
+        is_guest,
     } = node;
     let (quorum_sender, quorum_receiver) = mailbox()?;
     let shard_mailboxes: Vec<_> = shards.iter().map(|_| mailbox()).collect::<io::Result<_>>()?;
@@ -117,7 +123,12 @@ where
     let ready = Arc::new(std::sync::atomic::AtomicBool::new(false));
     let http = http.map(|listener| MetricsService::start(listener, notices.clone(), Arc::clone(&ready)));
     let http = http.transpose()?;
-    watch_signals(notices)?;
+    if let Some(handle) = &handle {
+        handle.attach(notices.clone());
+    }
+    if !is_guest {
+        watch_signals(notices)?;
+    }
     let scrape_collector = ScrapeCollector::default();
     let supervisor = Supervisor {
         mailboxes,
@@ -130,6 +141,7 @@ where
         pending_configs: None,
         scrape_collector,
         http,
+        handle,
     };
     supervisor.watch(client_listeners, on_ready, threads)
 }
@@ -249,6 +261,7 @@ struct Supervisor {
     pending_configs: Option<Arc<Properties>>,
     scrape_collector: ScrapeCollector,
     http: Option<MetricsService>,
+    handle: Option<Arc<NodeHandle>>,
 }
 
 impl Supervisor {
@@ -286,7 +299,9 @@ impl Supervisor {
                 Notice::Reconfigured(properties) => {
                     // This comes first, so that no listener opens with the users of the old configuration.
                     self.logins.reconfigure(&properties, &self.mailboxes);
-                    crate::audit::reconfigure(&properties);
+                    if let Some(handle) = &self.handle {
+                        handle.reconfigure(&properties);
+                    }
                     if let Some(http) = &mut self.http {
                         http.reconfigure(&properties, &self.logins);
                     }
@@ -528,6 +543,8 @@ mod tests {
             },
             logins: Logins::default(),
             http: None,
+            handle: None,
+            is_guest: false,
         }
     }
 

@@ -26,6 +26,7 @@ enum Source {
     /// It is read for each login, because another program replaces it.
     File(String),
     Endpoint(Grant, TokenCache),
+    Given(String),
 }
 
 impl OAuthLogin {
@@ -54,9 +55,17 @@ impl OAuthLogin {
         Ok(OAuthLogin { source, extensions: message::extensions(&options, "extension_")? })
     }
 
+    pub fn with_token(token: &str) -> Result<OAuthLogin, Error> {
+        if !message::is_token(token) {
+            return Err(Error::Config("The token has characters that a bearer token cannot have".to_owned()));
+        }
+        Ok(OAuthLogin { source: Source::Given(token.to_owned()), extensions: String::new() })
+    }
+
     pub fn begin(self: &Arc<Self>) -> Result<OAuthExchange, Error> {
         let token = match &self.source {
             Source::Unsecured(unsecured) => unsecured.token(now_ms()),
+            Source::Given(token) => token.clone(),
             Source::File(path) => read_token(TOKEN_URL, path)?,
             Source::Endpoint(grant, cache) => {
                 cache.token(&now_ms, |has_valid_token| match has_valid_token {

@@ -21,7 +21,6 @@ use file::AuditFile;
 pub use queue::Counts;
 use queue::Queue;
 use topic::AuditTopic;
-pub use topic::reconfigure;
 
 /// The queue of each destination, with the destination's name.
 static QUEUES: OnceLock<Vec<(&'static str, Arc<Queue>)>> = OnceLock::new();
@@ -49,7 +48,8 @@ pub fn file_warning(config: &StaticConfig) -> Option<String> {
 }
 
 /// Opens the configured destinations. `ports` has the bound port of each entry of `listeners`.
-pub fn start(config: &StaticConfig, ports: &[u16]) -> Result<()> {
+pub fn start(node: &Arc<crate::services::NodeHandle>) -> Result<()> {
+    let config = &*node.config;
     let mut queues = Vec::new();
     if let Some(path) = file::path(config) {
         let file = AuditFile::open(path, file::Rotation::of(config))
@@ -57,7 +57,7 @@ pub fn start(config: &StaticConfig, ports: &[u16]) -> Result<()> {
         queues.push(("file", writer::start(file, config.node_id, QUEUE_BYTES_MAX)?));
     }
     if let Some(name) = topic::name(config) {
-        let topic = AuditTopic::new(name, config, ports)?;
+        let topic = AuditTopic::new(name, node)?;
         queues.push(("topic", writer::start(topic, config.node_id, QUEUE_BYTES_MAX)?));
     }
     let _ = QUEUES.set(queues);

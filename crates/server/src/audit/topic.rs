@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
@@ -13,19 +13,17 @@ use client::messages::create_topics_request::CreatableTopic;
 use client::{
     Admin, ClientConfig, Cluster, Error, ErrorCode, Producer, ProducerConfig, ProducerRecord, Properties,
 };
-use metadata::configs::{ConfigError, SecurityProtocol, StaticConfig};
+use metadata::configs::{ConfigError, StaticConfig};
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::{Instant, sleep};
 
 use super::writer::Destination;
+use crate::services::NodeHandle;
 
 const TOPIC: &str = "barnabas.audit.topic";
 const SERVERS: &str = "barnabas.audit.topic.bootstrap.servers";
 /// How long one attempt waits for a cluster that is starting or electing.
 const PATIENCE: Duration = Duration::from_secs(30);
-
-/// The node's configuration with its dynamic configs, once they are known.
-static RECONFIGURED: Mutex<Option<Arc<Properties>>> = Mutex::new(None);
 
 pub fn name(config: &StaticConfig) -> Option<&str> {
     config.str(TOPIC).filter(|name| !name.is_empty())
@@ -62,39 +60,22 @@ struct Target {
     name: String,
     replicas: i16,
     node_id: i32,
-    servers: String,
-    listener: String,
-    protocol: SecurityProtocol,
-    /// The node's configuration at its start.
-    started_with: Arc<Properties>,
-    /// What `KAFKA_OPTS` adds to it.
-    java_options: Properties,
+    node: Arc<NodeHandle>,
 }
 
 impl AuditTopic {
-    /// Reads the key stores, and opens no connection yet. `ports` has the bound port of each entry of `listeners`.
-    pub fn new(name: &str, config: &StaticConfig, ports: &[u16]) -> Result<AuditTopic> {
-        let listener = config.inter_broker_listener.clone();
-        let protocol = config.listener_security.get(&listener).copied();
-        let protocol =
-            protocol.with_context(|| format!("{TOPIC}: listener.security.protocol.map lacks {listener}"))?;
+    /// Reads the key stores, and opens no connection yet.
+    pub fn new(name: &str, node: &Arc<NodeHandle>) -> Result<AuditTopic> {
+        let config = &node.config;
         let target = Target {
             name: name.to_owned(),
             replicas: config.i32("offsets.topic.replication.factor") as i16,
             node_id: config.node_id,
-            servers: servers(config, ports),
-            listener,
-            protocol,
-            started_with: Arc::new(config.given.clone()),
-            java_options: if protocol.has_sasl() {
-                sasl::java_options_from_environment()?
-            } else {
-                Properties::new()
-            },
+            node: Arc::clone(node),
         };
-        target
-            .cluster()
-            .with_context(|| format!("{TOPIC} is written through listener {}", target.listener))?;
+        target.cluster().with_context(|| {
+            format!("{TOPIC} is written through listener {}", config.inter_broker_listener)
+        })?;
         Ok(AuditTopic {
             target,
             producer: None,
@@ -103,35 +84,16 @@ impl AuditTopic {
     }
 }
 
-/// The configured servers, or else the address that this broker advertises to other brokers.
-fn servers(config: &StaticConfig, ports: &[u16]) -> String {
-    let own = config.listeners.iter().zip(ports).find(|(own, _)| own.name == config.inter_broker_listener);
-    let Some((own, port)) = own.filter(|_| config.list(SERVERS).is_empty()) else {
-        return config.list(SERVERS).join(",");
-    };
-    let advertised = crate::node_config::listener(config, own, *port);
-    let (host, port) = (advertised.advertised_host, advertised.advertised_port);
-    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
-}
-
-/// The next connection uses the key stores and the login of this configuration.
-pub fn reconfigure(properties: &Arc<Properties>) {
-    *RECONFIGURED.lock().unwrap_or_else(PoisonError::into_inner) = Some(Arc::clone(properties));
-}
-
 impl Target {
-    /// A client with the login that this node uses at other brokers.
+    /// A client with the key stores and the login that this node now uses at other brokers.
     fn cluster(&self) -> Result<Cluster, Error> {
-        let reconfigured = RECONFIGURED.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let mut all = Properties::clone(reconfigured.as_ref().unwrap_or(&self.started_with));
-        all.extend(self.java_options.clone());
-        let mechanism = all.get("sasl.mechanism.inter.broker.protocol").map_or("GSSAPI", |name| name.trim());
-        let mut own = sasl::listener_properties(&all, &self.listener, mechanism);
-        own.retain(|key, _| {
-            ["ssl.", "sasl.", "java.", "org.apache."].iter().any(|start| key.starts_with(start))
-        });
-        own.insert("security.protocol".to_owned(), self.protocol.name().to_owned());
-        own.insert("bootstrap.servers".to_owned(), self.servers.clone());
+        let mut own = self.node.own_login().map_err(|error| Error::Config(error.to_string()))?;
+        if let servers @ [_, ..] = self.node.config.list(SERVERS) {
+            own.insert("bootstrap.servers".to_owned(), servers.join(","));
+        }
+        if !own.contains_key("bootstrap.servers") {
+            return Err(Error::Config(format!("this node does not have that listener. Set {SERVERS}")));
+        }
         own.insert("client.id".to_owned(), format!("barnabas-audit-{}", self.node_id));
         Cluster::from_properties(&own)
     }

@@ -67,6 +67,7 @@ impl ConfigurationValues {
             ("group.initial.rebalance.delay.ms", "0"),
             ("group.streams.initial.rebalance.delay.ms", "0"),
             ("barnabas.metrics.listener", "127.0.0.1:9464"),
+            ("barnabas.console.listener", "auto"),
         ] {
             given.set_default(key, value.to_owned());
         }

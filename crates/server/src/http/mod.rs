@@ -8,7 +8,6 @@ use std::io;
 use std::net::TcpListener;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
-use std::time::Duration;
 
 use actor::event::Permissions;
 use barnabas_http::axum::http::header::CONTENT_TYPE;
@@ -21,13 +20,12 @@ use metadata::configs::{Properties, StaticConfig};
 
 use crate::reactor::Notice;
 use crate::sasl_listeners::Logins;
+use crate::services::SCRAPE_TIME_MAX;
 use accounts::NodeAccounts;
 use security::MetricsSecurity;
 pub use security::check;
 
 const PROMETHEUS: &str = "text/plain; version=0.0.4; charset=utf-8";
-/// How long a scrape waits for the actors.
-const SCRAPE_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// The bound port of `barnabas.metrics.listener`, before it is served.
 pub struct MetricsListener {

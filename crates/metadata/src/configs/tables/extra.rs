@@ -34,6 +34,27 @@ pub(crate) static ROWS: &[Definition] = &[
         .doc("Address at which metrics and health checks are served, as host:port; empty disables them."),
     string("barnabas.metrics.security", Text(""))
         .doc("Name of a listener whose TLS and logins the metrics get; empty serves them as plain HTTP to everybody."),
+    string("barnabas.console.listener", Text(""))
+        .doc("Address of the web console and the REST API, as host:port. auto means 127.0.0.1:8080 or the next free port; \
+              empty disables them."),
+    string("barnabas.console.security", Text(""))
+        .doc("Name of the listener at which the console logs in as its user, and whose TLS it gets. Empty means the first \
+              listener with SASL, or else the first listener for clients."),
+    string("barnabas.console.client.file", Text(""))
+        .doc("File with client properties for the console's connections to that listener, such as a trust store."),
+    list("barnabas.console.hosts", Text(""))
+        .items(&[], EMPTY_ALLOWED)
+        .doc("Further host names under which the console may be asked without TLS, such as that of a load balancer."),
+    list("barnabas.console.peers", Text(""))
+        .items(&[], EMPTY_ALLOWED)
+        .doc("URLs of the other nodes' consoles, to which requests for their consumer instances are passed. If this is \
+              empty, they follow from the other nodes' settings."),
+    boolean("barnabas.console.read.only", Text("false"))
+        .doc("Whether the console and the REST API refuse all changes, whatever the ACLs allow."),
+    boolean("barnabas.console.history", Text("true"))
+        .doc("Whether a node with a console takes a sample each minute for the charts."),
+    string("barnabas.alerts.file", Text(""))
+        .doc("File with the rules and the receivers of alerts; empty disables them."),
     string("barnabas.audit.file", Text(""))
         .doc("File to which logins, refusals and changes of metadata are written as JSON lines; empty disables it."),
     long("barnabas.audit.file.max.bytes", Text("104857600"))

@@ -1,0 +1,122 @@
+//! The extractor that gives a handler its caller's connections to a cluster.
+
+use std::sync::Arc;
+
+use axum::extract::{FromRequestParts, RawPathParams};
+use axum::http::HeaderMap;
+use axum::http::header::AUTHORIZATION;
+use axum::http::request::Parts;
+use barnabas_http::{Credentials, KeepAlive};
+use client::messages::DescribeClusterRequest;
+use client::{AclOperation, Admin, Cluster};
+
+use crate::logins::Login;
+use crate::{ApiError, Gateway, Target};
+
+/// A caller who is logged in at a cluster: the one that the path's `{cluster_id}` names, or else the first one.
+#[derive(Clone)]
+pub struct Access {
+    /// All requests of the caller share these connections.
+    pub cluster: Cluster,
+    pub cluster_id: String,
+    /// For display only.
+    pub principal: String,
+    login: Arc<Login>,
+}
+
+impl Access {
+    pub fn admin(&self) -> Admin {
+        Admin::new(self.cluster.clone())
+    }
+
+    pub fn target(&self) -> &Target {
+        &self.login.target
+    }
+
+    /// The one value of this type for this login. It is dropped when no request has used the login for five minutes and
+    /// no `Access` is left, so it must not hold an `Access` itself.
+    pub fn shared<T: Default + Send + Sync + 'static>(&self) -> Arc<T> {
+        self.login.shared.get()
+    }
+
+    /// New connections with the same login, for requests that wait: a broker answers a connection's requests in order.
+    pub async fn own_cluster(&self) -> Result<Cluster, ApiError> {
+        Ok(self.login.own_connections())
+    }
+
+    /// Whether both have presented the same credentials to the same cluster.
+    pub fn same_login(&self, other: &Access) -> bool {
+        self.login.key == other.login.key
+    }
+
+    /// Whether the cluster allows the caller this operation on the cluster itself.
+    pub async fn may(&self, operation: AclOperation) -> Result<bool, ApiError> {
+        let request =
+            DescribeClusterRequest { include_cluster_authorized_operations: true, ..Default::default() };
+        let operations = self.admin().call(&request).await?.cluster_authorized_operations;
+        Ok(operations & 1 << operation as i8 != 0)
+    }
+
+    /// The text of this node's `/metrics`, which is large in a large cluster. `None` if the process is not a node, or
+    /// the caller may not describe the cluster.
+    pub async fn node_metrics(&self) -> Option<String> {
+        let metrics = self.target().metrics.clone()?;
+        if !self.may(AclOperation::Describe).await.ok()? {
+            return None;
+        }
+        let read = move || {
+            let mut text = Vec::new();
+            metrics(&mut text).and_then(|()| String::from_utf8(text).ok())
+        };
+        tokio::task::spawn_blocking(read).await.ok()?
+    }
+}
+
+impl Gateway {
+    /// Logs in at one cluster with the credentials of a request: its header `Authorization`, or its session.
+    pub async fn access(&self, target: &Arc<Target>, headers: &HeaderMap) -> Result<Access, ApiError> {
+        let credentials = match headers.get(AUTHORIZATION).filter(|_| target.needs_login()) {
+            Some(header) => Some(Credentials::parse(header.as_bytes()).map_err(ApiError::unauthorized)?),
+            None => self.sessions.credentials(self, headers, &target.name),
+        };
+        let login = self.logins.get(target, credentials.as_ref()).await?;
+        let (cluster, cluster_id) = (login.cluster.clone(), login.cluster_id.clone());
+        Ok(Access { cluster, cluster_id, principal: login.principal.clone(), login })
+    }
+
+    /// Logs in at the cluster with this id or name. The id of a cluster is known only after somebody's login.
+    async fn find(&self, id: &str, headers: &HeaderMap) -> Result<Access, ApiError> {
+        let has_id = |target: &&Arc<Target>| target.cluster_id.get().is_some_and(|known| known == id);
+        let mut targets = self.targets.iter();
+        if let Some(target) = targets.clone().find(has_id).or_else(|| targets.find(|it| it.name == id)) {
+            return self.access(target, headers).await;
+        }
+        let mut failure = None;
+        for target in self.targets.iter().filter(|target| target.cluster_id.get().is_none()) {
+            match self.access(target, headers).await {
+                Ok(access) if access.cluster_id == id => return Ok(access),
+                Ok(_) => {}
+                Err(error) => failure = Some(error),
+            }
+        }
+        Err(failure.unwrap_or_else(|| ApiError::not_found(format!("Cluster {id} cannot be found."))))
+    }
+}
+
+impl FromRequestParts<Arc<Gateway>> for Access {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, gateway: &Arc<Gateway>) -> Result<Access, ApiError> {
+        let names = RawPathParams::from_request_parts(parts, gateway).await;
+        let names = names.map_err(|rejection| ApiError::bad_request(rejection.body_text()))?;
+        let access = match (names.iter().find(|(name, _)| *name == "cluster_id"), gateway.targets.first()) {
+            (Some((_, id)), _) => gateway.find(id, &parts.headers).await?,
+            (None, Some(first)) => gateway.access(first, &parts.headers).await?,
+            (None, None) => return Err(ApiError::not_found("No cluster is configured.")),
+        };
+        if let Some(keep_alive) = parts.extensions.get::<KeepAlive>() {
+            keep_alive.grant();
+        }
+        Ok(access)
+    }
+}

@@ -1,0 +1,217 @@
+//! Logs in at a cluster with a caller's credentials, and keeps the connections for the caller's next request.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use aws_lc_rs::digest::{Context, SHA256};
+use barnabas_http::Credentials;
+use base64::Engine;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use client::{Cluster, Error, ErrorCode};
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, sleep};
+
+use crate::shared::Shared;
+use crate::target::TOKEN_MECHANISM;
+use crate::{ApiError, Target, lock};
+
+/// A login that nobody uses is dropped after this time, with its connections and caches.
+const IDLE_TIME: Duration = Duration::from_secs(300);
+/// A broker keeps the connections of a deleted user open, so the credentials are tried again after this time.
+const TRUST_TIME: Duration = Duration::from_secs(60);
+const LOGINS_MAX: usize = 1000;
+/// The number of logins that are tried at the same time.
+const ATTEMPTS_MAX: usize = 8;
+
+/// A digest of a cluster's name and credentials. Looking it up takes a time that tells nothing of a password.
+pub type Key = [u8; 32];
+
+pub struct Login {
+    pub key: Key,
+    pub target: Arc<Target>,
+    pub cluster: Cluster,
+    pub cluster_id: String,
+    pub principal: String,
+    pub shared: Shared,
+    used: Mutex<Instant>,
+    accepted: Mutex<Instant>,
+}
+
+impl Login {
+    /// The brokers that are known by now are bootstrap servers too, because the configured ones may be down.
+    pub fn own_connections(&self) -> Cluster {
+        let mut options = self.cluster.options().clone();
+        let servers = &mut options.config.bootstrap_servers;
+        for address in self.cluster.metadata().brokers.values().map(client::Broker::address) {
+            if !servers.contains(&address) {
+                servers.push(address);
+            }
+        }
+        Cluster::with_options(options)
+    }
+}
+
+type Known = Arc<Mutex<HashMap<Key, Arc<Login>>>>;
+
+pub struct Logins {
+    known: Known,
+    attempts: Semaphore,
+}
+
+impl Default for Logins {
+    fn default() -> Logins {
+        Logins { known: Known::default(), attempts: Semaphore::new(ATTEMPTS_MAX) }
+    }
+}
+
+impl Logins {
+    /// Credentials are ignored where the cluster needs none.
+    pub async fn get(
+        &self,
+        target: &Arc<Target>,
+        given: Option<&Credentials>,
+    ) -> Result<Arc<Login>, ApiError> {
+        let credentials = given.filter(|_| target.needs_login());
+        if target.needs_login() && credentials.is_none() {
+            return Err(ApiError::unauthorized("This cluster needs a login."));
+        }
+        let key = key(target, credentials);
+        let known = lock(&self.known).get(&key).cloned();
+        match known {
+            Some(login) => self.confirm(login).await,
+            None => self.add(key, target, credentials).await,
+        }
+    }
+
+    async fn confirm(&self, login: Arc<Login>) -> Result<Arc<Login>, ApiError> {
+        let now = Instant::now();
+        *lock(&login.used) = now;
+        if !login.target.needs_login() || now < *lock(&login.accepted) + TRUST_TIME {
+            return Ok(login);
+        }
+        if let Err(error) = login.own_connections().any().await {
+            if is_refusal(&error) {
+                lock(&self.known).remove(&login.key);
+            }
+            return Err(failure(error));
+        }
+        *lock(&login.accepted) = now;
+        Ok(login)
+    }
+
+    async fn add(
+        &self,
+        key: Key,
+        target: &Arc<Target>,
+        credentials: Option<&Credentials>,
+    ) -> Result<Arc<Login>, ApiError> {
+        let _attempt = self.attempts.acquire().await;
+        let cluster = connect(target, credentials).await?;
+        let cluster_id = cluster.refresh(Some(&[])).await?.cluster_id.map(|id| id.to_string());
+        let cluster_id = cluster_id.unwrap_or_else(|| target.name.clone());
+        target.cluster_id.get_or_init(|| cluster_id.clone());
+        let mut known = lock(&self.known);
+        if let Some(first) = known.get(&key) {
+            return Ok(Arc::clone(first));
+        }
+        if known.len() >= LOGINS_MAX {
+            let oldest = known.values().min_by_key(|login| *lock(&login.used)).map(|login| login.key);
+            known.remove(&oldest.unwrap_or(key));
+        }
+        let login = Arc::new(Login {
+            key,
+            target: Arc::clone(target),
+            cluster,
+            cluster_id,
+            principal: principal(credentials),
+            shared: Shared::default(),
+            used: Mutex::new(Instant::now()),
+            accepted: Mutex::new(Instant::now()),
+        });
+        known.insert(key, Arc::clone(&login));
+        tokio::spawn(drop_when_idle(Arc::clone(&self.known), Arc::downgrade(&login)));
+        Ok(login)
+    }
+}
+
+async fn drop_when_idle(known: Known, login: std::sync::Weak<Login>) {
+    loop {
+        let Some((key, end)) = login.upgrade().map(|it| (it.key, *lock(&it.used) + IDLE_TIME)) else {
+            return;
+        };
+        if Instant::now() >= end {
+            let mut known = lock(&known);
+            if known.get(&key).is_some_and(|found| std::ptr::eq(Arc::as_ptr(found), login.as_ptr())) {
+                known.remove(&key);
+            }
+            return;
+        }
+        sleep(end - Instant::now()).await;
+    }
+}
+
+/// Tries the mechanisms that suit the credentials. A user may have a password for only one of them.
+async fn connect(target: &Target, credentials: Option<&Credentials>) -> Result<Cluster, ApiError> {
+    let options = target.options()?;
+    let Some(credentials) = credentials else { return Ok(Cluster::with_options(options)) };
+    for &mechanism in &target.mechanisms {
+        let security = match (credentials, mechanism) {
+            (Credentials::Token(token), TOKEN_MECHANISM) => options.security.with_token(token),
+            (Credentials::Token(_), _) | (_, TOKEN_MECHANISM) => continue,
+            (Credentials::Password { user, password }, _) => {
+                options.security.with_password(mechanism, user, password)
+            }
+        };
+        let mut options = options.clone();
+        options.security = security.map_err(|error| ApiError::unauthorized(error.to_string()))?;
+        let cluster = Cluster::with_options(options);
+        match cluster.any().await {
+            Ok(_) => return Ok(cluster),
+            Err(error) if is_refusal(&error) => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Err(refused())
+}
+
+fn is_refusal(error: &Error) -> bool {
+    matches!(error.code(), Some(ErrorCode::SaslAuthenticationFailed | ErrorCode::UnsupportedSaslMechanism))
+}
+
+fn refused() -> ApiError {
+    ApiError::unauthorized("The cluster has refused the login.")
+}
+
+fn failure(error: Error) -> ApiError {
+    if is_refusal(&error) { refused() } else { error.into() }
+}
+
+fn key(target: &Target, credentials: Option<&Credentials>) -> Key {
+    let (kind, first, second) = match credentials {
+        None => ("", "", ""),
+        Some(Credentials::Password { user, password }) => ("password", user.as_str(), password.as_str()),
+        Some(Credentials::Token(token)) => ("token", token.as_str(), ""),
+    };
+    let mut digest = Context::new(&SHA256);
+    for part in [&target.name, kind, first, second] {
+        digest.update(&part.len().to_be_bytes());
+        digest.update(part.as_bytes());
+    }
+    let mut key = Key::default();
+    key.copy_from_slice(digest.finish().as_ref());
+    key
+}
+
+/// The name to show. No decision depends on it: the cluster may take another claim of a token for the principal.
+fn principal(credentials: Option<&Credentials>) -> String {
+    let subject = |token: &str| {
+        let claims = BASE64_URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?;
+        Some(serde_json::from_slice::<serde_json::Value>(&claims).ok()?["sub"].as_str()?.to_owned())
+    };
+    match credentials {
+        None => "User:ANONYMOUS".to_owned(),
+        Some(Credentials::Password { user, .. }) => format!("User:{user}"),
+        Some(Credentials::Token(token)) => format!("User:{}", subject(token).as_deref().unwrap_or("?")),
+    }
+}

@@ -1,0 +1,119 @@
+//! A cluster that the gateway serves, and how the gateway connects to it.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use client::{Cluster, ClusterOptions, Error, Properties};
+
+use crate::ApiError;
+
+/// Writes the text of a node's `/metrics`. It blocks, and returns `None` if the node does not answer.
+pub type Metrics = Arc<dyn Fn(&mut dyn std::io::Write) -> Option<()> + Send + Sync>;
+/// Returns the client properties with which the process itself logs in, as they are now.
+pub type OwnLogin = Arc<dyn Fn() -> Result<Properties, String> + Send + Sync>;
+
+pub(crate) const TOKEN_MECHANISM: &str = "OAUTHBEARER";
+const PASSWORD_MECHANISMS: [&str; 3] = ["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"];
+/// A page should say that a broker does not answer before its reader gives up.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+
+pub struct Target {
+    pub name: String,
+    pub bootstrap: Vec<String>,
+    /// The metrics of the node that this process is, if it is one.
+    pub metrics: Option<Metrics>,
+    /// For the work that nobody has asked for: history and alerts. It is never used for a caller.
+    pub own_login: Option<OwnLogin>,
+    /// The properties of the callers' connections.
+    pub(crate) properties: Properties,
+    /// The mechanisms with which a caller logs in. With none, all callers connect as the properties say.
+    pub(crate) mechanisms: Vec<&'static str>,
+    /// Known after the first connection.
+    pub(crate) cluster_id: OnceLock<String>,
+}
+
+impl Target {
+    /// Takes Kafka's client properties. If they ask for SASL and have no login, each caller must bring one.
+    /// `sasl.mechanism` may then list several mechanisms, and all that HTTP can carry are tried if it is missing.
+    pub fn new(name: &str, mut properties: Properties) -> Result<Target, Error> {
+        let protocol = properties.get("security.protocol").map(|name| name.trim().to_ascii_uppercase());
+        let transport = protocol.as_deref().and_then(|name| name.strip_prefix("SASL_"));
+        let mut mechanisms = Vec::new();
+        if let Some(transport) = transport.filter(|_| !has_login(&properties)) {
+            mechanisms = usable(properties.remove("sasl.mechanism").as_deref())?;
+            properties.insert("security.protocol".to_owned(), transport.to_owned());
+        }
+        let bootstrap = ClusterOptions::from_properties(&properties)?.config.bootstrap_servers;
+        let (name, cluster_id) = (name.to_owned(), OnceLock::new());
+        Ok(Target { name, bootstrap, metrics: None, own_login: None, properties, mechanisms, cluster_id })
+    }
+
+    /// Whether each caller brings a password or a token.
+    pub fn needs_login(&self) -> bool {
+        !self.mechanisms.is_empty()
+    }
+
+    /// Whether the properties have a login or a client certificate, whose rights all callers then get.
+    pub fn shares_login(&self) -> bool {
+        let has_key = |key: &String| matches!(key.as_str(), "ssl.keystore.location" | "ssl.keystore.key");
+        !self.needs_login() && (has_login(&self.properties) || self.properties.keys().any(has_key))
+    }
+
+    pub(crate) fn takes_passwords(&self) -> bool {
+        self.mechanisms.iter().any(|name| *name != TOKEN_MECHANISM)
+    }
+
+    pub(crate) fn takes_tokens(&self) -> bool {
+        self.mechanisms.contains(&TOKEN_MECHANISM)
+    }
+
+    /// Reads the trust store each time, so that a new login follows a changed file.
+    pub(crate) fn options(&self) -> Result<ClusterOptions, Error> {
+        options(&self.properties)
+    }
+
+    /// A client with the login of the process itself, if it has one.
+    pub fn own_cluster(&self) -> Option<Result<Cluster, ApiError>> {
+        let properties = match &self.own_login {
+            Some(own_login) => own_login().map_err(Error::Config),
+            None if self.needs_login() => return None,
+            None => Ok(self.properties.clone()),
+        };
+        Some(properties.and_then(|it| options(&it)).map(Cluster::with_options).map_err(ApiError::from))
+    }
+}
+
+fn options(properties: &Properties) -> Result<ClusterOptions, Error> {
+    let mut options = ClusterOptions::from_properties(properties)?;
+    let (config, lacks) = (&mut options.config, |key: &str| !properties.contains_key(key));
+    if lacks("client.id") {
+        "barnabas-console".clone_into(&mut config.client_id);
+    }
+    if lacks("request.timeout.ms") {
+        config.request_timeout = REQUEST_TIMEOUT;
+    }
+    if lacks("socket.connection.setup.timeout.ms") {
+        config.connect_timeout = CONNECT_TIMEOUT;
+    }
+    Ok(options)
+}
+
+fn has_login(properties: &Properties) -> bool {
+    ["sasl.jaas.config", "sasl.oauthbearer.token.endpoint.url"]
+        .iter()
+        .any(|key| properties.contains_key(*key))
+}
+
+/// Those of the listed mechanisms that HTTP can carry, the safest first.
+fn usable(listed: Option<&str>) -> Result<Vec<&'static str>, Error> {
+    let is_listed = |name: &&str| {
+        listed.is_none_or(|listed| listed.split(',').any(|one| one.trim().eq_ignore_ascii_case(name)))
+    };
+    let found: Vec<_> = PASSWORD_MECHANISMS.into_iter().chain([TOKEN_MECHANISM]).filter(is_listed).collect();
+    if found.is_empty() {
+        let text = "a login over HTTP needs one of the mechanisms PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER";
+        return Err(Error::Config(text.to_owned()));
+    }
+    Ok(found)
+}

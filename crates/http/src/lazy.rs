@@ -1,0 +1,16 @@
+//! A router that is built for the first request, so that a service costs nothing until somebody uses it.
+
+use std::sync::{Arc, LazyLock};
+
+use axum::Router;
+use axum::extract::Request;
+use hyper::service::Service;
+use hyper_util::service::TowerToHyperService;
+
+pub fn lazy(build: impl FnOnce() -> Router + Send + 'static) -> Router {
+    let router = Arc::new(LazyLock::new(build));
+    Router::new().fallback(move |request: Request| async move {
+        let Ok(response) = TowerToHyperService::new(Router::clone(&router)).call(request).await;
+        response
+    })
+}

@@ -1,0 +1,114 @@
+//! What services in the node's process know of the node. They are its clients: they get the addresses and the settings
+//! with which a client reaches it, and the text of its metrics.
+
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, mpsc};
+use std::time::Duration;
+
+use anyhow::Result;
+use metadata::configs::{Listener, Properties, StaticConfig};
+
+use crate::reactor::Notice;
+use crate::transport::ssl_properties;
+
+/// How long a scrape waits for the actors.
+pub(crate) const SCRAPE_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// Starts the services of a node, before the node is ready. Returns the lines that announce them.
+pub type StartServices<'a> = &'a dyn Fn(&Arc<NodeHandle>) -> Result<Vec<String>>;
+
+type Watcher = Box<dyn Fn(&NodeHandle) + Send>;
+
+pub struct NodeHandle {
+    pub config: Arc<StaticConfig>,
+    /// The bound port of each entry of `listeners`.
+    ports: Vec<u16>,
+    /// The configuration with its dynamic configs, once they are known.
+    reconfigured: Mutex<Option<Arc<Properties>>>,
+    watchers: Mutex<Vec<Watcher>>,
+    notices: OnceLock<mpsc::Sender<Notice>>,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl NodeHandle {
+    /// A handle that belongs to no running node serves to check a configuration.
+    pub fn new(config: Arc<StaticConfig>, ports: &[u16]) -> Arc<NodeHandle> {
+        let (reconfigured, watchers, notices) = Default::default();
+        Arc::new(NodeHandle { config, ports: ports.to_vec(), reconfigured, watchers, notices })
+    }
+
+    pub(crate) fn attach(&self, notices: mpsc::Sender<Notice>) {
+        let _ = self.notices.set(notices);
+    }
+
+    pub(crate) fn reconfigure(&self, properties: &Arc<Properties>) {
+        *lock(&self.reconfigured) = Some(Arc::clone(properties));
+        lock(&self.watchers).iter().for_each(|watcher| watcher(self));
+    }
+
+    /// Calls `watcher` on the node's main thread after each change of the dynamic configs.
+    pub fn watch(&self, watcher: impl Fn(&NodeHandle) + Send + 'static) {
+        lock(&self.watchers).push(Box::new(watcher));
+    }
+
+    /// The configuration with its dynamic configs.
+    pub fn properties(&self) -> Properties {
+        Properties::clone(lock(&self.reconfigured).as_deref().unwrap_or(&self.config.given))
+    }
+
+    /// The listeners that are not those of a controller.
+    pub fn client_listeners(&self) -> impl Iterator<Item = &Listener> {
+        let is_for_clients = |own: &&Listener| !self.config.controller_listener_names.contains(&own.name);
+        self.config.listeners.iter().filter(is_for_clients)
+    }
+
+    /// The `host:port` that the node advertises for one of its listeners.
+    pub fn address(&self, listener: &str) -> Option<String> {
+        let (own, port) =
+            self.config.listeners.iter().zip(&self.ports).find(|(own, _)| own.name == listener)?;
+        let advertised = crate::node_config::listener(&self.config, own, *port);
+        let (host, port) = (advertised.advertised_host, advertised.advertised_port);
+        Some(if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") })
+    }
+
+    /// The `ssl.*` settings of a listener, without their prefix. They include its private key.
+    pub fn ssl_properties(&self, listener: &Listener) -> Properties {
+        ssl_properties(&self.properties(), &listener.name, listener.protocol)
+    }
+
+    /// The properties of a client with the login that this node uses at other brokers.
+    pub fn own_login(&self) -> Result<Properties> {
+        let listener = &self.config.inter_broker_listener;
+        let Some(protocol) = self.config.listener_security.get(listener) else {
+            anyhow::bail!("listener.security.protocol.map lacks {listener}");
+        };
+        let mut all = self.properties();
+        if protocol.has_sasl() {
+            all.extend(sasl::java_options_from_environment()?);
+        }
+        let mechanism = all.get("sasl.mechanism.inter.broker.protocol").map_or("GSSAPI", |name| name.trim());
+        let mut own = sasl::listener_properties(&all, listener, mechanism);
+        own.retain(|key, _| {
+            ["ssl.", "sasl.", "java.", "org.apache."].iter().any(|start| key.starts_with(start))
+        });
+        own.insert("security.protocol".to_owned(), protocol.name().to_owned());
+        own.extend(self.address(listener).map(|address| ("bootstrap.servers".to_owned(), address)));
+        Ok(own)
+    }
+
+    /// Writes the text of `/metrics`. Blocks until the actors have answered, and returns `None` if they do not.
+    pub fn metrics(&self, out: &mut dyn std::io::Write) -> Option<()> {
+        let (reply, answer) = mpsc::channel();
+        self.notices.get()?.send(Notice::Scrape(reply)).ok()?;
+        answer.recv_timeout(SCRAPE_TIME_MAX).ok()?.write(out).ok()
+    }
+
+    /// Shuts the node down, as a signal does.
+    pub fn stop(&self) {
+        if let Some(notices) = self.notices.get() {
+            let _ = notices.send(Notice::Stop);
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! A whole node on threads of the test's process.
+
+use std::net::TcpListener;
+use std::sync::atomic::{AtomicU16, Ordering};
+use std::sync::{Arc, mpsc};
+use std::thread::JoinHandle;
+
+use client::{Cluster, Properties};
+use server::configuration::ConfigurationValues;
+use server::services::NodeHandle;
+use tempfile::TempDir;
+
+/// A node that stops when this is dropped.
+pub struct TestNode {
+    handle: Arc<NodeHandle>,
+    thread: Option<JoinHandle<()>>,
+    is_secured: bool,
+    _folder: TempDir,
+}
+
+impl TestNode {
+    pub fn start() -> TestNode {
+        TestNode::start_with(&[])
+    }
+
+    /// A node with an authorizer, whose clients log in with PLAIN. `admin` is a super user, and `ann` and `bob` have no
+    /// rights. The password of each is the name followed by `-secret`.
+    pub fn secured(settings: &[(&str, &str)]) -> TestNode {
+        let jaas = r#"org.apache.kafka.common.security.plain.PlainLoginModule required username="admin"
+            password="admin-secret" user_admin="admin-secret" user_ann="ann-secret" user_bob="bob-secret";"#;
+        let own = [
+            ("listener.security.protocol.map", "PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT"),
+            ("inter.broker.listener.name", "PLAINTEXT"),
+            ("sasl.enabled.mechanisms", "PLAIN"),
+            ("sasl.mechanism.inter.broker.protocol", "PLAIN"),
+            ("listener.name.plaintext.plain.sasl.jaas.config", jaas),
+            ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+            ("super.users", "User:admin;User:ANONYMOUS"),
+            ("connection.failed.authentication.delay.ms", "0"),
+        ];
+        let mut node = TestNode::start_with(&[&own, settings].concat());
+        node.is_secured = true;
+        node
+    }
+
+    /// Returns when the node is ready.
+    pub fn start_with(settings: &[(&str, &str)]) -> TestNode {
+        let folder = TempDir::new().unwrap();
+        let mut given = ConfigurationValues::standard(folder.path());
+        let listeners =
+            format!("PLAINTEXT://127.0.0.1:{},CONTROLLER://127.0.0.1:{}", free_port(), free_port());
+        let own = [
+            ("listeners", listeners.as_str()),
+            ("barnabas.metrics.listener", ""),
+            ("barnabas.shards", "1"),
+            ("offsets.topic.num.partitions", "3"),
+            ("transaction.state.log.num.partitions", "3"),
+        ];
+        for (key, value) in own.iter().chain(settings) {
+            given.add_override(&format!("{key}={value}")).unwrap();
+        }
+        given.resolve().unwrap();
+        let (send_handle, handles) = mpsc::channel();
+        let (send_ready, ready) = mpsc::channel();
+        let thread = std::thread::spawn(move || {
+            let services = |handle: &Arc<NodeHandle>| {
+                send_handle.send(Arc::clone(handle)).unwrap();
+                Ok(Vec::new())
+            };
+            server::node::run_as_guest(&given, &services, &|| send_ready.send(()).unwrap()).unwrap();
+        });
+        ready.recv().expect("the node starts");
+        TestNode { handle: handles.recv().unwrap(), thread: Some(thread), is_secured: false, _folder: folder }
+    }
+
+    /// `host:port`.
+    pub fn bootstrap(&self) -> String {
+        self.handle.address("PLAINTEXT").unwrap()
+    }
+
+    /// The properties of a client that may do everything.
+    pub fn properties(&self) -> Properties {
+        self.handle.own_login().unwrap()
+    }
+
+    /// A client that may do everything.
+    pub async fn cluster(&self) -> Cluster {
+        Cluster::from_properties(&self.properties()).unwrap()
+    }
+
+    /// The node as a cluster of a gateway, whose callers log in if the node is secured.
+    pub fn target(&self) -> gateway::Target {
+        let mut properties = Properties::from([("bootstrap.servers".to_owned(), self.bootstrap())]);
+        if self.is_secured {
+            properties.insert("security.protocol".to_owned(), "SASL_PLAINTEXT".to_owned());
+        }
+        let mut target = gateway::Target::new("test", properties).unwrap();
+        let (handle, own) = (Arc::clone(&self.handle), self.properties());
+        target.metrics = Some(Arc::new(move |out| handle.metrics(out)));
+        target.own_login = Some(Arc::new(move || Ok(own.clone())));
+        target
+    }
+}
+
+impl Drop for TestNode {
+    fn drop(&mut self) {
+        self.handle.stop();
+        let _ = self.thread.take().map(JoinHandle::join);
+    }
+}
+
+/// A free port below the range of outgoing connections. No port is given out twice, and processes begin at different ones.
+fn free_port() -> u16 {
+    static TAKEN: AtomicU16 = AtomicU16::new(0);
+    let next = || 11_000 + (std::process::id() % 40) as u16 * 200 + TAKEN.fetch_add(1, Ordering::Relaxed);
+    std::iter::repeat_with(next).find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok()).unwrap()
+}
