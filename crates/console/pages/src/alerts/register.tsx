@@ -1,0 +1,6 @@
+import { addPage, addSidebarEntry } from "../kit";
+import { AlertsPage } from "./AlertsPage";
+import { t } from "./texts";
+
+addSidebarEntry({ title: t.title, icon: "alerts", path: "/alerts", order: 70 });
+addPage("/alerts", AlertsPage);

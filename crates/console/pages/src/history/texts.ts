@@ -1,0 +1,36 @@
+import { defineTexts } from "../kit";
+
+export const t = defineTexts(
+  {
+    title: "Charts",
+    hint: "The console takes a sample each minute, and keeps a week of them.",
+    range: "Range",
+    ranges: { "1h": "1 hour", "24h": "24 hours", "7d": "7 days" },
+    notKept: "This console keeps no history",
+    howToKeep: "History is switched off, or the console has no login of its own with which to take samples.",
+    names: {
+      records_per_second: "Records a second",
+      bytes: "Size",
+      lag: "Lag",
+      brokers: "Online brokers",
+      under_replicated_partitions: "Under-replicated partitions",
+      offline_partitions: "Offline partitions",
+    },
+  },
+  {
+    title: "图表",
+    hint: "控制台每分钟采样一次，并保留一周。",
+    range: "时间范围",
+    ranges: { "1h": "1 小时", "24h": "24 小时", "7d": "7 天" },
+    notKept: "此控制台不保存历史数据",
+    howToKeep: "历史记录已关闭，或控制台没有可用于采样的登录凭据。",
+    names: {
+      records_per_second: "每秒消息数",
+      bytes: "大小",
+      lag: "积压",
+      brokers: "在线 Broker",
+      under_replicated_partitions: "副本不足的分区",
+      offline_partitions: "离线分区",
+    },
+  },
+);
