@@ -1,5 +1,8 @@
 //! The web console: its pages and the API behind them.
 
+pub mod cluster;
+pub mod list;
+
 use gateway::Routes;
 
 /// The pages, their API and the REST API.
@@ -7,6 +10,7 @@ pub fn routes() -> Routes {
     let areas = [
         // One line for each area.
         rest::routes(),
+        cluster::routes(),
     ];
     areas.into_iter().fold(Routes::new(), Routes::merge)
 }

@@ -51,7 +51,7 @@ export type Finding = { severity: "critical" | "warning" | "info" } & (
   | { kind: "topics_not_replicated"; count: number; topics: string[] }
 );
 
-/** GET /overview?fresh= */
+/** GET /overview?fresh=. Topics, partitions, records and rates leave out internal topics. */
 export interface Overview {
   /** The worst severity among the findings. "info" counts as "healthy". */
   health: "healthy" | "warning" | "critical";
@@ -114,7 +114,7 @@ export interface BrokerRow {
   log_dirs: LogDir[];
 }
 
-/** GET /brokers/{broker_id}. REST v3 has its configs. */
+/** GET /brokers/{broker_id}. */
 export interface Broker extends BrokerRow {
   /** The newest Kafka release whose metadata version the broker supports, as "4.3". */
   version: string | null;
@@ -207,11 +207,11 @@ export interface PartitionRow {
   replica_sizes: { broker: number; size: number; log_dir: string }[];
 }
 
-/** GET /topics/{topic}/configs: List<ConfigRow>, those that are set for the topic first. */
+/** GET /topics/{topic}/configs and GET /brokers/{broker_id}/configs: List<ConfigRow>, its own values first. */
 export interface ConfigRow {
   name: string;
   value: string | null;
-  /** The value that holds if the topic does not set one. */
+  /** The value that holds if the topic or the broker has none of its own. */
   default: string | null;
   source: "topic" | "broker" | "cluster" | "file" | "default" | "unknown";
   /** "boolean", "string", "int", "short", "long", "double", "list", "class", "password" or "unknown". */

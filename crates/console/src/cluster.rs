@@ -1,0 +1,62 @@
+//! The API of the overview, brokers, topics, groups, transactions, the search and reassignments.
+//!
+//! Lists of the whole cluster come from a `snapshot`, which `watch` keeps for each login. A single topic or group is
+//! read when it is asked for. `read` has the requests for both.
+
+mod brokers;
+mod changes;
+mod configs;
+mod group;
+mod groups;
+mod hanging;
+mod health;
+mod lag_findings;
+mod lags;
+mod overview;
+mod read;
+mod reassignment;
+mod reset;
+mod sample;
+mod search;
+mod snapshot;
+mod topic;
+mod topic_changes;
+mod topics;
+mod transactions;
+mod watch;
+
+use gateway::Routes;
+use utoipa_axum::routes;
+
+pub use sample::{DiskSample, GroupSample, Sample, TopicSample, sample};
+
+/// The paths below `/api/clusters/{cluster_id}` that this module serves.
+pub fn routes() -> Routes {
+    Routes::new()
+        .routes(routes!(overview::overview))
+        .routes(routes!(search::search_everything))
+        .routes(routes!(brokers::broker_rows))
+        .routes(routes!(brokers::broker_detail))
+        .routes(routes!(brokers::quorum))
+        .routes(routes!(topics::topic_rows))
+        .routes(routes!(topic::topic_detail))
+        .routes(routes!(topic::partition_rows))
+        .routes(routes!(configs::topic_config_rows))
+        .routes(routes!(configs::broker_config_rows))
+        .routes(routes!(topic::access_rows))
+        .routes(routes!(topic_changes::clone_topic))
+        .routes(routes!(topic_changes::empty_topic))
+        .routes(routes!(topic_changes::elect_leaders))
+        .routes(routes!(groups::group_rows))
+        .routes(routes!(groups::groups_of_topic))
+        .routes(routes!(group::group_detail, reset::delete_group))
+        .routes(routes!(group::member_rows))
+        .routes(routes!(group::offset_rows))
+        .routes(routes!(reset::reset_offsets))
+        .routes(routes!(reset::delete_offsets))
+        .routes(routes!(transactions::transaction_rows))
+        .routes(routes!(transactions::abort_transaction))
+        .routes(routes!(hanging::hanging_rows))
+        .routes(routes!(hanging::abort_hanging))
+        .merge(reassignment::routes())
+}

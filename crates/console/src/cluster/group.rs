@@ -1,0 +1,256 @@
+//! One group: its members, and its place in each partition that it owns or has an offset in.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use axum::Json;
+use axum::extract::Path;
+use client::{Cluster, Error, Str};
+use gateway::{Access, ApiError, Params};
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+use utoipa::{IntoParams, ToSchema};
+
+use super::groups::{GroupFigures, GroupRow};
+use super::lag_findings::{Courses, LagFinding, Position, Rates};
+use super::read::committed::{self, Committed};
+use super::read::groups::{self, Described, GroupKind};
+use super::read::topics::{self, Topic};
+use super::read::transactions::PartitionsOfTopic;
+use super::read::{grouped, offsets, sum};
+use super::watch::Watch;
+use crate::list::{Answer, Cell, List, ListQuery, ToCell};
+
+/// The most records whose age one request fetches.
+const FETCHES_MAX: usize = 32;
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Path)]
+pub struct GroupPath {
+    pub group_id: String,
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct GroupDetail {
+    #[serde(flatten)]
+    row: GroupRow,
+    coordinator: i32,
+    assignor: Option<String>,
+    epoch: Option<i32>,
+    read_per_second: Option<f64>,
+    written_per_second: Option<f64>,
+    /// Why the group lags.
+    findings: Vec<LagFinding>,
+    topic_lags: Vec<TopicLag>,
+}
+
+#[derive(Serialize, ToSchema)]
+struct TopicLag {
+    topic: String,
+    partitions: usize,
+    lag: Option<i64>,
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct MemberRow {
+    member_id: String,
+    instance_id: Option<String>,
+    client_id: String,
+    host: String,
+    partitions: usize,
+    lag: Option<i64>,
+    assignment: Vec<PartitionsOfTopic>,
+}
+crate::columns!(MemberRow: member_id, instance_id, client_id, host, partitions, lag, assignment);
+
+#[derive(Serialize, ToSchema)]
+pub struct OffsetRow {
+    topic: String,
+    partition: i32,
+    committed_offset: Option<i64>,
+    start_offset: Option<i64>,
+    end_offset: Option<i64>,
+    lag: Option<i64>,
+    lag_seconds: Option<f64>,
+    member_id: Option<String>,
+    client_id: Option<String>,
+    host: Option<String>,
+}
+crate::columns!(OffsetRow: topic, partition, committed_offset, start_offset, end_offset, lag, lag_seconds, member_id, client_id, host);
+
+impl ToCell for PartitionsOfTopic {
+    fn to_cell(&self) -> Cell<'_> {
+        let partitions = Vec::from_iter(self.partitions.iter().map(i32::to_string));
+        Cell::Text(format!("{}:{}", self.topic, partitions.join(",")).into())
+    }
+}
+
+struct Reading {
+    group: Described,
+    topics: Vec<Topic>,
+    /// Sorted by topic and partition.
+    positions: Vec<Position>,
+}
+
+impl Reading {
+    /// Reads the committed offsets before the ends, so that no lag is negative.
+    async fn new(cluster: &Cluster, id: &str) -> Result<Reading, Error> {
+        let group = groups::one(cluster, id).await?;
+        let mut places: BTreeMap<(Str, i32), (Option<Committed>, Option<usize>)> = BTreeMap::new();
+        for one in committed::of_group(cluster, &group.listed).await? {
+            places.insert((one.topic.clone(), one.partition), (Some(one), None));
+        }
+        for (index, member) in group.members.iter().enumerate() {
+            for (topic, partitions) in &member.assignment {
+                partitions
+                    .iter()
+                    .for_each(|one| places.entry((topic.clone(), *one)).or_default().1 = Some(index));
+            }
+        }
+        let topics =
+            topics::existing(cluster, places.keys().map(|(topic, _)| topic.clone()).collect()).await?;
+        let ends = offsets::ends(cluster, &topics).await;
+        let starts = offsets::starts(cluster, &topics, &ends).await;
+        let positions = places.into_iter().filter_map(|((topic, partition), (committed, owner))| {
+            let at = topics.binary_search_by(|one| one.name.cmp(&topic)).ok()?;
+            let end = ends[at].get(partition);
+            Some(Position {
+                topic: topics[at].name.clone(),
+                partition,
+                is_offline: topics[at].partition(partition)?.leader.is_none(),
+                committed: committed.as_ref().map(|one| one.offset),
+                start: starts[at].get(partition),
+                end,
+                lag: committed.and_then(|one| one.lag(end)),
+                lag_seconds: None,
+                owner,
+            })
+        });
+        let positions = positions.collect();
+        Ok(Reading { group, topics, positions })
+    }
+
+    /// Adds the lag in seconds, first to the partitions with the largest lag.
+    async fn add_seconds(&mut self, access: &Access) {
+        let (watch, mut budget) = (access.shared::<Watch>(), FETCHES_MAX);
+        let mut positions = Vec::from_iter(&mut self.positions);
+        positions.sort_by_key(|one| Reverse(one.lag));
+        for one in positions {
+            let topic = topics::find(&self.topics, &one.topic);
+            one.lag_seconds = match (one.lag, topic, one.committed.zip(one.end)) {
+                (Some(0), ..) => Some(0.0),
+                (_, Some(topic), Some(offsets)) => {
+                    watch.ages.seconds(&access.cluster, (topic, one.partition), offsets, &mut budget).await
+                }
+                _ => None,
+            };
+        }
+    }
+
+    fn figures(&self) -> GroupFigures {
+        let lag = sum(self.positions.iter().map(|one| one.lag)).or(self.positions.is_empty().then_some(0));
+        let seconds = self.positions.iter().filter_map(|one| one.lag_seconds).reduce(f64::max).unwrap_or(0.0);
+        let is_complete = self.positions.iter().all(|one| one.lag_seconds.is_some() || one.lag.is_none());
+        GroupFigures {
+            members: Some(self.group.members.len()),
+            topics: Some(self.topics.len()),
+            lag,
+            lag_seconds: lag.and((is_complete || seconds > 0.0).then_some(seconds)),
+        }
+    }
+}
+
+/// One group, with the reasons for its lag. Rates and the findings that depend on them need an earlier call.
+#[utoipa::path(get, path = "/api/clusters/{cluster_id}/groups/{group_id}", tag = "console",
+    params(("cluster_id" = String, Path), GroupPath), responses((status = 200, body = GroupDetail)))]
+pub async fn group_detail(
+    access: Access,
+    Path(path): Path<GroupPath>,
+) -> Result<Json<GroupDetail>, ApiError> {
+    let mut reading = Reading::new(&access.cluster, &path.group_id).await?;
+    reading.add_seconds(&access).await;
+    let (rates, findings) =
+        access.shared::<Courses>().observe(&reading.group, &reading.positions, Instant::now());
+    let topic_lags = reading.positions.chunk_by(|a, b| a.topic == b.topic).map(|of_topic| TopicLag {
+        topic: of_topic[0].topic.to_string(),
+        partitions: of_topic.len(),
+        lag: sum(of_topic.iter().map(|one| one.lag)),
+    });
+    Ok(Json(GroupDetail {
+        row: GroupRow::with(&reading.group.listed, &reading.figures()),
+        coordinator: reading.group.listed.coordinator,
+        assignor: reading.group.assignor.clone(),
+        epoch: reading.group.epoch,
+        read_per_second: rates.map(|Rates { read, .. }| read),
+        written_per_second: rates.map(|Rates { written, .. }| written),
+        findings,
+        topic_lags: topic_lags.collect(),
+    }))
+}
+
+/// The members of a group, with their partitions.
+#[utoipa::path(get, path = "/api/clusters/{cluster_id}/groups/{group_id}/members", tag = "console",
+    params(("cluster_id" = String, Path), GroupPath, ListQuery), responses((status = 200, body = List<MemberRow>)))]
+pub async fn member_rows(
+    access: Access,
+    Path(path): Path<GroupPath>,
+    Params(query): Params<ListQuery>,
+) -> Result<Answer<MemberRow>, ApiError> {
+    let Reading { group, positions, .. } = Reading::new(&access.cluster, &path.group_id).await?;
+    let find = |topic: &Str, partition: i32| {
+        let at = positions.binary_search_by(|one| (&one.topic, one.partition).cmp(&(topic, partition)));
+        at.ok().map(|at| &positions[at])
+    };
+    let rows = group.members.into_iter().map(|member| {
+        let owned =
+            member.assignment.iter().flat_map(|(topic, all)| all.iter().filter_map(|one| find(topic, *one)));
+        let owned = Vec::from_iter(owned);
+        let by_topic = grouped(owned.iter().map(|one| (one.topic.to_string(), one.partition))).into_iter();
+        MemberRow {
+            member_id: member.id,
+            instance_id: member.instance_id,
+            client_id: member.client_id,
+            host: member.host,
+            partitions: owned.len(),
+            lag: sum(owned.iter().map(|one| one.lag)),
+            assignment: Vec::from_iter(by_topic.map(|(topic, mut partitions)| {
+                partitions.sort_unstable();
+                PartitionsOfTopic { topic, partitions }
+            })),
+        }
+    });
+    let mut rows = Vec::from_iter(rows);
+    rows.sort_by(|a, b| (&a.client_id, &a.member_id).cmp(&(&b.client_id, &b.member_id)));
+    query.answer("members", rows)
+}
+
+/// The offsets and the lag of a group in each partition.
+#[utoipa::path(get, path = "/api/clusters/{cluster_id}/groups/{group_id}/offsets", tag = "console",
+    params(("cluster_id" = String, Path), GroupPath, ListQuery), responses((status = 200, body = List<OffsetRow>)))]
+pub async fn offset_rows(
+    access: Access,
+    Path(path): Path<GroupPath>,
+    Params(query): Params<ListQuery>,
+) -> Result<Answer<OffsetRow>, ApiError> {
+    let mut reading = Reading::new(&access.cluster, &path.group_id).await?;
+    reading.add_seconds(&access).await;
+    // A partition of a share group has no single owner.
+    let members =
+        if reading.group.listed.kind == GroupKind::Share { &[][..] } else { &reading.group.members };
+    let rows = reading.positions.iter().map(|one| {
+        let owner = one.owner.and_then(|index| members.get(index));
+        OffsetRow {
+            topic: one.topic.to_string(),
+            partition: one.partition,
+            committed_offset: one.committed,
+            start_offset: one.start,
+            end_offset: one.end,
+            lag: one.lag,
+            lag_seconds: one.lag_seconds,
+            member_id: owner.map(|member| member.id.clone()),
+            client_id: owner.map(|member| member.client_id.clone()),
+            host: owner.map(|member| member.host.clone()),
+        }
+    });
+    query.answer("offsets", rows.collect())
+}

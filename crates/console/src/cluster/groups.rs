@@ -1,0 +1,158 @@
+//! The list of groups, of the whole cluster or of one topic.
+
+use axum::extract::Path;
+use gateway::{Access, ApiError, Params};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use super::lags::SLOW_SECONDS;
+use super::read::groups::{GroupKind, Listed};
+use super::read::topics;
+use super::snapshot::Snapshot;
+use super::topic::TopicPath;
+use super::watch;
+use crate::list::{Answer, Cell, List, ListQuery, ToCell};
+
+const LAGGING_SECONDS: f64 = 60.0;
+
+/// Idle: no members and no lag. Slow: more than 10 s behind. Lagging: more than 60 s behind, or lag and no members.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum GroupStatus {
+    Active,
+    Idle,
+    Slow,
+    Lagging,
+}
+
+#[derive(Clone, Serialize, ToSchema)]
+pub struct GroupRow {
+    pub id: String,
+    kind: GroupKind,
+    state: String,
+    pub status: Option<GroupStatus>,
+    pub members: Option<usize>,
+    /// How many topics the group has offsets in.
+    topics: Option<usize>,
+    pub lag: Option<i64>,
+    lag_seconds: Option<f64>,
+}
+crate::columns!(GroupRow: id, kind, state, status, members, topics, lag, lag_seconds);
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct GroupFilter {
+    #[param(inline)]
+    kind: Option<GroupKind>,
+    #[param(inline)]
+    status: Option<GroupStatus>,
+}
+
+/// What a row says about a group besides its name and state.
+#[derive(Default)]
+pub struct GroupFigures {
+    pub members: Option<usize>,
+    pub topics: Option<usize>,
+    pub lag: Option<i64>,
+    pub lag_seconds: Option<f64>,
+}
+
+impl GroupFigures {
+    fn status(&self) -> Option<GroupStatus> {
+        // An age of 0 means that only the marker of a transaction is left.
+        let is_behind = self.lag > Some(0) && self.lag_seconds != Some(0.0);
+        Some(match (self.members?, self.lag_seconds.unwrap_or(0.0)) {
+            (0, _) if is_behind => GroupStatus::Lagging,
+            (0, _) => GroupStatus::Idle,
+            (_, seconds) if seconds > LAGGING_SECONDS => GroupStatus::Lagging,
+            (_, seconds) if seconds > SLOW_SECONDS => GroupStatus::Slow,
+            _ => GroupStatus::Active,
+        })
+    }
+}
+
+impl GroupRow {
+    pub fn new(group: &Listed, snapshot: &Snapshot) -> GroupRow {
+        let lag = snapshot.lags.as_ref().and_then(|lags| lags.groups.get(&group.id));
+        let figures = GroupFigures {
+            members: snapshot.lags.as_ref().and_then(|lags| lags.members.get(&group.id).copied()),
+            topics: lag.map(|lag| lag.topics.len()),
+            lag: lag.and_then(|lag| lag.total()),
+            lag_seconds: lag.and_then(|lag| lag.seconds),
+        };
+        GroupRow::with(group, &figures)
+    }
+
+    pub fn with(group: &Listed, figures: &GroupFigures) -> GroupRow {
+        let GroupFigures { members, topics, lag, lag_seconds } = *figures;
+        let (id, state) = (group.id.to_string(), group.state.clone());
+        GroupRow { id, kind: group.kind, state, status: figures.status(), members, topics, lag, lag_seconds }
+    }
+}
+
+impl ToCell for GroupKind {
+    fn to_cell(&self) -> Cell<'_> {
+        Cell::Text(self.name().into())
+    }
+}
+
+impl ToCell for GroupStatus {
+    fn to_cell(&self) -> Cell<'_> {
+        Cell::Text(["active", "idle", "slow", "lagging"][*self as usize].into())
+    }
+}
+
+/// The groups of all kinds that the caller may describe.
+#[utoipa::path(get, path = "/api/clusters/{cluster_id}/groups", tag = "console",
+    params(("cluster_id" = String, Path), ListQuery, GroupFilter), responses((status = 200, body = List<GroupRow>)))]
+pub async fn group_rows(
+    access: Access,
+    Params(query): Params<ListQuery>,
+    Params(filter): Params<GroupFilter>,
+) -> Result<Answer<GroupRow>, ApiError> {
+    let look = watch::look_for(&access, &query).await?;
+    let rows = look.snapshot.layout.groups.iter().map(|group| GroupRow::new(group, &look.snapshot));
+    let rows = rows.filter(|row| filter.kind.is_none_or(|kind| row.kind == kind));
+    let rows = rows.filter(|row| filter.status.is_none() || row.status == filter.status);
+    Ok(query.answer("groups", rows.collect())?.loading(look.is_loading))
+}
+
+/// The groups that have offsets in a topic. `lag` counts only that topic.
+#[utoipa::path(get, path = "/api/clusters/{cluster_id}/topics/{topic}/groups", tag = "console",
+    params(("cluster_id" = String, Path), TopicPath, ListQuery), responses((status = 200, body = List<GroupRow>)))]
+pub async fn groups_of_topic(
+    access: Access,
+    Path(path): Path<TopicPath>,
+    Params(query): Params<ListQuery>,
+) -> Result<Answer<GroupRow>, ApiError> {
+    let topic = topics::one(&access.cluster, &path.topic).await?;
+    let look = watch::look_for(&access, &query).await?;
+    let rows = look.snapshot.layout.groups.iter().filter_map(|group| {
+        let of_group = look.snapshot.lags.as_ref()?.groups.get(&group.id)?;
+        let (_, lag) = of_group.topics.iter().find(|(name, _)| *name == topic.name)?;
+        Some(GroupRow { lag: *lag, ..GroupRow::new(group, &look.snapshot) })
+    });
+    Ok(query.answer("groups", rows.collect())?.loading(look.is_loading))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::GroupStatus::*;
+    use super::*;
+
+    #[test]
+    fn the_status_follows_members_and_lag() {
+        for (members, lag, lag_seconds, expected) in [
+            (0, 0, Some(0.0), Idle),
+            (0, 1, Some(0.0), Idle),
+            (0, 1, None, Lagging),
+            (1, 900, Some(10.0), Active),
+            (1, 900, None, Active),
+            (1, 1, Some(10.1), Slow),
+            (1, 1, Some(60.1), Lagging),
+        ] {
+            let figures = GroupFigures { members: Some(members), topics: None, lag: Some(lag), lag_seconds };
+            assert_eq!(figures.status(), Some(expected), "{members} {lag} {lag_seconds:?}");
+        }
+    }
+}

@@ -1,0 +1,168 @@
+//! The lag of all groups. Offsets are read for a few groups at a time, and only their sums by topic are kept.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, HashMap};
+
+use client::{Cluster, Str};
+use futures_util::future::join_all;
+
+use super::read::ages::Ages;
+use super::read::committed::{self, Committed};
+use super::read::groups::{self, GroupKind, Listed};
+use super::read::offsets::Offsets;
+use super::read::topics::{self, Topic};
+use super::read::{BATCH_PARTITIONS, grouped, sum};
+use super::snapshot::{Layout, Traffic};
+
+const BATCH_GROUPS_MAX: usize = 100;
+/// The most records whose age one round fetches.
+const FETCHES_MAX: usize = 32;
+/// A group that is further behind is slow.
+pub const SLOW_SECONDS: f64 = 10.0;
+
+#[derive(Default)]
+pub struct Lags {
+    pub groups: HashMap<Str, GroupLag>,
+    pub members: HashMap<Str, usize>,
+    pub topics: HashMap<Str, Readers>,
+}
+
+#[derive(Default)]
+pub struct GroupLag {
+    /// The lag in each topic in which the group has offsets.
+    pub topics: Vec<(Str, Option<i64>)>,
+    pub seconds: Option<f64>,
+    worst: Option<Worst>,
+}
+
+/// The partition in which a group has its largest lag.
+struct Worst {
+    topic: Str,
+    partition: i32,
+    offset: i64,
+    lag: i64,
+}
+
+/// The groups that have offsets in a topic.
+#[derive(Clone, Copy, Default)]
+pub struct Readers {
+    pub groups: usize,
+    pub largest_lag: Option<i64>,
+}
+
+/// Finds a topic by its name, with its end offsets.
+pub type Ends<'a> = dyn Fn(&str) -> Option<(&'a Topic, &'a Offsets)> + Sync + 'a;
+
+impl GroupLag {
+    pub fn total(&self) -> Option<i64> {
+        if self.topics.is_empty() { Some(0) } else { sum(self.topics.iter().map(|(_, lag)| *lag)) }
+    }
+
+    fn new(committed: &[Committed], ends: &Ends<'_>) -> GroupLag {
+        let mut group = GroupLag::default();
+        for of_topic in committed.chunk_by(|a, b| a.topic == b.topic) {
+            let Some((topic, ends)) = ends(&of_topic[0].topic) else { continue };
+            let lags = || of_topic.iter().map(|one| (one.lag(ends.get(one.partition)), one));
+            group.topics.push((topic.name.clone(), sum(lags().map(|(lag, _)| lag))));
+            if let Some((Some(lag), one)) = lags().max_by_key(|(lag, _)| *lag)
+                && lag > group.worst.as_ref().map_or(0, |worst| worst.lag)
+            {
+                let (partition, offset) = (one.partition, one.offset);
+                group.worst = Some(Worst { topic: topic.name.clone(), partition, offset, lag });
+            }
+        }
+        group.topics.shrink_to_fit();
+        group
+    }
+}
+
+impl Lags {
+    pub async fn read(cluster: &Cluster, layout: &Layout, traffic: &Traffic, ages: &Ages) -> Lags {
+        let ends = |name: &str| {
+            topics::find(&layout.topics, name).and_then(|topic| Some((topic, &traffic.of(topic)?.ends)))
+        };
+        let mut lags = Lags { groups: of_groups(cluster, &layout.groups, &ends).await, ..Default::default() };
+        lags.members = members(cluster, &layout.groups).await;
+        for (topic, lag) in lags.groups.values().flat_map(|group| &group.topics) {
+            let readers = lags.topics.entry(topic.clone()).or_default();
+            *readers = Readers { groups: readers.groups + 1, largest_lag: readers.largest_lag.max(*lag) };
+        }
+        lags.add_seconds(cluster, layout, traffic, ages).await;
+        lags
+    }
+
+    /// The rate of a topic gives an estimate for free. Where that estimate is missing or alarming, the age of a record
+    /// replaces it, for the groups with the largest lag first.
+    async fn add_seconds(&mut self, cluster: &Cluster, layout: &Layout, traffic: &Traffic, ages: &Ages) {
+        let mut groups = Vec::from_iter(self.groups.values_mut());
+        groups.sort_by_cached_key(|group| Reverse(group.total()));
+        let mut budget = FETCHES_MAX;
+        for group in groups {
+            let Some(worst) = &group.worst else {
+                group.seconds = group.total().map(|_| 0.0);
+                continue;
+            };
+            let Some(topic) = topics::find(&layout.topics, &worst.topic) else { continue };
+            let rate = traffic.of(topic).and_then(|one| one.records_per_second).filter(|rate| *rate > 0.0);
+            let lag = group.topics.iter().find(|(name, _)| *name == topic.name).and_then(|(_, lag)| *lag);
+            let estimate = lag.zip(rate).map(|(lag, rate)| (lag as f64 / rate * 10.0).ceil() / 10.0);
+            let offsets = (worst.offset, worst.offset.saturating_add(worst.lag));
+            let mut nothing = 0;
+            let budget = if estimate.is_some_and(|seconds| seconds <= SLOW_SECONDS) {
+                &mut nothing
+            } else {
+                &mut budget
+            };
+            group.seconds =
+                ages.seconds(cluster, (topic, worst.partition), offsets, budget).await.or(estimate);
+        }
+    }
+}
+
+/// The lag of each group whose coordinator answers.
+pub async fn of_groups(cluster: &Cluster, groups: &[Listed], ends: &Ends<'_>) -> HashMap<Str, GroupLag> {
+    let batches = by_coordinator(groups.iter()).into_iter();
+    let asked = batches.map(|((broker, kind), ids)| of_coordinator(cluster, broker, kind, ids, ends));
+    join_all(asked).await.into_iter().flatten().collect()
+}
+
+/// A request cannot limit its response, so the groups of one request are chosen by the size of the last response.
+async fn of_coordinator(
+    cluster: &Cluster,
+    broker: i32,
+    kind: GroupKind,
+    mut ids: Vec<Str>,
+    ends: &Ends<'_>,
+) -> Vec<(Str, GroupLag)> {
+    let (mut lags, mut count) = (Vec::new(), 4);
+    while !ids.is_empty() {
+        let batch = ids.split_off(ids.len().saturating_sub(count));
+        let Ok(groups) = committed::of_groups(cluster, broker, kind, batch).await else { break };
+        let mut partitions = 1;
+        for (id, offsets) in groups {
+            let Ok(offsets) = offsets else { continue };
+            partitions += offsets.len();
+            lags.push((id.detached(), GroupLag::new(&offsets, ends)));
+        }
+        count = (count * BATCH_PARTITIONS / partitions).clamp(1, BATCH_GROUPS_MAX.min(count * 4));
+    }
+    lags
+}
+
+/// How many members each group has.
+async fn members(cluster: &Cluster, groups: &[Listed]) -> HashMap<Str, usize> {
+    let (empty, others): (Vec<_>, Vec<_>) = groups.iter().partition(|group| group.state == "Empty");
+    let mut members: HashMap<_, _> = empty.into_iter().map(|group| (group.id.clone(), 0)).collect();
+    for ((broker, kind), ids) in by_coordinator(others.into_iter()) {
+        for batch in ids.chunks(BATCH_GROUPS_MAX) {
+            let Ok(described) = groups::describe(cluster, broker, kind, batch.to_vec()).await else { break };
+            members
+                .extend(described.into_iter().flatten().map(|group| (group.listed.id, group.members.len())));
+        }
+    }
+    members
+}
+
+fn by_coordinator<'a>(groups: impl Iterator<Item = &'a Listed>) -> BTreeMap<(i32, GroupKind), Vec<Str>> {
+    grouped(groups.map(|group| ((group.coordinator, group.kind), group.id.clone())))
+}

@@ -1,0 +1,107 @@
+//! The overview: health, traffic, lag and disks of the whole cluster.
+
+use std::cmp::Reverse;
+
+use axum::Json;
+use gateway::{Access, ApiError, Params};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use super::groups::GroupRow;
+use super::health::{self, EXAMPLES_MAX, Finding, Severity};
+use super::read::sum;
+use super::read::topics::Topic;
+use super::topics::TopicRow;
+use super::watch::{self, Look};
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct OverviewQuery {
+    /// Reads the cluster again before the answer.
+    #[serde(default)]
+    fresh: bool,
+}
+
+/// The cluster at a glance. Topics, partitions, records and rates leave out internal topics.
+#[derive(Serialize, ToSchema)]
+pub struct Overview {
+    /// `healthy`, `warning` or `critical`.
+    health: &'static str,
+    findings: Vec<Finding>,
+    loading: bool,
+    updated_at: i64,
+    brokers_online: usize,
+    brokers_total: usize,
+    controller: Option<i32>,
+    topics: usize,
+    partitions: usize,
+    offline_partitions: usize,
+    under_replicated_partitions: usize,
+    groups: usize,
+    records: Option<i64>,
+    records_per_second: Option<f64>,
+    bytes_per_second: Option<f64>,
+    lag: Option<i64>,
+    size: Option<i64>,
+    disk_total: Option<i64>,
+    disk_usable: Option<i64>,
+    busiest_topics: Vec<TopicRow>,
+    largest_topics: Vec<TopicRow>,
+    lagging_groups: Vec<GroupRow>,
+}
+
+/// The health of the cluster, with its traffic, lag and disks.
+#[utoipa::path(get, path = "/api/clusters/{cluster_id}/overview", tag = "console",
+    params(("cluster_id" = String, Path), OverviewQuery), responses((status = 200, body = Overview)))]
+pub async fn overview(
+    access: Access,
+    Params(query): Params<OverviewQuery>,
+) -> Result<Json<Overview>, ApiError> {
+    let Look { snapshot, is_loading } = watch::look(&access, query.fresh).await?;
+    let layout = &snapshot.layout;
+    let topics = layout.topics.iter().filter(|topic| !topic.is_internal);
+    let topics = Vec::from_iter(topics.map(|topic| TopicRow::new(topic, &snapshot)));
+    let mut groups = Vec::from_iter(layout.groups.iter().map(|group| GroupRow::new(group, &snapshot)));
+    groups.sort_by_key(|group| Reverse(group.lag));
+    let findings = health::findings(&snapshot, &groups);
+    let log_dirs = || snapshot.sizes.iter().flat_map(|sizes| sizes.disks.of_brokers.values().flatten());
+    let rate = topics.iter().filter_map(|topic| topic.records_per_second).reduce(|a, b| a + b);
+    Ok(Json(Overview {
+        health: match findings.first().map(|finding| finding.severity) {
+            Some(Severity::Critical) => "critical",
+            Some(Severity::Warning) => "warning",
+            Some(Severity::Info) | None => "healthy",
+        },
+        findings,
+        loading: is_loading,
+        updated_at: layout.read_at,
+        brokers_online: layout.brokers.online().len(),
+        brokers_total: layout.loads.len(),
+        controller: snapshot.control.controller,
+        topics: topics.len(),
+        partitions: topics.iter().map(|topic| topic.partitions).sum(),
+        offline_partitions: layout.count(Topic::offline_partitions),
+        under_replicated_partitions: layout
+            .count(|topic| topic.under_replicated_partitions(&snapshot.control.moves)),
+        groups: groups.len(),
+        records: snapshot.traffic.as_ref().map(|_| topics.iter().filter_map(|topic| topic.records).sum()),
+        records_per_second: rate
+            .map(|rate| (rate * 100.0).round() / 100.0)
+            .or(topics.is_empty().then_some(0.0)),
+        bytes_per_second: snapshot.sizes.as_ref().and_then(|sizes| sizes.bytes_per_second),
+        lag: snapshot.lags.as_ref().map(|_| sum(groups.iter().map(|group| group.lag)).unwrap_or(0)),
+        size: sum(log_dirs().map(|one| Some(one.size))),
+        disk_total: sum(log_dirs().map(|one| one.disk_total)),
+        disk_usable: sum(log_dirs().map(|one| one.disk_usable)),
+        busiest_topics: top(&topics, |topic| topic.records_per_second.map(|rate| (rate * 100.0) as i64)),
+        largest_topics: top(&topics, |topic| topic.size),
+        lagging_groups: top(&groups, |group| group.lag),
+    }))
+}
+
+/// The rows with the largest figures above 0.
+fn top<R: Clone>(rows: &[R], figure: fn(&R) -> Option<i64>) -> Vec<R> {
+    let mut rows = Vec::from_iter(rows.iter().filter(|row| figure(row) > Some(0)));
+    rows.sort_by_key(|row| Reverse(figure(row)));
+    rows.into_iter().take(EXAMPLES_MAX).cloned().collect()
+}

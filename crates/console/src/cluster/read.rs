@@ -1,0 +1,90 @@
+//! Reads the state of a cluster with Kafka's requests. The node that runs the console may also serve these requests, so
+//! large questions go out in batches, and only sums and small numbers are kept of each response.
+//!
+//! Nothing here uses the topic cache of `Cluster`, which would keep every partition for as long as the login lives.
+
+pub mod ages;
+pub mod brokers;
+pub mod committed;
+pub mod configs;
+pub mod controller;
+pub mod disks;
+pub mod groups;
+pub mod offsets;
+pub mod topics;
+pub mod transactions;
+
+use std::collections::BTreeMap;
+use std::time::{Duration, SystemTime};
+
+use client::{AclOperation, ApiRequest, Cluster, Connection, Error, NodeId};
+use tokio::time::timeout;
+
+/// The most partitions in one request. A broker answers such a request in about a millisecond.
+pub const BATCH_PARTITIONS: usize = 2000;
+/// A broker that takes longer counts as unreachable.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// Asks one broker.
+pub async fn ask<R: ApiRequest>(cluster: &Cluster, broker: i32, request: &R) -> Result<R::Response, Error> {
+    ask_at_most(cluster, broker, request, i16::MAX).await
+}
+
+/// Like `ask`, with a version of at most `version`.
+pub async fn ask_at_most<R: ApiRequest>(
+    cluster: &Cluster,
+    broker: i32,
+    request: &R,
+    version: i16,
+) -> Result<R::Response, Error> {
+    call(&cluster.node(NodeId(broker)).await?, request, version, PATIENCE).await
+}
+
+/// Asks any broker, and another one if the first has just gone.
+pub async fn ask_any<R: ApiRequest>(cluster: &Cluster, request: &R) -> Result<R::Response, Error> {
+    match call(&cluster.any().await?, request, i16::MAX, PATIENCE).await {
+        Err(error) if error.is_retriable() => call(&cluster.any().await?, request, i16::MAX, PATIENCE).await,
+        outcome => outcome,
+    }
+}
+
+/// A silent connection is retired, because later requests would wait behind this one.
+async fn call<R: ApiRequest>(
+    connection: &Connection,
+    request: &R,
+    version: i16,
+    patience: Duration,
+) -> Result<R::Response, Error> {
+    timeout(patience, connection.call_at_most(request, version)).await.unwrap_or_else(|_| {
+        connection.retire();
+        let (address, seconds) = (connection.address(), patience.as_secs());
+        Err(Error::TimedOut(format!("The broker at {address} did not answer within {seconds} s.")))
+    })
+}
+
+/// Whether Kafka's set of authorized operations has this one. A broker that does not tell gets the benefit of the doubt.
+pub fn allows(operations: i32, operation: AclOperation) -> bool {
+    operations == i32::MIN || operations & (1 << operation as i8) != 0
+}
+
+/// Kafka sends a negative number for an unknown value.
+pub fn known<T: Default + PartialOrd>(value: T) -> Option<T> {
+    (value >= T::default()).then_some(value)
+}
+
+/// The sum of the known values, or None if no value is known.
+pub fn sum(values: impl IntoIterator<Item = Option<i64>>) -> Option<i64> {
+    values.into_iter().flatten().reduce(i64::saturating_add)
+}
+
+/// Collects the values of each key.
+pub fn grouped<K: Ord, V>(pairs: impl IntoIterator<Item = (K, V)>) -> BTreeMap<K, Vec<V>> {
+    let mut groups: BTreeMap<K, Vec<V>> = BTreeMap::new();
+    pairs.into_iter().for_each(|(key, value)| groups.entry(key).or_default().push(value));
+    groups
+}
+
+/// Milliseconds since 1970.
+pub fn now_ms() -> i64 {
+    SystemTime::UNIX_EPOCH.elapsed().map_or(0, |elapsed| elapsed.as_millis() as i64)
+}

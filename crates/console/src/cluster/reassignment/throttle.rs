@@ -1,0 +1,195 @@
+//! The throttle of reassignments (KIP-73): a rate in the configs of brokers, and lists of replicas in those of topics.
+//! A throttle that stays would also slow replicas that catch up after a failure, so a task removes it at the end.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use axum::http::StatusCode;
+use client::messages::IncrementalAlterConfigsRequest;
+use client::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use client::{Cluster, Error, Str};
+use futures_util::future::join_all;
+use gateway::{Access, ApiError, Body};
+use serde::Deserialize;
+use tokio::sync::Mutex;
+use utoipa::ToSchema;
+
+use crate::cluster::read::brokers::Brokers;
+use crate::cluster::read::configs::{self, BATCH_TOPICS, BROKER, TOPIC};
+use crate::cluster::read::controller::{self, Moves, Moving};
+use crate::cluster::read::{ask, ask_any, topics};
+use crate::cluster::watch;
+
+const RATES: [&str; 2] = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
+const REPLICAS: [&str; 2] =
+    ["leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
+/// The controller refuses a longer value.
+const VALUE_BYTES_MAX: usize = i16::MAX as usize;
+const RATE_MIN: i64 = 1024;
+const CHECK_PAUSE: Duration = Duration::from_secs(1);
+/// The task gives up after this many failed checks in a row, which take at least an hour.
+const FAILURES_MAX: u32 = 3600;
+
+/// Held from setting a throttle until its moves run, so that the task of an earlier reassignment does not remove it.
+pub static CHANGING: Mutex<()> = Mutex::const_new(());
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ThrottleRequest {
+    /// Null removes the throttle.
+    bytes_per_second: Option<i64>,
+}
+
+/// Changes or removes the throttle of the moves that run.
+#[utoipa::path(put, path = "/api/clusters/{cluster_id}/reassignments/throttle", tag = "console",
+    params(("cluster_id" = String, Path)), request_body = ThrottleRequest, responses((status = 204, description = "Changed")))]
+pub async fn change_throttle(
+    access: Access,
+    Body(request): Body<ThrottleRequest>,
+) -> Result<StatusCode, ApiError> {
+    let rate = checked(request.bytes_per_second)?;
+    let _changing = CHANGING.lock().await;
+    let cluster = watch::forwarding(&access);
+    let moves = controller::moves(&cluster).await?;
+    match rate {
+        Some(_) if moves.is_empty() => return Err(ApiError::new(409, "No partition is moving.")),
+        Some(rate) => set(&cluster, &moves, rate).await?,
+        None => {
+            let names = Vec::from_iter(topics::all(&cluster).await?.into_iter().map(|topic| topic.name));
+            let mut throttled = configs::of_topics(&cluster, &names, REPLICAS[0]).await?;
+            throttled.retain(|_, replicas| !replicas.is_empty());
+            remove(
+                &cluster,
+                &Vec::from_iter(throttled.into_keys()),
+                &Brokers::read(&cluster).await?.online(),
+            )
+            .await?;
+        }
+    }
+    Ok(StatusCode::NO_CONTENT)
+}
+
+pub fn checked(rate: Option<i64>) -> Result<Option<i64>, ApiError> {
+    match rate {
+        Some(..RATE_MIN) => {
+            Err(ApiError::bad_request(format!("A throttle must be at least {RATE_MIN} bytes a second.")))
+        }
+        _ => Ok(rate),
+    }
+}
+
+/// The lowest rate that one of the brokers has.
+pub async fn current(cluster: &Cluster, brokers: &[i32]) -> Option<i64> {
+    let values =
+        join_all(brokers.iter().map(|broker| configs::of_broker(cluster, *broker, Some(RATES[0])))).await;
+    let rates = values.iter().flatten().filter_map(|all| configs::value(all, RATES[0])?.parse().ok());
+    rates.filter(|rate| *rate < i64::MAX).min()
+}
+
+pub fn brokers_of(moves: &Moves) -> BTreeSet<i32> {
+    moves.values().flat_map(BTreeMap::values).flat_map(|one| &one.replicas).copied().collect()
+}
+
+/// Throttles the moves, and starts the task that removes the throttle. The caller holds `CHANGING`.
+pub async fn set(cluster: &Cluster, moves: &Moves, rate: i64) -> Result<(), Error> {
+    let involved = brokers_of(moves);
+    let mut brokers = Brokers::read(cluster).await?.online();
+    brokers.retain(|id| involved.contains(id));
+    // The task starts first, so that it also removes a throttle that is only partly set.
+    tokio::spawn(remove_at_end(cluster.clone(), moves.keys().cloned().collect(), brokers.clone()));
+    let topics = Vec::from_iter(moves.iter().map(|(topic, all)| {
+        resource(TOPIC, topic.clone(), REPLICAS, [Some(replicas(all, false)), Some(replicas(all, true))])
+    }));
+    alter(cluster, &topics, &brokers, Some(rate.to_string().into())).await
+}
+
+/// The sources of the moves, or their destinations, as `partition:broker,...`.
+fn replicas(moves: &BTreeMap<i32, Moving>, are_destinations: bool) -> Str {
+    let pairs = moves.iter().flat_map(|(partition, one)| {
+        let brokers = one.replicas.iter().filter(move |id| one.adding.contains(id) == are_destinations);
+        brokers.map(move |id| format!("{partition}:{id}"))
+    });
+    let text = Vec::from_iter(pairs).join(",");
+    if text.len() > VALUE_BYTES_MAX { "*".into() } else { text.into() }
+}
+
+async fn remove_at_end(cluster: Cluster, topics: Vec<Str>, brokers: Vec<i32>) {
+    let mut failures = 0;
+    loop {
+        tokio::time::sleep(CHECK_PAUSE).await;
+        match remove_if_ended(&cluster, &topics, &brokers).await {
+            Ok(true) => return,
+            Ok(false) => failures = 0,
+            Err(error) if error.is_retriable() && failures < FAILURES_MAX => failures += 1,
+            Err(error) => {
+                return tracing::warn!(
+                    "The throttle of a reassignment may still be set. Remove it on the page Reassignment: {error}"
+                );
+            }
+        }
+    }
+}
+
+async fn remove_if_ended(cluster: &Cluster, topics: &[Str], brokers: &[i32]) -> Result<bool, Error> {
+    if !controller::moves(cluster).await?.is_empty() {
+        return Ok(false);
+    }
+    let _changing = CHANGING.lock().await;
+    let has_ended = controller::moves(cluster).await?.is_empty();
+    if has_ended {
+        let existing = Vec::from_iter(
+            topics::existing(cluster, topics.to_vec()).await?.into_iter().map(|topic| topic.name),
+        );
+        remove(cluster, &existing, brokers).await?;
+    }
+    Ok(has_ended)
+}
+
+async fn remove(cluster: &Cluster, topics: &[Str], brokers: &[i32]) -> Result<(), Error> {
+    let topics =
+        Vec::from_iter(topics.iter().map(|topic| resource(TOPIC, topic.clone(), REPLICAS, [None, None])));
+    alter(cluster, &topics, brokers, None).await
+}
+
+/// Only a broker itself accepts its configs. One that fails does not keep the others from their change.
+async fn alter(
+    cluster: &Cluster,
+    topics: &[AlterConfigsResource],
+    brokers: &[i32],
+    rate: Option<Str>,
+) -> Result<(), Error> {
+    let request = |resources| IncrementalAlterConfigsRequest { resources, validate_only: false };
+    let mut responses = Vec::new();
+    for batch in topics.chunks(BATCH_TOPICS) {
+        responses.push(ask_any(cluster, &request(batch.to_vec())).await);
+    }
+    for broker in brokers {
+        let resource = resource(BROKER, broker.to_string().into(), RATES, [rate.clone(), rate.clone()]);
+        responses.push(ask(cluster, *broker, &request(vec![resource])).await);
+    }
+    responses.into_iter().try_for_each(|response| {
+        response?
+            .responses
+            .iter()
+            .try_for_each(|one| Error::check(one.error_code, one.error_message.as_ref()))
+    })
+}
+
+/// A config without a value is deleted.
+fn resource(
+    resource_type: i8,
+    resource_name: Str,
+    names: [&str; 2],
+    values: [Option<Str>; 2],
+) -> AlterConfigsResource {
+    let config = |(name, value): (&str, Option<Str>)| AlterableConfig {
+        name: name.into(),
+        config_operation: i8::from(value.is_none()),
+        value,
+    };
+    AlterConfigsResource {
+        resource_type,
+        resource_name,
+        configs: names.into_iter().zip(values).map(config).collect(),
+    }
+}

@@ -1,0 +1,129 @@
+//! One reading of a cluster, for history and alerts. It keeps nothing between calls, and sends each broker one request for
+//! offsets, one for disks and about two for groups, or more if the cluster is large.
+
+use client::{Cluster, Error};
+
+use super::lags;
+use super::read::controller::{self, Moves};
+use super::read::disks::Disks;
+use super::read::offsets;
+use super::snapshot::Layout;
+
+/// The state of a cluster at one time, as far as the login may see it.
+#[derive(Clone, Debug, Default)]
+pub struct Sample {
+    /// The ids of the brokers in the cluster.
+    pub brokers_online: Vec<i32>,
+    /// The ids of the brokers that are registered or have replicas, but are not in the cluster.
+    pub brokers_offline: Vec<i32>,
+    /// The partitions of all topics.
+    pub partitions: usize,
+    /// The partitions without a leader.
+    pub offline_partitions: usize,
+    /// The partitions with a replica out of sync, other than one that a reassignment is adding.
+    pub under_replicated_partitions: usize,
+    /// The log directories of the brokers that answered.
+    pub disks: Vec<DiskSample>,
+    /// Sorted by name.
+    pub topics: Vec<TopicSample>,
+    /// Sorted by id.
+    pub groups: Vec<GroupSample>,
+}
+
+/// A log directory. Sizes are bytes.
+#[derive(Clone, Debug, Default)]
+pub struct DiskSample {
+    /// The id of its broker.
+    pub broker: i32,
+    /// Its path on that broker.
+    pub path: String,
+    /// False after the directory has failed.
+    pub is_online: bool,
+    /// The size of its replicas.
+    pub size: i64,
+    /// The size of its file system.
+    pub total: Option<i64>,
+    /// The free space of its file system.
+    pub usable: Option<i64>,
+}
+
+/// A topic.
+#[derive(Clone, Debug, Default)]
+pub struct TopicSample {
+    /// Its name.
+    pub name: String,
+    /// Whether the brokers keep their own data in it.
+    pub is_internal: bool,
+    /// The sum of its end offsets. None unless all leaders answered.
+    pub end_offsets: Option<i64>,
+    /// The bytes of all its replicas on the brokers that answered.
+    pub size: Option<i64>,
+}
+
+/// A group.
+#[derive(Clone, Debug, Default)]
+pub struct GroupSample {
+    /// Its id.
+    pub id: String,
+    /// Its lag in records. None if its coordinator or all leaders of its partitions did not answer.
+    pub lag: Option<i64>,
+}
+
+/// Reads the cluster once. Fails only if no broker lists the topics.
+pub async fn sample(cluster: &Cluster) -> Result<Sample, Error> {
+    let layout = Layout::read(cluster).await?;
+    let ends = offsets::ends(cluster, &layout.topics).await;
+    let of_topic = |name: &str| {
+        let at = layout.topics.binary_search_by(|topic| topic.name.as_str().cmp(name)).ok()?;
+        Some((&layout.topics[at], &ends[at]))
+    };
+    let lags = lags::of_groups(cluster, &layout.groups, &of_topic).await;
+    let brokers_online = layout.brokers.online();
+    let asked = if layout.brokers.may_describe { brokers_online.as_slice() } else { &[] };
+    let disks = Disks::read(cluster, asked, &layout.topics).await;
+    let under_replicated_partitions = under_replicated(cluster, &layout).await;
+    let topics = layout.topics.iter().zip(&ends).map(|(topic, ends)| TopicSample {
+        name: topic.name.to_string(),
+        is_internal: topic.is_internal,
+        end_offsets: ends.total(),
+        size: disks.of_topics.get(&topic.name).map(|size| size.all_replicas),
+    });
+    let groups = layout.groups.iter().map(|group| GroupSample {
+        id: group.id.to_string(),
+        lag: lags.get(&group.id).and_then(lags::GroupLag::total),
+    });
+    Ok(Sample {
+        brokers_online,
+        brokers_offline: layout.offline_brokers(),
+        partitions: layout.count(|topic| topic.partition_count()),
+        offline_partitions: layout.count(|topic| topic.offline_partitions()),
+        under_replicated_partitions,
+        disks: disk_samples(&disks),
+        topics: topics.collect(),
+        groups: groups.collect(),
+    })
+}
+
+/// Asks the controller for reassignments only if they could change the count.
+async fn under_replicated(cluster: &Cluster, layout: &Layout) -> usize {
+    let count = |moves: &Moves| layout.count(|topic| topic.under_replicated_partitions(moves));
+    match count(&Moves::new()) {
+        1.. if layout.brokers.may_describe => {
+            count(&controller::moves(&cluster.with_own_connections()).await.unwrap_or_default())
+        }
+        found => found,
+    }
+}
+
+fn disk_samples(disks: &Disks) -> Vec<DiskSample> {
+    let directories =
+        disks.of_brokers.iter().flat_map(|(broker, all)| all.iter().map(move |one| (*broker, one)));
+    Vec::from_iter(directories.map(|(broker, one)| DiskSample {
+        broker,
+        path: one.path.clone(),
+        is_online: one.online,
+        size: one.size,
+        total: one.disk_total,
+        usable: one.disk_usable,
+    }))
+}

@@ -1,0 +1,205 @@
+//! The changes to topics for which REST v3 has no call: clone, empty, and the election of preferred leaders.
+
+use std::time::Duration;
+
+use axum::Json;
+use axum::extract::Path;
+use axum::http::StatusCode;
+use client::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use client::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
+use client::messages::elect_leaders_request::TopicPartitions;
+use client::messages::{DeleteRecordsRequest, ElectLeadersRequest};
+use client::{Cluster, Error, ErrorCode};
+use gateway::{Access, ApiError, Body};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::changes::{Outcomes, PartitionFailure, no_partition};
+use super::read::configs::{self, SET_FOR_TOPIC};
+use super::read::topics::{self, Topic};
+use super::read::{BATCH_PARTITIONS, grouped, offsets};
+use super::topic::TopicPath;
+use super::watch;
+
+const TIMEOUT_MS: i32 = 20_000;
+/// The broker that the console asks learns of a new topic a little after the controller has answered.
+const VISIBILITY_TRIES: u32 = 40;
+const VISIBILITY_PAUSE: Duration = Duration::from_millis(25);
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct CloneRequest {
+    name: String,
+    partitions: Option<i32>,
+    replication_factor: Option<i16>,
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct Cloned {
+    name: String,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct EmptyRequest {
+    /// Without it, all partitions.
+    partitions: Option<Vec<i32>>,
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct Emptied {
+    records: i64,
+    failed: Vec<PartitionFailure>,
+}
+
+/// Some topics, or all.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ChosenTopics {
+    /// Without it, all topics.
+    pub topics: Option<Vec<String>>,
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct Elected {
+    elected: usize,
+    failed: Vec<PartitionFailure>,
+}
+
+/// The topics with these names, or all.
+pub async fn chosen(cluster: &Cluster, names: Option<&[String]>) -> Result<Vec<Topic>, Error> {
+    match names {
+        Some(names) => topics::named(cluster, names).await,
+        None => topics::all(cluster).await,
+    }
+}
+
+/// Makes a topic with the configs of another one, without its records.
+#[utoipa::path(post, path = "/api/clusters/{cluster_id}/topics/{topic}/clone", tag = "console",
+    params(("cluster_id" = String, Path), TopicPath), request_body = CloneRequest,
+    responses((status = 201, body = Cloned)))]
+pub async fn clone_topic(
+    access: Access,
+    Path(path): Path<TopicPath>,
+    Body(request): Body<CloneRequest>,
+) -> Result<(StatusCode, Json<Cloned>), ApiError> {
+    let original = topics::one(&access.cluster, &path.topic).await?;
+    let mut configs = configs::of_topic(&access.cluster, &path.topic, false).await?;
+    // Throttles name the replicas of the original.
+    configs.retain(|one| one.config_source == SET_FOR_TOPIC && !one.name.ends_with(".throttled.replicas"));
+    // A partition that is moving has more replicas for a while.
+    let replicas = original.partitions().map(|one| one.replicas.len()).min().unwrap_or(1);
+    let topic = CreatableTopic {
+        name: (&request.name).into(),
+        num_partitions: request.partitions.unwrap_or(original.partition_count() as i32),
+        replication_factor: request.replication_factor.unwrap_or(replicas as i16),
+        assignments: Vec::new(),
+        configs: configs
+            .into_iter()
+            .map(|one| CreatableTopicConfig { name: one.name, value: one.value })
+            .collect(),
+    };
+    access.admin().create_topics(vec![topic]).await?.into_iter().try_for_each(|(_, outcome)| outcome)?;
+    for _ in 0..VISIBILITY_TRIES {
+        match topics::one(&access.cluster, &request.name).await {
+            Err(Error::Broker(ErrorCode::UnknownTopicOrPartition, _)) => {
+                tokio::time::sleep(VISIBILITY_PAUSE).await
+            }
+            _ => break,
+        }
+    }
+    watch::changed(&access);
+    Ok((StatusCode::CREATED, Json(Cloned { name: request.name })))
+}
+
+/// Deletes the records of a topic, or of some of its partitions.
+#[utoipa::path(post, path = "/api/clusters/{cluster_id}/topics/{topic}/empty", tag = "console",
+    params(("cluster_id" = String, Path), TopicPath), request_body = EmptyRequest,
+    responses((status = 200, body = Emptied)))]
+pub async fn empty_topic(
+    access: Access,
+    Path(path): Path<TopicPath>,
+    Body(request): Body<EmptyRequest>,
+) -> Result<Json<Emptied>, ApiError> {
+    let topic = topics::one(&access.cluster, &path.topic).await?;
+    let mut indexes = request.partitions.unwrap_or_else(|| topic.partitions().map(|one| one.index).collect());
+    indexes.sort_unstable();
+    indexes.dedup();
+    let leaders = indexes.into_iter().map(|index| match topic.partition(index) {
+        Some(partition) => Ok((partition.leader, index)),
+        None => Err(no_partition(&path.topic, index)),
+    });
+    let by_leader = grouped(leaders.collect::<Result<Vec<_>, _>>()?);
+    let starts = offsets::at_time(&access.cluster, std::slice::from_ref(&topic), client::EARLIEST).await;
+    let (mut records, mut outcomes) = (0, Outcomes::default());
+    for (leader, indexes) in by_leader {
+        for (index, outcome) in delete_records(&access, &topic, leader, &indexes).await {
+            let deleted =
+                outcome.as_ref().ok().zip(starts[0].get(index)).map(|(start, earlier)| start - earlier);
+            records += deleted.unwrap_or(0).max(0);
+            outcomes.add(&topic.name, index, outcome.map(drop));
+        }
+    }
+    watch::changed(&access);
+    Ok(Json(Emptied { records, failed: outcomes.failures()? }))
+}
+
+/// The new start of each partition.
+async fn delete_records(
+    access: &Access,
+    topic: &Topic,
+    leader: Option<i32>,
+    indexes: &[i32],
+) -> Vec<(i32, Result<i64, Error>)> {
+    let partitions =
+        indexes.iter().map(|index| DeleteRecordsPartition { partition_index: *index, offset: -1 });
+    let topics = vec![DeleteRecordsTopic { name: topic.name.clone(), partitions: partitions.collect() }];
+    let response = match leader {
+        Some(leader) => {
+            access.admin().call_node(leader, &DeleteRecordsRequest { topics, timeout_ms: TIMEOUT_MS }).await
+        }
+        None => Err(Error::Broker(ErrorCode::LeaderNotAvailable, None)),
+    };
+    let results = match response {
+        Ok(response) => response.topics.into_iter().flat_map(|topic| topic.partitions),
+        Err(error) => return indexes.iter().map(|index| (*index, Err(error.clone()))).collect(),
+    };
+    let compacted = "A compacted topic cannot be emptied. Add delete to its cleanup.policy first.".into();
+    Vec::from_iter(results.map(|one| {
+        let text = (ErrorCode::from(one.error_code) == ErrorCode::PolicyViolation).then_some(&compacted);
+        (one.partition_index, Error::check(one.error_code, text).map(|()| one.low_watermark))
+    }))
+}
+
+/// Gives each partition back to its first replica, if that replica is in sync.
+#[utoipa::path(post, path = "/api/clusters/{cluster_id}/elect-leaders", tag = "console",
+    params(("cluster_id" = String, Path)), request_body = ChosenTopics, responses((status = 200, body = Elected)))]
+pub async fn elect_leaders(
+    access: Access,
+    Body(request): Body<ChosenTopics>,
+) -> Result<Json<Elected>, ApiError> {
+    let topics = chosen(&access.cluster, request.topics.as_deref()).await?;
+    let waiting = Vec::from_iter(topics.iter().flat_map(|topic| {
+        topic
+            .partitions()
+            .filter(|one| one.awaits_preferred_leader())
+            .map(|one| (topic.name.clone(), one.index))
+    }));
+    let mut outcomes = Outcomes::default();
+    for batch in waiting.chunks(BATCH_PARTITIONS) {
+        let of_topics = grouped(batch.iter().cloned()).into_iter();
+        let topic_partitions =
+            Some(of_topics.map(|(topic, partitions)| TopicPartitions { topic, partitions }).collect());
+        let request = ElectLeadersRequest { election_type: 0, topic_partitions, timeout_ms: TIMEOUT_MS };
+        let response = watch::forwarding(&access).any().await?.call(&request).await?;
+        Error::check(response.error_code, None)?;
+        for topic in &response.replica_election_results {
+            for one in &topic.partition_result {
+                let answer = (one.error_code, one.error_message.as_ref());
+                outcomes.add_code(&topic.topic, one.partition_id, answer, ErrorCode::ElectionNotNeeded);
+            }
+        }
+    }
+    watch::changed(&access);
+    Ok(Json(Elected { elected: outcomes.changed, failed: outcomes.failures()? }))
+}

@@ -1,0 +1,75 @@
+//! The list of topics.
+
+use gateway::{Access, ApiError, Params};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use super::read::topics::Topic;
+use super::snapshot::Snapshot;
+use super::watch;
+use crate::list::{Answer, List, ListQuery};
+
+/// A topic. A figure is null while it loads, and if the user may not see it.
+#[derive(Clone, Serialize, ToSchema)]
+pub struct TopicRow {
+    name: String,
+    internal: bool,
+    pub partitions: usize,
+    replication_factor: usize,
+    offline_partitions: usize,
+    under_replicated_partitions: usize,
+    /// End offsets minus start offsets.
+    pub records: Option<i64>,
+    /// The bytes of all replicas.
+    pub size: Option<i64>,
+    pub records_per_second: Option<f64>,
+    /// How many groups have offsets in the topic.
+    groups: Option<usize>,
+    /// The largest lag that one group has in the topic.
+    lag: Option<i64>,
+}
+crate::columns!(TopicRow: name, internal, partitions, replication_factor, offline_partitions, under_replicated_partitions, records, size, records_per_second, groups, lag);
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct TopicFilter {
+    /// Includes the topics in which the brokers keep their own data.
+    #[serde(default)]
+    internal: bool,
+}
+
+impl TopicRow {
+    pub fn new(topic: &Topic, snapshot: &Snapshot) -> TopicRow {
+        let traffic = snapshot.traffic.as_ref().and_then(|traffic| traffic.of(topic));
+        let size = snapshot.sizes.as_ref().and_then(|sizes| sizes.disks.of_topics.get(&topic.name));
+        let readers =
+            snapshot.lags.as_ref().map(|lags| lags.topics.get(&topic.name).copied().unwrap_or_default());
+        TopicRow {
+            name: topic.name.to_string(),
+            internal: topic.is_internal,
+            partitions: topic.partition_count(),
+            replication_factor: topic.replication_factor(&snapshot.control.moves),
+            offline_partitions: topic.offline_partitions(),
+            under_replicated_partitions: topic.under_replicated_partitions(&snapshot.control.moves),
+            records: traffic.and_then(|traffic| traffic.records),
+            size: size.map(|size| size.all_replicas),
+            records_per_second: traffic.and_then(|traffic| traffic.records_per_second),
+            groups: readers.map(|readers| readers.groups),
+            lag: readers.and_then(|readers| readers.largest_lag),
+        }
+    }
+}
+
+/// The topics that the caller may describe.
+#[utoipa::path(get, path = "/api/clusters/{cluster_id}/topics", tag = "console",
+    params(("cluster_id" = String, Path), ListQuery, TopicFilter), responses((status = 200, body = List<TopicRow>)))]
+pub async fn topic_rows(
+    access: Access,
+    Params(query): Params<ListQuery>,
+    Params(filter): Params<TopicFilter>,
+) -> Result<Answer<TopicRow>, ApiError> {
+    let look = watch::look_for(&access, &query).await?;
+    let topics = look.snapshot.layout.topics.iter().filter(|topic| filter.internal || !topic.is_internal);
+    let rows = topics.map(|topic| TopicRow::new(topic, &look.snapshot)).collect();
+    Ok(query.answer("topics", rows)?.loading(look.is_loading))
+}
