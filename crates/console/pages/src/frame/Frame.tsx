@@ -19,6 +19,7 @@ import { sidebarEntries } from "../kit/registry";
 import { pageAddress } from "../kit/router";
 import type { Me } from "../kit/session";
 import { Preferences } from "./Preferences";
+import { SearchButton } from "./Search";
 import { t } from "./texts";
 
 export function Frame({ me, children }: { me: Me; children: ComponentChildren }) {
@@ -53,6 +54,7 @@ export function Frame({ me, children }: { me: Me; children: ComponentChildren })
             onClick={() => setOpenedAt(isOpen ? undefined : address)}
           />
         </span>
+        {currentCluster()?.cluster_id && <SearchButton />}
         <span class="spacer" />
         {me.is_read_only && <Badge>{t.readOnly}</Badge>}
         <Preferences />

@@ -1,5 +1,6 @@
 // Text that users chose. Control characters, and characters that hide or reorder text, appear as escapes.
 
+import { type ComponentChildren, Fragment } from "preact";
 import { ui } from "./router";
 import { common } from "./texts";
 
@@ -45,4 +46,29 @@ export function GroupLink({ group }: { group: string }) {
       <Visible text={group} />
     </a>
   );
+}
+
+/** Items with commas between them. */
+export function Joined<T extends string | number>({
+  items,
+  each,
+}: {
+  items: T[];
+  each: (item: T) => ComponentChildren;
+}) {
+  return (
+    <>
+      {items.map((item, index) => (
+        <Fragment key={item}>
+          {index > 0 && ", "}
+          {each(item)}
+        </Fragment>
+      ))}
+    </>
+  );
+}
+
+/** An unknown broker is a dash. */
+export function BrokerLink({ broker }: { broker: number | null }) {
+  return broker === null ? "–" : <a href={ui`/brokers/${broker}`}>{broker}</a>;
 }

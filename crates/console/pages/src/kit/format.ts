@@ -72,3 +72,24 @@ export function formatAgo(ms: Maybe): string {
   const [unit, size] = DURATION_UNITS.find(([, size]) => Math.abs(ahead) >= size) ?? ["second", 1000];
   return new Intl.RelativeTimeFormat(language, { numeric: "auto" }).format(Math.round(ahead / size), unit);
 }
+
+/** `formatDuration` of seconds. */
+export function formatSeconds(seconds: Maybe): string {
+  return formatDuration(seconds == null ? null : seconds * 1000);
+}
+
+/** `0–3, 7` of the partitions 0, 1, 2, 3 and 7. */
+export function formatRanges(numbers: number[]): string {
+  const ranges: [number, number][] = [];
+  for (const number of numbers.toSorted((a, b) => a - b)) {
+    const last = ranges.at(-1);
+    if (last?.[1] === number - 1) last[1] = number;
+    else ranges.push([number, number]);
+  }
+  return ranges.map(([first, last]) => (first === last ? first : `${first}–${last}`)).join(", ");
+}
+
+/** `1 topic` or `1,234 topics`, for English texts. */
+export function counted(count: number, one: string, many = `${one}s`): string {
+  return `${formatNumber(count)} ${count === 1 ? one : many}`;
+}

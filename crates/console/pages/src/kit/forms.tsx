@@ -140,13 +140,14 @@ export interface FormProps {
   submit: string;
   /** What it throws appears in the form. After a success the page's data are refreshed. */
   onSubmit: () => Promise<unknown>;
+  cancel?: string;
   onCancel?: () => void;
   isDanger?: boolean;
   disabled?: boolean;
   children?: ComponentChildren;
 }
 
-export function Form({ submit, onSubmit, onCancel, isDanger, disabled, children }: FormProps) {
+export function Form({ submit, onSubmit, cancel = common.cancel, onCancel, isDanger, disabled, children }: FormProps) {
   const [isBusy, setBusy] = useState(false);
   const [error, setError] = useState<unknown>();
   const run = async (event: Event) => {
@@ -167,7 +168,7 @@ export function Form({ submit, onSubmit, onCancel, isDanger, disabled, children 
       {children}
       {error !== undefined && <ErrorNotice error={error} />}
       <footer class="row">
-        {onCancel && <Button onClick={onCancel}>{common.cancel}</Button>}
+        {onCancel && <Button onClick={onCancel}>{cancel}</Button>}
         <Button type="submit" kind={isDanger ? "danger" : "primary"} disabled={disabled || isBusy}>
           {submit}
         </Button>

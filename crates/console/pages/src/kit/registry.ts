@@ -49,7 +49,7 @@ export function addTopicTab(tab: Tab<{ topic: string }>) {
   insert(topicTabs, tab);
 }
 
-/** Adds `/groups/NAME/ID`. Orders: lag 10, members 20. */
+/** Adds `/groups/NAME/ID`. Orders: offsets 10, members 20, charts 30. */
 export function addGroupTab(tab: Tab<{ group: string }>) {
   insert(groupTabs, tab);
 }

@@ -1,0 +1,76 @@
+// The cluster's health in words: what is wrong, what to do, and where to look.
+
+import type { Finding, Overview } from "../api/cluster";
+import { formatBytes, GroupLink, Joined, LinkButton, Notice, TopicLink, ui, Visible, withQuery } from "../kit";
+import { t } from "./texts";
+
+const TONES = { critical: "bad", warning: "warn", info: "info" } as const;
+
+function words(finding: Finding): [title: string, advice: string, href: string] {
+  const topicsBy = (sort: string) => withQuery(ui`/topics`, { sort, internal: true });
+  switch (finding.kind) {
+    case "no_controller":
+      return [t.noController, t.noControllerAdvice, ui`/brokers`];
+    case "brokers_offline":
+      return [t.brokersOffline(finding.brokers), t.brokersOfflineAdvice, ui`/brokers`];
+    case "brokers_unreachable":
+      return [t.brokersUnreachable(finding.brokers), t.brokersUnreachableAdvice, ui`/brokers`];
+    case "partitions_offline":
+      return [t.offline(finding.count), t.offlineAdvice, topicsBy("-offline_partitions")];
+    case "partitions_under_min_isr":
+      return [t.underMinIsr(finding.count), t.underMinIsrAdvice, topicsBy("-under_replicated_partitions")];
+    case "partitions_under_replicated":
+      return [t.underReplicated(finding.count), t.underReplicatedAdvice, topicsBy("-under_replicated_partitions")];
+    case "log_dir_offline":
+      return [t.logDirOffline(finding.broker), t.logDirOfflineAdvice, ui`/brokers/${finding.broker}`];
+    case "disk_almost_full":
+      return [
+        t.diskFull(finding.broker, Math.round(finding.used_percent)),
+        t.diskFullAdvice(formatBytes(finding.usable_bytes)),
+        topicsBy("-size"),
+      ];
+    case "leaders_not_preferred":
+      return [t.notPreferred(finding.count), t.notPreferredAdvice, ui`/brokers`];
+    case "groups_lagging":
+      return [t.groupsLagging(finding.count), t.groupsLaggingAdvice, withQuery(ui`/groups`, { status: "lagging" })];
+    case "transactions_open_long":
+      return [t.openLong(finding.count), t.openLongAdvice, ui`/transactions`];
+    case "reassignment_running":
+      return [t.moving(finding.count), t.movingAdvice, ui`/reassignment`];
+    case "topics_not_replicated":
+      return [t.notReplicated(finding.count), t.notReplicatedAdvice, ui`/reassignment`];
+  }
+}
+
+function Examples({ finding }: { finding: Finding }) {
+  if ("topics" in finding) return <Joined items={finding.topics} each={(topic) => <TopicLink topic={topic} />} />;
+  if ("groups" in finding) return <Joined items={finding.groups} each={(group) => <GroupLink group={group} />} />;
+  if ("ids" in finding) return <Joined items={finding.ids} each={(id) => <Visible text={id} />} />;
+  return "path" in finding ? <Visible text={finding.path} /> : null;
+}
+
+export function Health({ overview }: { overview: Overview }) {
+  return (
+    <div class="stack tight">
+      {overview.health === "healthy" && (
+        <Notice tone="good" title={t.healthy}>
+          {t.healthyDetail}
+        </Notice>
+      )}
+      {overview.findings.map((finding) => {
+        const [title, advice, href] = words(finding);
+        return (
+          <Notice
+            key={title}
+            tone={TONES[finding.severity]}
+            title={title}
+            action={<LinkButton href={href}>{t.show}</LinkButton>}
+          >
+            <p>{advice}</p>
+            <Examples finding={finding} />
+          </Notice>
+        );
+      })}
+    </div>
+  );
+}

@@ -1,0 +1,140 @@
+// Health first, then the main figures, their course, and the topics and groups that matter most.
+
+import type { BrokerRow, Overview, TopicRow } from "../api/cluster";
+import { addressOf } from "../brokers/parts";
+import { groupColumns } from "../groups/columns";
+import {
+  api,
+  Card,
+  type Column,
+  CopyButton,
+  common,
+  Empty,
+  formatBytes,
+  formatCompact,
+  formatNumber,
+  formatRate,
+  type Listed,
+  Loaded,
+  Page,
+  Stat,
+  Stats,
+  Table,
+  ui,
+  useLoad,
+  withQuery,
+} from "../kit";
+import { CreateTopicButton } from "../topics/CreateTopic";
+import { topicColumns } from "../topics/columns";
+import { Health } from "./Health";
+import { t } from "./texts";
+
+export function OverviewPage() {
+  const load = useLoad<Overview>(api`/overview`, { isCached: true, refreshMs: 3000 });
+  return (
+    <Page title={t.overview}>
+      <Loaded load={load}>
+        {(overview) => (
+          <>
+            <Health overview={overview} />
+            {overview.topics === 0 && <FirstSteps />}
+            <Figures overview={overview} />
+            {overview.topics > 0 && <Rankings overview={overview} />}
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}
+
+function FirstSteps() {
+  const brokers = useLoad<Listed<BrokerRow>>(api`/brokers`, { refreshMs: 0 }).data?.items ?? [];
+  const servers = brokers
+    .filter((broker) => broker.online)
+    .slice(0, 3)
+    .map(addressOf)
+    .join(",");
+  return (
+    <Card title={t.welcome}>
+      <ol class="steps">
+        {t.steps.map((step) => (
+          <li key={step}>{step}</li>
+        ))}
+      </ol>
+      <div class="row">
+        <CreateTopicButton />
+        <span class="spacer" />
+        {servers && (
+          <>
+            <span class="muted">{t.connectTo}</span>
+            <code>{servers}</code>
+            <CopyButton text={servers} />
+          </>
+        )}
+      </div>
+    </Card>
+  );
+}
+
+function Figures({ overview }: { overview: Overview }) {
+  const { brokers_online, brokers_total, controller, groups, disk_usable } = overview;
+  return (
+    <Stats>
+      <Stat
+        label={t.brokersOnline}
+        value={`${brokers_online} / ${brokers_total}`}
+        tone={brokers_online < brokers_total ? "bad" : undefined}
+        detail={controller !== null && t.controller(controller)}
+        href={ui`/brokers`}
+      />
+      <Stat
+        label={common.topics}
+        value={formatNumber(overview.topics)}
+        detail={t.partitions(overview.partitions)}
+        href={ui`/topics`}
+      />
+      <Stat
+        label={t.written}
+        value={formatRate(overview.records_per_second)}
+        detail={formatRate(overview.bytes_per_second, formatBytes)}
+        href={withQuery(ui`/topics`, { sort: "-records_per_second" })}
+      />
+      <Stat
+        label={t.lag}
+        value={formatCompact(overview.lag)}
+        detail={groups !== null && t.groups(groups)}
+        href={ui`/groups`}
+      />
+      <Stat
+        label={t.stored}
+        value={formatBytes(overview.size)}
+        detail={disk_usable !== null && t.diskFree(formatBytes(disk_usable))}
+        href={withQuery(ui`/topics`, { sort: "-size" })}
+      />
+    </Stats>
+  );
+}
+
+function Rankings({ overview }: { overview: Overview }) {
+  const { name, rate, records, size } = topicColumns;
+  const topics = (title: string, rows: TopicRow[], columns: Column<TopicRow>[]) =>
+    rows.length > 0 && (
+      <Card title={title}>
+        <Table rows={rows} rowKey={(topic) => topic.name} columns={columns} />
+      </Card>
+    );
+  return (
+    <div class="columns">
+      {topics(t.busiest, overview.busiest_topics, [name, rate])}
+      {topics(t.largest, overview.largest_topics, [name, records, size])}
+      <Card title={t.lagging}>
+        <Table
+          rows={overview.lagging_groups}
+          rowKey={(group) => group.id}
+          columns={[groupColumns.id, groupColumns.status, groupColumns.lag]}
+          empty={<Empty title={t.noLag} icon="good" />}
+        />
+      </Card>
+    </div>
+  );
+}

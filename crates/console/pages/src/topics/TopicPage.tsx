@@ -1,0 +1,80 @@
+// One topic: its figures, and the tabs that the folders have registered.
+
+import type { Topic } from "../api/cluster";
+import {
+  api,
+  Badge,
+  common,
+  formatBytes,
+  formatDuration,
+  formatNumber,
+  formatRate,
+  Loaded,
+  Menu,
+  Page,
+  type PageProps,
+  Stat,
+  Stats,
+  Tabs,
+  ui,
+  useLoad,
+} from "../kit";
+import { topicTabs } from "../kit/registry";
+import { topicActions } from "./actions";
+import { TopicBadges } from "./columns";
+import { t } from "./texts";
+
+export function TopicPage({ params: { topic: name = "", tab } }: PageProps) {
+  const load = useLoad<Topic>(api`/topics/${name}`);
+  const current = topicTabs.find(({ id }) => id === tab) ?? topicTabs[0];
+  const tabs = topicTabs.map(({ id, title }) => ({ id, title, href: ui`/topics/${name}/${id}` }));
+  const badges = load.data && (
+    <>
+      <TopicBadges topic={load.data} />
+      {load.data.cleanup_policy?.includes("compact") && <Badge>{t.compacted}</Badge>}
+    </>
+  );
+  const actions = load.data && <Menu title={common.actions} items={topicActions(load.data)} />;
+  return (
+    <Page title={name} parent={{ title: common.topics, href: ui`/topics` }} badges={badges} actions={actions}>
+      <Loaded load={load}>
+        {(topic) => (
+          <>
+            <Figures topic={topic} />
+            <Tabs tabs={tabs} current={current?.id ?? ""} />
+            {current && <current.component key={name} topic={name} />}
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}
+
+function retentionOf({ cleanup_policy, retention_ms, retention_bytes }: Topic) {
+  if (cleanup_policy === "compact") return { value: t.forever, detail: t.lastOfKey };
+  const detail = retention_bytes !== null && retention_bytes >= 0 && t.atMost(formatBytes(retention_bytes));
+  return { value: retention_ms === -1 ? t.forever : formatDuration(retention_ms), detail };
+}
+
+function Figures({ topic }: { topic: Topic }) {
+  const tab = (id: string) => ui`/topics/${topic.name}/${id}`;
+  return (
+    <Stats>
+      <Stat label={t.records} value={formatNumber(topic.records)} detail={formatBytes(topic.size)} />
+      <Stat label={t.rate} value={formatRate(topic.records_per_second)} detail={t.rateHint} />
+      <Stat
+        label={common.partitions}
+        value={formatNumber(topic.partitions)}
+        detail={t.replicasEach(topic.replication_factor)}
+        href={tab("partitions")}
+      />
+      <Stat
+        label={t.lag}
+        value={formatNumber(topic.lag)}
+        detail={topic.groups !== null && t.groupCount(topic.groups)}
+        href={tab("groups")}
+      />
+      <Stat label={t.retention} {...retentionOf(topic)} href={tab("configs")} />
+    </Stats>
+  );
+}
