@@ -3,12 +3,15 @@
 pub mod cluster;
 pub mod list;
 
+mod pages;
+
 use gateway::Routes;
 
 /// The pages, their API and the REST API.
 pub fn routes() -> Routes {
     let areas = [
         // One line for each area.
+        pages::routes(),
         rest::routes(),
         cluster::routes(),
     ];

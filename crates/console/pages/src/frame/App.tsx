@@ -28,7 +28,7 @@ export function App() {
       </main>
     );
   }
-  if (wasRefused || (me.needs_login && me.principal === null)) return <Login mechanisms={me.mechanisms} />;
+  if (wasRefused || currentCluster()?.needs_login) return <Login me={me} />;
   return (
     <>
       <Frame me={me}>

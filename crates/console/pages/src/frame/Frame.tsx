@@ -58,7 +58,7 @@ export function Frame({ me, children }: { me: Me; children: ComponentChildren })
         <span class="spacer" />
         {me.is_read_only && <Badge>{t.readOnly}</Badge>}
         <Preferences />
-        {me.mechanisms.length > 0 && me.principal !== null && (
+        {me.principal !== null && (
           <>
             <span class="minor">
               <Visible text={me.principal.replace(/^User:/, "")} />
@@ -76,13 +76,15 @@ export function Frame({ me, children }: { me: Me; children: ComponentChildren })
   );
 }
 
-function ClusterSwitch({ me }: { me: Me }) {
+export function ClusterSwitch({ me }: { me: Me }) {
   const cluster = currentCluster();
-  const options = me.clusters.map(({ name, error }) => [name, error === null ? name : `${name} ⚠`] as const);
+  const options = me.clusters.map(
+    ({ name, error, needs_login }) => [name, error === null || needs_login ? name : `${name} ⚠`] as const,
+  );
   const open = (name: string) => location.assign(withQuery("/ui/", { cluster: name }));
   return (
     <div class="cluster">
-      <span class={`dot ${cluster?.error === null ? "good" : "bad"}`} />
+      <span class={`dot ${cluster?.error === null ? "good" : cluster?.needs_login ? "neutral" : "bad"}`} />
       {cluster && options.length === 1 ? (
         <span title={cluster.cluster_id ?? ""}>{cluster.name}</span>
       ) : (

@@ -1,18 +1,22 @@
 // The login with a password or a token. The address stays, so a shared link leads to its page afterwards.
 
 import { useState } from "preact/hooks";
-import { Card, Field, Form, Segments, send, TextInput } from "../kit";
+import { Card, currentCluster, Field, Form, Segments, send, TextInput } from "../kit";
 import type { Me } from "../kit/session";
+import { ClusterSwitch } from "./Frame";
 import { Preferences } from "./Preferences";
 import { t } from "./texts";
 
-export function Login({ mechanisms }: Pick<Me, "mechanisms">) {
+export function Login({ me }: { me: Me }) {
+  const { mechanisms } = me;
   const [kind, setKind] = useState(mechanisms[0] ?? "password");
   const [username, setUsername] = useState("");
   const [password, setPassword] = useState("");
   const [token, setToken] = useState("");
   const logIn = async () => {
-    await send("POST", "/api/login", kind === "token" ? { token: token.trim() } : { username, password });
+    const credentials = kind === "token" ? { token } : { username, password };
+    // Naming the cluster keeps the password from the other clusters.
+    await send("POST", "/api/login", { ...credentials, cluster: currentCluster()?.name });
     location.reload();
   };
   return (
@@ -24,6 +28,7 @@ export function Login({ mechanisms }: Pick<Me, "mechanisms">) {
       <Card>
         <h1>{t.logIn}</h1>
         <p class="muted">{t.loginHint}</p>
+        {me.clusters.length > 1 && <ClusterSwitch me={me} />}
         {mechanisms.length > 1 && (
           <Segments label={t.loginKind} value={kind} onChange={setKind} options={mechanisms.map((id) => [id, t[id]])} />
         )}

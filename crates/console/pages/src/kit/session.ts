@@ -5,6 +5,7 @@ import { Store } from "./store";
 export interface Cluster {
   cluster_id: string | null;
   name: string;
+  needs_login: boolean;
   error: string | null;
 }
 
