@@ -1,0 +1,35 @@
+// The page Reassignment: the moves that run, and a plan for new ones.
+
+import type { Elected, Reassignments } from "../api/cluster";
+import { ActionButton, api, formatNumber, Loaded, Page, send, toast, useLoad } from "../kit";
+import { Planner } from "./Planner";
+import { tellFailures } from "./parts";
+import { Running } from "./Running";
+import { t } from "./texts";
+
+async function electLeaders() {
+  const { elected, failed } = await send<Elected>("POST", api`/elect-leaders`, {});
+  toast(t.elected(formatNumber(elected)));
+  tellFailures(failed);
+}
+
+export function Reassignment() {
+  const load = useLoad<Reassignments>(api`/reassignments?page_size=1`, { refreshMs: 2000 });
+  const elect = (
+    <ActionButton writes action={electLeaders}>
+      {t.elect}
+    </ActionButton>
+  );
+  return (
+    <Page title={t.reassignment} hint={t.hint} actions={elect}>
+      <Loaded load={load}>
+        {(state) => (
+          <>
+            <Running state={state} />
+            <Planner />
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}
