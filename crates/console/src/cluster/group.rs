@@ -139,8 +139,9 @@ impl Reading {
             let topic = topics::find(&self.topics, &one.topic);
             one.lag_seconds = match (one.lag, topic, one.committed.zip(one.end)) {
                 (Some(0), ..) => Some(0.0),
-                (_, Some(topic), Some(offsets)) => {
-                    watch.ages.seconds(&access.cluster, (topic, one.partition), offsets, &mut budget).await
+                (_, Some(topic), Some((committed, end))) => {
+                    let unread = committed.max(one.start.unwrap_or(0))..end;
+                    watch.ages.seconds(&access.cluster, (topic, one.partition), unread, &mut budget).await
                 }
                 _ => None,
             };

@@ -59,7 +59,7 @@ pub struct GroupFigures {
 
 impl GroupFigures {
     fn status(&self) -> Option<GroupStatus> {
-        // An age of 0 means that only the marker of a transaction is left.
+        // An age of 0 means that only markers of transactions or deleted records are left.
         let is_behind = self.lag > Some(0) && self.lag_seconds != Some(0.0);
         Some(match (self.members?, self.lag_seconds.unwrap_or(0.0)) {
             (0, _) if is_behind => GroupStatus::Lagging,

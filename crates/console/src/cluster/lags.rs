@@ -106,7 +106,8 @@ impl Lags {
             let rate = traffic.of(topic).and_then(|one| one.records_per_second).filter(|rate| *rate > 0.0);
             let lag = group.topics.iter().find(|(name, _)| *name == topic.name).and_then(|(_, lag)| *lag);
             let estimate = lag.zip(rate).map(|(lag, rate)| (lag as f64 / rate * 10.0).ceil() / 10.0);
-            let offsets = (worst.offset, worst.offset.saturating_add(worst.lag));
+            let start = traffic.of(topic).and_then(|one| one.starts.get(worst.partition));
+            let unread = worst.offset.max(start.unwrap_or(0))..worst.offset.saturating_add(worst.lag);
             let mut nothing = 0;
             let budget = if estimate.is_some_and(|seconds| seconds <= SLOW_SECONDS) {
                 &mut nothing
@@ -114,7 +115,7 @@ impl Lags {
                 &mut budget
             };
             group.seconds =
-                ages.seconds(cluster, (topic, worst.partition), offsets, budget).await.or(estimate);
+                ages.seconds(cluster, (topic, worst.partition), unread, budget).await.or(estimate);
         }
     }
 }

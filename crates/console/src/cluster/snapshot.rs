@@ -93,6 +93,7 @@ pub struct Traffic {
 
 pub struct TopicTraffic {
     id: Uuid,
+    pub starts: Offsets,
     pub ends: Offsets,
     pub records: Option<i64>,
     pub records_per_second: Option<f64>,
@@ -109,7 +110,7 @@ impl Traffic {
                 rate(ends.beyond(&then.ends)?, at - earlier.at, then.records_per_second)
             });
             let records = ends.beyond(&starts);
-            (topic.name.clone(), TopicTraffic { id: topic.id, ends, records, records_per_second })
+            (topic.name.clone(), TopicTraffic { id: topic.id, starts, ends, records, records_per_second })
         });
         Traffic { at, topics: topics.collect() }
     }

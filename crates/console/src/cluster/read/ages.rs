@@ -2,11 +2,12 @@
 //! is read. The times are remembered, so a group that stands still costs one fetch in all.
 
 use std::collections::HashMap;
+use std::ops::Range;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use client::messages::FetchRequest;
 use client::messages::fetch_request::{FetchPartition, FetchTopic};
-use client::{AclOperation, Cluster, ErrorCode, TimestampType, Uuid};
+use client::{AclOperation, Cluster, TimestampType, Uuid};
 use records::Header;
 
 use super::topics::Topic;
@@ -19,12 +20,8 @@ const REMEMBERED_MAX: usize = 10_000;
 #[derive(Clone, Copy, Debug)]
 enum Written {
     At(i64),
-    /// Only the marker of a transaction is left to read.
+    /// The marker of a transaction, which no consumer sees.
     Marker,
-    /// Retention has deleted the record.
-    Deleted {
-        start: i64,
-    },
     Unknown,
 }
 
@@ -33,30 +30,23 @@ enum Written {
 pub struct Ages(Mutex<HashMap<(Uuid, i32, i64), Written>>);
 
 impl Ages {
-    /// The age in seconds of the first record from `offset` on. It is 0 only if no record is left to read, and None if
-    /// the user may not read the topic. A fetch takes one from `budget`, and is left out if the budget is used up.
+    /// The age in seconds of the first record in `unread`. It is 0 only if no record is left to read, and None if the user
+    /// may not read the topic. A fetch takes one from `budget`, and is left out if the budget is used up.
     pub async fn seconds(
         &self,
         cluster: &Cluster,
         (topic, partition): (&Topic, i32),
-        (offset, end): (i64, i64),
+        unread: Range<i64>,
         budget: &mut usize,
     ) -> Option<f64> {
-        let mut written = self.written(cluster, (topic, partition), offset, budget).await?;
-        let mut offset = offset;
-        // The second look is behind a marker, or at the start of the log.
-        if let Written::Marker | Written::Deleted { .. } = written {
-            offset = if let Written::Deleted { start } = written { start } else { offset + 1 };
-            if offset >= end {
-                return Some(0.0);
+        for offset in unread {
+            match self.written(cluster, (topic, partition), offset, budget).await? {
+                Written::At(time) => return Some(now_ms().saturating_sub(time).max(1) as f64 / 1000.0),
+                Written::Marker => {}
+                Written::Unknown => return None,
             }
-            written = self.written(cluster, (topic, partition), offset, budget).await?;
         }
-        match written {
-            Written::At(time) => Some(now_ms().saturating_sub(time).max(1) as f64 / 1000.0),
-            Written::Marker if offset + 1 >= end => Some(0.0),
-            _ => None,
-        }
+        Some(0.0)
     }
 
     async fn written(
@@ -77,8 +67,8 @@ impl Ages {
         if remembered.len() >= REMEMBERED_MAX {
             remembered.clear();
         }
-        // The start of the log moves on, and a topic without an id cannot be told from others.
-        if !matches!(written, Written::Deleted { .. }) && !topic.id.is_zero() {
+        // A topic without an id cannot be told from others.
+        if !topic.id.is_zero() {
             remembered.insert(key, written);
         }
         Some(written)
@@ -98,11 +88,6 @@ async fn fetch(cluster: &Cluster, topic: &Topic, partition: i32, fetch_offset: i
     let request = FetchRequest { max_bytes: 1, topics, ..Default::default() };
     let response = ask_at_most(cluster, leader, &request, VERSION_WITH_NAMES).await.ok()?;
     let found = response.responses.first()?.partitions.first()?;
-    if ErrorCode::from(found.error_code) == ErrorCode::OffsetOutOfRange {
-        let topics = std::slice::from_ref(topic);
-        let start = super::offsets::at_time(cluster, topics, client::EARLIEST).await.pop()?.get(partition)?;
-        return Some(Written::Deleted { start });
-    }
     let bytes = found.records.bytes()?;
     Some(of_header(&Header::parse(&bytes).ok()??, fetch_offset))
 }

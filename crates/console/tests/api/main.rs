@@ -1,0 +1,3 @@
+//! The console's API, over HTTP and against real nodes.
+
+mod cluster;
