@@ -28,6 +28,7 @@ const TARGETS: &[(&str, &[&str])] = &[
     ("server", &["--test", "fuzz"]),
     ("barnabas-http", &["--lib", "fuzz::"]),
     ("client", &["--lib", "fuzz::"]),
+    ("rest", &["--lib", "fuzz::"]),
 ];
 
 /// The number of seeds to run between checks of the time limit.

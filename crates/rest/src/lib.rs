@@ -1,5 +1,42 @@
-//! The REST API, with the paths of Confluent's REST Proxy.
+//! The REST API, with the paths of Confluent's REST Proxy. Every handler is a client of the cluster with the caller's
+//! login.
+//!
+//! `v3` administers and produces, `v2` produces and consumes in groups, and `stream` sends a topic as one long response.
+//! Only `formats` converts between JSON and the bytes of records.
 
-pub fn routes() -> gateway::Routes {
-    gateway::Routes::new()
+mod document;
+mod errors;
+mod formats;
+#[cfg(test)]
+mod fuzz;
+#[cfg(test)]
+#[path = "../../../fuzz/fuzzing.rs"]
+mod fuzzing;
+mod groups;
+mod limits;
+mod lookup;
+mod producing;
+mod request;
+mod stream;
+mod v2;
+mod v3;
+
+use axum::{Extension, Router};
+use gateway::Routes;
+
+pub use limits::Limits;
+
+/// All routes, with the default limits.
+pub fn routes() -> Routes {
+    routes_with(Limits::default())
+}
+
+/// All routes. The OpenAPI document lists v3 once, although it also answers below `/kafka`.
+pub fn routes_with(limits: Limits) -> Routes {
+    let v3 = document::complete(v3::routes(), "v3");
+    let (below_kafka, _) = v3.clone().split_for_parts();
+    v3.merge(Router::new().nest("/kafka", below_kafka).into())
+        .merge(document::complete(v2::routes(), "v2"))
+        .merge(document::complete(stream::routes(), "stream"))
+        .layer(Extension(limits))
 }

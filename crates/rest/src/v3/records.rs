@@ -1,0 +1,278 @@
+//! Producing in v3: the form of a record and of its answer, and the two routes. `record_stream` runs a stream.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use axum::Json;
+use axum::body::Body;
+use axum::http::StatusCode;
+use axum::response::Response;
+use bytes::Bytes;
+use client::{Header, ProducerRecord, RecordMetadata};
+use gateway::{Access, ApiError, Routes};
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
+use utoipa::ToSchema;
+use utoipa_axum::routes;
+
+use super::record_stream;
+use crate::errors::{BAD_BATCH, BAD_REQUEST, NO_PARTITION, in_v3};
+use crate::formats::{Data, Format, from_base64};
+use crate::producing::{Deliveries, LoginProducer};
+use crate::request::{Few, Names, parse, read_body};
+
+const BATCH_ENTRIES_MAX: usize = 1000;
+const ID_CHARACTERS_MAX: usize = 80;
+
+pub fn routes() -> Routes {
+    Routes::default().routes(routes!(produce)).routes(routes!(produce_batch))
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = ProduceRecordRequest)]
+pub struct Record<'a> {
+    /// Only in a batch, where it pairs the record with its answer.
+    #[serde(borrow)]
+    #[schema(value_type = Option<String>)]
+    id: Option<&'a RawValue>,
+    partition_id: Option<i32>,
+    #[schema(value_type = Option<Vec<RecordHeader>>)]
+    headers: Option<Few<RecordHeader>>,
+    #[serde(borrow)]
+    key: Option<Data<'a>>,
+    #[serde(borrow)]
+    value: Option<Data<'a>>,
+    /// Such as `2026-01-31T12:00:00Z`. The default is now.
+    timestamp: Option<String>,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = ProduceRecordHeader)]
+struct RecordHeader {
+    name: String,
+    /// In base64.
+    value: Option<String>,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = ProduceBatchRequest)]
+struct Batch<'a> {
+    #[serde(borrow)]
+    #[schema(value_type = Vec<Record>)]
+    entries: Few<&'a RawValue>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[schema(as = ProduceRecordResponse)]
+struct Written {
+    /// Only in a batch.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    id: Option<String>,
+    cluster_id: String,
+    topic_name: String,
+    partition_id: i32,
+    offset: i64,
+    timestamp: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key: Option<Size>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    value: Option<Size>,
+}
+
+#[derive(Clone, Copy, Serialize, ToSchema)]
+#[schema(as = ProduceResponseData)]
+pub struct Size {
+    pub r#type: Format,
+    pub size: usize,
+}
+
+#[derive(Default, Serialize, ToSchema)]
+#[schema(as = ProduceBatchResponse)]
+struct BatchOutcome {
+    successes: Vec<Written>,
+    failures: Vec<Refused>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[schema(as = ProduceBatchFailure)]
+struct Refused {
+    id: String,
+    #[serde(flatten)]
+    failure: ApiError,
+}
+
+/// Produces one record, or a stream of them.
+///
+/// The body is JSON objects, one after the other. The response has one line for each, in the same order, and starts while
+/// the request is still being sent. Each line has an `error_code`, which is 200 for a record that was written.
+#[utoipa::path(post, path = "/v3/clusters/{cluster_id}/topics/{topic_name}/records", request_body = Record,
+    responses((status = 200, body = Written)))]
+async fn produce(access: Access, names: Names, body: Body) -> Result<Response, ApiError> {
+    let destination = Destination::of(&access, &names).await?;
+    record_stream::run(destination, &access.cluster_id, body).await
+}
+
+/// Produces a list of records, each with an id.
+#[utoipa::path(post, path = "/v3/clusters/{cluster_id}/topics/{topic_name}/records:batch", request_body = Batch,
+    responses((status = 207, body = BatchOutcome)))]
+async fn produce_batch(
+    access: Access,
+    names: Names,
+    body: Body,
+) -> Result<(StatusCode, Json<BatchOutcome>), ApiError> {
+    let body = read_body(body).await?;
+    let destination = Destination::of(&access, &names).await?;
+    let (ids, records) = entries(&body, &destination.topic)?;
+    let answers = destination.send(records).await.answers().await;
+    let mut outcome = BatchOutcome::default();
+    for (id, answer) in ids.into_iter().zip(answers) {
+        match answer {
+            Ok((place, [key, value])) => outcome.successes.push(Written {
+                id: Some(id),
+                cluster_id: access.cluster_id.clone(),
+                topic_name: destination.topic.to_string(),
+                partition_id: place.partition,
+                offset: place.offset,
+                timestamp: format_time(place.timestamp),
+                key,
+                value,
+            }),
+            Err(error) => outcome.failures.push(Refused { id, failure: error }),
+        }
+    }
+    Ok((StatusCode::MULTI_STATUS, Json(outcome)))
+}
+
+fn entries(body: &Bytes, topic: &Arc<str>) -> Result<(Vec<String>, Vec<Converted>), ApiError> {
+    let entries = parse::<Batch<'_>>(body)?.entries.0;
+    if !(1..=BATCH_ENTRIES_MAX).contains(&entries.len()) {
+        return Err(ApiError::new(BAD_BATCH, format!("A batch must have 1 to {BATCH_ENTRIES_MAX} entries.")));
+    }
+    let (mut ids, mut records, mut seen) = (Vec::new(), Vec::new(), HashSet::new());
+    for entry in entries {
+        let record: Record<'_> = parse(entry.get().as_bytes())?;
+        let id = record.id.and_then(|id| serde_json::from_str::<String>(id.get()).ok()).unwrap_or_default();
+        if !(1..=ID_CHARACTERS_MAX).contains(&id.chars().count()) || !seen.insert(id.clone()) {
+            let text = format!(
+                "Each entry needs an id of its own: a string of 1 to {ID_CHARACTERS_MAX} characters."
+            );
+            return Err(ApiError::new(BAD_BATCH, text));
+        }
+        ids.push(id);
+        records.push(Record { id: None, ..record }.convert(topic, body));
+    }
+    Ok((ids, records))
+}
+
+/// The sizes of a key and a value.
+pub type Sizes = [Option<Size>; 2];
+pub type Converted = Result<(ProducerRecord, Sizes), ApiError>;
+
+impl Record<'_> {
+    /// `source` holds the bytes from which the record was parsed.
+    pub fn convert(self, topic: &Arc<str>, source: &Bytes) -> Converted {
+        if self.id.is_some() {
+            return Err(ApiError::new(BAD_REQUEST, "Only the entries of records:batch have an id."));
+        }
+        let bytes = |data: Option<Data<'_>>| data.map_or(Ok(None), |data| data.to_bytes(source));
+        let (key, value) = (bytes(self.key)?, bytes(self.value)?);
+        let sizes = [&key, &value]
+            .map(|data| data.as_ref().map(|(format, bytes)| Size { r#type: *format, size: bytes.len() }));
+        let header = |header: RecordHeader| {
+            let value = header.value.as_deref().map(from_base64).transpose();
+            let value =
+                value.map_err(|_| ApiError::new(BAD_REQUEST, "The value of a header must be in base64."))?;
+            Ok(Header { key: header.name, value })
+        };
+        let record = ProducerRecord {
+            topic: Arc::clone(topic),
+            partition: self.partition_id,
+            timestamp: self.timestamp.as_deref().map(parse_time).transpose()?,
+            key: key.map(|(_, bytes)| bytes),
+            value: value.map(|(_, bytes)| bytes),
+            headers: self
+                .headers
+                .into_iter()
+                .flat_map(|few| few.0)
+                .map(header)
+                .collect::<Result<_, ApiError>>()?,
+        };
+        Ok((record, sizes))
+    }
+}
+
+/// The topic of a request, and the producer of its login.
+pub struct Destination {
+    pub topic: Arc<str>,
+    producer: Arc<LoginProducer>,
+}
+
+/// Records that are on their way, and between them those that were refused.
+pub struct Sent {
+    records: Vec<Result<Sizes, ApiError>>,
+    deliveries: Deliveries,
+}
+
+impl Destination {
+    async fn of(access: &Access, names: &Names) -> Result<Destination, ApiError> {
+        Ok(Destination { topic: names.text("topic_name").into(), producer: LoginProducer::of(access).await? })
+    }
+
+    pub async fn send(&self, converted: Vec<Converted>) -> Sent {
+        let highest = converted.iter().flatten().filter_map(|(record, _)| record.partition).max();
+        // A request without a valid record must not create the topic.
+        let checked = match converted.iter().any(Result::is_ok) {
+            true => self.producer.check(&self.topic, highest.as_slice()).await,
+            false => Ok(()),
+        };
+        let missing_topic = checked.err().filter(|error| error.code != NO_PARTITION);
+        let mut accepted = Vec::with_capacity(converted.len());
+        let admit = |converted: Converted| {
+            let (record, sizes) = converted?;
+            if let Some(error) = &missing_topic {
+                return Err(in_v3(error.clone()));
+            }
+            if let Some(partition) = record.partition {
+                self.producer.check_cached(&self.topic, &[partition]).map_err(in_v3)?;
+            }
+            accepted.push(record);
+            Ok(sizes)
+        };
+        let records = converted.into_iter().map(admit).collect();
+        Sent { records, deliveries: self.producer.send(accepted).await }
+    }
+}
+
+impl Sent {
+    /// The answer to each record, in order.
+    pub async fn answers(self) -> impl Iterator<Item = Result<(RecordMetadata, Sizes), ApiError>> {
+        let mut outcomes = self.deliveries.wait().await;
+        self.records.into_iter().filter_map(move |record| match record {
+            Ok(sizes) => {
+                Some(outcomes.next()?.map(|place| (place, sizes)).map_err(|error| in_v3(error.into())))
+            }
+            Err(error) => Some(Err(error)),
+        })
+    }
+}
+
+/// Milliseconds since 1970.
+pub fn parse_time(text: &str) -> Result<i64, ApiError> {
+    let nanoseconds = OffsetDateTime::parse(text, &Rfc3339).ok().map(OffsetDateTime::unix_timestamp_nanos);
+    let milliseconds =
+        nanoseconds.filter(|since| *since >= 0).and_then(|since| i64::try_from(since / 1_000_000).ok());
+    milliseconds.ok_or_else(|| {
+        ApiError::new(BAD_REQUEST, "A time must look like 2026-01-31T12:00:00Z, and not be before 1970.")
+    })
+}
+
+/// None for a record without a timestamp, or with one after the year 9999.
+pub fn format_time(milliseconds: i64) -> Option<String> {
+    let time = OffsetDateTime::from_unix_timestamp_nanos(i128::from(milliseconds) * 1_000_000).ok()?;
+    time.format(&Rfc3339).ok().filter(|_| milliseconds >= 0)
+}
