@@ -148,7 +148,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         "barnabas",
         &[
             "types", "text", "platform", "records", "protocol", "storage", "metadata", "server", "tools",
-            "client", "broker", "tls",
+            "client", "broker", "tls", "sasl", "barnabas-http", "gateway", "console",
         ],
     ),
 ];

@@ -68,6 +68,7 @@ pub fn own() -> Vec<Command> {
         of_clap::<node::Check>("check-config"),
         of_clap::<stop::Arguments>("server-stop"),
         of_clap::<cluster::Arguments>("cluster"),
+        of_clap::<crate::console::Arguments>("console"),
         of_clap::<crate::secure::Arguments>("secure"),
         Command::new("storage", &storage::COMMANDS, &storage::flags()),
         Command::new("run-class", &[], &["--help"]),

@@ -21,5 +21,8 @@ struct Arguments {}
 
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
     crate::arguments::parse::<Arguments>(arguments);
-    crate::node::exit_code(server::container::run(&|_| Ok(Vec::new())).and_then(crate::node::check_end))
+    crate::node::exit_code(
+        server::container::run(&|node| crate::console::NodeConsole::default().start(node))
+            .and_then(crate::node::check_end),
+    )
 }

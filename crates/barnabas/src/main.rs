@@ -9,6 +9,7 @@ use std::process::ExitCode;
 mod arguments;
 mod cluster;
 mod completion;
+mod console;
 mod container;
 mod daemon;
 #[cfg(feature = "gssapi")]
@@ -74,7 +75,7 @@ fn main() -> ExitCode {
 /// Runs the command with this name. The first element of `arguments` is the program name to show in usage messages.
 fn run(name: &str, mut arguments: Vec<OsString>) -> ExitCode {
     let short = name.strip_prefix("kafka-").unwrap_or(name);
-    if !matches!(short, "server" | "server-start" | "container") {
+    if !matches!(short, "server" | "server-start" | "container" | "console") {
         tools::exit_when_output_closes();
     }
     match short {
@@ -84,6 +85,7 @@ fn run(name: &str, mut arguments: Vec<OsString>) -> ExitCode {
         }
         "check-config" => node::check_config(arguments),
         "run-class" => run_class::run(&arguments[1..]),
+        "console" => console::run(arguments),
         "container" => container::run(arguments),
         "links" => links::run(arguments),
         "secure" => secure::run(arguments),

@@ -15,6 +15,10 @@ Run a node:
   storage random-uuid|info|format           describes and formats log directories
   container                                 formats and starts a node as Kafka's container image does
 
+Look at a cluster in a browser, or reach it with curl:
+  console --bootstrap-server HOST:PORT      the web console and the REST API alone, also for Apache Kafka.
+                                            Plain `barnabas` has them too, and prints their address
+
 Try a cluster of several nodes on this machine:
   cluster start|status|stop                 for example: barnabas cluster start --nodes 3
                                             status --watch shows leaders, lag and in-sync replicas every second

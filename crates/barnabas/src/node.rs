@@ -14,6 +14,7 @@ use server::configuration::{ConfigurationValues, environment_variables};
 use server::process::ProcessEnd;
 use server::start_check::{self, Startable};
 
+use crate::console::NodeConsole;
 use crate::{daemon, log_file};
 
 /// Starts a node in the foreground. Ctrl-C, SIGTERM or SIGHUP shuts it down cleanly.
@@ -92,8 +93,9 @@ pub fn exit_code(outcome: anyhow::Result<()>) -> ExitCode {
 }
 
 fn run(start: &Start) -> anyhow::Result<()> {
-    let given = given(start.file.as_ref(), &start.overrides).map_err(anyhow::Error::msg)?;
-    check_end(server::node::run(&given, &|_| Ok(Vec::new()), &|| {})?)
+    let mut given = given(start.file.as_ref(), &start.overrides).map_err(anyhow::Error::msg)?;
+    let console = NodeConsole::reserve(&mut given)?;
+    check_end(server::node::run(&given, &|node| console.start(node), &|| {})?)
 }
 
 /// Returns `Ok` if the node stopped normally, or an error with the reason if it failed.
@@ -124,7 +126,12 @@ pub fn check_config(arguments: Vec<OsString>) -> ExitCode {
     }
     let name = file.display().to_string();
     let checked = given.check().map_err(|error| error.to_string()).and_then(|config| {
+        let with_console = |mut startable: Startable| {
+            startable.warnings.extend(NodeConsole::check(&config)?);
+            Ok(startable)
+        };
         start_check::check(&config, &name)
+            .and_then(with_console)
             .map_err(|error| format!("{name}: valid, but a node cannot start with this file: {error:#}"))
     });
     match checked {
@@ -183,7 +190,7 @@ fn shown(path: &Path, overrides: &Overrides) -> String {
 
 /// The default folder for data: `$XDG_DATA_HOME/barnabas`, or else `~/.local/share/barnabas`, or else `barnabas-data`
 /// in the current directory.
-fn data_folder() -> PathBuf {
+pub fn data_folder() -> PathBuf {
     let folder = |name: &str| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
     let home = folder("HOME").map(|home| home.join(".local/share"));
     let data = folder("XDG_DATA_HOME").or(home);

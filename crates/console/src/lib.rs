@@ -3,15 +3,23 @@
 pub mod cluster;
 pub mod list;
 
+mod alerts;
+mod history;
 mod pages;
+mod watch;
 
 use gateway::Routes;
+
+pub use alerts::Alerts;
+pub use watch::{Watching, watch};
 
 /// The pages, their API and the REST API.
 pub fn routes() -> Routes {
     let areas = [
         // One line for each area.
         pages::routes(),
+        alerts::routes(),
+        history::routes(),
         rest::routes(),
         cluster::routes(),
     ];

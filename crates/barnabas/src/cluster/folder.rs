@@ -47,6 +47,13 @@ impl Folder {
         self.0.join(format!("node-{id}.log"))
     }
 
+    /// The line with which the node has announced its console at its last start.
+    pub fn console_line(&self, id: u16) -> Option<String> {
+        let log = String::from_utf8_lossy(&fs::read(self.log(id)).ok()?).into_owned();
+        let (_, since_start) = log.rsplit_once(" is ready on ")?;
+        since_start.lines().find(|line| line.starts_with("Console: ")).map(str::to_owned)
+    }
+
     fn pid_file(&self, id: u16) -> PathBuf {
         self.0.join(format!("node-{id}.pid"))
     }
@@ -121,7 +128,8 @@ impl Folder {
                  log.dirs={}\n\
                  default.replication.factor={replicas}\noffsets.topic.replication.factor={replicas}\n\
                  transaction.state.log.replication.factor={replicas}\n\
-                 group.initial.rebalance.delay.ms=0\ngroup.streams.initial.rebalance.delay.ms=0\n",
+                 group.initial.rebalance.delay.ms=0\ngroup.streams.initial.rebalance.delay.ms=0\n\
+                 barnabas.console.listener=auto\n",
                 folder.data(id).display()
             );
             fs::write(self.properties(id), text)?;

@@ -23,6 +23,10 @@ pub fn of_node(plan: &Plan, node: &Node, password: &str) -> String {
         + &path("ssl.truststore.location", AUTHORITY_FILE);
     let audit = path("barnabas.audit.file", &format!("audit-{id}.log"));
     let (metrics_host, metrics_port) = (if bound.is_empty() { "0.0.0.0" } else { &bound }, 9463 + id);
+    let console = match node.is_on_loopback() {
+        true => "barnabas.console.listener=auto".to_owned(),
+        false => format!("#barnabas.console.listener={metrics_host}:{}", 8079 + id),
+    };
     let replicas = plan.nodes.len().min(3);
     let login = login(NODE_USER, password);
     let mut text = format!(
@@ -57,6 +61,9 @@ super.users=User:{ADMIN_USER};User:{NODE_USER};User:CN={NODE_USER}
 # Remove a # to get an audit log, or metrics over HTTPS for users who may describe the cluster.
 #{audit}#barnabas.metrics.listener={metrics_host}:{metrics_port}
 #barnabas.metrics.security=SASL_SSL
+
+# The web console and the REST API, over HTTPS. Each user logs in with their own password.
+{console}
 "
     );
     if node.is_on_loopback() {

@@ -15,6 +15,8 @@ use super::TlsSession;
 
 /// The node has one thread for the handshakes of clients for each this many processors.
 const PROCESSORS_PER_THREAD: usize = 4;
+/// On a shared processor, an actor that wakes up then runs first, and handshakes still get a quarter of a busy one.
+const CLIENT_NICENESS: i32 = 5;
 /// The most threads that wait for a token endpoint or a KDC at the same time.
 const BLOCKING_THREADS_MAX: usize = 4;
 
@@ -67,7 +69,8 @@ pub struct Handshakes {
 impl Default for Handshakes {
     fn default() -> Handshakes {
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
-        let for_clients = (0..processors.div_ceil(PROCESSORS_PER_THREAD)).map(|_| Worker::default());
+        let for_clients = (0..processors.div_ceil(PROCESSORS_PER_THREAD))
+            .map(|_| Worker { niceness: CLIENT_NICENESS, ..Worker::default() });
         Handshakes {
             for_clients: for_clients.collect(),
             next: AtomicUsize::new(0),
@@ -139,7 +142,11 @@ impl Handshakes {
 
 /// A thread that runs many handshakes at once.
 #[derive(Default)]
-struct Worker(Mutex<Option<Handle>>);
+struct Worker {
+    running: Mutex<Option<Handle>>,
+    /// How much lower than an actor's the thread's priority is.
+    niceness: i32,
+}
 
 impl Worker {
     fn run(
@@ -163,7 +170,7 @@ impl Worker {
 
     /// Returns the handle of the thread's runtime. Starts the thread if it is not running.
     fn handle(&self) -> io::Result<Handle> {
-        let mut running = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(handle) = &*running {
             return Ok(handle.clone());
         }
@@ -174,7 +181,12 @@ impl Worker {
             .build()?;
         let handle = runtime.handle().clone();
         let thread = std::thread::Builder::new().name("handshakes".to_owned());
-        thread.spawn(move || runtime.block_on(std::future::pending::<()>()))?;
+        let niceness = self.niceness;
+        thread.spawn(move || {
+            // On Linux this applies to the calling thread alone.
+            let _ = rustix::process::nice(niceness);
+            runtime.block_on(std::future::pending::<()>());
+        })?;
         Ok(running.insert(handle).clone())
     }
 }

@@ -1,0 +1,101 @@
+//! `barnabas console`: the console without a node, for any cluster that speaks Kafka's protocol.
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use anyhow::{Context, Result, ensure};
+use clap::Parser;
+use client::Properties;
+use server::node::warn;
+
+use super::{bind, file, read_properties};
+
+/// Runs the web console and the REST API for a cluster of Barnabas or Apache Kafka, until Ctrl-C.
+#[derive(Parser)]
+#[command(
+    bin_name = "barnabas console",
+    after_help = "Examples:
+  barnabas console --bootstrap-server kafka-1:9092
+  barnabas console --bootstrap-server kafka-1:9093 --command-config client.properties
+  barnabas console clusters.properties
+
+A file names several clusters, each with Kafka's client properties:
+  clusters=test,live
+  test.bootstrap.servers=localhost:9092
+  live.bootstrap.servers=kafka-1:9093
+  live.security.protocol=SASL_SSL
+
+With SASL and no sasl.jaas.config, each user logs in with their own password or token."
+)]
+pub struct Arguments {
+    /// A properties file with several clusters and the console's settings
+    #[arg(conflicts_with_all = ["bootstrap_server", "command_config"])]
+    file: Option<PathBuf>,
+    /// The cluster, as host:port[,host:port] [default: that of --command-config, or localhost:9092]
+    #[arg(long, value_name = "HOST:PORT")]
+    bootstrap_server: Option<String>,
+    /// Client properties, such as those of TLS and SASL [default: $BARNABAS_COMMAND_CONFIG]
+    #[arg(long, value_name = "FILE")]
+    command_config: Option<PathBuf>,
+    /// The console's address [default: 127.0.0.1:8080, or the next free port]
+    #[arg(long, value_name = "HOST:PORT")]
+    listen: Option<String>,
+    /// Refuses all changes, whatever the ACLs allow
+    #[arg(long)]
+    read_only: bool,
+    /// The folder for the charts' history; an empty one keeps none [default: barnabas-console in the user's data folder]
+    #[arg(long, value_name = "DIR")]
+    history_dir: Option<String>,
+    /// A file with the rules and the receivers of alerts
+    #[arg(long, value_name = "FILE")]
+    alerts: Option<String>,
+}
+
+pub fn run(arguments: Vec<OsString>) -> ExitCode {
+    crate::node::exit_code(serve(crate::arguments::parse(arguments)))
+}
+
+fn serve(arguments: Arguments) -> Result<()> {
+    server::start_logging();
+    let (plan, mut warnings) = match &arguments.file {
+        Some(path) => file::plan(settings(&arguments, read_properties(path)?))
+            .with_context(|| path.display().to_string())?,
+        None => file::plan(settings(&arguments, one_cluster(&arguments)?))?,
+    };
+    warnings.extend(plan.check()?);
+    warnings.iter().for_each(|warning| warn(warning));
+    let socket = bind(&plan.address, &[])?;
+    let (_server, url) = plan.start(socket)?;
+    println!("Console: {url}");
+    loop {
+        std::thread::park();
+    }
+}
+
+/// The flags override the file.
+fn settings(arguments: &Arguments, mut properties: Properties) -> Properties {
+    for (key, value) in [
+        ("listener", arguments.listen.clone()),
+        ("read.only", arguments.read_only.then(|| "true".to_owned())),
+        ("history.dir", arguments.history_dir.clone()),
+        ("alerts.file", arguments.alerts.clone()),
+    ] {
+        properties.extend(value.map(|value| (key.to_owned(), value)));
+    }
+    properties
+}
+
+/// The file that says what the flags say. The cluster has the name of its first server.
+fn one_cluster(arguments: &Arguments) -> Result<Properties> {
+    let from_environment =
+        std::env::var_os("BARNABAS_COMMAND_CONFIG").filter(|it| !it.is_empty()).map(PathBuf::from);
+    let path = arguments.command_config.clone().or(from_environment);
+    let mut own = path.as_deref().map(read_properties).transpose()?.unwrap_or_default();
+    own.extend(arguments.bootstrap_server.clone().map(|servers| ("bootstrap.servers".to_owned(), servers)));
+    let servers = own.entry("bootstrap.servers".to_owned()).or_insert_with(|| "localhost:9092".to_owned());
+    let name = servers.split(',').next().unwrap_or_default().trim().to_owned();
+    ensure!(!name.is_empty(), "--bootstrap-server needs host:port");
+    let prefixed = own.into_iter().map(|(key, value)| (format!("{name}.{key}"), value));
+    Ok(prefixed.chain([("clusters".to_owned(), name.clone())]).collect())
+}

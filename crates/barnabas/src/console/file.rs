@@ -1,0 +1,151 @@
+//! The file of `barnabas console`: the console's own settings, and Kafka's client properties for each cluster.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::{Context, Result, bail, ensure};
+use client::{ClientKind, Properties};
+use console::Alerts;
+use gateway::Target;
+
+use super::{AUTO, Plan, read_properties};
+
+const KEYS: [&str; 7] = ["clusters", "listener", "hosts", "peers", "read.only", "history.dir", "alerts.file"];
+/// Names the client properties with which the console takes samples, where callers bring their own logins.
+const OWN_LOGIN: &str = "own.login.file";
+
+/// Returns the plan, and warnings about settings without effect.
+pub fn plan(mut all: Properties) -> Result<(Plan, Vec<String>)> {
+    let [clusters, listener, hosts, peers, read_only, history, alerts] = KEYS.map(|key| all.remove(key));
+    let mut names = list(clusters);
+    ensure!(
+        !names.is_empty(),
+        "clusters must name a cluster, for example: clusters=test and test.bootstrap.servers=localhost:9092"
+    );
+    let order = names.clone();
+    // The settings of `a.b` also begin with `a.`, so the longer name takes its own first.
+    names.sort_by_key(|name| (std::cmp::Reverse(name.len()), name.clone()));
+    ensure!(names.windows(2).all(|pair| pair[0] != pair[1]), "clusters has a name twice");
+    let mut warnings = Vec::new();
+    let mut targets = Vec::new();
+    for name in &names {
+        let own = take_prefixed(&mut all, &format!("{name}."));
+        targets.push(target(name, own, &mut warnings).with_context(|| format!("cluster {name}"))?);
+    }
+    targets.sort_by_key(|target| order.iter().position(|name| *name == target.name));
+    let (keys, unknown): (Properties, Properties) =
+        all.into_iter().partition(|(key, _)| key.starts_with("ssl."));
+    for key in unknown.keys() {
+        // A misspelled `read.only` would allow changes.
+        match tools::spelling::closest(key, KEYS) {
+            Some(meant) => bail!("unknown setting {key} (did you mean {meant}?)"),
+            None => bail!(
+                "unknown setting {key}. The settings of a cluster begin with its name: {}.{key}",
+                order[0]
+            ),
+        }
+    }
+    let alerts =
+        alerts.filter(|path| !path.is_empty()).map(|path| Alerts::read(Path::new(&path))).transpose();
+    let plan = Plan {
+        address: listener.unwrap_or_else(|| AUTO.to_owned()),
+        own_host: None,
+        targets,
+        keys: Some(keys).filter(|keys| !keys.is_empty()),
+        hosts: list(hosts),
+        peers: list(peers).iter().map(|url| url.trim_end_matches('/').to_owned()).collect(),
+        is_read_only: match read_only.map(|text| text.to_ascii_lowercase()).as_deref() {
+            Some("true") => true,
+            Some("false") | None => false,
+            Some(other) => bail!("read.only must be true or false, not '{other}'"),
+        },
+        history_folder: history_folder(history),
+        alerts: alerts.map_err(anyhow::Error::msg)?,
+        node_id: None,
+    };
+    if plan.alerts.is_some() {
+        let unwatched =
+            plan.targets.iter().filter(|target| target.needs_login() && target.own_login.is_none());
+        warnings.extend(
+            unwatched.map(|it| format!("cluster {0} gets no alerts without {0}.{OWN_LOGIN}", it.name)),
+        );
+    }
+    Ok((plan, warnings))
+}
+
+fn list(text: Option<String>) -> Vec<String> {
+    let text = text.unwrap_or_default();
+    text.split(',').map(str::trim).filter(|item| !item.is_empty()).map(str::to_owned).collect()
+}
+
+fn take_prefixed(all: &mut Properties, prefix: &str) -> Properties {
+    let own = all.extract_if(.., |key, _| key.starts_with(prefix));
+    own.map(|(key, value)| (key[prefix.len()..].to_owned(), value)).collect()
+}
+
+fn target(name: &str, mut properties: Properties, warnings: &mut Vec<String>) -> Result<Target> {
+    ensure!(properties.contains_key("bootstrap.servers"), "{name}.bootstrap.servers is missing");
+    let own_login = properties.remove(OWN_LOGIN).map(|path| read_properties(Path::new(&path))).transpose()?;
+    let mut target = Target::new(name, properties.clone())?;
+    if target.needs_login() {
+        properties.remove("sasl.mechanism");
+    }
+    let found = client::check_properties(&[ClientKind::Admin], &properties)?;
+    warnings.extend(found.into_iter().map(|warning| format!("cluster {name}: {warning}")));
+    if let Some(own) = own_login {
+        properties.extend(own);
+        client::ClusterOptions::from_properties(&properties).context(OWN_LOGIN)?;
+        target.own_login = Some(Arc::new(move || Ok(properties.clone())));
+    }
+    Ok(target)
+}
+
+fn history_folder(given: Option<String>) -> Option<PathBuf> {
+    match given {
+        Some(folder) => Some(folder).filter(|folder| !folder.is_empty()).map(PathBuf::from),
+        None => Some(crate::node::data_folder().with_file_name("barnabas-console")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn plan_of(text: &str) -> Result<Plan> {
+        let (plan, _) = plan(client::parse_properties(text.as_bytes())?)?;
+        plan.check()?;
+        Ok(plan)
+    }
+
+    #[test]
+    fn each_cluster_gets_the_settings_with_its_name() {
+        let text = "clusters = a, a.b\r\na.bootstrap.servers=x:1\r\na.b.bootstrap.servers=y:2\r\n\
+                    a.b.security.protocol=sasl_plaintext\r\nread.only=TRUE";
+        let plan = plan_of(text).unwrap();
+        let found: Vec<_> =
+            plan.targets.iter().map(|it| (&*it.name, &*it.bootstrap[0], it.needs_login())).collect();
+        assert_eq!(found, [("a", "x:1", false), ("a.b", "y:2", true)]);
+        assert!(plan.is_read_only);
+    }
+
+    #[test]
+    fn mistakes_are_refused_by_name() {
+        let shared = "a.security.protocol=SASL_PLAINTEXT\na.sasl.mechanism=PLAIN\n\
+            a.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username=u password=p;";
+        let one = "clusters=a\na.bootstrap.servers=x:1\n";
+        assert!(plan_of(&format!("{one}{shared}")).is_ok());
+        for (text, expected) in [
+            (String::new(), "clusters must name a cluster"),
+            ("clusters=a".to_owned(), "a.bootstrap.servers is missing"),
+            (format!("{one}readonly=true"), "did you mean read.only?"),
+            (format!("{one}security.protocol=SSL"), "a.security.protocol"),
+            (format!("{one}read.only=yes"), "true or false"),
+            (format!("{one}listener=8080"), "neither auto nor host:port"),
+            (format!("{one}peers=node-2:8080"), "is not a URL"),
+            (format!("{one}{shared}\nlistener=0.0.0.0:8080"), "would get the login"),
+        ] {
+            let error = format!("{:#}", plan_of(&text).err().unwrap());
+            assert!(error.contains(expected), "{text}: {error}");
+        }
+    }
+}

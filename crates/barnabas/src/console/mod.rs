@@ -1,0 +1,161 @@
+//! The web console and the REST API: inside a node, or alone as `barnabas console`.
+
+mod alone;
+mod file;
+mod in_node;
+
+use std::net::{Ipv4Addr, TcpListener};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail, ensure};
+use barnabas_http::{Accounts, Attempt, Certificates, Security, Server, Service};
+use client::Properties;
+use console::{Alerts, Watching};
+use gateway::{Gateway, Options, Target};
+
+pub use alone::{Arguments, run};
+pub use in_node::NodeConsole;
+
+const AUTO: &str = "auto";
+const FIRST_PORT: u16 = 8080;
+
+/// Binds `host:port`. `auto` takes the first free port of loopback from 8080 on that is not `reserved`.
+fn bind(address: &str, reserved: &[u16]) -> Result<TcpListener> {
+    if !address.eq_ignore_ascii_case(AUTO) {
+        check_address(address)?;
+        return TcpListener::bind(address).with_context(|| format!("cannot listen on {address}"));
+    }
+    let ports =
+        (FIRST_PORT..FIRST_PORT + 100).chain([0]).filter(|port| *port == 0 || !reserved.contains(port));
+    ports
+        .filter_map(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).ok())
+        .next()
+        .context("no port is free")
+}
+
+/// Returns the host of a valid address.
+fn check_address(address: &str) -> Result<&str> {
+    match address.rsplit_once(':') {
+        _ if address.eq_ignore_ascii_case(AUTO) => Ok("127.0.0.1"),
+        Some((host, port)) if !host.is_empty() && !host.contains("//") && port.parse::<u16>().is_ok() => {
+            Ok(host)
+        }
+        _ => bail!("'{address}' is neither auto nor host:port, such as 127.0.0.1:8080"),
+    }
+}
+
+fn is_loopback(host: &str) -> bool {
+    let address = host.trim_matches(['[', ']']).parse::<std::net::IpAddr>();
+    host.eq_ignore_ascii_case("localhost") || address.is_ok_and(|ip| ip.to_canonical().is_loopback())
+}
+
+fn read_properties(path: &std::path::Path) -> Result<Properties> {
+    let bytes = std::fs::read(path).with_context(|| path.display().to_string())?;
+    let mut properties = client::parse_properties(&bytes).with_context(|| path.display().to_string())?;
+    properties.values_mut().for_each(|value| value.truncate(value.trim_end().len()));
+    Ok(properties)
+}
+
+/// All that a console needs, whichever way it was configured.
+struct Plan {
+    /// `auto` or `host:port`.
+    address: String,
+    /// The name under which others reach this machine, if the console listens on all its addresses.
+    own_host: Option<String>,
+    targets: Vec<Target>,
+    /// The `ssl.*` settings for HTTPS.
+    keys: Option<Properties>,
+    hosts: Vec<String>,
+    peers: Vec<String>,
+    is_read_only: bool,
+    history_folder: Option<PathBuf>,
+    alerts: Option<Alerts>,
+    node_id: Option<i32>,
+}
+
+impl Plan {
+    /// Refuses what would give strangers somebody's rights. Returns warnings.
+    fn check(&self) -> Result<Vec<String>> {
+        for peer in &self.peers {
+            let rest = peer.strip_prefix("http://").or_else(|| peer.strip_prefix("https://"));
+            let is_url = rest.is_some_and(|rest| !rest.is_empty() && !rest.contains(['/', '@', ' ']));
+            ensure!(is_url, "the peer '{peer}' is not a URL without a path, such as http://node-2:8080");
+        }
+        self.keys.clone().map(Certificates::load).transpose()?;
+        if is_loopback(check_address(&self.address)?) {
+            return Ok(Vec::new());
+        }
+        let mut warnings = Vec::new();
+        for target in &self.targets {
+            ensure!(
+                !target.shares_login(),
+                "everybody who reaches {} would get the login that is configured for {}. Listen on 127.0.0.1, or remove \
+                 the login so that each user brings their own",
+                self.address,
+                target.name
+            );
+            if !target.needs_login() {
+                warnings
+                    .push(format!("other machines can use the console at {} without a login", self.address));
+            } else if self.keys.is_none() {
+                warnings.push(format!(
+                    "the console at {} has no TLS, so the network sees passwords",
+                    self.address
+                ));
+            }
+        }
+        warnings.dedup();
+        Ok(warnings)
+    }
+
+    /// Returns the server and its URL. Nothing but the socket exists before the first request or the first sample.
+    fn start(self, socket: TcpListener) -> Result<(Arc<Server>, String)> {
+        let bound = socket.local_addr()?;
+        let host = match &self.own_host {
+            _ if !bound.ip().is_unspecified() => check_address(&self.address)?,
+            Some(host) => host,
+            None => "localhost",
+        };
+        let url = format!("{}://{host}:{}", if self.keys.is_some() { "https" } else { "http" }, bound.port());
+        let machine = rustix::system::uname().nodename().to_string_lossy().into_owned();
+        let peers = self.peers.iter().filter_map(|peer| peer.split_once("://")?.1.split(':').next());
+        let mut hosts: Vec<String> = peers.chain([host, &machine]).map(str::to_owned).collect();
+        hosts.extend(self.hosts.into_iter().chain(self.own_host.clone()));
+        let options = Options { own_url: url.clone(), peers: self.peers, is_read_only: self.is_read_only };
+        let gateway = Gateway::new(self.targets, options);
+        let Plan { history_folder, alerts, node_id, .. } = self;
+        console::watch(&gateway, Watching { history_folder, alerts, node_id })?;
+        let limits = gateway::limits(&gateway);
+        let router = barnabas_http::lazy(move || gateway::router(gateway, console::routes()));
+        let service = Service { router, is_public: |_| false, limits };
+        let security = self.keys.map(https).transpose()?;
+        Ok((barnabas_http::start_with_hosts(socket, service, security, Some(hosts))?, url))
+    }
+}
+
+/// HTTPS alone: the cluster checks the logins.
+fn https(keys: Properties) -> Result<Security> {
+    let certificates = Some(Certificates::load(keys)?);
+    Ok(Security {
+        certificates,
+        mechanisms: None,
+        failure_delay: Duration::ZERO,
+        accounts: Arc::new(NoAccounts),
+    })
+}
+
+struct NoAccounts;
+
+impl Accounts for NoAccounts {
+    fn scram(&self, _: &str, _: &str) -> Option<sasl::ScramCredential> {
+        None
+    }
+
+    fn report(&self, attempt: Attempt<'_>) {
+        if let Some(reason) = attempt.failure {
+            tracing::debug!("console: {}: {reason}", attempt.address);
+        }
+    }
+}

@@ -1,0 +1,205 @@
+//! Checks the rules for one cluster and tells the receivers.
+//!
+//! In a cluster, one node does this: the active controller, or the broker with the lowest id where the controllers are
+//! no brokers. Only a node knows its certificates, so each node checks those by itself.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use client::Cluster;
+use client::messages::DescribeQuorumRequest;
+use client::messages::describe_quorum_request::{PartitionData, TopicData};
+use futures_util::future::join_all;
+use gateway::{Gateway, Target};
+
+use super::ledger::Ledger;
+use super::rules::{CLUSTER, Ends, Finding, Findings, Kind};
+use super::wording::Message;
+use super::{Alerts, stored};
+use crate::cluster::Sample;
+
+const QUORUM_TIME: Duration = Duration::from_secs(5);
+/// Certificates are checked less often than the rest, because the metrics of a large node are long.
+const CERTIFICATE_INTERVAL_MS: i64 = 3_600_000;
+
+pub struct Notifier {
+    alerts: Arc<Alerts>,
+    target: Arc<Target>,
+    url: String,
+    node_id: Option<i32>,
+    /// Whether this process tells of the cluster. The last answer holds while the quorum gives none.
+    is_responsible: bool,
+    of_cluster: Kept,
+    of_node: Kept,
+    last_ends: Ends,
+    certificates_due_ms: i64,
+}
+
+/// A ledger with its key in the topic.
+struct Kept {
+    key: String,
+    ledger: Ledger,
+    /// The ledger as the topic has it. `None` before it was read.
+    stored: Option<Ledger>,
+    has_warned: bool,
+}
+
+impl Notifier {
+    pub fn new(
+        alerts: Arc<Alerts>,
+        target: &Arc<Target>,
+        gateway: &Gateway,
+        node_id: Option<i32>,
+    ) -> Notifier {
+        let kept = |key: String| Kept { key, ledger: Ledger::default(), stored: None, has_warned: false };
+        Notifier {
+            alerts,
+            target: Arc::clone(target),
+            url: gateway.options().own_url.clone(),
+            node_id,
+            is_responsible: node_id.is_none(),
+            of_cluster: kept(if node_id.is_some() { CLUSTER } else { "console" }.to_owned()),
+            of_node: kept(format!("node {}", node_id.unwrap_or(-1))),
+            last_ends: Ends::new(),
+            certificates_due_ms: 0,
+        }
+    }
+
+    /// Returns whether this process has to check the cluster now.
+    pub async fn prepare(&mut self, cluster: &Cluster) -> bool {
+        if let Some(own) = self.node_id {
+            match tokio::time::timeout(QUORUM_TIME, responsible_node(cluster)).await.ok().flatten() {
+                Some(node) => self.is_responsible = node == own,
+                // Without a quorum, the node that was responsible may be among the lost ones.
+                None => self.is_responsible |= is_lowest_reachable(cluster, own).await,
+            }
+        }
+        if !self.is_responsible {
+            (self.of_cluster.ledger, self.of_cluster.stored) = (Ledger::default(), None);
+            self.last_ends.clear();
+        }
+        self.is_responsible
+    }
+
+    /// `sample` is `None` if another node checks the cluster.
+    pub async fn check(&mut self, cluster: &Cluster, sample: Option<&Result<Sample, String>>, now_ms: i64) {
+        if let Some(sample) = sample {
+            self.of_cluster.load(cluster, &self.alerts).await;
+            self.check_cluster(sample, now_ms);
+            self.of_cluster.tell(&self.alerts, &self.target, &self.url, now_ms).await;
+            self.of_cluster.save(cluster).await;
+        }
+        let has_rule = self.alerts.rules.iter().any(|rule| rule.kind == Kind::Certificate);
+        if let Some(node) = self.node_id.filter(|_| has_rule) {
+            self.of_node.load(cluster, &self.alerts).await;
+            if now_ms >= self.certificates_due_ms || !self.of_node.ledger.entries.is_empty() {
+                self.check_certificates(node, now_ms);
+            }
+            self.of_node.tell(&self.alerts, &self.target, &self.url, now_ms).await;
+            self.of_node.save(cluster).await;
+        }
+    }
+
+    fn check_cluster(&mut self, sample: &Result<Sample, String>, now_ms: i64) {
+        for rule in self.alerts.rules.iter().filter(|rule| rule.kind != Kind::Certificate) {
+            let (found, is_partial) = match sample {
+                // An offline broker does not describe its disks.
+                Ok(it) => (
+                    rule.check(it, &self.last_ends),
+                    rule.kind == Kind::Disk && !it.brokers_offline.is_empty(),
+                ),
+                Err(why) if rule.kind == Kind::Offline => {
+                    (Findings::from([(CLUSTER.to_owned(), Some(Finding::NoAnswer(why.clone())))]), true)
+                }
+                Err(_) => continue,
+            };
+            self.of_cluster.ledger.update(rule, found, is_partial, now_ms);
+        }
+        if let Ok(sample) = sample {
+            let is_watched =
+                |name: &str| self.alerts.rules.iter().any(|it| it.kind == Kind::Silent && it.watches(name));
+            let watched = sample.topics.iter().filter(|topic| is_watched(&topic.name));
+            self.last_ends =
+                watched.filter_map(|topic| Some((topic.name.clone(), topic.end_offsets?))).collect();
+        }
+    }
+
+    fn check_certificates(&mut self, node: i32, now_ms: i64) {
+        let mut text = Vec::new();
+        if self.target.metrics.as_ref().and_then(|metrics| metrics(&mut text)).is_none() {
+            return;
+        }
+        self.certificates_due_ms = now_ms + CERTIFICATE_INTERVAL_MS;
+        for rule in self.alerts.rules.iter().filter(|rule| rule.kind == Kind::Certificate) {
+            let found = rule.check_certificates(node, &String::from_utf8_lossy(&text), now_ms);
+            self.of_node.ledger.update(rule, found, false, now_ms);
+        }
+    }
+}
+
+impl Kept {
+    /// Adds what the topic has to what has happened while it could not be read.
+    async fn load(&mut self, cluster: &Cluster, alerts: &Alerts) {
+        if self.stored.is_some() {
+            return;
+        }
+        match stored::load(cluster).await {
+            Ok(mut all) => {
+                let stored = all.remove(&self.key).unwrap_or_default();
+                self.ledger.adopt(&stored);
+                self.ledger.keep_known(&alerts.rules);
+                self.stored = Some(stored);
+            }
+            Err(error) => self.warn(&error),
+        }
+    }
+
+    async fn save(&mut self, cluster: &Cluster) {
+        if self.stored.as_ref().is_some_and(|stored| *stored != self.ledger) {
+            match stored::save(cluster, &self.key, &self.ledger).await {
+                Ok(()) => (self.stored, self.has_warned) = (Some(self.ledger.clone()), false),
+                Err(error) => self.warn(&error),
+            }
+        }
+    }
+
+    fn warn(&mut self, error: &client::Error) {
+        if !std::mem::replace(&mut self.has_warned, true) {
+            tracing::warn!("alerts are kept in memory only, and may be told again after a restart: {error}");
+        }
+    }
+
+    /// A receiver that fails is tried again at the next check, and holds up no other.
+    async fn tell(&mut self, alerts: &Alerts, target: &Target, url: &str, now_ms: i64) {
+        let sent = alerts.receivers.iter().map(async |receiver| {
+            let news =
+                Some(self.ledger.news(&receiver.name, &alerts.rules)).filter(|news| !news.is_empty())?;
+            let outcome =
+                receiver.send(&Message::of(&news, alerts.language, &target.name, url), now_ms).await;
+            let name = &receiver.name;
+            outcome
+                .inspect_err(|error| tracing::warn!("an alert has not reached {name}: {error}"))
+                .ok()
+                .map(|()| name)
+        });
+        for name in join_all(sent).await.into_iter().flatten() {
+            self.ledger.mark_told(name, &alerts.rules);
+        }
+    }
+}
+
+async fn responsible_node(cluster: &Cluster) -> Option<i32> {
+    let topic =
+        TopicData { topic_name: "__cluster_metadata".into(), partitions: vec![PartitionData::default()] };
+    let brokers = cluster.refresh(Some(&[])).await.ok()?.brokers;
+    let response =
+        cluster.any().await.ok()?.call(&DescribeQuorumRequest { topics: vec![topic] }).await.ok()?;
+    let leader = response.topics.first()?.partitions.first().filter(|it| it.error_code == 0)?.leader_id;
+    let ids = brokers.iter().map(|broker| broker.node_id);
+    ids.clone().find(|id| *id == leader).or(ids.min())
+}
+
+async fn is_lowest_reachable(cluster: &Cluster, own: i32) -> bool {
+    let lower: Vec<_> = cluster.metadata().brokers.into_keys().filter(|id| id.0 < own).collect();
+    join_all(lower.into_iter().map(|id| cluster.node(id))).await.iter().all(Result::is_err)
+}

@@ -1,0 +1,128 @@
+//! The API of the page Alerts. It shows no URL and no address of a receiver.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::State;
+use axum::http::StatusCode;
+use client::AclOperation;
+use gateway::{Access, ApiError, Body, Gateway, Params, Routes};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use utoipa_axum::routes;
+
+use super::rules::Rule;
+use super::wording::{Language, Message, sentence};
+use super::{Alerts, ledger, stored};
+use crate::list::{Answer, List, ListQuery};
+use crate::watch::{Watched, now_ms};
+
+pub fn routes() -> Routes {
+    Routes::new().routes(routes!(alerts)).routes(routes!(settings)).routes(routes!(test))
+}
+
+/// `None` if this console has no file of alerts.
+async fn configured(
+    gateway: &Gateway,
+    access: &Access,
+    needed: AclOperation,
+) -> Result<Option<Arc<Alerts>>, ApiError> {
+    if !access.may(needed).await? {
+        return Err(ApiError::forbidden(format!("This needs the permission {needed} on the cluster.")));
+    }
+    Ok(gateway.shared::<Watched>().alerts.get().cloned())
+}
+
+#[derive(Serialize, ToSchema)]
+struct AlertRow {
+    rule: String,
+    subject: String,
+    /// `waiting` while the condition has not held for the rule's time, `firing`, or `over` until all know of the end.
+    state: &'static str,
+    since_ms: i64,
+    text: String,
+    text_zh: String,
+    /// The receivers that know of the alert.
+    told: String,
+}
+
+crate::columns!(AlertRow: rule, subject, state, since_ms, text, told);
+
+/// The alerts that have begun.
+#[utoipa::path(get, path = "/api/clusters/{cluster_id}/alerts", tag = "alerts",
+    params(("cluster_id" = String, Path), ListQuery), responses((status = 200, body = List<AlertRow>)))]
+async fn alerts(
+    State(gateway): State<Arc<Gateway>>,
+    access: Access,
+    Params(query): Params<ListQuery>,
+) -> Result<Answer<AlertRow>, ApiError> {
+    let alerts = configured(&gateway, &access, AclOperation::Describe).await?;
+    let ledgers = match alerts.and_then(|_| access.target().own_cluster()) {
+        Some(cluster) => stored::load(&cluster?).await?,
+        None => Default::default(),
+    };
+    let rows = ledgers.into_values().flat_map(|ledger| ledger.entries).map(|entry| AlertRow {
+        state: match entry.state {
+            ledger::State::Waiting => "waiting",
+            ledger::State::Firing => "firing",
+            ledger::State::Over => "over",
+        },
+        since_ms: entry.since_ms,
+        text: sentence(&entry, Language::English),
+        text_zh: sentence(&entry, Language::Chinese),
+        told: Vec::from_iter(entry.told).join(", "),
+        rule: entry.rule,
+        subject: entry.subject,
+    });
+    query.answer("alerts", rows.collect())
+}
+
+#[derive(Default, Serialize, ToSchema)]
+struct AlertSettings {
+    /// Both lists are empty if no file of alerts is configured.
+    rules: Vec<Rule>,
+    receivers: Vec<AlertReceiver>,
+}
+
+#[derive(Serialize, ToSchema)]
+struct AlertReceiver {
+    name: String,
+    kind: &'static str,
+}
+
+/// The rules and the receivers.
+#[utoipa::path(get, path = "/api/clusters/{cluster_id}/alerts/settings", tag = "alerts",
+    params(("cluster_id" = String, Path)), responses((status = 200, body = AlertSettings)))]
+async fn settings(
+    State(gateway): State<Arc<Gateway>>,
+    access: Access,
+) -> Result<Json<AlertSettings>, ApiError> {
+    let Some(alerts) = configured(&gateway, &access, AclOperation::Describe).await? else {
+        return Ok(Json(AlertSettings::default()));
+    };
+    let receivers = alerts.receivers.iter().map(|it| AlertReceiver { name: it.name.clone(), kind: it.kind });
+    Ok(Json(AlertSettings { rules: alerts.rules.clone(), receivers: receivers.collect() }))
+}
+
+#[derive(Deserialize, ToSchema)]
+struct AlertTest {
+    receiver: String,
+}
+
+/// Sends a test message to one receiver.
+#[utoipa::path(post, path = "/api/clusters/{cluster_id}/alerts/test", tag = "alerts", request_body = AlertTest,
+    params(("cluster_id" = String, Path)), responses((status = 204), (status = 502, body = ApiError)))]
+async fn test(
+    State(gateway): State<Arc<Gateway>>,
+    access: Access,
+    Body(AlertTest { receiver }): Body<AlertTest>,
+) -> Result<StatusCode, ApiError> {
+    let unknown = || ApiError::not_found(format!("No receiver has the name {receiver}."));
+    let alerts = configured(&gateway, &access, AclOperation::Alter).await?.ok_or_else(unknown)?;
+    let found = alerts.receivers.iter().find(|known| known.name == receiver).ok_or_else(unknown)?;
+    let message = Message::test(alerts.language, &access.target().name, &gateway.options().own_url);
+    match found.send(&message, now_ms()).await {
+        Ok(()) => Ok(StatusCode::NO_CONTENT),
+        Err(error) => Err(ApiError::new(502, format!("The message has not reached {receiver}: {error}"))),
+    }
+}

@@ -1,0 +1,243 @@
+//! The rules of alerts, and what they find in a sample. Nothing here has a clock or does I/O.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::cluster::Sample;
+
+const DAY_MS: i64 = 86_400_000;
+const CERTIFICATE_METRIC: &str = "barnabas_tls_certificate_expiry_timestamp_seconds{";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schema(as = AlertKind)]
+pub enum Kind {
+    Lag,
+    Offline,
+    UnderReplicated,
+    Disk,
+    Certificate,
+    Silent,
+}
+
+#[derive(Clone, Debug, Serialize, ToSchema)]
+#[schema(as = AlertRule)]
+pub struct Rule {
+    pub name: String,
+    pub kind: Kind,
+    /// The names of groups or topics. `*` stands for any characters.
+    pub patterns: Vec<String>,
+    /// Records of lag, percent of a disk, or days until a certificate ends.
+    pub limit: i64,
+    /// How long the condition must hold.
+    pub for_ms: i64,
+    /// The names of the receivers.
+    pub to: Vec<String>,
+}
+
+/// What is wrong with one subject.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Finding {
+    Lag(i64),
+    NoAnswer(String),
+    OfflineBroker,
+    OfflinePartitions(usize),
+    OfflineDisk,
+    UnderReplicated(usize),
+    Disk { percent: i64 },
+    Certificate { days: i64 },
+    Silent,
+}
+
+/// What a check has seen of a rule's subjects. `None` stands for a subject whose state is not known. All other
+/// subjects are fine, or gone.
+pub type Findings = BTreeMap<String, Option<Finding>>;
+
+/// The sum of each topic's end offsets at the last check.
+pub type Ends = BTreeMap<String, i64>;
+
+pub const CLUSTER: &str = "cluster";
+
+impl Rule {
+    pub fn watches(&self, name: &str) -> bool {
+        self.patterns.iter().any(|pattern| matches(pattern, name))
+    }
+
+    pub fn check(&self, sample: &Sample, last_ends: &Ends) -> Findings {
+        let mut found = Findings::new();
+        let mut note = |subject: &str, is_wrong: Option<bool>, finding: Finding| {
+            if is_wrong != Some(false) {
+                found.insert(subject.to_owned(), is_wrong.map(|_| finding));
+            }
+        };
+        let disks =
+            sample.disks.iter().map(|disk| (format!("{} on broker {}", disk.path, disk.broker), disk));
+        match self.kind {
+            Kind::Lag => {
+                for group in sample.groups.iter().filter(|group| self.watches(&group.id)) {
+                    note(
+                        &group.id,
+                        group.lag.map(|lag| lag > self.limit),
+                        Finding::Lag(group.lag.unwrap_or(0)),
+                    );
+                }
+            }
+            Kind::Offline => {
+                let count = sample.offline_partitions;
+                note("partitions", Some(count > 0), Finding::OfflinePartitions(count));
+                for id in &sample.brokers_offline {
+                    note(&format!("broker {id}"), Some(true), Finding::OfflineBroker);
+                }
+                disks.for_each(|(subject, disk)| note(&subject, Some(!disk.is_online), Finding::OfflineDisk));
+            }
+            Kind::UnderReplicated => {
+                let count = sample.under_replicated_partitions;
+                note("partitions", Some(count > 0), Finding::UnderReplicated(count));
+            }
+            Kind::Disk => {
+                for (subject, disk) in disks {
+                    let sizes = disk.total.filter(|total| *total > 0).zip(disk.usable);
+                    let percent =
+                        sizes.map(|(total, usable)| (100.0 - usable as f64 * 100.0 / total as f64) as i64);
+                    note(
+                        &subject,
+                        percent.map(|it| it >= self.limit),
+                        Finding::Disk { percent: percent.unwrap_or(0) },
+                    );
+                }
+            }
+            Kind::Silent => {
+                for topic in
+                    sample.topics.iter().filter(|topic| !topic.is_internal && self.watches(&topic.name))
+                {
+                    let ends = topic.end_offsets.zip(last_ends.get(&topic.name));
+                    note(&topic.name, ends.map(|(end, last)| end == *last), Finding::Silent);
+                }
+            }
+            Kind::Certificate => {}
+        }
+        found
+    }
+
+    /// Checks the certificates in a node's metrics.
+    pub fn check_certificates(&self, node: i32, metrics: &str, now_ms: i64) -> Findings {
+        let lines =
+            metrics.lines().filter_map(|line| line.strip_prefix(CERTIFICATE_METRIC)?.rsplit_once("} "));
+        let certificates = lines.filter_map(|(labels, end)| {
+            let subject = labels.split_once("subject=\"")?.1.strip_suffix('"')?;
+            let days =
+                (end.parse::<i64>().ok()?.saturating_mul(1000).saturating_sub(now_ms)).div_euclid(DAY_MS);
+            (days < self.limit)
+                .then(|| (format!("{subject} on node {node}"), Some(Finding::Certificate { days })))
+        });
+        certificates.collect()
+    }
+}
+
+/// Whether a name fits a pattern in which `*` stands for any characters.
+fn matches(pattern: &str, name: &str) -> bool {
+    let Some((start, others)) = pattern.split_once('*') else { return pattern == name };
+    let (middle, end) = others.rsplit_once('*').unwrap_or(("", others));
+    let rest = name.strip_prefix(start).and_then(|rest| rest.strip_suffix(end));
+    rest.and_then(|rest| middle.split('*').try_fold(rest, |rest, part| Some(rest.split_once(part)?.1)))
+        .is_some()
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::cluster::{DiskSample, GroupSample, TopicSample};
+
+    fn rule(kind: Kind, pattern: &str, limit: i64) -> Rule {
+        Rule {
+            name: "r".to_owned(),
+            kind,
+            patterns: vec![pattern.to_owned()],
+            limit,
+            for_ms: 0,
+            to: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn each_rule_finds_its_subjects_and_says_which_are_unknown() {
+        let group = |id: &str, lag| GroupSample { id: id.to_owned(), lag };
+        let topic = |name: &str, end_offsets| TopicSample {
+            name: name.to_owned(),
+            is_internal: false,
+            end_offsets,
+            size: None,
+        };
+        let disk = |broker, is_online, usable| DiskSample {
+            broker,
+            path: "/d".to_owned(),
+            is_online,
+            size: 0,
+            total: Some(200),
+            usable,
+        };
+        let sample = Sample {
+            brokers_offline: vec![3],
+            under_replicated_partitions: 4,
+            groups: vec![
+                group("a-1", Some(11)),
+                group("a-2", Some(10)),
+                group("a-3", None),
+                group("b", Some(99)),
+            ],
+            topics: vec![topic("busy", Some(6)), topic("quiet", Some(5)), topic("new", Some(0))],
+            disks: vec![disk(1, true, Some(30)), disk(2, true, Some(32)), disk(4, false, None)],
+            ..Sample::default()
+        };
+        let ends = Ends::from([("busy".to_owned(), 5), ("quiet".to_owned(), 5)]);
+        for (rule, expected) in [
+            (rule(Kind::Lag, "a-*", 10), vec![("a-1", Some(Finding::Lag(11))), ("a-3", None)]),
+            (
+                rule(Kind::Offline, "*", 0),
+                vec![
+                    ("/d on broker 4", Some(Finding::OfflineDisk)),
+                    ("broker 3", Some(Finding::OfflineBroker)),
+                ],
+            ),
+            (rule(Kind::UnderReplicated, "*", 0), vec![("partitions", Some(Finding::UnderReplicated(4)))]),
+            (
+                rule(Kind::Disk, "*", 85),
+                vec![("/d on broker 1", Some(Finding::Disk { percent: 85 })), ("/d on broker 4", None)],
+            ),
+            (rule(Kind::Silent, "*", 0), vec![("new", None), ("quiet", Some(Finding::Silent))]),
+        ] {
+            let expected: Findings =
+                expected.into_iter().map(|(subject, it)| (subject.to_owned(), it)).collect();
+            assert_eq!(rule.check(&sample, &ends), expected, "{:?}", rule.kind);
+        }
+    }
+
+    #[test]
+    fn a_certificate_is_found_before_it_ends() {
+        let line = |name: &str, days: i64| {
+            format!("{CERTIFICATE_METRIC}listener=\"A\",subject=\"CN={name}\"}} {}\n", days * 86_400)
+        };
+        let found = rule(Kind::Certificate, "*", 14).check_certificates(
+            2,
+            &(line("a", 23) + &line("b", 24)),
+            10 * DAY_MS,
+        );
+        assert_eq!(
+            found,
+            Findings::from([("CN=a on node 2".to_owned(), Some(Finding::Certificate { days: 13 }))])
+        );
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+        #[test]
+        fn patterns_match_as_their_regular_expressions(pattern in "[aß*]{0,6}", name in "[aß]{0,6}") {
+            let expression = regex::Regex::new(&format!("^{}$", pattern.replace('*', ".*"))).unwrap();
+            prop_assert_eq!(matches(&pattern, &name), expression.is_match(&name));
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! The API of the charts. The samples are taken with the console's own login, so each request first asks the cluster
+//! whether its caller may describe the subject.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::State;
+use client::messages::DescribeGroupsRequest;
+use client::{AclOperation, CoordinatorKind, Error, ErrorCode};
+use gateway::{Access, ApiError, Gateway, Params, Routes};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+use utoipa_axum::routes;
+
+use super::frame::Series;
+use super::store::{DAY, HOUR, WEEK};
+use crate::watch::{Watched, now_ms};
+
+pub fn routes() -> Routes {
+    Routes::new().routes(routes!(history))
+}
+
+#[derive(Deserialize, IntoParams)]
+struct HistoryQuery {
+    /// `1h` (the default), `24h` or `7d`.
+    range: Option<String>,
+    /// The course of this topic instead of the cluster's.
+    topic: Option<String>,
+    /// The course of this group instead of the cluster's.
+    group: Option<String>,
+}
+
+#[derive(Default, Serialize, ToSchema)]
+struct Course {
+    /// Whether this console takes samples of the cluster.
+    is_kept: bool,
+    step_ms: i64,
+    /// The times of the samples, in milliseconds since 1970. A time without a sample is missing.
+    times: Vec<i64>,
+    /// For each name, one value for each time: `records_per_second`, `bytes`, `lag`, `brokers`,
+    /// `under_replicated_partitions`, `offline_partitions`.
+    series: BTreeMap<&'static str, Vec<Option<f32>>>,
+}
+
+/// The course of the cluster, a topic or a group.
+#[utoipa::path(get, path = "/api/clusters/{cluster_id}/history", tag = "history",
+    params(("cluster_id" = String, Path), HistoryQuery), responses((status = 200, body = Course)))]
+async fn history(
+    State(gateway): State<Arc<Gateway>>,
+    access: Access,
+    Params(query): Params<HistoryQuery>,
+) -> Result<Json<Course>, ApiError> {
+    let ring = match query.range.as_deref() {
+        None | Some("1h") => HOUR,
+        Some("24h") => DAY,
+        Some("7d") => WEEK,
+        Some(_) => return Err(ApiError::bad_request("range must be 1h, 24h or 7d.")),
+    };
+    let columns = columns(&access, &query).await?;
+    let watched = gateway.shared::<Watched>();
+    let Some(history) = watched.histories.get().and_then(|all| all.get(&access.target().name)).cloned()
+    else {
+        return Ok(Json(Course { step_ms: ring.step_ms, ..Course::default() }));
+    };
+    let read = move || {
+        let mut series: BTreeMap<_, _> = columns.iter().map(|(name, ..)| (*name, Vec::new())).collect();
+        let times = history.read(ring, now_ms(), |frame| {
+            for (name, key, index) in &columns {
+                series
+                    .entry(name)
+                    .or_default()
+                    .push(Some(frame.get(*key)[*index]).filter(|it| it.is_finite()));
+            }
+            frame.time_ms
+        });
+        times.map(|times| Course { is_kept: true, step_ms: ring.step_ms, times, series })
+    };
+    let course = tokio::task::spawn_blocking(read).await.unwrap_or_else(|error| Err(error.into()));
+    course.map(Json).map_err(|error| ApiError::new(500, format!("The history cannot be read: {error}")))
+}
+
+/// The name of each value to show, with the key of its series and its place in the pair.
+async fn columns(access: &Access, query: &HistoryQuery) -> Result<Vec<(&'static str, u64, usize)>, ApiError> {
+    let traffic =
+        |series: Series<'_>| vec![("records_per_second", series.key(), 0), ("bytes", series.key(), 1)];
+    match (&query.topic, &query.group) {
+        (Some(_), Some(_)) => Err(ApiError::bad_request("Name a topic or a group, not both.")),
+        (Some(topic), None) => {
+            access.cluster.forget(topic);
+            access.cluster.topic(topic).await?;
+            Ok(traffic(Series::Topic(topic)))
+        }
+        (None, Some(group)) => {
+            check_group(access, group).await?;
+            Ok(vec![("lag", Series::Group(group).key(), 1)])
+        }
+        (None, None) if !access.may(AclOperation::Describe).await? => {
+            Err(ApiError::forbidden("The cluster's charts need the permission to describe the cluster."))
+        }
+        (None, None) => {
+            let (consumers, health) = (Series::Consumers.key(), Series::Health.key());
+            let mut columns = traffic(Series::Traffic);
+            columns.extend([("brokers", consumers, 0), ("lag", consumers, 1)]);
+            columns.extend([("under_replicated_partitions", health, 0), ("offline_partitions", health, 1)]);
+            Ok(columns)
+        }
+    }
+}
+
+/// A coordinator checks the permission first. It does not find a group of a newer protocol with this request.
+async fn check_group(access: &Access, group: &str) -> Result<(), Error> {
+    let request = DescribeGroupsRequest { groups: vec![group.into()], ..Default::default() };
+    let response = access.cluster.coordinator(CoordinatorKind::Group, group).await?.call(&request).await?;
+    match response.groups.first().map_or(ErrorCode::UnknownServerError, |it| ErrorCode::from(it.error_code)) {
+        ErrorCode::None | ErrorCode::GroupIdNotFound => Ok(()),
+        code => Err(Error::Broker(code, None)),
+    }
+}

@@ -1,0 +1,135 @@
+//! The work that nobody has asked for: a thread for each cluster takes samples for the history and the alerts.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant, UNIX_EPOCH};
+use std::{io, thread};
+
+use client::Cluster;
+use gateway::{ApiError, Gateway, Target};
+
+use crate::alerts::{Alerts, Notifier};
+use crate::cluster::{Sample, sample};
+use crate::history::{History, Recorder};
+
+const MINUTE: Duration = Duration::from_secs(60);
+/// Each further step of this many partitions makes the pause between two samples a minute longer.
+const PARTITIONS_A_MINUTE: usize = 5000;
+const SAMPLE_TIME_MAX: Duration = Duration::from_secs(45);
+
+/// What a console does in the background.
+#[derive(Default)]
+pub struct Watching {
+    /// Where the history is kept. `None` keeps none.
+    pub history_folder: Option<PathBuf>,
+    pub alerts: Option<Alerts>,
+    /// The id of the node that this process is, if it is one.
+    pub node_id: Option<i32>,
+}
+
+/// What handlers know of the background work.
+#[derive(Default)]
+pub(crate) struct Watched {
+    /// By the name of the cluster.
+    pub histories: OnceLock<BTreeMap<String, Arc<History>>>,
+    pub alerts: OnceLock<Arc<Alerts>>,
+}
+
+/// Starts the threads. Each sleeps until its first sample.
+pub fn watch(
+    gateway: &Arc<Gateway>,
+    Watching { history_folder, alerts, node_id }: Watching,
+) -> io::Result<()> {
+    let watched = gateway.shared::<Watched>();
+    let alerts = alerts.map(|alerts| Arc::clone(watched.alerts.get_or_init(|| Arc::new(alerts))));
+    let mut histories = BTreeMap::new();
+    for target in gateway.targets().iter().filter(|it| it.own_login.is_some() || !it.needs_login()) {
+        let history = history_folder.as_ref().map(|folder| Arc::new(History::new(folder, &target.name)));
+        histories.extend(history.clone().map(|history| (target.name.clone(), history)));
+        let watcher = Watcher {
+            target: Arc::clone(target),
+            recorder: history.map(Recorder::new),
+            notifier: alerts.clone().map(|alerts| Notifier::new(alerts, target, gateway, node_id)),
+            brokers: Vec::new(),
+        };
+        if watcher.recorder.is_some() || watcher.notifier.is_some() {
+            let interval = alerts.as_ref().map_or(MINUTE, |alerts| alerts.interval);
+            thread::Builder::new().name("samples".to_owned()).spawn(move || watcher.run(interval))?;
+        }
+    }
+    let _ = watched.histories.set(histories);
+    Ok(())
+}
+
+pub(crate) fn now_ms() -> i64 {
+    UNIX_EPOCH.elapsed().map_or(0, |since| since.as_millis() as i64)
+}
+
+struct Watcher {
+    target: Arc<Target>,
+    recorder: Option<Recorder>,
+    notifier: Option<Notifier>,
+    /// The addresses of the last sample's brokers, for the time when the configured ones are down.
+    brokers: Vec<String>,
+}
+
+impl Watcher {
+    fn run(mut self, interval: Duration) {
+        let mut next = Instant::now() + interval.min(MINUTE);
+        loop {
+            thread::sleep(next.saturating_duration_since(Instant::now()));
+            let began = Instant::now();
+            // Connections and buffers end with the runtime, so a sleeping thread holds nothing.
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+            let partitions = runtime.map_or(0, |runtime| runtime.block_on(self.round()));
+            next = began + interval.min(MINUTE).max(MINUTE * (partitions / PARTITIONS_A_MINUTE) as u32);
+        }
+    }
+
+    /// Returns the number of partitions.
+    async fn round(&mut self) -> usize {
+        let cluster = match self.cluster() {
+            Ok(cluster) => cluster,
+            Err(error) => {
+                tracing::warn!("no sample of cluster {} is taken: {error}", self.target.name);
+                return 0;
+            }
+        };
+        let is_notifying = match &mut self.notifier {
+            Some(notifier) => notifier.prepare(&cluster).await,
+            None => false,
+        };
+        let sample = match self.recorder.is_some() || is_notifying {
+            true => Some(self.sample(&cluster).await),
+            false => None,
+        };
+        if let (Some(recorder), Some(Ok(sample))) = (&mut self.recorder, &sample) {
+            recorder.record(now_ms(), sample);
+        }
+        if let Some(notifier) = &mut self.notifier {
+            notifier.check(&cluster, sample.as_ref().filter(|_| is_notifying), now_ms()).await;
+        }
+        sample.and_then(Result::ok).map_or(0, |sample| sample.partitions)
+    }
+
+    fn cluster(&self) -> Result<Cluster, ApiError> {
+        let own =
+            self.target.own_cluster().unwrap_or_else(|| Err(ApiError::unauthorized("it needs a login")))?;
+        let mut options = own.options().clone();
+        options.config.bootstrap_servers.extend(self.brokers.iter().cloned());
+        Ok(Cluster::with_options(options))
+    }
+
+    async fn sample(&mut self, cluster: &Cluster) -> Result<Sample, String> {
+        let outcome = tokio::time::timeout(SAMPLE_TIME_MAX, sample(cluster)).await;
+        let outcome = outcome.map_err(|_| "no answer in time".to_owned())?.map_err(|error| error.to_string());
+        match &outcome {
+            Ok(_) => {
+                self.brokers = cluster.metadata().brokers.values().map(client::Broker::address).collect()
+            }
+            Err(error) => tracing::info!("a sample of cluster {} has failed: {error}", self.target.name),
+        }
+        outcome
+    }
+}
