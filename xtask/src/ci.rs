@@ -2,26 +2,34 @@
 
 use anyhow::Result;
 
-use crate::shell::cargo;
-use crate::sim::Sim;
+use crate::shell::{self, cargo, root};
 use crate::{codegen, tidy};
 
-/// The simulator runs in CI. Each entry gives the number of nodes (`None` means one) and the number of seeds, which
+/// The simulator runs in CI. Each entry gives the number of nodes and the number of seeds, which
 /// always start at 1. Use `cargo xtask sim --first` to run other seeds.
-const SIMULATED: [(Option<u64>, u64); 5] =
-    [(None, 1000), (Some(3), 1500), (Some(5), 200), (Some(7), 40), (Some(9), 10)];
+const SIMULATED: [(u64, u64); 5] = [(1, 1000), (3, 1500), (5, 200), (7, 40), (9, 10)];
 
 pub fn run() -> Result<()> {
     cargo(&["fmt", "--all", "--check"])?;
     tidy::run()?;
     codegen::check()?;
     cargo(&["clippy", "--workspace", "--all-targets", "--", "-D", "warnings"])?;
-    test()?;
-    for (nodes, seeds) in SIMULATED {
-        Sim { seeds: Some(seeds), nodes, ..Sim::default() }.run()?;
-    }
-    packages()?;
+    test_and_build()?;
+    cargo(&["build", "--release", "--package", "simulator"])?;
+    // Real clients mostly wait, and the simulator has no clock. So it gets the processor time that they leave.
+    std::thread::scope(|scope| {
+        let simulation = scope.spawn(simulate_at_lowest_priority);
+        let outcome = test_with_clients().and_then(|()| packages());
+        outcome.and(simulation.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+    })?;
     chaos()
+}
+
+fn simulate_at_lowest_priority() -> Result<()> {
+    let simulator = root().join("target/release/simulator").display().to_string();
+    SIMULATED.into_iter().try_for_each(|(nodes, seeds)| {
+        shell::run("nice", &["-n19", &simulator, &format!("--nodes={nodes}"), &format!("--seeds={seeds}")])
+    })
 }
 
 /// Packs the release binary that the tests have built, and installs the packages. `full` tests the static binary.
@@ -45,11 +53,19 @@ fn chaos() -> Result<()> {
 
 /// Installs the programs that the tests need, and runs all tests.
 pub fn test() -> Result<()> {
+    test_and_build()?;
+    test_with_clients()
+}
+
+fn test_and_build() -> Result<()> {
     cargo(&["test", "--workspace"])?;
     // Apache Kafka reads the files of Barnabas, and Barnabas reads those of Kafka
     cargo(&["xtask", "storage-referee"])?;
     cargo(&["xtask", "metadata-referee"])?;
-    cargo(&["build", "--release", "--package", "barnabas"])?;
+    cargo(&["build", "--release", "--package", "barnabas"])
+}
+
+fn test_with_clients() -> Result<()> {
     cargo(&["xtask", "library", "--quick"])?;
     // Test the release binary with real clients. CI uses only the clients that are quick to install.
     cargo(&["xtask", "compat"])?;
