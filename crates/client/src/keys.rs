@@ -4,7 +4,7 @@
 
 use settings::{Definition, did_you_mean};
 
-use crate::properties::resolved_with_warnings;
+use crate::properties::resolve_properties;
 use crate::tables::{
     ADMIN, ADMIN_IDLE, COMMON, COMMON_IDLE, CONSUMER, CONSUMER_IDLE, PRODUCER, PRODUCER_IDLE, SECURITY,
 };
@@ -49,10 +49,15 @@ fn names() -> impl Iterator<Item = &'static str> {
     own.chain([COMMON, COMMON_IDLE, SECURITY]).flatten().map(|row| row.name)
 }
 
+/// The names of the properties that Kafka knows for this kind of client.
+pub fn property_names(kind: ClientKind) -> impl Iterator<Item = &'static str> {
+    kind.tables().into_iter().chain([COMMON, COMMON_IDLE, SECURITY]).flatten().map(|row| row.name)
+}
+
 /// Validates a set of properties that is shared by the given kinds of client. Returns warnings about settings that
 /// affect none of these clients, and about names that Kafka does not know.
 pub fn check_properties(kinds: &[ClientKind], properties: &Properties) -> Result<Vec<String>, Error> {
-    let (properties, mut warnings) = resolved_with_warnings(properties)?;
+    let (properties, mut warnings) = resolve_properties(properties)?;
     warnings.extend(check(kinds, &properties)?);
     Ok(warnings)
 }

@@ -39,18 +39,19 @@ pub use config::{ClientConfig, ClusterOptions};
 pub use connection::Connection;
 pub use consumer::{
     Assignments, Assignor, Committed, Consumer, ConsumerConfig, ConsumerOptions, EARLIEST, GroupMetadata,
-    GroupProtocol, IsolationLevel, LATEST, Listed, ListedOffset, Member, OffsetReset, Pattern, Rebalance,
-    list_offsets,
+    GroupOffsets, GroupProtocol, IsolationLevel, LATEST, Listed, ListedOffset, Member, OffsetReset,
+    PartitionReader, Pattern, Rebalance, list_offsets,
 };
 pub use duration::iso_duration;
 pub use error::Error;
-pub use keys::{ClientKind, check_properties};
+pub use keys::{ClientKind, check_properties, property_names};
 pub use metadata::{Broker, Metadata, PartitionMetadata, TopicMetadata};
 pub use producer::{
-    AbortableError, Acks, Completion, Delivery, FatalError, Partitioning, Producer, ProducerConfig,
-    Transaction, TransactionError, TransactionalConfig, TransactionalProducer, murmur2, partition_of_key,
+    AbortableError, Acks, BatchCompletion, BatchOutcome, Completion, Delivery, FatalError, Partitioning,
+    Producer, ProducerBatch, ProducerConfig, Transaction, TransactionError, TransactionalConfig,
+    TransactionalProducer, murmur2, partition_of_key,
 };
-pub use properties::{Properties, parse_properties};
+pub use properties::{Properties, parse_properties, resolve_properties};
 pub use record::{ConsumerRecord, Header, ProducerRecord, RecordMetadata};
 pub use security::Security;
 

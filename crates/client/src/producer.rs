@@ -10,6 +10,7 @@ mod shutdown;
 #[cfg(test)]
 mod tests;
 mod transactional;
+mod whole_batch;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
@@ -31,6 +32,7 @@ use shutdown::Handle;
 pub use transactional::{
     AbortableError, FatalError, Transaction, TransactionError, TransactionalConfig, TransactionalProducer,
 };
+pub use whole_batch::{BatchCompletion, BatchOutcome, ProducerBatch};
 
 use crate::random::Random;
 use crate::{

@@ -20,17 +20,14 @@ pub fn parse_properties(bytes: &[u8]) -> Result<Properties, Error> {
     Ok(entries.into_iter().map(|entry| (entry.key, entry.value)).collect())
 }
 
-/// Replaces variables such as `${env:PASSWORD}` by values from `config.providers`. Each of Kafka's clients
-/// does this for its own properties.
+/// `resolve_properties` without the warnings. Each of Kafka's clients resolves its own properties.
 pub(crate) fn resolved(properties: &Properties) -> Result<Cow<'_, Properties>, Error> {
-    resolved_with_warnings(properties).map(|(properties, _)| properties)
+    resolve_properties(properties).map(|(properties, _)| properties)
 }
 
-/// Like `resolved`, but also returns a warning for each variable that has no value. Such variables are left in the text
-/// unchanged.
-pub(crate) fn resolved_with_warnings(
-    properties: &Properties,
-) -> Result<(Cow<'_, Properties>, Vec<String>), Error> {
+/// Replaces variables such as `${env:PASSWORD}` by values from `config.providers`. Also returns a warning for each
+/// variable that has no value. Such variables are left in the text unchanged.
+pub fn resolve_properties(properties: &Properties) -> Result<(Cow<'_, Properties>, Vec<String>), Error> {
     if !properties.contains_key("config.providers") {
         return Ok((Cow::Borrowed(properties), Vec::new()));
     }

@@ -46,6 +46,21 @@ impl Fetched {
         Fetched { partition, fetch_offset, bytes, aborted, aborted_producers, check_crcs }
     }
 
+    /// The number of bytes that are not decoded yet.
+    pub fn size(&self) -> usize {
+        self.bytes.len()
+    }
+
+    /// The offset that follows the last complete batch.
+    pub fn end_offset(&self) -> Result<i64, Error> {
+        let (mut rest, mut end) = (&self.bytes[..], self.fetch_offset);
+        while let Some(batch) = Batch::first(rest).map_err(|error| self.corrupt(end, &error.to_string()))? {
+            end = end.max(batch.next_offset().0);
+            rest = rest.get(batch.bytes().len()..).unwrap_or_default();
+        }
+        Ok(end)
+    }
+
     /// Decodes the next batch. Returns its records from `position` on, and the offset that follows the batch. Returns
     /// `None` when no complete batch is left; a partial batch at the end is fetched again.
     pub fn next(&mut self, position: i64) -> Result<Option<(Vec<ConsumerRecord>, i64)>, Error> {

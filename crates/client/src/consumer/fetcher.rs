@@ -9,6 +9,7 @@ use std::time::Duration;
 use protocol::messages::{FetchRequest, FetchResponse};
 use protocol::{ApiKey, ErrorCode};
 use tokio::sync::mpsc;
+use tokio::task::AbortHandle;
 use tokio::time::Instant;
 use types::{NodeId, TopicPartition};
 
@@ -27,6 +28,8 @@ pub struct PartitionError {
 
 struct Answer {
     node: NodeId,
+    /// The value of `Node::interruptions` when the request was sent.
+    interruptions: u64,
     fetch_offsets: BTreeMap<TopicPartition, i64>,
     outcome: Result<FetchResponse, Error>,
 }
@@ -37,6 +40,8 @@ pub struct Fetcher {
     sender: mpsc::UnboundedSender<Answer>,
     answers: mpsc::UnboundedReceiver<Answer>,
     pub buffered: VecDeque<Fetched>,
+    /// If this is set, it gets the offset up to which each fetched partition could be read at the last response.
+    pub end_offsets: Option<BTreeMap<TopicPartition, i64>>,
     /// For each partition that is fetched from a preferred read replica instead of the leader, that replica and the
     /// time at which the preference expires.
     preferred_replica: BTreeMap<TopicPartition, (NodeId, Instant)>,
@@ -47,13 +52,29 @@ struct Node {
     session: Session,
     busy: bool,
     not_before: Option<Instant>,
+    /// The task of the last request, and how long the broker may hold that request.
+    request: Option<(AbortHandle, Duration)>,
+    interruptions: u64,
 }
 
 impl Fetcher {
     pub fn new(cluster: Cluster) -> Fetcher {
         let (sender, answers) = mpsc::unbounded_channel();
         let (nodes, buffered, preferred_replica) = (BTreeMap::new(), VecDeque::new(), BTreeMap::new());
-        Fetcher { cluster, nodes, sender, answers, buffered, preferred_replica }
+        Fetcher { cluster, nodes, sender, answers, buffered, end_offsets: None, preferred_replica }
+    }
+
+    /// Gives up the requests that brokers may hold for longer than `wait`. The next requests use new connections,
+    /// because a broker answers the requests of a connection in order.
+    pub fn interrupt(&mut self, wait: Duration) {
+        for (id, node) in self.nodes.iter_mut().filter(|(_, node)| node.busy) {
+            let Some((task, _)) = node.request.take_if(|(_, held)| *held > wait) else { continue };
+            task.abort();
+            if let Some(connection) = self.cluster.open_node(*id) {
+                connection.retire();
+            }
+            *node = Node { interruptions: node.interruptions + 1, ..Node::default() };
+        }
     }
 
     /// Sends a fetch for these positions to every broker that has no request in flight. Returns the topics whose
@@ -126,7 +147,8 @@ impl Fetcher {
         node.session.fill(&mut request, wanted);
         let (cluster, sender) = (self.cluster.clone(), self.sender.clone());
         let time_limit = cluster.config().request_timeout.max(config.fetch_max_wait + Duration::from_secs(5));
-        tokio::spawn(async move {
+        let interruptions = node.interruptions;
+        let task = tokio::spawn(async move {
             let outcome = async {
                 let connection = cluster.node(id).await?;
                 let version = connection.version(ApiKey::Fetch)?;
@@ -134,8 +156,9 @@ impl Fetcher {
                 connection.call_within(&request, version, time_limit).await
             };
             let outcome = outcome.await;
-            let _ = sender.send(Answer { node: id, fetch_offsets, outcome });
+            let _ = sender.send(Answer { node: id, interruptions, fetch_offsets, outcome });
         });
+        node.request = Some((task.abort_handle(), config.fetch_max_wait));
     }
 
     /// Waits for the next response and handles it.
@@ -168,6 +191,9 @@ impl Fetcher {
 
     fn handle_response(&mut self, answer: Answer, config: &ConsumerConfig) -> Vec<PartitionError> {
         let node = self.nodes.entry(answer.node).or_default();
+        if answer.interruptions != node.interruptions {
+            return Vec::new();
+        }
         node.busy = false;
         let outcome = answer.outcome.and_then(|answer| {
             Error::check(answer.error_code, None)?;
@@ -220,11 +246,15 @@ impl Fetcher {
                     self.preferred_replica.insert(partition, (NodeId(data.preferred_read_replica), until));
                     continue;
                 }
+                let committed = config.isolation_level == IsolationLevel::ReadCommitted;
+                if let Some(ends) = &mut self.end_offsets {
+                    let end = if committed { data.last_stable_offset } else { data.high_watermark };
+                    ends.insert(partition.clone(), end);
+                }
                 let bytes = data.records.bytes().unwrap_or_default();
                 if bytes.is_empty() {
                     continue;
                 }
-                let committed = config.isolation_level == IsolationLevel::ReadCommitted;
                 let aborted = committed.then(|| data.aborted_transactions.unwrap_or_default());
                 self.buffered.push_back(Fetched::new(
                     partition,
@@ -260,6 +290,7 @@ mod tests {
         let response = FetchResponse { responses: vec![topic], session_id: 5, ..Default::default() };
         Answer {
             node: NodeId(node),
+            interruptions: 0,
             fetch_offsets: BTreeMap::from([(partition(), 7)]),
             outcome: Ok(response),
         }

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 use types::{NodeId, TopicPartition};
 
 use super::config::IsolationLevel;
-use super::group::Group;
+use super::group::{Group, Identity};
 use crate::{ClientConfig, Cluster, Error};
 
 /// The sentinel timestamp that requests the end of the log.
@@ -181,6 +181,15 @@ pub async fn committed(
 
 /// Commits as the current member, or without a membership if the group was never joined.
 pub async fn commit(group: &Group, offsets: &BTreeMap<TopicPartition, Committed>) -> Result<(), Error> {
+    commit_as(group, group.identity(), group.instance_id(), offsets).await
+}
+
+pub async fn commit_as(
+    group: &Group,
+    identity: Identity,
+    group_instance_id: Option<Str>,
+    offsets: &BTreeMap<TopicPartition, Committed>,
+) -> Result<(), Error> {
     let mut topics: BTreeMap<&str, Vec<OffsetCommitRequestPartition>> = BTreeMap::new();
     for (partition, committed) in offsets {
         topics.entry(&partition.topic).or_default().push(OffsetCommitRequestPartition {
@@ -190,7 +199,6 @@ pub async fn commit(group: &Group, offsets: &BTreeMap<TopicPartition, Committed>
             committed_metadata: Some(Str::from(&committed.metadata)),
         });
     }
-    let identity = group.identity();
     let topic = |(name, partitions): (&str, _)| OffsetCommitRequestTopic {
         name: Str::from(name),
         partitions,
@@ -200,7 +208,7 @@ pub async fn commit(group: &Group, offsets: &BTreeMap<TopicPartition, Committed>
         group_id: group.id.clone(),
         generation_id_or_member_epoch: identity.generation,
         member_id: identity.member_id,
-        group_instance_id: group.instance_id(),
+        group_instance_id,
         topics: topics.into_iter().map(topic).collect(),
         ..Default::default()
     };

@@ -15,6 +15,14 @@ pub struct GroupMetadata {
     pub(crate) instance_id: Option<Str>,
 }
 
+impl GroupMetadata {
+    /// For a program that speaks a group protocol itself. `generation` is the generation or the member epoch.
+    pub fn new(group_id: &str, member_id: &str, generation: i32, instance_id: Option<&str>) -> GroupMetadata {
+        let instance_id = instance_id.map(Str::from);
+        GroupMetadata { group_id: group_id.into(), generation, member_id: member_id.into(), instance_id }
+    }
+}
+
 impl Consumer {
     /// Returns the group metadata to pass to `Transaction::send_offsets` for the records of the last `poll`. Fails if
     /// auto-commit is enabled, because auto-commit would commit the offsets even if the transaction is aborted.

@@ -99,6 +99,25 @@ impl Accumulator {
         queue.batches.back_mut().map(|batch| (batch, !has_room))
     }
 
+    /// Queues a batch that the application has filled. `create` gets the batch's number. Returns false once the
+    /// producer is closed.
+    pub fn push(
+        &mut self,
+        topic: &Arc<str>,
+        partition: i32,
+        create: impl FnOnce(u64) -> PendingBatch,
+    ) -> bool {
+        if self.closed {
+            return false;
+        }
+        let number = self.next_number;
+        self.next_number += NUMBERS;
+        self.incomplete.insert(number);
+        let queue = self.topics.entry(Arc::clone(topic)).or_default().queues.entry(partition).or_default();
+        queue.batches.push_back(create(number));
+        true
+    }
+
     /// The `number` that the next new batch will get. All existing batches have lower numbers.
     pub fn next_number(&self) -> u64 {
         self.next_number

@@ -6,6 +6,7 @@ use tokio::time::Instant;
 use types::{ProducerEpoch, ProducerId};
 
 use super::accumulator::sequence_after;
+use super::whole_batch::Whole;
 use crate::{Error, ProducerRecord, RecordMetadata};
 
 /// Called once with the outcome of a record.
@@ -39,12 +40,24 @@ pub struct PendingBatch {
     built: Bytes,
     count: i32,
     records: Vec<(i64, Completion)>,
+    /// Set instead of `records` if the application has filled the batch.
+    whole: Option<Whole>,
     /// The bytes of `buffer.memory` reserved for this batch.
     pub reserved: usize,
 }
 
 impl PendingBatch {
     pub fn new(number: u64, created: Instant, options: BatchOptions, capacity: usize) -> PendingBatch {
+        PendingBatch::of(number, created, BatchBuilder::with_capacity(options, capacity))
+    }
+
+    /// A batch that accepts no more records, and reports one outcome for all of them.
+    pub fn whole(number: u64, created: Instant, filled: BatchBuilder, whole: Whole) -> PendingBatch {
+        let (count, reserved) = (filled.record_count(), filled.size());
+        PendingBatch { count, reserved, whole: Some(whole), ..PendingBatch::of(number, created, filled) }
+    }
+
+    fn of(number: u64, created: Instant, filling: BatchBuilder) -> PendingBatch {
         PendingBatch {
             number,
             numbers: NUMBERS,
@@ -53,10 +66,11 @@ impl PendingBatch {
             not_before: None,
             numbering: None,
             in_doubt: false,
-            filling: Some(BatchBuilder::with_capacity(options, capacity)),
+            filling: Some(filling),
             built: Bytes::new(),
             count: 0,
             records: Vec::new(),
+            whole: None,
             reserved: 0,
         }
     }
@@ -66,12 +80,12 @@ impl PendingBatch {
         let fits = |filling: &BatchBuilder| filling.is_empty() || filling.size() + size <= batch_bytes;
         // A batch accepts no more records once it has a sequence number, because the next batch's sequence number
         // depends on this batch's record count.
-        let open = self.numbering.is_none() && self.tries == 0;
+        let open = self.numbering.is_none() && self.tries == 0 && self.whole.is_none();
         open && self.filling.as_ref().is_some_and(fits)
     }
 
     pub fn is_full(&self, batch_bytes: usize) -> bool {
-        self.filling.as_ref().is_none_or(|filling| filling.size() >= batch_bytes)
+        self.whole.is_some() || self.filling.as_ref().is_none_or(|filling| filling.size() >= batch_bytes)
     }
 
     pub fn append(&mut self, record: &ProducerRecord, timestamp: i64, size: usize, completion: Completion) {
@@ -143,7 +157,8 @@ impl PendingBatch {
             filling: None,
             built: second,
             count: self.count - self.count / 2,
-            records: self.records.split_off(kept),
+            records: self.records.split_off(kept.min(self.records.len())),
+            whole: self.whole.clone(),
             reserved: self.reserved - reserved,
         };
         (self.built, self.count, self.reserved) = (first, self.count / 2, reserved);
@@ -151,6 +166,9 @@ impl PendingBatch {
     }
 
     pub fn succeed(self, partition: i32, base_offset: i64, append_time: Option<i64>) {
+        if let Some(whole) = self.whole {
+            whole.succeed(self.count, base_offset);
+        }
         for (index, (timestamp, completion)) in self.records.into_iter().enumerate() {
             let offset = if base_offset < 0 { -1 } else { base_offset.saturating_add(index as i64) };
             let timestamp = append_time.unwrap_or(timestamp);
@@ -166,6 +184,9 @@ impl PendingBatch {
     /// Like `fail`, but for a batch that is still in flight. When its actual outcome arrives later, it is not reported
     /// again.
     pub fn report_failure(&mut self, of_record: impl Fn(usize) -> Error) {
+        if let Some(whole) = self.whole.take() {
+            whole.fail(self.bytes(), &of_record);
+        }
         for (index, (_, completion)) in std::mem::take(&mut self.records).into_iter().enumerate() {
             completion(Err(of_record(index)));
         }
@@ -173,7 +194,7 @@ impl PendingBatch {
 
     /// Whether the outcome of each record was reported.
     pub fn is_reported(&self) -> bool {
-        self.records.is_empty()
+        self.records.is_empty() && self.whole.is_none()
     }
 }
 

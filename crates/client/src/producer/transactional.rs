@@ -25,8 +25,8 @@ use requests::Registration;
 
 use crate::coordinator::Coordinator;
 use crate::{
-    Cluster, ClusterOptions, Committed, Completion, CoordinatorKind, Delivery, Error, GroupMetadata,
-    Producer, ProducerRecord,
+    BatchCompletion, Cluster, ClusterOptions, Committed, Completion, CoordinatorKind, Delivery, Error,
+    GroupMetadata, Producer, ProducerBatch, ProducerRecord,
 };
 
 /// Writes records in transactions, one transaction at a time.
@@ -162,6 +162,21 @@ impl Transaction<'_> {
         let outcome = self.owner.producer.send_with(record, self.ongoing.observe(completion)).await;
         outcome.map_err(|error| self.fail(error))?;
         self.records += 1;
+        self.owner.state = State::Started;
+        Ok(())
+    }
+
+    /// Queues a whole batch, as `Producer::send_batch` does. If it fails, `commit` fails.
+    pub async fn send_batch(
+        &mut self,
+        batch: ProducerBatch,
+        completion: BatchCompletion,
+    ) -> Result<(), TransactionError> {
+        self.check()?;
+        let records = batch.len() as u64;
+        let outcome = self.owner.producer.send_batch(batch, self.ongoing.observe_batch(completion)).await;
+        outcome.map_err(|error| self.fail(error))?;
+        self.records += records;
         self.owner.state = State::Started;
         Ok(())
     }

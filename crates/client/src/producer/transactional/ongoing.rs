@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use protocol::Str;
 use tokio::sync::{Notify, watch};
 
-use crate::{Completion, Error};
+use crate::{BatchCompletion, BatchOutcome, Completion, Error};
 
 /// The transaction protocol, which depends on `transaction.version`. Brokers infer from the request versions which
 /// protocol a producer is using.
@@ -72,6 +72,20 @@ impl Ongoing {
             match &outcome {
                 Ok(_) => ongoing.acknowledged.send_modify(|count| *count += 1),
                 Err(error) => ongoing.fail(error),
+            }
+            completion(outcome);
+        })
+    }
+
+    /// Like `observe`, for a whole batch.
+    pub fn observe_batch(self: &Arc<Self>, completion: BatchCompletion) -> BatchCompletion {
+        let ongoing = Arc::clone(self);
+        Arc::new(move |outcome| {
+            match &outcome {
+                BatchOutcome::Written { records, .. } => {
+                    ongoing.acknowledged.send_modify(|count| *count += *records as u64)
+                }
+                BatchOutcome::Failed { error, .. } => ongoing.fail(error),
             }
             completion(outcome);
         })

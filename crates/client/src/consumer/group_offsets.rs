@@ -1,0 +1,39 @@
+//! The committed offsets of a group, for programs that speak a group protocol themselves.
+
+use std::collections::BTreeMap;
+
+use types::TopicPartition;
+
+use super::group::{Group, Identity};
+use super::{Committed, ConsumerConfig, GroupMetadata, offsets};
+use crate::{Cluster, Error};
+
+/// Reads and commits the offsets of one group. Each call makes one attempt; the caller decides about retries.
+#[derive(Debug)]
+pub struct GroupOffsets(Group);
+
+impl GroupOffsets {
+    /// Sends no request yet.
+    pub fn new(cluster: Cluster, group_id: &str) -> GroupOffsets {
+        GroupOffsets(Group::new(cluster, ConsumerConfig::default().into(), group_id))
+    }
+
+    /// The committed offsets of those partitions that have one. Fails with the retriable code `UnstableOffsetCommit`
+    /// while an open transaction has offsets for one of the partitions.
+    pub async fn committed(
+        &self,
+        partitions: &[TopicPartition],
+    ) -> Result<BTreeMap<TopicPartition, Committed>, Error> {
+        offsets::committed(&self.0, partitions).await
+    }
+
+    /// Commits offsets as this member.
+    pub async fn commit(
+        &self,
+        offsets: &BTreeMap<TopicPartition, Committed>,
+        member: &GroupMetadata,
+    ) -> Result<(), Error> {
+        let identity = Identity { member_id: member.member_id.clone(), generation: member.generation };
+        offsets::commit_as(&self.0, identity, member.instance_id.clone(), offsets).await
+    }
+}
