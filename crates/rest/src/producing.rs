@@ -39,7 +39,7 @@ impl LoginProducer {
             let config = ProducerConfig {
                 // A request queues all its records before the sending task runs, so batches fill without a wait.
                 linger: Duration::ZERO,
-                batch_bytes: 64 << 10,
+                batch_bytes: 32 << 10,
                 buffer_bytes_max: 2 * REQUEST_BYTES_MAX,
                 max_request_bytes: REQUEST_BYTES_MAX,
                 max_block: Duration::from_secs(10),

@@ -6,14 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::{
-    Cluster, Consumer, ConsumerConfig, ConsumerRecord, IsolationLevel, OffsetReset, TopicPartition,
+    Cluster, Consumer, ConsumerConfig, ConsumerRecord, IsolationLevel, OffsetReset, TopicPartition, Uuid,
 };
 use gateway::ApiError;
 use tokio::time::Instant;
 
 use super::PARTITIONS_MAX;
 use super::position::Position;
-use crate::errors::TOO_MANY;
+use crate::errors::{GONE, TOO_MANY};
 use crate::formats::{Format, write_data, write_json};
 use crate::limits::limit_memory;
 use crate::lookup;
@@ -27,6 +27,7 @@ const POLL_TIME: Duration = Duration::from_millis(250);
 
 pub struct Plan {
     pub topic: Arc<str>,
+    pub topic_id: Uuid,
     /// The position after the last record that was written.
     pub position: Position,
     /// Where the stream ends, unless it follows the topic.
@@ -150,6 +151,9 @@ impl Events {
             Err(error) if error.status.is_server_error() => return Ok(()),
             topic => topic?,
         };
+        if topic.topic_id != self.plan.topic_id {
+            return Err(ApiError::new(GONE, "The topic was deleted, and another one has its name."));
+        }
         let has_grown = topic.partitions.len() > self.plan.position.0.len();
         if has_grown && self.plan.takes_new_partitions && self.plan.end.is_none() {
             if topic.partitions.len() > PARTITIONS_MAX {

@@ -148,6 +148,7 @@ async fn plan(
     };
     Ok(Plan {
         topic: lookup::name(topic).into(),
+        topic_id: topic.topic_id,
         position,
         end: (wanted.follow == Some(false)).then_some(end),
         takes_new_partitions: wanted.partitions.is_none(),

@@ -13,6 +13,7 @@ use tokio::time::Instant;
 
 use crate::errors::{ILLEGAL_STATE, UNREADABLE_RECORD};
 use crate::formats::{Format, write_json};
+use crate::lookup;
 
 /// Unsent records are fetched again after this time, because a member must poll to give up partitions.
 const UNSENT_TIME_MAX: Duration = Duration::from_secs(3);
@@ -69,6 +70,13 @@ impl Reader {
     }
 
     pub async fn commit(&mut self, offsets: &BTreeMap<TopicPartition, Committed>) -> Result<(), ApiError> {
+        // The client would wait for a missing partition to appear.
+        for TopicPartition { topic, partition } in offsets.keys() {
+            if self.cluster.known_topic(topic).is_none_or(|known| known.partition(*partition).is_none()) {
+                lookup::partition(&lookup::topic(&self.cluster, topic, false).await?, *partition)?;
+                self.cluster.refresh(Some(&[topic])).await?;
+            }
+        }
         Ok(self.consumer.commit(offsets).await?)
     }
 
