@@ -10,7 +10,7 @@ use clap::Args;
 
 use crate::shell::{cargo, root};
 
-const STEPS: [&str; 25] = [
+const STEPS: [&str; 27] = [
     "sim --planted",
     "sim --nodes 3 --planted",
     "sim --nodes 3 --seeds 15000 --keep-going",
@@ -22,6 +22,8 @@ const STEPS: [&str; 25] = [
     "group-referee",
     "acl-referee",
     "tls-referee",
+    "console-referee",
+    "console-bench",
     "quotas",
     "torture",
     "upgrade",

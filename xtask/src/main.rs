@@ -9,6 +9,8 @@ mod chaos;
 mod ci;
 mod codegen;
 mod compat;
+mod console_bench;
+mod console_referee;
 mod exactly_once;
 mod full;
 mod fuzz;
@@ -60,6 +62,10 @@ enum Command {
     Fuzz(fuzz::Fuzz),
     /// Test real clients against the release binary, or against Apache Kafka as the control
     Compat(compat::Compat),
+    /// Measure the console's lists and memory with 10,000 topics, 100,000 partitions and 1,000 groups
+    ConsoleBench(console_bench::ConsoleBench),
+    /// Run the tests of the console's API against Apache Kafka
+    ConsoleReferee,
     /// Test GSSAPI with a real KDC: clients of Kafka and Barnabas log in, and nodes log in to each other
     Kerberos,
     /// Build the examples of barnabas-client in a separate project, by path and by git, and run them
@@ -106,6 +112,8 @@ fn main() -> Result<()> {
         Command::Full(full) => full.run(),
         Command::Fuzz(fuzz) => fuzz.run(),
         Command::Compat(compat) => compat.run(),
+        Command::ConsoleBench(bench) => bench.run(),
+        Command::ConsoleReferee => console_referee::run(),
         Command::Kerberos => kerberos::run(),
         Command::Library(library) => library.run(),
         Command::StorageReferee(referee) => referee.run(),

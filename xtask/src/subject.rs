@@ -287,13 +287,16 @@ impl Subject {
 
     /// Resident memory in KiB.
     pub fn resident_kib(&self) -> Result<u64> {
-        let status = fs::read_to_string(format!("/proc/{}/status", self.process.id()))?;
-        let line = status
-            .lines()
-            .find(|line| line.starts_with("VmRSS:"))
-            .context("/proc/PID/status has no VmRSS")?;
-        Ok(line.split_whitespace().nth(1).context("VmRSS has no value")?.parse()?)
+        resident_kib(self.process.id())
     }
+}
+
+/// Resident memory of a process in KiB.
+pub fn resident_kib(process: u32) -> Result<u64> {
+    let status = fs::read_to_string(format!("/proc/{process}/status"))?;
+    let line =
+        status.lines().find(|line| line.starts_with("VmRSS:")).context("/proc/PID/status has no VmRSS")?;
+    Ok(line.split_whitespace().nth(1).context("VmRSS has no value")?.parse()?)
 }
 
 /// CPU seconds of a process, from fields 14 and 15 of `/proc/<pid>/stat`, which count hundredths of a second.
