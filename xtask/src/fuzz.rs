@@ -28,6 +28,7 @@ const TARGETS: &[(&str, &[&str])] = &[
     ("server", &["--test", "fuzz"]),
     ("barnabas-http", &["--lib", "fuzz::"]),
     ("client", &["--lib", "fuzz::"]),
+    ("console", &["--lib", "fuzz::"]),
     ("rest", &["--lib", "fuzz::"]),
 ];
 

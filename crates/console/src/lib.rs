@@ -4,6 +4,9 @@ pub mod cluster;
 pub mod list;
 
 mod alerts;
+#[cfg(test)]
+#[path = "../../../fuzz/fuzzing.rs"]
+mod fuzzing;
 mod history;
 mod pages;
 mod watch;

@@ -4,6 +4,8 @@
 //! `notifier` runs both for one cluster, sends through `receivers`, and keeps the ledger in a topic (`stored`).
 
 mod file;
+#[cfg(test)]
+mod fuzz;
 mod ledger;
 mod notifier;
 mod receivers;

@@ -1,3 +1,5 @@
 //! The console's API, over HTTP and against real nodes.
 
 mod cluster;
+mod logins;
+mod watching;

@@ -1,0 +1,140 @@
+//! Who gets in: passwords, tokens, sessions, several clusters, and requests that a page of another site could send.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+
+use base64::Engine;
+use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD};
+use gateway::Options;
+use serde_json::{Value, json};
+use test_node::{Answer, TestNode, Web};
+
+const TOPICS: &str = "/api/clusters/test/topics";
+
+fn log_in(web: &Web, body: Value) -> Web {
+    let answer = web.post("/api/login", &body);
+    assert_eq!(answer.status, 204, "{}", answer.text);
+    let (cookie, attributes) = answer.headers["set-cookie"].to_str().unwrap().split_once(';').unwrap();
+    assert!(attributes.contains("HttpOnly") && attributes.contains("SameSite=Strict"), "{attributes}");
+    web.header("cookie", &format!("other=1; {cookie}"))
+}
+
+fn outcome(answer: Answer) -> (u16, Value) {
+    (answer.status, answer.json["error_code"].clone())
+}
+
+#[test]
+fn the_cluster_decides_on_passwords_tokens_and_sessions() {
+    let jaas = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub=x;";
+    let node = TestNode::secured(&[
+        ("sasl.enabled.mechanisms", "PLAIN,OAUTHBEARER"),
+        ("listener.name.plaintext.oauthbearer.sasl.jaas.config", jaas),
+    ]);
+    let web = Web::serve(console::routes(), &node);
+    let refused = web.get(TOPICS);
+    assert_eq!(refused.headers.get_all("www-authenticate").iter().count(), 2);
+    assert_eq!(
+        (outcome(refused), &web.get("/api/me").json["needs_login"]),
+        ((401, json!(40101)), &json!(true))
+    );
+    assert!(!web.header("x-requested-with", "console").get(TOPICS).headers.contains_key("www-authenticate"));
+
+    assert_eq!(web.user("admin").get(TOPICS).status, 200);
+    let token = |end: i64| {
+        let part = |value: Value| BASE64_URL_SAFE_NO_PAD.encode(value.to_string());
+        format!(
+            "Bearer {}.{}.",
+            part(json!({"alg": "none"})),
+            part(json!({"sub": "carl", "iat": 1, "exp": end}))
+        )
+    };
+    assert_eq!(web.header("authorization", &token(1 << 33)).get("/api/me").json["principal"], "User:carl");
+    let wrong = format!("Basic {}", BASE64_STANDARD.encode("admin:admin-secret "));
+    for header in [&wrong, &token(2), "Basic !", "Negotiate YQ=="] {
+        assert_eq!(outcome(web.header("authorization", header).get(TOPICS)), (401, json!(40101)), "{header}");
+    }
+
+    assert_eq!(web.post("/api/login", &json!({"username": "ann", "password": "wrong"})).status, 401);
+    let malformed = web.post("/api/login", &json!({"username": "ann", "password": 12345}));
+    assert!(malformed.status == 400 && !malformed.text.contains("12345"), "{}", malformed.text);
+    let ann = log_in(&web, json!({"username": "ann", "password": "ann-secret"}));
+    assert_eq!(ann.get("/api/me").json["principal"], "User:ann");
+    assert_eq!(outcome(ann.get("/api/clusters/test/history")), (403, json!(40301)));
+    assert_eq!(ann.send("POST", "/api/logout", b"").status, 204);
+    assert_eq!(ann.get(TOPICS).status, 401);
+}
+
+#[test]
+fn each_cluster_has_its_own_login() {
+    let (open, secured) = (TestNode::start(), TestNode::secured(&[]));
+    let mut targets = vec![open.target(), secured.target()];
+    targets[1].name = "live".to_owned();
+    let web = Web::serve_with(console::routes(), targets, Options::default());
+    let me = web.get("/api/me").json;
+    let needs = [&me, &me["clusters"][0], &me["clusters"][1]].map(|it| it["needs_login"].as_bool().unwrap());
+    assert_eq!(needs, [false, false, true]);
+    assert_eq!((web.get(TOPICS).status, web.get("/api/clusters/live/topics").status), (200, 401));
+    let admin = log_in(&web, json!({"username": "admin", "password": "admin-secret", "cluster": "live"}));
+    let id = admin.get("/api/me").json["clusters"][1]["cluster_id"].as_str().unwrap().to_owned();
+    let by_id = format!("/api/clusters/{id}/topics");
+    assert_eq!((admin.get(&by_id).status, web.get(&by_id).status), (200, 401));
+    assert_eq!(admin.get("/api/clusters/other/topics").status, 404);
+}
+
+#[test]
+fn other_sites_foreign_hosts_and_large_bodies_are_refused() {
+    let node = TestNode::start();
+    let web = Web::serve(console::routes(), &node);
+    let (test, body) = ("/api/clusters/test/alerts/test", json!({"receiver": "ops"}));
+    assert_eq!(web.header("origin", &web.url).post(test, &body).status, 404);
+    assert_eq!(web.header("origin", "http://other.example").post(test, &body).status, 403);
+    assert_eq!(web.header("sec-fetch-site", "cross-site").post(test, &body).status, 403);
+    assert_eq!(web.header("host", "other.example").get(TOPICS).status, 421);
+    assert_eq!(web.get("/ui/").headers["x-frame-options"], "DENY");
+
+    let mut socket = TcpStream::connect(web.url.trim_start_matches("http://")).unwrap();
+    write!(socket, "POST {test} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1000000000\r\n\r\n").unwrap();
+    let mut start = [0; 12];
+    socket.read_exact(&mut start).unwrap();
+    assert_eq!(&start, b"HTTP/1.1 413");
+}
+
+#[test]
+fn every_documented_path_is_routed_and_keeps_to_logins_and_read_only() {
+    let node = TestNode::secured(&[]);
+    let web = Web::serve(console::routes(), &node);
+    let options = Options { is_read_only: true, ..Options::default() };
+    let read_only = Web::serve_with(console::routes(), vec![node.target()], options).user("admin");
+    let document = web.get("/openapi.json").json;
+    let paths = document["paths"].as_object().unwrap();
+    assert!(paths.len() > 20);
+    for (pattern, operations) in
+        paths.iter().filter(|(_, it)| !it.to_string().contains(r#""tags":["session"]"#))
+    {
+        let value = |part| if part == "{cluster_id}" { "test" } else { "0" };
+        let path: Vec<&str> =
+            pattern.split('/').map(|part| if part.starts_with('{') { value(part) } else { part }).collect();
+        let path = path.join("/");
+        for method in ["GET", "POST", "PUT", "PATCH", "DELETE"] {
+            let is_documented = operations.get(method.to_lowercase()).is_some();
+            let answer = web.send(method, &path, b"");
+            assert_eq!(
+                answer.status,
+                if is_documented { 401 } else { 405 },
+                "{method} {path}: {}",
+                answer.text
+            );
+            if is_documented && method != "GET" && !path.ends_with("/plan") && !path.ends_with("/preview") {
+                assert!(read_only.send(method, &path, b"").text.contains("read-only"), "{method} {path}");
+            }
+        }
+    }
+    let text = document.to_string();
+    for reference in text.split("#/components/schemas/").skip(1) {
+        let name = reference.split('"').next().unwrap();
+        assert!(
+            document["components"]["schemas"].get(name).is_some(),
+            "the document lacks the schema {name}"
+        );
+    }
+}
