@@ -1,7 +1,7 @@
 //! DescribeLogDirs: the size of each partition in each log directory. Every shard describes its own
 //! partitions.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use actor::authorizer::{Operation, Resource};
@@ -14,6 +14,7 @@ use protocol::messages::describe_log_dirs_response::{
 };
 use protocol::{ErrorCode, Response, Str};
 
+use crate::partition::Partition;
 use crate::shard::{Answer, Shard, Turn};
 
 pub(crate) fn handle(
@@ -35,10 +36,7 @@ pub(crate) fn handle(
 }
 
 pub(crate) fn describe(shard: &Shard, request: &DescribeLogDirsRequest) -> DescribeLogDirsResponse {
-    let wanted = |topic: &str, partition: i32| match &request.topics {
-        None => true,
-        Some(topics) => topics.iter().any(|one| one.topic == *topic && one.partitions.contains(&partition)),
-    };
+    let wanted = wanted(shard, request);
     let mut results = Vec::new();
     for index in shard.logs.directories.indexes() {
         let Some(started) = shard.logs.directories.get(index) else { continue };
@@ -48,9 +46,7 @@ pub(crate) fn describe(shard: &Shard, request: &DescribeLogDirsRequest) -> Descr
             continue;
         };
         let mut topics: BTreeMap<Str, Vec<DescribeLogDirsPartition>> = BTreeMap::new();
-        let here =
-            shard.partitions.iter().filter(|at| at.directory == index && wanted(&at.topic, at.id.partition));
-        for partition in here {
+        for partition in wanted.iter().filter(|at| at.directory == index) {
             topics.entry(partition.topic.clone()).or_default().push(DescribeLogDirsPartition {
                 partition_index: partition.id.partition,
                 partition_size: i64::try_from(partition.log.stored.size()).unwrap_or(i64::MAX),
@@ -59,8 +55,7 @@ pub(crate) fn describe(shard: &Shard, request: &DescribeLogDirsRequest) -> Descr
                 is_future_key: false,
             });
         }
-        let moving = shard.partitions.iter().filter(|at| wanted(&at.topic, at.id.partition));
-        for (partition, future) in moving.filter_map(|at| Some((at, at.future.as_ref()?))) {
+        for (partition, future) in wanted.iter().filter_map(|at| Some((at, at.future.as_ref()?))) {
             if future.directory == index {
                 let end = partition.log.log_end_offset();
                 topics.entry(partition.topic.clone()).or_default().push(DescribeLogDirsPartition {
@@ -83,6 +78,18 @@ pub(crate) fn describe(shard: &Shard, request: &DescribeLogDirsRequest) -> Descr
     }
     results.extend(shard.node.unusable_log_directories.iter().map(|path| failed(path)));
     DescribeLogDirsResponse { results, ..Default::default() }
+}
+
+/// The replicas of this shard that the request names, each once, or all of them.
+fn wanted<'a>(shard: &'a Shard, request: &DescribeLogDirsRequest) -> Vec<&'a Partition> {
+    let Some(topics) = &request.topics else { return shard.partitions.iter().collect() };
+    let mut ids = BTreeSet::new();
+    for one in topics {
+        if let Some(topic) = shard.cluster.topic_by_name(&one.topic) {
+            ids.extend(one.partitions.iter().map(|index| topic.partition(*index)));
+        }
+    }
+    ids.iter().filter_map(|id| shard.partitions.get(id)).collect()
 }
 
 fn failed(path: &Path) -> DescribeLogDirsResult {
@@ -110,11 +117,15 @@ pub(crate) fn merge(all: &mut DescribeLogDirsResponse, part: DescribeLogDirsResp
             *known = result;
             continue;
         }
-        for topic in result.topics {
-            match known.topics.iter_mut().find(|known| known.name == topic.name) {
-                Some(known) => known.partitions.extend(topic.partitions),
-                None => known.topics.push(topic),
+        // Both lists are sorted, so this sort only merges them.
+        known.topics.extend(result.topics);
+        known.topics.sort_by(|a, b| a.name.cmp(&b.name));
+        known.topics.dedup_by(|later, earlier| {
+            let is_same = later.name == earlier.name;
+            if is_same {
+                earlier.partitions.append(&mut later.partitions);
             }
-        }
+            is_same
+        });
     }
 }
