@@ -1,4 +1,5 @@
 //! Hanging transactions (KIP-664): a partition holds them open, but no coordinator is going to end them.
+//! Coordinators list only the transactional ids that the caller may describe, so the transactions of others look hanging.
 
 use axum::http::StatusCode;
 use client::messages::describe_producers_request::TopicRequest;

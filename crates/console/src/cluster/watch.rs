@@ -43,8 +43,9 @@ struct State {
     finished: u64,
     /// The last round that was started for a change, or because the snapshot was missing or too old.
     needed: u64,
-    /// When the last round ended, and how long it took.
-    last_round: Option<(Instant, Duration)>,
+    ended_at: Option<Instant>,
+    /// How long the last two rounds read topics and groups. One alone may have waited for a broker that has died.
+    lengths: [Option<Duration>; 2],
     has_task: bool,
 }
 
@@ -107,8 +108,8 @@ impl Watch {
     fn want(self: &Arc<Watch>, cluster: &Cluster, fresh: bool) -> (u64, u64, bool) {
         let mut outcome = (0, 0, false);
         self.state.send_modify(|state| {
-            let (age, took) =
-                state.last_round.map_or((Duration::MAX, Duration::ZERO), |(end, took)| (end.elapsed(), took));
+            let age = state.ended_at.map_or(Duration::MAX, |end| end.elapsed());
+            let took = state.lengths.into_iter().flatten().min().unwrap_or_default();
             let is_idle = state.finished == state.wanted;
             if fresh || (is_idle && (age > AGE_MAX || state.error.is_some())) {
                 state.wanted += 1;
@@ -130,15 +131,17 @@ impl Watch {
             let (round, began) = (states.borrow().wanted, Instant::now());
             let layout = Layout::read(&cluster).await.map(Arc::new);
             self.state.send_modify(|state| state.lay_out(round, layout.clone()));
-            if let Ok(layout) = layout {
-                // A change makes the figures of this round old before they are complete.
-                tokio::select! {
-                    () = self.read_figures(&cluster, &layout) => {}
+            // A change makes the figures of this round old before they are complete.
+            let read_at = match layout {
+                Ok(layout) => tokio::select! {
+                    read_at = self.read_figures(&cluster, &layout) => read_at,
                     _ = states.wait_for(|state| state.wanted > round) => continue,
-                }
-            }
+                },
+                Err(_) => Instant::now(),
+            };
             self.state.send_modify(|state| {
-                (state.finished, state.last_round) = (round, Some((Instant::now(), began.elapsed())));
+                (state.finished, state.ended_at) = (round, Some(Instant::now()));
+                state.lengths = [Some(read_at - began), state.lengths[0]];
             });
             drop(timeout(IDLE_MAX, states.wait_for(|state| state.wanted > round)).await);
             if self.state.send_if_modified(State::forget_if_idle) {
@@ -147,8 +150,9 @@ impl Watch {
         }
     }
 
-    async fn read_figures(&self, cluster: &Cluster, layout: &Layout) {
-        let Some(earlier) = self.state.borrow().snapshot.clone() else { return };
+    /// Returns when the figures were complete. Waiting for the controller after that is no load on the cluster.
+    async fn read_figures(&self, cluster: &Cluster, layout: &Layout) -> Instant {
+        let Some(earlier) = self.state.borrow().snapshot.clone() else { return Instant::now() };
         let figures = async {
             let traffic = Arc::new(Traffic::read(cluster, &layout.topics, earlier.traffic.as_deref()).await);
             self.publish(|snapshot| snapshot.traffic = Some(Arc::clone(&traffic)));
@@ -159,12 +163,13 @@ impl Watch {
                 false => None,
             };
             self.publish(|snapshot| snapshot.sizes = sizes);
+            Instant::now()
         };
         let control = async {
             let control = Control::read(cluster, self.forwarding(cluster), layout).await;
             self.publish(|snapshot| snapshot.control = Arc::new(control));
         };
-        tokio::join!(figures, control);
+        tokio::join!(figures, control).0
     }
 
     fn publish(&self, change: impl FnOnce(&mut Snapshot)) {
@@ -188,7 +193,7 @@ impl State {
     fn forget_if_idle(&mut self) -> bool {
         let is_idle = self.finished == self.wanted;
         if is_idle {
-            (self.snapshot, self.last_round, self.has_task) = (None, None, false);
+            (self.snapshot, self.ended_at, self.has_task) = (None, None, false);
         }
         is_idle
     }

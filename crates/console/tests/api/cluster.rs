@@ -19,8 +19,11 @@ use test_node::{Answer, TestNode, Web};
 use tokio::runtime::Runtime;
 
 const DEADLINE: Duration = Duration::from_secs(120);
-const SETTINGS: [(&str, &str); 2] =
-    [("group.initial.rebalance.delay.ms", "0"), ("transaction.partition.verification.enable", "false")];
+const SETTINGS: [(&str, &str); 3] = [
+    ("barnabas.shards", "2"),
+    ("group.initial.rebalance.delay.ms", "0"),
+    ("transaction.partition.verification.enable", "false"),
+];
 
 /// A console, and a client that prepares what it shows.
 struct Site {

@@ -1,4 +1,4 @@
-//! Log directories, and the sizes of replicas. A broker walks all its replicas for each DescribeLogDirs request, however
+//! Log directories, and the sizes of replicas. Apache Kafka walks all replicas for each DescribeLogDirs request, however
 //! few the request names, so these requests are not split into batches.
 
 use std::collections::{BTreeMap, HashMap};
