@@ -111,7 +111,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "rest",
         ],
     ),
-    ("streams-state", &[]),
+    ("streams-state", &["client"]),
     ("streams-topology", &["client", "streams-state"]),
     ("streams-dsl", &["client", "streams-state", "streams-topology"]),
     (

@@ -1,0 +1,185 @@
+//! The storage engine fjall: one database for the process, and one keyspace for each store of each task.
+//!
+//! Writes reach the operating system before they return, but are not synced. A power failure loses the last writes
+//! together with their checkpoint, and the changelog has them.
+
+use std::fs;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use fjall::config::{PartitioningPolicy, PinningPolicy};
+use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode};
+
+use super::{Disk, Engine, Span};
+use crate::{Blob, Error, Result};
+
+const MEMTABLE_BYTES: u64 = 8 << 20;
+/// The least that fjall accepts. It also bounds the sum of the memtables and the work after a restart.
+const JOURNAL_BYTES: u64 = 64 << 20;
+/// A write of this size goes straight into a table file, past the journal and the memtable.
+const INGESTION_BYTES: usize = 2 << 20;
+
+#[derive(Clone)]
+pub(crate) struct Lsm(Arc<Shared>);
+
+struct Shared {
+    path: PathBuf,
+    block_cache_bytes: u64,
+    /// None until the first write, so that an application without stores on disk starts no threads.
+    database: Mutex<Option<Database>>,
+}
+
+impl Lsm {
+    pub fn open(path: PathBuf, block_cache_bytes: u64) -> Result<Lsm> {
+        let lsm = Lsm(Arc::new(Shared { path, block_cache_bytes, database: Mutex::new(None) }));
+        if lsm.marker().try_exists().map_err(|error| lsm.error(error))? {
+            *lsm.database() = Some(lsm.open_database()?);
+        }
+        Ok(lsm)
+    }
+
+    /// Removes the database at the path. The marker goes first, so that a crash cannot leave half a database in use.
+    pub fn destroy(path: PathBuf) -> Result<()> {
+        for removed in [fs::remove_file(path.with_extension("ready")), fs::remove_dir_all(&path)] {
+            match removed {
+                Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+                    return Err(Error::disk(path, error));
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// This file says that the database is complete. fjall cannot open one whose creation was interrupted.
+    fn marker(&self) -> PathBuf {
+        self.0.path.with_extension("ready")
+    }
+
+    fn database(&self) -> MutexGuard<'_, Option<Database>> {
+        self.0.database.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn open_database(&self) -> Result<Database> {
+        Database::builder(&self.0.path)
+            .cache_size(self.0.block_cache_bytes)
+            .max_journaling_size(JOURNAL_BYTES)
+            .worker_threads(2)
+            .open()
+            .map_err(|error| self.error(error))
+    }
+
+    fn create_database(&self) -> Result<Database> {
+        let mut slot = self.database();
+        if let Some(database) = &*slot {
+            return Ok(database.clone());
+        }
+        Lsm::destroy(self.0.path.clone())?;
+        let database = self.open_database()?;
+        fs::File::create(self.marker())
+            .and_then(|file| file.sync_all())
+            .map_err(|error| self.error(error))?;
+        Ok(slot.insert(database).clone())
+    }
+
+    fn keyspace(&self, database: Database, name: &str) -> Result<(Database, Keyspace)> {
+        // Filters and indexes are read in parts through the block cache, so memory does not grow with the data.
+        let options = || {
+            KeyspaceCreateOptions::default()
+                .max_memtable_size(MEMTABLE_BYTES)
+                .filter_block_partitioning_policy(PartitioningPolicy::new([false, true]))
+                .index_block_partitioning_policy(PartitioningPolicy::new([false, true]))
+                .index_block_pinning_policy(PinningPolicy::new([true, false]))
+        };
+        let keyspace = database.keyspace(name, options).map_err(|error| self.error(error))?;
+        Ok((database, keyspace))
+    }
+
+    fn existing(&self, name: &str) -> Result<Option<(Database, Keyspace)>> {
+        let database = self.database().clone().filter(|database| database.keyspace_exists(name));
+        database.map(|database| self.keyspace(database, name)).transpose()
+    }
+
+    fn error(&self, error: impl ToString) -> Error {
+        Error::disk(&self.0.path, error)
+    }
+}
+
+impl Engine for Lsm {
+    fn open(&self, name: &str) -> Result<Box<dyn Disk>> {
+        if name.len() > usize::from(u8::MAX) {
+            return Err(self.error(format!("the store name in {name} is too long for a store on disk")));
+        }
+        Ok(Box::new(Tree { opened: self.existing(name)?, name: name.into(), lsm: self.clone() }))
+    }
+
+    fn names(&self) -> Vec<String> {
+        self.database().iter().flat_map(Database::list_keyspace_names).map(|name| name.to_string()).collect()
+    }
+
+    fn remove(&self, name: &str) -> Result<()> {
+        let Some((database, keyspace)) = self.existing(name)? else { return Ok(()) };
+        database.delete_keyspace(keyspace).map_err(|error| self.error(error))
+    }
+}
+
+struct Tree {
+    opened: Option<(Database, Keyspace)>,
+    name: String,
+    lsm: Lsm,
+}
+
+impl Disk for Tree {
+    fn get(&self, key: &[u8]) -> Result<Option<Blob>> {
+        let Some((_, keyspace)) = &self.opened else { return Ok(None) };
+        keyspace.get(key).map_err(|error| self.lsm.error(error))
+    }
+
+    fn scan(&self, span: &Span, rows_max: usize) -> Result<Vec<(Blob, Blob)>> {
+        let Some((_, keyspace)) = &self.opened else { return Ok(Vec::new()) };
+        let mut rows = keyspace.range(span.start.as_slice()..span.end.as_slice());
+        std::iter::from_fn(|| if span.is_backward { rows.next_back() } else { rows.next() })
+            .take(rows_max)
+            .map(|row| row.into_inner().map_err(|error| self.lsm.error(error)))
+            .collect()
+    }
+
+    fn write(&mut self, rows: Vec<(Blob, Option<Blob>)>) -> Result<()> {
+        let (database, keyspace) = match &self.opened {
+            Some(opened) => opened,
+            None => self.opened.insert(self.lsm.keyspace(self.lsm.create_database()?, &self.name)?),
+        };
+        let bytes: usize =
+            rows.iter().map(|(key, value)| key.len() + value.as_deref().map_or(0, <[u8]>::len)).sum();
+        let written =
+            if bytes < INGESTION_BYTES { journal(database, keyspace, rows) } else { ingest(keyspace, rows) };
+        written.map_err(|error| self.lsm.error(error))
+    }
+
+    fn bytes(&self) -> u64 {
+        self.opened.as_ref().map_or(0, |(_, keyspace)| keyspace.disk_space())
+    }
+}
+
+fn journal(database: &Database, keyspace: &Keyspace, rows: Vec<(Blob, Option<Blob>)>) -> fjall::Result<()> {
+    let mut batch = database.batch().durability(Some(PersistMode::Buffer));
+    for (key, value) in rows {
+        match value {
+            Some(value) => batch.insert(keyspace, key, value),
+            None => batch.remove(keyspace, key),
+        }
+    }
+    batch.commit()
+}
+
+fn ingest(keyspace: &Keyspace, mut rows: Vec<(Blob, Option<Blob>)>) -> fjall::Result<()> {
+    rows.sort_unstable_by(|left, right| left.0.cmp(&right.0));
+    let mut ingestion = keyspace.start_ingestion()?;
+    for (key, value) in rows {
+        match value {
+            Some(value) => ingestion.write(key, value)?,
+            None => ingestion.write_tombstone(key)?,
+        }
+    }
+    ingestion.finish()
+}

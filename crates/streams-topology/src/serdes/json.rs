@@ -1,0 +1,66 @@
+//! JSON, for all types that implement serde's traits.
+
+use std::ops::{Deref, DerefMut};
+use std::sync::Arc;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use super::{Data, Destination, Origin, Serde, SerdeOf};
+use crate::{BoxError, Item, Outcome};
+
+/// Writes values as compact JSON.
+pub fn json<T: Serialize + DeserializeOwned>() -> SerdeOf<T> {
+    Arc::new(JsonSerde)
+}
+
+struct JsonSerde;
+
+impl<T: Serialize + DeserializeOwned> Serde<T> for JsonSerde {
+    fn serialize(&self, _: &mut Destination, value: &T, out: &mut Vec<u8>) -> Outcome {
+        Ok(serde_json::to_writer(out, value)?)
+    }
+
+    fn deserialize(&self, _: &Origin, bytes: &[u8]) -> Result<T, BoxError> {
+        Ok(serde_json::from_slice(bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes))?)
+    }
+}
+
+/// Makes JSON the default serde of your types: `json_data!(Order, Customer);`.
+#[macro_export]
+macro_rules! json_data {
+    ($($type:ty),+ $(,)?) => {$(
+        impl $crate::Data for $type {
+            fn serde() -> $crate::SerdeOf<Self> {
+                $crate::serdes::json()
+            }
+        }
+    )+};
+}
+
+json_data!(serde_json::Value);
+
+/// Gives JSON as the default serde to a type of another crate, such as `Json<Vec<String>>`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Json<T>(pub T);
+
+impl<T: Item + Serialize + DeserializeOwned> Data for Json<T> {
+    fn serde() -> SerdeOf<Json<T>> {
+        json()
+    }
+}
+
+impl<T> Deref for Json<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.0
+    }
+}
+
+impl<T> DerefMut for Json<T> {
+    fn deref_mut(&mut self) -> &mut T {
+        &mut self.0
+    }
+}
