@@ -30,6 +30,7 @@ const TARGETS: &[(&str, &[&str])] = &[
     ("client", &["--lib", "fuzz::"]),
     ("console", &["--lib", "fuzz::"]),
     ("rest", &["--lib", "fuzz::"]),
+    ("schemas", &["--test", "schemas", "fuzz::"]),
 ];
 
 /// The number of seeds to run between checks of the time limit.

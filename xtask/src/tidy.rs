@@ -92,7 +92,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("client", &["types", "text", "settings", "records", "protocol", "tls", "sasl"]),
     ("barnabas-client", &["client"]),
     ("test-node", &["barnabas-http", "server", "client", "gateway"]),
-    ("schemas", &["text"]),
+    ("schemas", &[]),
     ("gateway", &["text", "settings", "tls", "sasl", "barnabas-http", "client"]),
     ("rest", &["text", "records", "protocol", "tls", "barnabas-http", "client", "gateway"]),
     (

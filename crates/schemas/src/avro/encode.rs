@@ -1,0 +1,221 @@
+//! JSON to Avro's binary encoding. A missing field gets its default.
+
+use serde_json::{Map, Value};
+
+use super::{Avro, Field, Id, Kind, varint};
+use crate::{VALUE_DEPTH_MAX, excerpt};
+
+/// Defaults and the search for a union's branch can multiply the work, so it is counted: a step for a value or 16 bytes.
+const STEPS_MAX: usize = 20_000_000;
+const MISMATCH_STEPS: usize = 20;
+
+struct Encoder<'a> {
+    avro: &'a Avro,
+    bytes: Vec<u8>,
+    steps: usize,
+    /// In a default, a record may have members that are no fields.
+    is_default: bool,
+}
+
+/// Where and why a value does not fit.
+struct Mismatch {
+    /// The innermost segment comes first.
+    path: Vec<String>,
+    reason: String,
+    is_limit: bool,
+}
+
+impl Mismatch {
+    fn new(reason: String) -> Mismatch {
+        Mismatch { path: Vec::new(), reason, is_limit: false }
+    }
+
+    fn within(mut self, segment: impl ToString) -> Mismatch {
+        self.path.push(excerpt(segment));
+        self
+    }
+
+    fn text(mut self) -> String {
+        self.path.reverse();
+        format!("at /{}: {}", self.path.join("/"), self.reason)
+    }
+}
+
+impl Avro {
+    pub fn encode(&self, value: &Value) -> Result<Vec<u8>, String> {
+        // Confluent's serializers write a schema "bytes" without the length.
+        if let (Kind::Bytes, Some(bytes)) = (&self.nodes[self.root].kind, latin1(value)) {
+            return Ok(bytes);
+        }
+        let mut encoder = Encoder { avro: self, bytes: Vec::new(), steps: 0, is_default: false };
+        encoder.value(self.root, value, 0).map_err(Mismatch::text)?;
+        Ok(encoder.bytes)
+    }
+
+    pub(super) fn check_defaults(&self) -> Result<(), String> {
+        let mut encoder = Encoder { avro: self, bytes: Vec::new(), steps: 0, is_default: true };
+        for node in &self.nodes[self.first_own..] {
+            for field in node.fields() {
+                let Some(default) = &field.default else { continue };
+                encoder.bytes.clear();
+                encoder.value(field.node, default, 0).map_err(|mismatch| {
+                    format!(
+                        "the default of the field {} in {} is invalid {}",
+                        field.name,
+                        node.type_name(),
+                        mismatch.text()
+                    )
+                })?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Encoder<'_> {
+    fn value(&mut self, id: Id, value: &Value, depth: usize) -> Result<(), Mismatch> {
+        self.steps += 1 + value.as_str().map_or(0, |text| text.len() / 16);
+        if depth > 2 * VALUE_DEPTH_MAX || self.steps > STEPS_MAX {
+            let reason = "the value is too large or too deeply nested for this schema".to_owned();
+            return Err(Mismatch { is_limit: true, ..Mismatch::new(reason) });
+        }
+        let avro = self.avro;
+        match (&avro.nodes[id].kind, value) {
+            (Kind::Union(branches), _) => self.union(branches, value, depth),
+            (Kind::Record { fields, .. }, Value::Object(members)) => self.record(fields, members, depth),
+            (Kind::Array(item), Value::Array(items)) => self.block(items.len(), |encoder| {
+                items.iter().enumerate().try_for_each(|(index, value)| {
+                    encoder.value(*item, value, depth + 1).map_err(|mismatch| mismatch.within(index))
+                })
+            }),
+            (Kind::Map(member), Value::Object(members)) => self.block(members.len(), |encoder| {
+                members.iter().try_for_each(|(name, value)| {
+                    encoder.steps += name.len() / 16;
+                    encoder.sized(name.as_bytes());
+                    encoder.value(*member, value, depth + 1).map_err(|mismatch| mismatch.within(name))
+                })
+            }),
+            (kind, _) => self.scalar(kind, value).ok_or_else(|| self.expected(avro.type_name(id), value)),
+        }
+    }
+
+    fn expected(&mut self, wanted: &str, value: &Value) -> Mismatch {
+        self.steps += MISMATCH_STEPS;
+        let found = match value {
+            Value::Array(_) => "an array".to_owned(),
+            Value::Object(_) => "an object".to_owned(),
+            scalar => excerpt(scalar),
+        };
+        Mismatch::new(format!("expected {wanted}, found {found}"))
+    }
+
+    fn scalar(&mut self, kind: &Kind, value: &Value) -> Option<()> {
+        match kind {
+            Kind::Null => value.as_null()?,
+            Kind::Boolean => self.bytes.push(value.as_bool()?.into()),
+            Kind::Int => self.long(i32::try_from(value.as_i64()?).ok()?.into()),
+            Kind::Long => self.long(value.as_i64()?),
+            Kind::Float => self.bytes.extend((fraction(value)? as f32).to_le_bytes()),
+            Kind::Double => self.bytes.extend(fraction(value)?.to_le_bytes()),
+            Kind::String => self.sized(value.as_str()?.as_bytes()),
+            // Java does not check the characters and the size of a default.
+            Kind::Bytes | Kind::Fixed(_) if self.is_default => _ = value.as_str()?,
+            Kind::Bytes => self.sized(&latin1(value)?),
+            Kind::Fixed(size) => self.bytes.extend(latin1(value).filter(|bytes| bytes.len() == *size)?),
+            Kind::Enum { symbols, .. } => {
+                self.steps += symbols.len() / 16;
+                self.long(symbols.iter().position(|symbol| value == symbol)? as i64);
+            }
+            _ => return None,
+        }
+        Some(())
+    }
+
+    fn record(
+        &mut self,
+        fields: &[Field],
+        members: &Map<String, Value>,
+        depth: usize,
+    ) -> Result<(), Mismatch> {
+        let mut used = 0;
+        for field in fields {
+            let given = members.get(&field.name).inspect(|_| used += 1);
+            let result = match given.or(field.default.as_ref()) {
+                Some(value) => self.value(field.node, value, depth + 1),
+                None => Err(Mismatch::new("the field is missing and has no default".to_owned())),
+            };
+            result.map_err(|mismatch| mismatch.within(&field.name))?;
+        }
+        if used == members.len() || self.is_default {
+            return Ok(());
+        }
+        self.steps += fields.len() * used / 16;
+        let unknown = members.keys().find(|name| fields.iter().all(|field| field.name != **name));
+        Err(Mismatch::new("the record has no such field".to_owned())
+            .within(unknown.map_or("", String::as_str)))
+    }
+
+    /// Tries the branch that `{"type": value}` names, and then each branch with the bare value.
+    fn union(&mut self, branches: &[Id], value: &Value, depth: usize) -> Result<(), Mismatch> {
+        let avro = self.avro;
+        self.steps += branches.len() / 16;
+        let only_member =
+            value.as_object().filter(|members| members.len() == 1).and_then(|members| members.iter().next());
+        let wrapped = only_member.and_then(|(name, inner)| {
+            branches.iter().position(|branch| avro.type_name(*branch) == name).map(|index| (index, inner))
+        });
+        let (start, mut deepest) = (self.bytes.len(), None::<Mismatch>);
+        for (index, candidate) in wrapped.into_iter().chain((0..branches.len()).map(|index| (index, value))) {
+            self.bytes.truncate(start);
+            self.long(index as i64);
+            match self.value(branches[index], candidate, depth + 1) {
+                Err(mismatch) if !mismatch.is_limit => {
+                    self.steps += MISMATCH_STEPS;
+                    if deepest.as_ref().is_none_or(|deepest| mismatch.path.len() > deepest.path.len()) {
+                        deepest = Some(mismatch);
+                    }
+                }
+                result => return result,
+            }
+        }
+        Err(deepest.filter(|deepest| wrapped.is_some() || !deepest.path.is_empty()).unwrap_or_else(|| {
+            let names: Vec<&str> = branches.iter().take(10).map(|branch| avro.type_name(*branch)).collect();
+            self.expected(&format!("one of [{}]", names.join(", ")), value)
+        }))
+    }
+
+    fn block(
+        &mut self,
+        count: usize,
+        items: impl FnOnce(&mut Self) -> Result<(), Mismatch>,
+    ) -> Result<(), Mismatch> {
+        if count > 0 {
+            self.long(count as i64);
+            items(self)?;
+        }
+        self.long(0);
+        Ok(())
+    }
+
+    fn long(&mut self, number: i64) {
+        varint::write(number, &mut self.bytes);
+    }
+
+    fn sized(&mut self, bytes: &[u8]) {
+        self.long(bytes.len() as i64);
+        self.bytes.extend_from_slice(bytes);
+    }
+}
+
+fn latin1(value: &Value) -> Option<Vec<u8>> {
+    value.as_str()?.chars().map(|character| u8::try_from(character).ok()).collect()
+}
+
+fn fraction(value: &Value) -> Option<f64> {
+    match value.as_str() {
+        Some("NaN") => Some(f64::NAN),
+        Some("Infinity") => Some(f64::INFINITY),
+        Some("-Infinity") => Some(f64::NEG_INFINITY),
+        _ => value.as_f64(),
+    }
+}

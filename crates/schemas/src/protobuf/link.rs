@@ -1,0 +1,149 @@
+//! Parses a Protobuf file and links it with its imports. Limits are checked before the libraries see what could harm them.
+
+use std::collections::BTreeMap;
+
+use prost_reflect::prost_types::{
+    DescriptorProto, EnumDescriptorProto, FileDescriptorProto, UninterpretedOption,
+};
+use prost_reflect::{FileDescriptor, Kind, MessageDescriptor};
+use protox::file::{File, FileResolver, GoogleFileResolver};
+
+use super::{Protobuf, is_generated_entry, options, serialized, well_known};
+use crate::{Import, excerpt};
+
+/// The name of the file, as in Confluent's descriptors.
+const OWN_NAME: &str = "default";
+const FULL_NAME_BYTES_MAX: usize = 1024;
+
+struct Files(BTreeMap<String, FileDescriptorProto>);
+
+impl FileResolver for Files {
+    fn open_file(&self, name: &str) -> Result<File, protox::Error> {
+        match (self.0.get(name), well_known::text(name)) {
+            (Some(file), _) => Ok(File::from_file_descriptor_proto(file.clone())),
+            (None, Some(text)) => File::from_source(name, &text),
+            (None, None) => GoogleFileResolver::new().open_file(name),
+        }
+    }
+}
+
+pub(super) fn link(text: &str, imports: &[Import]) -> Result<Protobuf, String> {
+    let written = parse(OWN_NAME, text)?;
+    let mut files = BTreeMap::from([(OWN_NAME.to_owned(), written.clone())]);
+    // The libraries rely on the shape of Google's own files.
+    for import in imports.iter().filter(|import| GoogleFileResolver::new().open_file(&import.name).is_err()) {
+        let file = match serialized::bytes(&import.text) {
+            Some(bytes) => serialized::to_text(&bytes, None).and_then(|text| parse(&import.name, &text)),
+            None => parse(&import.name, &import.text),
+        };
+        let file = file.map_err(|error| format!("in the reference {}: {error}", excerpt(&import.name)))?;
+        files.entry(import.name.clone()).or_insert(file);
+    }
+    for file in files.values_mut() {
+        file.source_code_info = None;
+        file.message_type.iter_mut().for_each(move_entries_to_end);
+    }
+    // Confluent accepts custom options whose definition is not imported.
+    let linked = compile(files.clone()).or_else(|_| {
+        let is_custom = |option: &UninterpretedOption| option.name.iter().any(|part| part.is_extension);
+        files
+            .values_mut()
+            .for_each(|file| each_option_list(file, &mut |list| list.retain(|option| !is_custom(option))));
+        compile(files)
+    })?;
+    linked.parent_pool().all_messages().filter(MessageDescriptor::is_map_entry).try_for_each(check_entry)?;
+    Ok(Protobuf { written, linked })
+}
+
+fn compile(files: BTreeMap<String, FileDescriptorProto>) -> Result<FileDescriptor, String> {
+    let mut compiler = protox::Compiler::with_file_resolver(Files(files));
+    compiler.open_file(OWN_NAME).map_err(|error| match error.is_file_not_found() {
+        true => format!("{}: add a reference of that name", excerpt(error)),
+        false => excerpt(error),
+    })?;
+    compiler.descriptor_pool().get_file_by_name(OWN_NAME).ok_or_else(|| "the file is empty".to_owned())
+}
+
+fn parse(name: &str, text: &str) -> Result<FileDescriptorProto, String> {
+    let file = File::from_source(name, text).map_err(|error| {
+        let described = format!("{error:?}");
+        excerpt(
+            described
+                .strip_prefix(&format!("{name}:"))
+                .map_or(described.clone(), |rest| format!("line {rest}")),
+        )
+    })?;
+    let mut file = file.file_descriptor_proto().clone();
+    let services = file.service.iter().map(|service| service.name().len());
+    let inner =
+        file.message_type.iter().map(longest_name).chain(file.enum_type.iter().map(|each| each.name().len()));
+    if file.package().len() + inner.chain(services).max().unwrap_or(0) > FULL_NAME_BYTES_MAX {
+        return Err(format!("a full name is longer than {FULL_NAME_BYTES_MAX} bytes"));
+    }
+    let mut result = Ok(());
+    each_option_list(&mut file, &mut |list| {
+        result = result.clone().and_then(|()| list.iter().try_for_each(options::check))
+    });
+    result.map(|()| file)
+}
+
+fn longest_name(message: &DescriptorProto) -> usize {
+    let inner = message
+        .nested_type
+        .iter()
+        .map(longest_name)
+        .chain(message.enum_type.iter().map(|each| each.name().len()));
+    1 + message.name().len() + inner.max().unwrap_or(0)
+}
+
+/// Message indexes count only the messages that are written.
+fn move_entries_to_end(message: &mut DescriptorProto) {
+    message.nested_type.sort_by_key(is_generated_entry);
+    message.nested_type.iter_mut().for_each(move_entries_to_end);
+}
+
+fn check_entry(entry: MessageDescriptor) -> Result<(), String> {
+    let is_key =
+        |kind| !matches!(kind, Kind::Message(_) | Kind::Enum(_) | Kind::Bytes | Kind::Float | Kind::Double);
+    let is_single = entry.fields().all(|field| field.cardinality() != prost_reflect::Cardinality::Repeated);
+    if is_single
+        && entry.fields().len() == 2
+        && entry.get_field(2).is_some()
+        && entry.get_field(1).is_some_and(|key| is_key(key.kind()))
+    {
+        return Ok(());
+    }
+    Err(format!("the map entry {} must have a key as field 1 and a value as field 2", entry.full_name()))
+}
+
+type Visitor<'a> = dyn FnMut(&mut Vec<UninterpretedOption>) + 'a;
+
+/// Calls the visitor with the options of each of the descriptors.
+macro_rules! visit {
+    ($visitor:ident, $descriptors:expr) => {
+        $descriptors
+            .into_iter()
+            .flat_map(|each| &mut each.options)
+            .for_each(|options| $visitor(&mut options.uninterpreted_option))
+    };
+}
+
+fn each_option_list(file: &mut FileDescriptorProto, visitor: &mut Visitor) {
+    visit!(visitor, [&mut *file]);
+    visit!(visitor, &mut file.extension);
+    visit!(visitor, &mut file.service);
+    visit!(visitor, file.service.iter_mut().flat_map(|service| &mut service.method));
+    in_types(&mut file.message_type, &mut file.enum_type, visitor);
+}
+
+fn in_types(messages: &mut [DescriptorProto], enums: &mut [EnumDescriptorProto], visitor: &mut Visitor) {
+    visit!(visitor, &mut *enums);
+    visit!(visitor, enums.iter_mut().flat_map(|each| &mut each.value));
+    visit!(visitor, &mut *messages);
+    for message in messages {
+        visit!(visitor, message.field.iter_mut().chain(&mut message.extension));
+        visit!(visitor, &mut message.oneof_decl);
+        visit!(visitor, &mut message.extension_range);
+        in_types(&mut message.nested_type, &mut message.enum_type, visitor);
+    }
+}

@@ -1,0 +1,84 @@
+//! Protobuf's bytes to and from its JSON mapping. Fields with their default value are shown, as Confluent shows them.
+
+use prost_reflect::prost::Message;
+use prost_reflect::{DynamicMessage, ReflectMessage, SerializeOptions};
+use serde_json::Value;
+
+use super::Protobuf;
+use crate::{VALUE_BYTES, VALUE_DEPTH_MAX, decoded_bytes_max, excerpt};
+
+impl Protobuf {
+    pub fn encode(&self, value: &Value, indexes: &[u32]) -> Result<Vec<u8>, String> {
+        let descriptor = self.message(indexes)?;
+        let message = DynamicMessage::deserialize(descriptor.clone(), value)
+            .map_err(|error| format!("the value is no {}: {}", descriptor.full_name(), excerpt(error)))?;
+        Inspection { memory_left: usize::MAX, needs_required: true }.message(&message, 0)?;
+        Ok(message.encode_to_vec())
+    }
+
+    pub fn decode(&self, bytes: &[u8], indexes: &[u32]) -> Result<Value, String> {
+        let message = DynamicMessage::decode(self.message(indexes)?, bytes).map_err(excerpt)?;
+        Inspection { memory_left: decoded_bytes_max(bytes), needs_required: false }.message(&message, 0)?;
+        let options = SerializeOptions::new().skip_default_fields(false);
+        message.serialize_with_options(serde_json::value::Serializer, &options).map_err(excerpt)
+    }
+}
+
+/// Checks what the library does not: required fields, the size of the JSON, and the depth through `Any`.
+struct Inspection {
+    memory_left: usize,
+    needs_required: bool,
+}
+
+impl Inspection {
+    fn message(&mut self, message: &DynamicMessage, depth: usize) -> Result<(), String> {
+        if depth > VALUE_DEPTH_MAX {
+            return Err(format!("the value is nested deeper than {VALUE_DEPTH_MAX} levels"));
+        }
+        let descriptor = message.descriptor();
+        for field in descriptor.fields() {
+            self.spend(
+                2 * VALUE_BYTES
+                    + field.json_name().len()
+                    + field.field_descriptor_proto().default_value().len(),
+            )?;
+            if self.needs_required && field.is_required() && !message.has_field(&field) {
+                return Err(format!("the required field {} is missing", field.full_name()));
+            }
+        }
+        let mut values =
+            message.fields().map(|field| field.1).chain(message.extensions().map(|field| field.1));
+        values.try_for_each(|value| self.value(value, depth))?;
+        match (descriptor.full_name(), message.get_field_by_number(1), message.get_field_by_number(2)) {
+            ("google.protobuf.Any", Some(url), Some(bytes)) => {
+                let name = url.as_str().and_then(|url| url.rsplit('/').next()).unwrap_or_default();
+                let (Some(inner), Some(bytes)) =
+                    (descriptor.parent_pool().get_message_by_name(name), bytes.as_bytes())
+                else {
+                    return Ok(());
+                };
+                self.spend(bytes.len())?;
+                // Each Any starts a decoder of its own, which may go as deep again.
+                self.message(&DynamicMessage::decode(inner, bytes.clone()).map_err(excerpt)?, depth + 10)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn value(&mut self, value: &prost_reflect::Value, depth: usize) -> Result<(), String> {
+        self.spend(VALUE_BYTES)?;
+        match value {
+            prost_reflect::Value::Message(message) => self.message(message, depth + 1),
+            prost_reflect::Value::List(items) => items.iter().try_for_each(|item| self.value(item, depth)),
+            prost_reflect::Value::Map(members) => {
+                members.values().try_for_each(|item| self.value(item, depth))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn spend(&mut self, bytes: usize) -> Result<(), String> {
+        self.memory_left = self.memory_left.checked_sub(bytes).ok_or("the value is too large as JSON")?;
+        Ok(())
+    }
+}

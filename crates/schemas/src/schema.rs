@@ -1,0 +1,201 @@
+//! A parsed schema of any format.
+
+use serde_json::Value;
+
+use crate::avro::{Avro, Unions};
+use crate::json::Json;
+use crate::protobuf::Protobuf;
+use crate::{Error, VALUE_DEPTH_MAX};
+
+/// The largest size of a schema together with its imports.
+pub const TEXT_BYTES_MAX: usize = 8 << 20;
+/// The largest number of direct and indirect imports of a schema.
+pub const IMPORTS_MAX: usize = 250;
+
+/// The language of a schema.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Format {
+    #[default]
+    Avro,
+    Protobuf,
+    Json,
+}
+
+impl Format {
+    /// The format's `schemaType` in a registry.
+    pub fn name(self) -> &'static str {
+        match self {
+            Format::Avro => "AVRO",
+            Format::Protobuf => "PROTOBUF",
+            Format::Json => "JSON",
+        }
+    }
+
+    /// The format of a `schemaType`, in any case.
+    pub fn named(name: &str) -> Option<Format> {
+        let all = [Format::Avro, Format::Protobuf, Format::Json];
+        all.into_iter().find(|format| format.name().eq_ignore_ascii_case(name))
+    }
+}
+
+/// A schema to which another one refers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Import {
+    /// Avro's full type name, Protobuf's import path, or the URI in a JSON Schema's `$ref`.
+    pub name: String,
+    pub text: String,
+}
+
+/// A parsed schema with everything that it imports.
+#[derive(Debug)]
+pub struct Schema(pub(crate) Parsed);
+
+#[derive(Debug)]
+pub(crate) enum Parsed {
+    Avro(Avro),
+    Protobuf(Box<Protobuf>),
+    Json(Json),
+}
+
+impl Schema {
+    /// Parses a schema. `imports` has the direct and indirect references, each after those that it needs. The text of a
+    /// Protobuf schema may also be a `FileDescriptorProto` in base64.
+    pub fn parse(format: Format, text: &str, imports: &[Import]) -> Result<Schema, Error> {
+        if imports.len() > IMPORTS_MAX {
+            return Err(Error::Schema(format!("the schema refers to more than {IMPORTS_MAX} others")));
+        }
+        if text.len() + imports.iter().map(|import| import.text.len()).sum::<usize>() > TEXT_BYTES_MAX {
+            return Err(Error::Schema(format!(
+                "the schema and its references exceed {TEXT_BYTES_MAX} bytes"
+            )));
+        }
+        let text = text.trim_start_matches('\u{feff}');
+        let parsed = match format {
+            Format::Avro => Avro::parse(text, imports).map(Parsed::Avro),
+            Format::Protobuf => Protobuf::parse(text, imports).map(|file| Parsed::Protobuf(Box::new(file))),
+            Format::Json => Json::parse(text, imports).map(Parsed::Json),
+        };
+        parsed.map(Schema).map_err(Error::Schema)
+    }
+
+    /// Checks what a new schema must meet and a stored one need not: Avro's names and defaults, and the patterns and
+    /// keywords of a JSON Schema.
+    pub fn validate(&self) -> Result<(), Error> {
+        match &self.0 {
+            Parsed::Avro(avro) => avro.validate().map_err(Error::Schema),
+            Parsed::Protobuf(_) => Ok(()),
+            Parsed::Json(json) => json.validate().map_err(Error::Schema),
+        }
+    }
+
+    /// The language of the schema.
+    pub fn format(&self) -> Format {
+        match &self.0 {
+            Parsed::Avro(_) => Format::Avro,
+            Parsed::Protobuf(_) => Format::Protobuf,
+            Parsed::Json(_) => Format::Json,
+        }
+    }
+
+    /// The text that Confluent's registry stores and returns for this schema.
+    pub fn canonical(&self) -> String {
+        self.text(false)
+    }
+
+    /// The stored text under `normalize=true`: what has no meaningful order is sorted, and Protobuf's type names are full.
+    pub fn normalized(&self) -> String {
+        self.text(true)
+    }
+
+    fn text(&self, normalize: bool) -> String {
+        match &self.0 {
+            Parsed::Avro(avro) => avro.text(normalize),
+            Parsed::Protobuf(protobuf) => protobuf.text(normalize),
+            Parsed::Json(json) => json.text(normalize),
+        }
+    }
+
+    /// The text for a registry's parameter `format`: `resolved` for Avro, `serialized` and `ignore_extensions` for
+    /// Protobuf. Gives `None` for any other word, for which a registry returns the stored text.
+    pub fn formatted(&self, style: &str) -> Result<Option<String>, Error> {
+        match (&self.0, style.to_ascii_lowercase().as_str()) {
+            (Parsed::Avro(avro), "resolved") => avro.resolved().map(Some).map_err(Error::Schema),
+            (Parsed::Protobuf(protobuf), "serialized") => Ok(Some(protobuf.serialized())),
+            (Parsed::Protobuf(protobuf), "ignore_extensions") => Ok(Some(protobuf.without_extensions())),
+            _ => Ok(None),
+        }
+    }
+
+    /// The name for the subject name strategies: Avro's full name, a JSON Schema's title, or the full name of the
+    /// Protobuf message at the indexes `message`.
+    pub fn record_name(&self, message: &[u32]) -> Option<String> {
+        match &self.0 {
+            Parsed::Avro(avro) => Some(avro.type_name(avro.root).to_owned()),
+            Parsed::Protobuf(protobuf) => {
+                protobuf.message(message).ok().map(|found| found.full_name().to_owned())
+            }
+            Parsed::Json(json) => json.title().map(str::to_owned),
+        }
+    }
+
+    /// The indexes of the Protobuf message with this full name.
+    pub fn message_indexes(&self, full_name: &str) -> Option<Vec<u32>> {
+        match &self.0 {
+            Parsed::Protobuf(protobuf) => protobuf.indexes(full_name),
+            _ => None,
+        }
+    }
+
+    /// The names of the fields of all records and messages, and of the properties of all objects, without the imports.
+    pub fn field_names(&self) -> Vec<&str> {
+        match &self.0 {
+            Parsed::Avro(avro) => avro.field_names(),
+            Parsed::Protobuf(protobuf) => protobuf.field_names(),
+            Parsed::Json(json) => json.field_names(),
+        }
+    }
+
+    /// Turns JSON into the format's bytes, without a schema id. `message` has the indexes of a Protobuf message; empty
+    /// means the first message. An Avro union takes `{"type": value}`, or a bare value that fits a branch.
+    pub fn encode(&self, value: &Value, message: &[u32]) -> Result<Vec<u8>, Error> {
+        if is_deeper(value, VALUE_DEPTH_MAX) {
+            return Err(Error::Value(format!("the value is nested deeper than {VALUE_DEPTH_MAX} levels")));
+        }
+        let encoded = match &self.0 {
+            Parsed::Avro(avro) => avro.encode(value),
+            Parsed::Protobuf(protobuf) => protobuf.encode(value, message),
+            Parsed::Json(json) => json.check(value).map(|()| value.to_string().into_bytes()),
+        };
+        encoded.map_err(Error::Value)
+    }
+
+    /// Turns the format's bytes into JSON, as Confluent's REST Proxy shows it: an Avro union is `{"type": value}`. As in
+    /// Confluent's deserializers, JSON is not checked against its schema; [`Schema::encode`] does that.
+    pub fn decode(&self, bytes: &[u8], message: &[u32]) -> Result<Value, Error> {
+        self.decode_with(bytes, message, Unions::Wrapped)
+    }
+
+    /// Like [`Schema::decode`], but an Avro union is its bare value, as `serde` expects an `Option`.
+    pub fn decode_plain(&self, bytes: &[u8], message: &[u32]) -> Result<Value, Error> {
+        self.decode_with(bytes, message, Unions::Bare)
+    }
+
+    fn decode_with(&self, bytes: &[u8], message: &[u32], unions: Unions) -> Result<Value, Error> {
+        let decoded = match &self.0 {
+            Parsed::Avro(avro) => avro.decode(bytes, unions),
+            Parsed::Protobuf(protobuf) => protobuf.decode(bytes, message),
+            Parsed::Json(_) => {
+                serde_json::from_slice(bytes).map_err(|error| format!("invalid JSON: {error}"))
+            }
+        };
+        decoded.map_err(Error::Value)
+    }
+}
+
+fn is_deeper(value: &Value, levels: usize) -> bool {
+    match value {
+        Value::Array(items) => levels == 0 || items.iter().any(|item| is_deeper(item, levels - 1)),
+        Value::Object(members) => levels == 0 || members.values().any(|item| is_deeper(item, levels - 1)),
+        _ => false,
+    }
+}

@@ -1,0 +1,77 @@
+//! Schemas and values that are deep, endless or explosive end with an error, on a thread with the default stack.
+
+use schemas::{Format, Level, Policy};
+use serde_json::{Value, json};
+
+use crate::{parse, refusal};
+
+fn chain(links: usize, link: impl Fn(usize) -> String) -> String {
+    (1..=links).map(link).collect::<Vec<_>>().join(",")
+}
+
+#[test]
+fn deep_schemas_are_refused() {
+    assert!(refusal(Format::Avro, &"[".repeat(100_000)).contains("recursion limit"));
+    assert!(refusal(Format::Protobuf, &"message M {".repeat(10_000)).contains("recursion limit"));
+    assert!(
+        refusal(Format::Protobuf, &format!("message M {{{}", "optional group G = 1 {".repeat(10_000)))
+            .contains("line 1")
+    );
+    let option = format!("option (a) = {}{};", "{ a ".repeat(10_000), "}".repeat(10_000));
+    assert!(refusal(Format::Protobuf, &option).contains("nested deeper"));
+    let deepest = format!("{}true{}", r#"{"items":"#.repeat(126), "}".repeat(126));
+    let schema = parse(Format::Json, &deepest);
+    assert!(Level::Full.check(Policy::Strict, &schema, &[&schema]).is_ok());
+}
+
+#[test]
+fn a_long_chain_of_names_ends_the_comparison() {
+    let links =
+        chain(2000, |n| format!(r##""d{n}":{{"properties":{{"a":{{"$ref":"#/$defs/d{}"}}}}}}"##, n - 1));
+    let json = parse(Format::Json, &format!(r##"{{"$ref":"#/$defs/d2000","$defs":{{"d0":{{}},{links}}}}}"##));
+    assert_eq!(
+        Level::Backward.check(Policy::Strict, &json, &[&json]).unwrap_err().differences[0].kind,
+        "TOO_COMPLEX"
+    );
+}
+
+#[test]
+fn endless_and_explosive_json_schemas_end_the_check() {
+    let twice = chain(60, |n| {
+        format!(r##""d{n}":{{"allOf":[{{"$ref":"#/$defs/d{0}"}},{{"$ref":"#/$defs/d{0}"}}]}}"##, n - 1)
+    });
+    let explosive = format!(r##"{{"$ref":"#/$defs/d60","$defs":{{"d0":{{}},{twice}}}}}"##);
+    for text in [r##"{"$ref":"#"}"##, r##"{"not":{"$ref":"#"}}"##, &explosive] {
+        let error = parse(Format::Json, text).encode(&json!("x".repeat(10_000)), &[]).unwrap_err();
+        assert!(error.to_string().contains("too many steps"), "{error}");
+    }
+}
+
+#[test]
+fn few_avro_bytes_cannot_become_a_huge_or_endless_value() {
+    let nulls = parse(Format::Avro, r#"{"type":"array","items":"null"}"#);
+    assert!(
+        nulls.decode(b"\xfe\xff\xff\xff\xff\xff\x01", &[]).unwrap_err().to_string().contains("too large")
+    );
+    let endless = parse(Format::Avro, r#"{"type":"record","name":"R","fields":[{"name":"r","type":"R"}]}"#);
+    assert!(endless.decode(b"", &[]).unwrap_err().to_string().contains("nested deeper"));
+    let default = r#"{"type":"record","name":"R","fields":[{"name":"r","type":"R","default":{}}]}"#;
+    assert!(refusal(Format::Avro, default).contains("too deeply nested"));
+}
+
+#[test]
+fn deep_protobuf_values_are_refused() {
+    let schema = parse(
+        Format::Protobuf,
+        "import 'google/protobuf/any.proto'; message M { optional M m = 1; optional google.protobuf.Any a = 2; }",
+    );
+    let nested = |levels| (0..levels).fold(json!({}), |inner: Value, _| json!({ "m": inner }));
+    assert_eq!(schema.decode(&schema.encode(&nested(99), &[]).unwrap(), &[]).unwrap(), nested(99));
+    assert!(schema.encode(&nested(101), &[]).is_err());
+    let field =
+        |tag: u8, bytes: &[u8]| [&[tag, bytes.len() as u8 | 0x80, (bytes.len() >> 7) as u8], bytes].concat();
+    let packed = (0..400).fold(Vec::new(), |inner, _| {
+        field(0x12, &[field(0x0a, b"type.googleapis.com/M"), field(0x12, &inner)].concat())
+    });
+    assert!(schema.decode(&packed, &[]).unwrap_err().to_string().contains("nested deeper"));
+}
