@@ -1,1 +1,28 @@
-//! Streams, tables, windows and joins of Barnabas Streams.
+//! The DSL of Barnabas Streams: streams, tables, windows and joins. A [`StreamsBuilder`] turns calls into a topology whose
+//! names, internal topics and records equal those of the same program on the JVM. `docs/STREAMS-DSL.md` is the manual.
+
+mod aggregate;
+mod buffered;
+mod builder;
+mod graph;
+mod join;
+mod nulls;
+mod options;
+mod step;
+mod stream;
+mod suppress;
+mod table;
+mod windows;
+
+pub use aggregate::{
+    CogroupedKStream, KGroupedStream, KGroupedTable, WindowedCogroupedKStream, WindowedKStream,
+};
+pub use builder::StreamsBuilder;
+pub use graph::Optimization;
+pub use options::{
+    Consumed, Grouped, Joined, Materialized, Produced, Repartitioned, StreamJoined, TableJoined,
+};
+pub use stream::{BranchedKStream, KStream, Terminal};
+pub use suppress::{Suppressed, WindowedKey};
+pub use table::{GlobalKTable, KTable};
+pub use windows::{FixedWindows, JoinWindows, SessionWindows, SlidingWindows, TimeWindows};
