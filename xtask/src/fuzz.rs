@@ -28,6 +28,8 @@ const TARGETS: &[(&str, &[&str])] = &[
     ("server", &["--test", "fuzz"]),
     ("barnabas-http", &["--lib", "fuzz::"]),
     ("client", &["--lib", "fuzz::"]),
+    ("streams-state", &["--test", "state", "model::"]),
+    ("streams-topology", &["--test", "topology"]),
     ("console", &["--lib", "fuzz::"]),
     ("rest", &["--lib", "fuzz::"]),
     ("schemas", &["--test", "schemas", "fuzz::"]),

@@ -35,6 +35,8 @@ struct Backing {
     disk: Box<dyn Disk>,
     unsaved: Share,
     copies: Share,
+    /// The reads from disk that found no room for a copy.
+    misses: usize,
 }
 
 /// The value that a write replaced.
@@ -49,8 +51,12 @@ pub(crate) fn row_bytes(key: &[u8], value: Option<&Blob>) -> usize {
 
 impl Table {
     pub fn on_disk(disk: Box<dyn Disk>, budgets: &Budgets) -> Table {
-        let backing =
-            Backing { disk, unsaved: Share::new(&budgets.unsaved), copies: Share::new(&budgets.copies) };
+        let backing = Backing {
+            disk,
+            unsaved: Share::new(&budgets.unsaved),
+            copies: Share::new(&budgets.copies),
+            misses: 0,
+        };
         Table { backing: Some(backing), ..Table::default() }
     }
 
@@ -65,6 +71,14 @@ impl Table {
             backing.copies.exchange(0, bytes);
             // The value is copied, because the engine's would keep its whole block in memory.
             self.entries.insert(key.into(), Entry { value: value.as_deref().map(Blob::new), is_copy: true });
+        } else {
+            // The copies may be of rows that are no longer used. Dropping all now and then costs less than ranking them.
+            backing.misses += 1;
+            if backing.misses > 8 * self.entries.capacity() {
+                self.entries.retain(|_, entry| !entry.is_copy);
+                backing.copies.clear();
+                backing.misses = 0;
+            }
         }
         Ok(value)
     }
