@@ -4,7 +4,8 @@ use std::path::Path;
 
 use records::Batch;
 
-use super::json::Source;
+use internal_records::Source;
+
 use super::{base_offset, read};
 use crate::ToolExit;
 use crate::options::Parsed;

@@ -2,11 +2,7 @@
 
 mod decoder;
 mod index;
-mod json;
 mod log;
-mod schema;
-#[rustfmt::skip]
-mod schemas;
 
 use std::path::Path;
 use std::process::ExitCode;

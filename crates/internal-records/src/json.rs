@@ -1,10 +1,12 @@
 //! Decodes records of internal topics to JSON. Names, order and omitted defaults match those of Kafka's own
 //! writer.
 
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
 use serde_json::{Map, Value};
 use types::Uuid;
 
-use super::schema::{Field, Message};
+use crate::schema::{Field, Message};
 
 /// The bytes that remain to be decoded. Every length field is checked against the number of remaining bytes.
 pub struct Source<'a>(pub &'a [u8]);
@@ -143,7 +145,7 @@ fn value(field: &Field, kind: &str, version: i16, flexible: bool, source: &mut S
             None => Value::Null,
         },
         "bytes" | "records" => match source.length(flexible, true)? {
-            Some(length) => Value::String(base64(source.take(length)?)),
+            Some(length) => Value::String(BASE64_STANDARD.encode(source.take(length)?)),
             None => Value::Null,
         },
         _ => {
@@ -157,18 +159,4 @@ fn value(field: &Field, kind: &str, version: i16, flexible: bool, source: &mut S
             object(&field.fields, version, flexible, source)?
         }
     })
-}
-
-fn base64(bytes: &[u8]) -> String {
-    const LETTERS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut out = String::new();
-    for chunk in bytes.chunks(3) {
-        let byte = |index: usize| u32::from(chunk.get(index).copied().unwrap_or(0));
-        let bits = byte(0) << 16 | byte(1) << 8 | byte(2);
-        for index in 0..4 {
-            let letter = LETTERS.get((bits >> (18 - 6 * index)) as usize & 63).copied().unwrap_or(b'=');
-            out.push(if index > chunk.len() { '=' } else { letter as char });
-        }
-    }
-    out
 }

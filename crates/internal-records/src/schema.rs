@@ -1,5 +1,4 @@
-//! Parses the schemas of internal records for the decoders of kafka-dump-log. The schema files are part of the protocol
-//! crate.
+//! Parses the schemas of internal records. The schema files are part of the protocol crate.
 
 /// An inclusive range of versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
