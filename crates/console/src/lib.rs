@@ -3,12 +3,15 @@
 pub mod cluster;
 pub mod list;
 
+mod access;
 mod alerts;
 #[cfg(test)]
 #[path = "../../../fuzz/fuzzing.rs"]
 mod fuzzing;
 mod history;
+mod messages;
 mod pages;
+mod tree;
 mod watch;
 
 use gateway::Routes;
@@ -25,6 +28,9 @@ pub fn routes() -> Routes {
         history::routes(),
         rest::routes(),
         cluster::routes(),
+        messages::routes(),
+        access::routes(),
+        tree::routes(),
     ];
     areas.into_iter().fold(Routes::new(), Routes::merge)
 }

@@ -14,6 +14,7 @@ use serde_json::{Map, Value};
 use utoipa::{IntoParams, ToSchema};
 
 pub use cell::{Cell, ToCell};
+pub(crate) use export::inert;
 
 const PAGE_SIZE: usize = 50;
 const PAGE_SIZE_MAX: usize = 1000;

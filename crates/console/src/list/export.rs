@@ -38,7 +38,7 @@ fn file<R: Row>(rows: &[R]) -> csv::Result<Vec<u8>> {
 
 /// Writes control characters as escapes, and puts an apostrophe before the start of a formula. A formula may also start
 /// after a semicolon, at which spreadsheets split cells in many countries.
-fn inert(text: &str) -> String {
+pub(crate) fn inert(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     let mut starts_cell = true;
     for c in text.chars() {

@@ -2,4 +2,5 @@
 
 mod cluster;
 mod logins;
+mod messages;
 mod watching;

@@ -1,0 +1,164 @@
+// The tab Messages: where to read, what to search for, and the list. The address holds all of it.
+
+import { useState } from "preact/hooks";
+import {
+  Button,
+  Checkbox,
+  common,
+  Empty,
+  Field,
+  formatTime,
+  LinkButton,
+  Menu,
+  NumberInput,
+  SearchBox,
+  Segments,
+  Select,
+  setQuery,
+  TextInput,
+  ui,
+  useAddress,
+} from "../kit";
+import { CONDITIONS, messagesUrl, type ReadQuery } from "./api";
+import { MessageList } from "./MessageList";
+import { type Reader, useReader } from "./reader";
+import { t } from "./texts";
+
+const DETAILS = ["key", "value", "header", "field", "match", "key_format", "value_format", "committed"];
+const PARAMETERS = ["from", "offset", "time", "partitions", "search", ...DETAILS];
+const FORMATS = ["text", "json", "hex", "msgpack", "int16", "int32", "int64", "float32", "float64"];
+const HOUR_MS = 3_600_000;
+
+export function MessagesTab({ topic }: { topic: string }) {
+  const address = useAddress().searchParams;
+  const query: ReadQuery = Object.fromEntries(PARAMETERS.map((name) => [name, address.get(name) || undefined]));
+  query.from ??= query.offset ? "offset" : query.time ? "time" : "end";
+  const [round, setRound] = useState(0);
+  const reader = useReader(topic, query, round);
+  const detailCount = DETAILS.filter((name) => query[name]).length;
+  const [showsDetails, setShowsDetails] = useState(detailCount > 0);
+  const produce = (
+    <LinkButton kind="primary" icon="send" writes href={ui`/topics/${topic}/produce`}>
+      {t.sendFirst}
+    </LinkButton>
+  );
+  const downloads = ["ndjson", "csv"].map((format) => ({
+    title: format.toUpperCase(),
+    onSelect: () => download(reader, format),
+  }));
+  return (
+    <div class="stack">
+      <div class="toolbar">
+        <Position query={query} />
+        <Partitions chosen={query.partitions ?? ""} count={reader.start?.partition_count} />
+        <SearchBox value={query.search ?? ""} onChange={(search) => setQuery({ search })} placeholder={t.searchHint} />
+        <Button icon={showsDetails ? "down" : "right"} kind="quiet" onClick={() => setShowsDetails(!showsDetails)}>
+          {detailCount > 0 ? `${t.filters} (${detailCount})` : t.filters}
+        </Button>
+        <span class="spacer" />
+        <Button kind="quiet" icon="refresh" label={t.refresh} onClick={() => setRound(round + 1)} />
+        {reader.messages.length > 0 && <Menu title={t.download} items={downloads} />}
+      </div>
+      {showsDetails && <Details query={query} />}
+      <MessageList
+        reader={reader}
+        empty={
+          <Empty title={t.none} icon="topics" action={produce}>
+            {t.noneHint}
+          </Empty>
+        }
+      />
+    </div>
+  );
+}
+
+/** The server reads the listed messages again, with nothing cut. For a live list, it reads the newest ones. */
+function download({ topic, query, messages, dropped, start, progress, isLive }: Reader, format: string) {
+  const range = isLive ? { from: "end", cursor: progress.cursor } : { cursor: start?.cursor };
+  const link = document.createElement("a");
+  link.href = messagesUrl(topic, { ...query, ...range, limit: String(messages.length + dropped), format });
+  link.download = "";
+  link.click();
+}
+
+function Position({ query }: { query: ReadQuery }) {
+  const choose = (from: string) =>
+    setQuery({
+      from: from === "end" ? null : from,
+      offset: from === "offset" ? 0 : null,
+      time: from === "time" ? Math.floor((Date.now() - HOUR_MS) / 1000) * 1000 : null,
+    });
+  const setTime = (text: string) => Date.parse(text) >= 0 && setQuery({ time: Date.parse(text) });
+  const time = formatTime(Number(query.time)).replace(" ", "T");
+  return (
+    <>
+      <Segments label={t.from} value={query.from ?? ""} options={Object.entries(t.starts)} onChange={choose} />
+      {query.from === "offset" && <OffsetInput offset={Number(query.offset)} />}
+      {query.from === "time" && <TextInput type="datetime-local" aria-label={t.time} value={time} onChange={setTime} />}
+    </>
+  );
+}
+
+/** An empty input stays empty while the list starts at 0. */
+function OffsetInput({ offset }: { offset: number }) {
+  const [isEmpty, setEmpty] = useState(false);
+  const change = (typed: number | null) => {
+    setEmpty(typed === null);
+    setQuery({ offset: typed ?? 0 });
+  };
+  return <NumberInput aria-label={common.offset} min={0} value={isEmpty ? null : offset} onChange={change} />;
+}
+
+function Partitions({ chosen, count }: { chosen: string; count?: number }) {
+  const [known, setKnown] = useState(0);
+  if (count !== undefined && count !== known) setKnown(count);
+  const numbers = new Set([...Array.from({ length: known }, (_, index) => String(index)), chosen].filter(Boolean));
+  const options = [...numbers].map((number) => [number, `${common.partition} ${number}`] as const);
+  return (
+    <Select
+      aria-label={common.partition}
+      value={chosen}
+      options={[["", t.allPartitions], ...options]}
+      onChange={(partitions) => setQuery({ partitions })}
+    />
+  );
+}
+
+function Details({ query }: { query: ReadQuery }) {
+  const bound = (name: string) => ({
+    value: query[name] ?? "",
+    onChange: (value: string) => setQuery({ [name]: value }),
+  });
+  const formats = [["", t.automatic] as const, ...FORMATS.map((format) => [format, format] as const)];
+  const clear = () => setQuery(Object.fromEntries([...DETAILS, ...CONDITIONS].map((name) => [name, null])));
+  return (
+    <div class="card stack message-filters">
+      <div class="fields">
+        <SearchBox {...bound("key")} placeholder={t.inKey} />
+        <SearchBox {...bound("value")} placeholder={query.field ? t.inField : t.inValue} />
+        <SearchBox {...bound("field")} placeholder={t.field} />
+        <SearchBox {...bound("header")} placeholder={t.inHeaders} />
+      </div>
+      <div class="toolbar">
+        <Field label={t.matching}>
+          <Select {...bound("match")} options={Object.entries(t.matchings)} />
+        </Field>
+        <Field label={t.keyFormat}>
+          <Select {...bound("key_format")} options={formats} />
+        </Field>
+        <Field label={t.valueFormat}>
+          <Select {...bound("value_format")} options={formats} />
+        </Field>
+        <Checkbox
+          label={t.committed}
+          value={query.committed === "true"}
+          onChange={(committed) => setQuery({ committed: committed || null })}
+        />
+        <span class="spacer" />
+        <Button kind="quiet" onClick={clear}>
+          {t.clear}
+        </Button>
+      </div>
+    </div>
+  );
+}

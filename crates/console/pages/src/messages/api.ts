@@ -1,0 +1,95 @@
+// The API of messages: its types, and its response of JSON lines.
+
+import { ApiError, api, common, request, withQuery } from "../kit";
+
+export interface Content {
+  format: string;
+  text: string;
+  size: number;
+  is_cut: boolean;
+  is_fallback: boolean;
+}
+
+export interface Message {
+  partition: number;
+  offset: number;
+  timestamp: number;
+  is_append_time: boolean;
+  key: Content | null;
+  value: Content | null;
+  headers: { name: string; value: Content | null }[];
+  header_count: number;
+  is_cut: boolean;
+  compression: string;
+  producer_id: number;
+  is_transactional: boolean;
+  problem?: string;
+}
+
+export interface Progress {
+  cursor: string;
+  records: number;
+  bytes: number;
+  remaining: number;
+  skipped: number;
+}
+
+export interface Start extends Progress {
+  partition_count: number;
+  unavailable: number[];
+}
+
+export type ReadEvent =
+  | ({ type: "start" } & Start)
+  | ({ type: "message" } & Message)
+  | ({ type: "progress" | "end" } & Progress)
+  | { type: "error"; error_code: number; message: string };
+
+export interface Sent {
+  count: number;
+  partition: number;
+  offset: number;
+}
+
+/** Parameters of the API. The page's address has the same ones. */
+export type ReadQuery = Record<string, string | undefined>;
+
+export const CONDITIONS = ["search", "key", "value", "header", "field"];
+
+export function isSearch(query: ReadQuery): boolean {
+  return CONDITIONS.some((name) => query[name]);
+}
+
+export function placeOf({ partition, offset }: Message): string {
+  return `${partition}:${offset}`;
+}
+
+/** Colons and commas stay as they are, so that the cursor of a wide topic fits into a request. */
+export function messagesUrl(topic: string, query: ReadQuery): string {
+  return withQuery(api`/topics/${topic}/messages`, query).replaceAll("%3A", ":").replaceAll("%2C", ",");
+}
+
+export function messageUrl(topic: string, { partition, offset }: Message): string {
+  return api`/topics/${topic}/partitions/${partition}/messages/${offset}`;
+}
+
+/** Gives the events as they arrive, several at a time. Throws if the response ends without its `end`. */
+export async function readEvents(url: string, signal: AbortSignal, take: (events: ReadEvent[]) => void) {
+  const reader = (await request(url, { signal })).body?.pipeThrough(new TextDecoderStream()).getReader();
+  let rest = "";
+  for (;;) {
+    const piece = await reader?.read().catch(() => undefined);
+    signal.throwIfAborted();
+    if (!piece || piece.done) throw new ApiError(0, 0, common.unreachable);
+    const lines = (rest + piece.value).split("\n");
+    rest = lines.pop() ?? "";
+    const events: ReadEvent[] = lines.map((line) => JSON.parse(line));
+    take(events);
+    const last = events.at(-1);
+    if (last?.type === "end") return;
+    if (last?.type === "error") {
+      const status = Number(String(last.error_code).slice(0, 3));
+      throw new ApiError(status, last.error_code, last.message);
+    }
+  }
+}

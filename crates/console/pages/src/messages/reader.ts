@@ -1,0 +1,127 @@
+// The state of one list of messages: it reads, stops, and goes on from its cursor.
+
+import { useEffect, useMemo, useState } from "preact/hooks";
+import {
+  isSearch,
+  type Message,
+  messagesUrl,
+  type Progress,
+  placeOf,
+  type ReadEvent,
+  type ReadQuery,
+  readEvents,
+  type Start,
+} from "./api";
+
+/** The rows of a live list, and the earlier messages with which it starts. */
+const LIVE_ROWS = 200;
+const LIVE_BACKLOG = "10";
+/** A longer list drops its first rows. */
+const ROWS_MAX = 2000;
+/** The server takes no longer address. */
+const CURSOR_LENGTH_MAX = 24_000;
+
+const NOTHING: Progress = { cursor: "", records: 0, bytes: 0, remaining: 0, skipped: 0 };
+
+export class Reader {
+  messages: Message[] = [];
+  /** The first event of the first response. */
+  start?: Start;
+  /** The sums over all responses. */
+  progress = NOTHING;
+  /** The rows that were dropped from a long list. */
+  dropped = 0;
+  isRunning = false;
+  isStopped = false;
+  error?: unknown;
+  onChange = () => {};
+  readonly isLive: boolean;
+  private running?: AbortController;
+
+  constructor(
+    readonly topic: string,
+    readonly query: ReadQuery,
+  ) {
+    this.isLive = query.from === "live";
+  }
+
+  /** Reads the first page, or goes on. */
+  async run() {
+    this.running?.abort();
+    const running = new AbortController();
+    this.running = running;
+    this.update({ isRunning: true, isStopped: false, error: undefined });
+    try {
+      if (this.isLive && !this.start && !isSearch(this.query)) await this.readBacklog(running.signal);
+      const before = this.progress;
+      const cursor = this.isLive && before.cursor.length > CURSOR_LENGTH_MAX ? "" : before.cursor;
+      const url = messagesUrl(this.topic, { ...this.query, cursor });
+      await readEvents(url, running.signal, (events) => this.take(events, before));
+      this.update({ isRunning: false });
+    } catch (error) {
+      if (!running.signal.aborted) this.update({ isRunning: false, isStopped: true, error });
+    }
+  }
+
+  stop() {
+    this.running?.abort();
+    this.update({ isRunning: false, isStopped: true });
+  }
+
+  /** Lists the newest messages. The live list goes on from the ends that this list has started at. */
+  private async readBacklog(signal: AbortSignal) {
+    const events: ReadEvent[] = [];
+    const url = messagesUrl(this.topic, { ...this.query, from: "end", limit: LIVE_BACKLOG });
+    await readEvents(url, signal, (more) => events.push(...more));
+    const start = events.find((event) => event.type === "start");
+    const messages = events.filter((event) => event.type === "message");
+    this.update({ start, messages, progress: { ...NOTHING, cursor: start?.cursor ?? "" } });
+  }
+
+  private take(events: ReadEvent[], before: Progress) {
+    // Messages that came after the last cursor of a stopped response come again.
+    const known = new Set(this.messages.map(placeOf));
+    const added: Message[] = [];
+    for (const event of events) {
+      if (event.type === "start") this.start ??= event;
+      if (event.type === "message") {
+        if (!known.has(placeOf(event))) added.push(event);
+      } else if (event.type !== "error") {
+        const sum = (name: "records" | "bytes" | "skipped") => before[name] + event[name];
+        this.progress = { ...event, records: sum("records"), bytes: sum("bytes"), skipped: sum("skipped") };
+      }
+    }
+    if (this.isLive) return this.update({ messages: [...added.reverse(), ...this.messages].slice(0, LIVE_ROWS) });
+    const all = [...this.messages, ...added];
+    this.update({ messages: all.slice(-ROWS_MAX), dropped: this.dropped + Math.max(0, all.length - ROWS_MAX) });
+  }
+
+  private update(change: Partial<Reader>) {
+    Object.assign(this, change);
+    this.onChange();
+  }
+}
+
+/** A reader that starts again when the query or `round` changes. A live one rests while the window is hidden. */
+export function useReader(topic: string, query: ReadQuery, round = 0): Reader {
+  const key = JSON.stringify({ topic, query, round });
+  const reader = useMemo(() => new Reader(topic, query), [key]);
+  const [, redraw] = useState({});
+  useEffect(() => {
+    let isResting = false;
+    const rest = () => {
+      if (isResting) reader.run();
+      isResting = document.hidden && reader.isLive && reader.isRunning;
+      if (isResting) reader.stop();
+    };
+    reader.onChange = () => redraw({});
+    reader.run();
+    document.addEventListener("visibilitychange", rest);
+    return () => {
+      document.removeEventListener("visibilitychange", rest);
+      reader.onChange = () => {};
+      reader.stop();
+    };
+  }, [reader]);
+  return reader;
+}

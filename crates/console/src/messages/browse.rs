@@ -1,0 +1,224 @@
+//! Reads fixed ranges of partitions, forwards or backwards, and merges them by time.
+//!
+//! Each partition is a lane with the messages that it has found, and the time that its scan has reached. The lane with
+//! the next time sends a message or scans further. So a search moves through all partitions evenly, and the messages
+//! of one partition keep the order of their offsets.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::ops::Range;
+use std::sync::Arc;
+
+use client::EARLIEST;
+use gateway::ApiError;
+
+use super::events::{Progress, Sink};
+use super::scan::{Keep, Line, Scan, Selection};
+use super::source::Source;
+
+/// The first fetch of a lane is small, because a page needs few records of each partition. Each further one doubles.
+const FETCH_BYTES: Range<usize> = 16 << 10..1 << 20;
+/// The found messages of all lanes. Above this, lanes forget theirs and find them again later.
+const HELD_BYTES_MAX: usize = 2 << 20;
+/// A log can only be read forwards, so reading backwards goes in windows of about this size.
+const WINDOW_BYTES: usize = 8 << 20;
+/// A window that takes more fetches was too large, and starts again as a smaller one.
+const WINDOW_FETCHES_MAX: usize = 64;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Direction {
+    Forwards,
+    Backwards,
+}
+
+struct Lane {
+    partition: i32,
+    unread: Range<i64>,
+    /// In the order of sending.
+    found: VecDeque<Line>,
+    /// The timestamp that the scan has reached. `None` before the first record.
+    reached: Option<i64>,
+    fetch_bytes: usize,
+    /// The offsets of the next window.
+    window: i64,
+}
+
+impl Lane {
+    /// The offsets that are neither sent nor ruled out.
+    fn remaining(&self, direction: Direction) -> Range<i64> {
+        match (self.found.front(), direction) {
+            (None, _) => self.unread.clone(),
+            (Some(line), Direction::Forwards) => line.offset..self.unread.end,
+            (Some(line), Direction::Backwards) => self.unread.start..line.offset + 1,
+        }
+    }
+
+    /// The lane with the lowest rank goes next. A lane that has finished has none.
+    fn rank(&self, direction: Direction) -> Option<i64> {
+        let time = self.found.front().map(|line| line.timestamp).or(self.reached);
+        let rank =
+            time.map(|time| if direction == Direction::Forwards { time } else { time.saturating_neg() });
+        (!self.remaining(direction).is_empty()).then_some(rank.unwrap_or(i64::MIN))
+    }
+
+    fn next_fetch_bytes(&mut self) -> usize {
+        let doubled = (self.fetch_bytes * 2).min(FETCH_BYTES.end);
+        std::mem::replace(&mut self.fetch_bytes, doubled)
+    }
+}
+
+pub struct Browse {
+    source: Source,
+    selection: Arc<Selection>,
+    direction: Direction,
+    lanes: Vec<Lane>,
+    /// The messages that the caller still wants.
+    wanted: usize,
+    held_bytes: usize,
+    progress: Progress,
+}
+
+impl Browse {
+    pub fn new(
+        source: Source,
+        selection: Selection,
+        direction: Direction,
+        ranges: Vec<(i32, Range<i64>)>,
+        limit: usize,
+    ) -> Browse {
+        let window = (limit / ranges.len().max(1) + 2).min(1000) as i64;
+        let lane = |(partition, unread)| Lane {
+            partition,
+            unread,
+            found: VecDeque::new(),
+            reached: None,
+            fetch_bytes: FETCH_BYTES.start,
+            window,
+        };
+        let lanes = ranges.into_iter().map(lane).collect();
+        let (selection, progress) = (Arc::new(selection), Progress::default());
+        Browse { source, selection, direction, lanes, wanted: limit, held_bytes: 0, progress }
+    }
+
+    /// Sends messages until the limit or the end of the ranges.
+    pub async fn run(&mut self, sink: &mut Sink) -> Result<(), ApiError> {
+        let direction = self.direction;
+        let ranks =
+            self.lanes.iter().enumerate().filter_map(|(index, lane)| Some((lane.rank(direction)?, index)));
+        let mut queue: BTreeSet<(i64, usize)> = ranks.collect();
+        while self.wanted > 0
+            && let Some((_, index)) = queue.pop_first()
+        {
+            if let Some(line) = self.lanes[index].found.pop_front() {
+                self.held_bytes -= line.bytes.capacity();
+                self.wanted -= 1;
+                sink.message(&line.bytes).await;
+            } else {
+                self.make_room(&queue);
+                match direction {
+                    Direction::Forwards => self.scan_forwards(index).await?,
+                    Direction::Backwards => self.scan_backwards(index, sink).await?,
+                }
+                self.held_bytes +=
+                    self.lanes[index].found.iter().map(|line| line.bytes.capacity()).sum::<usize>();
+            }
+            queue.extend(self.lanes[index].rank(direction).map(|rank| (rank, index)));
+            if sink.is_due() {
+                sink.progress(self.progress()).await;
+            }
+        }
+        Ok(())
+    }
+
+    /// Where the reader stands. A reader that starts at its cursor sends exactly the messages that this one has not.
+    pub fn progress(&self) -> Progress {
+        let mut progress = self.progress.clone();
+        for lane in &self.lanes {
+            let remaining = lane.remaining(self.direction);
+            progress.remaining += (remaining.end - remaining.start).max(0);
+            let position =
+                if self.direction == Direction::Forwards { remaining.start } else { remaining.end };
+            progress.cursor.0.insert(lane.partition, position);
+        }
+        progress
+    }
+
+    /// The lanes whose turn is farthest forget their messages. They keep their rank.
+    fn make_room(&mut self, queue: &BTreeSet<(i64, usize)>) {
+        for (_, index) in queue.iter().rev() {
+            if self.held_bytes <= HELD_BYTES_MAX {
+                return;
+            }
+            let lane = &mut self.lanes[*index];
+            lane.unread = lane.remaining(self.direction);
+            lane.reached = lane.found.front().map(|line| line.timestamp).or(lane.reached);
+            lane.window = if lane.found.is_empty() { lane.window } else { 1 };
+            self.held_bytes -=
+                std::mem::take(&mut lane.found).iter().map(|line| line.bytes.capacity()).sum::<usize>();
+        }
+    }
+
+    async fn scan_forwards(&mut self, index: usize) -> Result<(), ApiError> {
+        // A lane takes its share of the page at first, and more each time that it comes back.
+        let lane = &mut self.lanes[index];
+        let count = self.wanted.min(lane.window as usize);
+        lane.window = (lane.window * 2).min(1 << 20);
+        let scan = Scan::new(lane.partition, lane.unread.clone(), Keep::First(count));
+        let Some(scan) = self.step(index, scan).await? else { return Ok(()) };
+        self.progress.records += scan.records;
+        let lane = &mut self.lanes[index];
+        lane.unread = scan.offsets;
+        lane.reached = scan.times.map(|(_, last)| last).or(lane.reached);
+        lane.found = scan.lines;
+        Ok(())
+    }
+
+    async fn scan_backwards(&mut self, index: usize, sink: &mut Sink) -> Result<(), ApiError> {
+        let lane = &self.lanes[index];
+        let start = lane.unread.end.saturating_sub(lane.window).max(lane.unread.start);
+        let size = lane.unread.end - start;
+        let mut scan = Scan::new(lane.partition, start..lane.unread.end, Keep::Last(self.wanted));
+        for fetches in 0.. {
+            if scan.offsets.is_empty() {
+                break;
+            }
+            if fetches == WINDOW_FETCHES_MAX {
+                self.lanes[index].window = (size / 8).max(1);
+                return Ok(());
+            }
+            let Some(stepped) = self.step(index, scan).await? else { return Ok(()) };
+            scan = stepped;
+            if sink.is_due() {
+                sink.progress(self.progress()).await;
+            }
+        }
+        self.progress.records += scan.records;
+        let lane = &mut self.lanes[index];
+        let oldest_kept = scan.lines.front().filter(|_| scan.has_dropped);
+        lane.unread.end = oldest_kept.map_or(start, |line| line.offset);
+        lane.reached =
+            oldest_kept.map(|line| line.timestamp).or(scan.times.map(|(first, _)| first)).or(lane.reached);
+        let is_too_large = scan.has_dropped || scan.bytes > WINDOW_BYTES;
+        lane.window = if is_too_large { (size / 2).max(1) } else { size.saturating_mul(2) };
+        lane.found = scan.lines.into_iter().rev().collect();
+        Ok(())
+    }
+
+    /// Fetches and scans once. Returns `None` if the log no longer has the offset; the lane then has a new range.
+    async fn step(&mut self, index: usize, scan: Scan) -> Result<Option<Scan>, ApiError> {
+        let lane = &mut self.lanes[index];
+        let (partition, offset) = (lane.partition, scan.offsets.start);
+        if let Some(fetched) = self.source.fetch(partition, offset, lane.next_fetch_bytes()).await? {
+            let before = scan.bytes;
+            let scan = scan.step(fetched, &self.selection).await?;
+            self.progress.bytes += (scan.bytes - before) as u64;
+            return Ok(Some(scan));
+        }
+        match self.source.offsets(&[partition], EARLIEST).await?.get(&partition) {
+            // Retention has deleted the offset.
+            Some(&first) if first > offset => lane.unread.start = first.min(lane.unread.end),
+            // A new leader has a shorter log.
+            _ => lane.unread.end = offset,
+        }
+        Ok(None)
+    }
+}

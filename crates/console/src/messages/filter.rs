@@ -1,0 +1,119 @@
+//! Which records a search selects. A record must meet all conditions, and they apply to the text that the page shows.
+
+use gateway::ApiError;
+use records::{Record, RecordHeader};
+use regex::bytes::{Regex, RegexBuilder};
+use serde::Deserialize;
+use utoipa::ToSchema;
+
+use super::decode::{Decoder, Place};
+use super::json_field::{FieldPath, unescaped};
+
+/// A search looks through this much of the text that a binary format gives.
+const TEXT_BYTES_MAX: usize = 2 << 20;
+const PATTERN_BYTES_MAX: usize = 1000;
+const REGEX_BYTES_MAX: usize = 512 << 10;
+const REGEX_CACHE_BYTES_MAX: usize = 128 << 10;
+
+/// How a condition is compared with a text.
+#[derive(Clone, Copy, Debug, Default, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = MessageMatching)]
+pub enum Matching {
+    /// The text contains the condition, in any case.
+    #[default]
+    Contains,
+    Equals,
+    Regex,
+}
+
+/// The conditions as the caller has written them. An empty one selects everything.
+#[derive(Debug, Default)]
+pub struct Conditions<'a> {
+    pub anywhere: &'a str,
+    pub key: &'a str,
+    pub value: &'a str,
+    pub header: &'a str,
+    /// The value must be JSON with this field, and `value` applies to the field.
+    pub field: &'a str,
+    pub matching: Matching,
+}
+
+pub struct Filter {
+    anywhere: Option<Regex>,
+    key: Option<Regex>,
+    value: Option<Regex>,
+    header: Option<Regex>,
+    field: Option<FieldPath>,
+}
+
+impl Filter {
+    pub fn new(conditions: &Conditions<'_>) -> Result<Filter, ApiError> {
+        let pattern = |name, text| pattern(name, text, conditions.matching);
+        let field = Some(conditions.field.trim()).filter(|field| !field.is_empty());
+        Ok(Filter {
+            anywhere: pattern("search", conditions.anywhere)?,
+            key: pattern("key", conditions.key)?,
+            value: pattern("value", conditions.value)?,
+            header: pattern("header", conditions.header)?,
+            field: field.map(FieldPath::parse).transpose().map_err(ApiError::bad_request)?,
+        })
+    }
+
+    pub fn selects_all(&self) -> bool {
+        let patterns = [&self.anywhere, &self.key, &self.value, &self.header];
+        self.field.is_none() && patterns.iter().all(|pattern| pattern.is_none())
+    }
+
+    pub fn selects(&self, record: &Record<'_>, decoder: &Decoder) -> bool {
+        let of_value = Place::Value { key: record.key.unwrap_or_default() };
+        let text = |bytes, place| decoder.searchable(bytes, place, TEXT_BYTES_MAX);
+        let in_key = |pattern| record.key.is_some_and(|key| finds(pattern, &text(key, Place::Key)));
+        let in_value = |pattern| record.value.is_some_and(|value| finds(pattern, &text(value, of_value)));
+        let in_headers = |pattern| record.headers.iter().any(|header| in_header(pattern, header, decoder));
+        let in_field = |path: &FieldPath| {
+            let test =
+                |field: &str| self.value.as_ref().is_none_or(|pattern| finds(pattern, field.as_bytes()));
+            record.value.is_some_and(|value| path.any(&text(value, of_value), &test))
+        };
+        self.key.as_ref().is_none_or(in_key)
+            && self.header.as_ref().is_none_or(in_headers)
+            && self.field.as_ref().map_or_else(|| self.value.as_ref().is_none_or(in_value), in_field)
+            && self.anywhere.as_ref().is_none_or(|any| in_key(any) || in_value(any) || in_headers(any))
+    }
+}
+
+/// A header matches by its name, by its value, or as `name=value`.
+fn in_header(pattern: &Regex, header: RecordHeader<'_>, decoder: &Decoder) -> bool {
+    let value = header.value.map(|value| decoder.searchable(value, Place::Header, TEXT_BYTES_MAX));
+    pattern.is_match(header.key)
+        || value.is_some_and(|value| {
+            finds(pattern, &value) || pattern.is_match(&[header.key, b"=", &value].concat())
+        })
+}
+
+/// Many JSON writers escape all letters outside of ASCII, and people search for the letters.
+fn finds(pattern: &Regex, text: &[u8]) -> bool {
+    pattern.is_match(text) || unescaped(text).is_some_and(|text| pattern.is_match(&text))
+}
+
+fn pattern(name: &str, text: &str, matching: Matching) -> Result<Option<Regex>, ApiError> {
+    if text.is_empty() {
+        return Ok(None);
+    }
+    if text.len() > PATTERN_BYTES_MAX {
+        return Err(ApiError::bad_request(format!(
+            "`{name}` has more than {PATTERN_BYTES_MAX} bytes: shorten it"
+        )));
+    }
+    let source = match matching {
+        Matching::Contains => format!("(?i){}", regex::escape(text)),
+        Matching::Equals => format!("^{}$", regex::escape(text)),
+        Matching::Regex => text.to_owned(),
+    };
+    let built =
+        RegexBuilder::new(&source).size_limit(REGEX_BYTES_MAX).dfa_size_limit(REGEX_CACHE_BYTES_MAX).build();
+    let refusal =
+        |error| ApiError::bad_request(format!("`{name}` is not a usable regular expression: {error}"));
+    built.map(Some).map_err(refusal)
+}

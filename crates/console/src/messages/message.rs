@@ -1,0 +1,150 @@
+//! A record as the API shows it: cut for lists, whole on demand, or as a row of a file.
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use records::{Record, TimestampType};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use super::decode::{Decoder, Format, Place};
+use super::walk::{Entry, Found};
+
+/// How much of a record is shown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Extent {
+    key_bytes: usize,
+    value_bytes: usize,
+    header_bytes: usize,
+    headers: usize,
+}
+
+impl Extent {
+    pub const LIST: Extent = Extent { key_bytes: 256, value_bytes: 1024, header_bytes: 128, headers: 8 };
+    pub const WHOLE: Extent =
+        Extent { key_bytes: usize::MAX, value_bytes: usize::MAX, header_bytes: usize::MAX, headers: 10_000 };
+}
+
+/// One record of a topic.
+#[derive(Debug, Default, Serialize, ToSchema)]
+pub struct Message {
+    pub partition: i32,
+    pub offset: i64,
+    /// Milliseconds since 1970.
+    pub timestamp: i64,
+    /// Whether the broker has set the timestamp.
+    pub is_append_time: bool,
+    pub key: Option<Content>,
+    /// Null for a tombstone.
+    pub value: Option<Content>,
+    /// A list has only the first headers.
+    pub headers: Vec<MessageHeader>,
+    pub header_count: usize,
+    /// Whether any part is cut or left out. The path of this one message gives all of it.
+    pub is_cut: bool,
+    pub compression: &'static str,
+    /// -1 unless the producer is idempotent.
+    pub producer_id: i64,
+    pub is_transactional: bool,
+    /// Why key, value and headers are missing. A search cannot look into such a record, and always lists it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub problem: Option<String>,
+}
+
+#[derive(Debug, Serialize, ToSchema)]
+pub struct MessageHeader {
+    pub name: String,
+    pub value: Option<Content>,
+}
+
+/// A key, a value, or the value of a header.
+#[derive(Debug, Serialize, ToSchema)]
+#[schema(as = MessageContent)]
+pub struct Content {
+    pub format: Format,
+    /// JSON stays text here, so that its numbers keep all digits.
+    pub text: String,
+    /// The number of bytes in the record.
+    pub size: usize,
+    pub is_cut: bool,
+    /// Whether the bytes do not have the format that the caller has chosen.
+    pub is_fallback: bool,
+    /// The exact bytes of a whole message, unless `text` has exactly these bytes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub base64: Option<String>,
+}
+
+impl Message {
+    pub fn new(partition: i32, found: &Found<'_>, decoder: &Decoder, extent: Extent) -> Message {
+        let mut message = Message {
+            partition,
+            offset: found.offset,
+            timestamp: found.timestamp,
+            is_append_time: found.batch.timestamp_type() == TimestampType::LogAppendTime,
+            compression: found.batch.codec().map_or("unknown", |codec| codec.name()),
+            producer_id: found.batch.producer_id().0,
+            is_transactional: found.batch.is_transactional(),
+            ..Message::default()
+        };
+        match &found.entry {
+            Entry::Record(record) => message.fill(record, decoder, extent),
+            Entry::TooLarge(size) => {
+                message.is_cut = true;
+                message.problem = Some(format!("The record has {size} bytes, too many to unpack here."));
+            }
+            Entry::Damaged(reason) => {
+                message.problem = Some(format!("The batch is damaged from here on: {reason}"))
+            }
+        }
+        message
+    }
+
+    fn fill(&mut self, record: &Record<'_>, decoder: &Decoder, extent: Extent) {
+        let mut is_cut = record.headers.len() > extent.headers;
+        let mut content = |bytes: Option<&[u8]>, place, text_max| {
+            let content = Content::new(bytes?, decoder, place, text_max);
+            is_cut |= content.is_cut;
+            Some(content)
+        };
+        self.key = content(record.key, Place::Key, extent.key_bytes);
+        self.value =
+            content(record.value, Place::Value { key: record.key.unwrap_or_default() }, extent.value_bytes);
+        let mut has_cut_name = false;
+        for header in record.headers.iter().take(extent.headers) {
+            has_cut_name |= header.key.len() > extent.header_bytes;
+            let name = String::from_utf8_lossy(header.key.get(..extent.header_bytes).unwrap_or(header.key));
+            let value = content(header.value, Place::Header, extent.header_bytes);
+            self.headers.push(MessageHeader { name: name.into_owned(), value });
+        }
+        self.header_count = record.headers.len();
+        self.is_cut = is_cut || has_cut_name;
+    }
+
+    pub const CSV_COLUMNS: [&str; 7] =
+        ["partition", "offset", "timestamp", "key", "value", "headers", "problem"];
+
+    /// The cells below `CSV_COLUMNS`: numbers, then texts.
+    pub fn csv_cells(self) -> ([i64; 3], [String; 4]) {
+        let text = |content: Option<Content>| content.map(|content| content.text).unwrap_or_default();
+        let headers =
+            self.headers.into_iter().map(|header| format!("{}={}", header.name, text(header.value)));
+        let headers = headers.collect::<Vec<_>>().join("; ");
+        let texts = [text(self.key), text(self.value), headers, self.problem.unwrap_or_default()];
+        ([self.partition.into(), self.offset, self.timestamp], texts)
+    }
+}
+
+impl Content {
+    fn new(bytes: &[u8], decoder: &Decoder, place: Place<'_>, text_max: usize) -> Content {
+        let decoded = decoder.decode(bytes, place, text_max);
+        let text = decoded.text.get(..decoded.text.floor_char_boundary(text_max)).unwrap_or_default();
+        let needs_bytes = text_max == usize::MAX && text.as_bytes() != bytes;
+        Content {
+            format: decoded.format,
+            text: text.to_owned(),
+            size: bytes.len(),
+            is_cut: text.len() < decoded.text.len(),
+            is_fallback: decoded.is_fallback,
+            base64: needs_bytes.then(|| BASE64_STANDARD.encode(bytes)),
+        }
+    }
+}

@@ -1,0 +1,235 @@
+//! The request that lists, searches or follows the messages of a topic.
+
+use std::ops::Range;
+
+use axum::body::Body;
+use axum::extract::Path;
+use axum::http::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
+use axum::response::{IntoResponse, Response};
+use client::{EARLIEST, LATEST, TopicMetadata};
+use gateway::{Access, ApiError, Params};
+use serde::Deserialize;
+use tokio::sync::{Semaphore, mpsc};
+use utoipa::{IntoParams, ToSchema};
+
+use super::browse::{Browse, Direction};
+use super::decode::{Decoder, Format};
+use super::events::{Cursor, Event, Output, Progress, Sink};
+use super::filter::{Conditions, Filter, Matching};
+use super::live::Live;
+use super::scan::Selection;
+use super::source::{Source, check_partition};
+
+const LIMIT: usize = 50;
+const READERS_MAX: usize = 64;
+static READERS: Semaphore = Semaphore::const_new(READERS_MAX);
+
+/// Where a reader starts. `end` reads backwards, and all others forwards.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = MessageStart)]
+pub enum Start {
+    End,
+    Beginning,
+    Offset,
+    Time,
+    Live,
+}
+
+#[derive(Debug, Default, Deserialize, IntoParams)]
+#[serde(default, deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct ReadQuery {
+    /// `end`, unless `offset` or `time` is given.
+    #[param(inline)]
+    from: Option<Start>,
+    /// The first offset in each partition.
+    offset: Option<i64>,
+    /// Milliseconds since 1970.
+    time: Option<i64>,
+    /// Goes on where an earlier response has stopped, in the direction of `from`.
+    cursor: Option<String>,
+    /// Such as `0,2`. All unless given.
+    partitions: Option<String>,
+    /// The most messages: 50 unless given. A live reader has no limit.
+    limit: Option<usize>,
+    /// Leaves out the records of open and aborted transactions.
+    committed: bool,
+    /// A condition on key, value or headers.
+    search: String,
+    /// A condition on the key.
+    key: String,
+    /// A condition on the value, or on its `field`.
+    value: String,
+    /// A condition on a header's name, its value, or `name=value`.
+    header: String,
+    /// A JSON field of the value, such as `items[0].id` or `items.*.id`.
+    field: String,
+    #[serde(rename = "match")]
+    #[param(inline)]
+    matching: Matching,
+    #[param(inline)]
+    key_format: Format,
+    #[param(inline)]
+    value_format: Format,
+    #[param(inline)]
+    format: Output,
+}
+
+impl ReadQuery {
+    fn start(&self) -> Result<Start, ApiError> {
+        let implied = self.offset.map(|_| Start::Offset).or(self.time.map(|_| Start::Time));
+        let start = self.from.or(implied).unwrap_or(Start::End);
+        for (name, value, its_start) in
+            [("offset", self.offset, Start::Offset), ("time", self.time, Start::Time)]
+        {
+            if value.is_some() != (start == its_start) || value.is_some_and(|value| value < 0) {
+                return Err(ApiError::bad_request(format!(
+                    "from={name} goes together with `{name}`, of 0 or more."
+                )));
+            }
+        }
+        if start == Start::Live && (self.limit.is_some() || self.format != Output::Events) {
+            return Err(ApiError::bad_request("from=live takes no `limit` and no `format`."));
+        }
+        if self.limit == Some(0) {
+            Err(ApiError::bad_request("`limit` must be 1 or more."))
+        } else {
+            Ok(start)
+        }
+    }
+
+    fn selection(&self, topic: &str) -> Result<Selection, ApiError> {
+        let ReadQuery { search, key, value, header, field, matching, .. } = self;
+        let filter =
+            Filter::new(&Conditions { anywhere: search, key, value, header, field, matching: *matching })?;
+        Ok(Selection {
+            filter,
+            decoder: Decoder::new(topic, self.key_format, self.value_format),
+            output: self.format,
+        })
+    }
+
+    /// The partitions that both `partitions` and the cursor name.
+    fn partitions(&self, topic: &TopicMetadata, cursor: Option<&Cursor>) -> Result<Vec<i32>, ApiError> {
+        let mut chosen: Vec<i32> = match self.partitions.as_deref().filter(|text| !text.trim().is_empty()) {
+            Some(text) => (text.split(',').map(|number| number.trim().parse()).collect::<Result<_, _>>())
+                .map_err(|_| ApiError::bad_request("`partitions` must list numbers, like 0,2."))?,
+            None => topic.partitions.iter().map(|one| one.partition).collect(),
+        };
+        let named = cursor.into_iter().flat_map(|cursor| cursor.0.keys());
+        chosen.iter().chain(named).try_for_each(|partition| check_partition(topic, *partition))?;
+        chosen.retain(|partition| cursor.is_none_or(|cursor| cursor.0.contains_key(partition)));
+        chosen.sort_unstable();
+        chosen.dedup();
+        Ok(chosen)
+    }
+
+    /// The offsets to read in each partition. A position outside of a log moves to its nearest end.
+    async fn ranges(
+        &self,
+        source: &Source,
+        partitions: &[i32],
+        cursor: Option<Cursor>,
+    ) -> Result<Vec<(i32, Range<i64>)>, ApiError> {
+        let start = self.start()?;
+        let positions = match (cursor, self.time) {
+            (Some(cursor), _) => cursor.0,
+            (None, Some(time)) => source.offsets(partitions, time).await?,
+            (None, None) => Default::default(),
+        };
+        let (firsts, ends) =
+            (source.offsets(partitions, EARLIEST).await?, source.offsets(partitions, LATEST).await?);
+        let range = |(partition, end): (i32, i64)| {
+            let first = firsts.get(&partition).map_or(end, |first| end.min(*first));
+            let usual = if start == Start::Beginning { first } else { self.offset.unwrap_or(end) };
+            let position =
+                positions.get(&partition).filter(|at| **at >= 0).unwrap_or(&usual).clamp(&first, &end);
+            (partition, if start == Start::End { first..*position } else { *position..end })
+        };
+        Ok(ends.into_iter().map(range).collect())
+    }
+}
+
+enum Reader {
+    Browse(Browse),
+    Live(Live),
+}
+
+impl Reader {
+    fn progress(&self) -> Progress {
+        match self {
+            Reader::Browse(browse) => browse.progress(),
+            Reader::Live(live) => live.progress(),
+        }
+    }
+
+    async fn run(mut self, mut sink: Sink, partition_count: usize, unavailable: Vec<i32>) {
+        sink.event(&Event::Start { progress: self.progress(), partition_count, unavailable }).await;
+        let outcome = match &mut self {
+            Reader::Browse(browse) => browse.run(&mut sink).await,
+            Reader::Live(live) => live.run(&mut sink).await,
+        };
+        sink.finish(outcome, self.progress()).await;
+    }
+}
+
+/// Lists, searches or follows the messages of a topic.
+///
+/// The response has one event in each line. Closing the connection stops the reader.
+#[utoipa::path(get, path = "/api/clusters/{cluster_id}/topics/{topic}/messages", params(ReadQuery),
+    responses((status = 200, body = Event, content_type = "application/x-ndjson")))]
+pub async fn read_messages(
+    access: Access,
+    Path(path): Path<(String, String)>,
+    Params(query): Params<ReadQuery>,
+) -> Result<Response, ApiError> {
+    let (_, name) = path;
+    let busy =
+        format!("{READERS_MAX} lists of messages are open. Close a live view or a search, and try again.");
+    let permit = READERS.try_acquire().map_err(|_| ApiError::new(429, busy))?;
+    let (start, selection) = (query.start()?, query.selection(&name)?);
+    let cursor = query.cursor.as_deref().filter(|text| !text.is_empty()).map(str::parse).transpose()?;
+    let source = Source::open(&access, &name, query.committed).await?;
+    let topic = source.describe().await?;
+    let mut partitions = query.partitions(&topic, cursor.as_ref())?;
+    let follows_all = query.partitions.is_none() && partitions.len() == topic.partitions.len();
+    let leaderless: Vec<i32> =
+        topic.partitions.iter().filter(|one| one.leader.is_none()).map(|one| one.partition).collect();
+    let unavailable =
+        partitions.extract_if(.., |partition| leaderless.binary_search(partition).is_ok()).collect();
+    let ranges = query.ranges(&source, &partitions, cursor).await?;
+    if let Some((partition, range)) = ranges.first() {
+        source.check_right(*partition, range.end).await?;
+    }
+    let reader = if start == Start::Live {
+        let positions = ranges.into_iter().map(|(partition, range)| (partition, range.start)).collect();
+        Reader::Live(Live::new(source, selection, positions, follows_all))
+    } else {
+        let direction = if start == Start::End { Direction::Backwards } else { Direction::Forwards };
+        Reader::Browse(Browse::new(source, selection, direction, ranges, query.limit.unwrap_or(LIMIT)))
+    };
+    let (sender, mut pieces) = mpsc::channel(1);
+    let running = reader.run(Sink::new(query.format, sender.clone()), topic.partitions.len(), unavailable);
+    tokio::spawn(async move {
+        tokio::select! {
+            () = running => {}
+            () = sender.closed() => {}
+        }
+        drop(permit);
+    });
+    let body = Body::from_stream(futures_util::stream::poll_fn(move |context| pieces.poll_recv(context)));
+    Ok(response(&topic.name, query.format, body))
+}
+
+fn response(topic: &str, output: Output, body: Body) -> Response {
+    let (content_type, disposition) = match output {
+        Output::Events => ("application/x-ndjson", "inline".to_owned()),
+        Output::Ndjson => ("application/x-ndjson", format!("attachment; filename=\"{topic}.ndjson\"")),
+        Output::Csv => ("text/csv; charset=utf-8", format!("attachment; filename=\"{topic}.csv\"")),
+    };
+    let headers =
+        [(CONTENT_TYPE, content_type), (CONTENT_DISPOSITION, &disposition), (CACHE_CONTROL, "no-store")];
+    // nginx would otherwise hold the lines back until its buffer is full.
+    (headers, [("x-accel-buffering", "no")], body).into_response()
+}

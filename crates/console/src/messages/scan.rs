@@ -1,0 +1,150 @@
+//! One step of a reader: walks through a fetch on a worker thread, and keeps the selected messages as lines of the
+//! response.
+
+use std::collections::VecDeque;
+use std::ops::{ControlFlow, Range};
+use std::sync::Arc;
+
+use gateway::ApiError;
+use protocol::ErrorCode;
+use tokio::sync::Semaphore;
+
+use super::decode::Decoder;
+use super::events::Output;
+use super::filter::Filter;
+use super::message::Message;
+use super::walk::{Entry, Fetched, Found, Walk};
+
+/// A list does not unpack a larger record.
+const RECORD_BYTES_MAX: usize = 4 << 20;
+/// The same for a file or a single message.
+pub const WHOLE_RECORD_BYTES_MAX: usize = 32 << 20;
+/// The lines that one step keeps. One line is always kept.
+const KEPT_BYTES_MAX: usize = 1 << 20;
+/// The unpacked bytes of one step, so that a reader reports its progress and notices when the caller has gone.
+const STEP_BYTES_MAX: usize = 32 << 20;
+
+/// All readers of the process together take at most this many cores from the broker.
+static WORKERS: Semaphore = Semaphore::const_new(2);
+
+/// What a reader selects, and how it writes it.
+pub struct Selection {
+    pub filter: Filter,
+    pub decoder: Decoder,
+    pub output: Output,
+}
+
+/// A selected message.
+#[derive(Debug)]
+pub struct Line {
+    pub offset: i64,
+    pub timestamp: i64,
+    pub bytes: Vec<u8>,
+}
+
+/// Which of the selected messages a scan keeps.
+#[derive(Clone, Copy, Debug)]
+pub enum Keep {
+    /// The scan stops when it has this many.
+    First(usize),
+    /// The scan drops the oldest when it has more than this many.
+    Last(usize),
+}
+
+/// The scan of some offsets of one partition. It may take several steps.
+#[derive(Debug)]
+pub struct Scan {
+    partition: i32,
+    keep: Keep,
+    /// The offsets that remain.
+    pub offsets: Range<i64>,
+    /// Oldest first.
+    pub lines: VecDeque<Line>,
+    line_bytes: usize,
+    pub has_dropped: bool,
+    /// The unpacked bytes of all batches, also of their records outside of the offsets.
+    pub bytes: usize,
+    /// The records that the scan has looked at, and about their size.
+    pub records: u64,
+    pub record_bytes: usize,
+    /// The timestamps of the first and the last of those records.
+    pub times: Option<(i64, i64)>,
+}
+
+/// Runs heavy work off the thread that answers requests.
+pub async fn on_worker<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, ApiError> {
+    // The permit moves along, because the work goes on when its caller is dropped.
+    let permit = WORKERS.acquire().await;
+    let done = tokio::task::spawn_blocking(move || (work(), drop(permit)).0).await;
+    done.map_err(|error| ApiError::of_code(ErrorCode::UnknownServerError, error.to_string()))
+}
+
+impl Scan {
+    pub fn new(partition: i32, offsets: Range<i64>, keep: Keep) -> Scan {
+        let lines = VecDeque::new();
+        Scan {
+            partition,
+            keep,
+            offsets,
+            lines,
+            line_bytes: 0,
+            has_dropped: false,
+            bytes: 0,
+            records: 0,
+            record_bytes: 0,
+            times: None,
+        }
+    }
+
+    /// Goes on with batches that start at `offsets.start`.
+    pub async fn step(mut self, fetched: Fetched, selection: &Arc<Selection>) -> Result<Scan, ApiError> {
+        let (selection, start) = (Arc::clone(selection), self.offsets.start);
+        let scan = on_worker(move || {
+            self.walk(&fetched, &selection);
+            self
+        });
+        let scan = scan.await?;
+        if scan.offsets.start == start {
+            let text = format!("Partition {} has no readable batch at offset {start}.", scan.partition);
+            return Err(ApiError::of_code(ErrorCode::CorruptMessage, text));
+        }
+        Ok(scan)
+    }
+
+    pub fn walk(&mut self, fetched: &Fetched, selection: &Selection) {
+        let record_bytes_max =
+            if selection.output == Output::Events { RECORD_BYTES_MAX } else { WHOLE_RECORD_BYTES_MAX };
+        let mut walk =
+            Walk { offsets: self.offsets.clone(), record_bytes_max, bytes_max: STEP_BYTES_MAX, bytes: 0 };
+        walk.run(fetched, &mut |found| self.visit(&found, selection));
+        self.offsets = walk.offsets;
+        self.bytes += walk.bytes;
+    }
+
+    fn visit(&mut self, found: &Found<'_>, selection: &Selection) -> ControlFlow<()> {
+        self.records += 1;
+        self.record_bytes += found.entry.size();
+        self.times = Some((self.times.map_or(found.timestamp, |(first, _)| first), found.timestamp));
+        if matches!(&found.entry, Entry::Record(record) if !selection.filter.selects(record, &selection.decoder))
+        {
+            return ControlFlow::Continue(());
+        }
+        let message = Message::new(self.partition, found, &selection.decoder, selection.output.extent());
+        let bytes = selection.output.message(message);
+        self.line_bytes += bytes.capacity();
+        self.lines.push_back(Line { offset: found.offset, timestamp: found.timestamp, bytes });
+        match self.keep {
+            Keep::First(count) if self.lines.len() >= count || self.line_bytes >= KEPT_BYTES_MAX => {
+                return ControlFlow::Break(());
+            }
+            Keep::First(_) => {}
+            Keep::Last(count) => {
+                while self.lines.len() > count || (self.line_bytes > KEPT_BYTES_MAX && self.lines.len() > 1) {
+                    self.line_bytes -= self.lines.pop_front().map_or(0, |line| line.bytes.capacity());
+                    self.has_dropped = true;
+                }
+            }
+        }
+        ControlFlow::Continue(())
+    }
+}

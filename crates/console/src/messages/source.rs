@@ -1,0 +1,179 @@
+//! One topic, as a reader asks the brokers about it: the ends of its partitions, and their batches. It uses plain
+//! fetches without a session or a group, because a reader jumps around and must limit each response.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use client::{Cluster, Error, IsolationLevel, TopicMetadata, TopicPartition, list_offsets};
+use gateway::{Access, ApiError};
+use protocol::messages::FetchRequest;
+use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use protocol::{ApiKey, ErrorCode, Str};
+use records::Batch;
+use tokio::time::{Instant, sleep};
+
+use super::walk::Fetched;
+
+/// How long a reader tries again while a leader changes.
+const PATIENCE: Duration = Duration::from_secs(20);
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+/// How long a broker may take to find records that it has, for example in remote storage.
+const FETCH_WAIT_MS: i32 = 500;
+
+/// An offset for each partition.
+pub type Offsets = BTreeMap<i32, i64>;
+
+pub struct Source {
+    cluster: Cluster,
+    topic: Arc<str>,
+    isolation: IsolationLevel,
+}
+
+/// The current metadata of a topic. Asking does not create the topic.
+pub async fn describe(cluster: &Cluster, topic: &str) -> Result<Arc<TopicMetadata>, ApiError> {
+    cluster.forget(topic);
+    cluster.topic(topic).await.map_err(|error| refusal(error, topic, "Describe"))
+}
+
+/// Names the topic in an error, and the right that the caller lacks.
+pub fn refusal(error: Error, topic: &str, right: &str) -> ApiError {
+    match error.code() {
+        Some(code @ ErrorCode::TopicAuthorizationFailed) => {
+            ApiError::of_code(code, format!("You need the right {right} on the topic {topic}."))
+        }
+        Some(code @ ErrorCode::UnknownTopicOrPartition) => {
+            ApiError::of_code(code, format!("The topic {topic} does not exist."))
+        }
+        _ => error.into(),
+    }
+}
+
+/// Fails unless the topic has this partition.
+pub fn check_partition(topic: &TopicMetadata, partition: i32) -> Result<(), ApiError> {
+    if usize::try_from(partition).is_ok_and(|index| index < topic.partitions.len()) {
+        return Ok(());
+    }
+    let (name, last) = (&topic.name, topic.partitions.len().saturating_sub(1));
+    Err(ApiError::not_found(format!("The topic {name} has no partition {partition}: it has 0 to {last}.")))
+}
+
+impl Source {
+    /// The source has connections of its own, so that other requests of the caller do not wait behind its fetches.
+    pub async fn open(access: &Access, topic: &str, is_committed: bool) -> Result<Source, ApiError> {
+        let isolation =
+            if is_committed { IsolationLevel::ReadCommitted } else { IsolationLevel::ReadUncommitted };
+        Ok(Source { cluster: access.own_cluster().await?, topic: topic.into(), isolation })
+    }
+
+    pub async fn describe(&self) -> Result<Arc<TopicMetadata>, ApiError> {
+        describe(&self.cluster, &self.topic).await
+    }
+
+    /// The offsets at a time, at `EARLIEST` or at `LATEST`. An offset is -1 if all records are older than the time.
+    pub async fn offsets(&self, partitions: &[i32], time: i64) -> Result<Offsets, ApiError> {
+        let row = |&partition| (TopicPartition { topic: Arc::clone(&self.topic), partition }, time);
+        let wanted: Vec<_> = partitions.iter().map(row).collect();
+        let deadline = Instant::now() + PATIENCE;
+        loop {
+            // Without this check, each partition of a deleted topic would wait for a leader.
+            self.cluster.topic(&self.topic).await.map_err(|error| refusal(error, &self.topic, "Describe"))?;
+            let listed = list_offsets(&self.cluster, self.isolation, &wanted).await.into_iter();
+            match listed.map(|(of, found)| Ok((of.partition, found?.offset))).collect() {
+                Ok(offsets) => return Ok(offsets),
+                Err(error) => self.pause_or_fail(error, deadline).await?,
+            }
+        }
+    }
+
+    /// Fails unless the caller may read the topic. Offsets alone need only the right to describe it.
+    pub async fn check_right(&self, partition: i32, offset: i64) -> Result<(), ApiError> {
+        match self.fetch_once(partition, offset, 1, 0).await {
+            Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => {
+                Err(refusal(error, &self.topic, "Read"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// At least one whole batch from an offset below the end of the partition. `None` if the log no longer has the
+    /// offset.
+    pub async fn fetch(
+        &self,
+        partition: i32,
+        offset: i64,
+        bytes_max: usize,
+    ) -> Result<Option<Fetched>, ApiError> {
+        let deadline = Instant::now() + PATIENCE;
+        loop {
+            match self.fetch_once(partition, offset, bytes_max, FETCH_WAIT_MS).await {
+                Ok(fetched) => return Ok(Some(fetched)),
+                Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => return Ok(None),
+                Err(error) => {
+                    self.cluster.forget(&self.topic);
+                    self.pause_or_fail(error, deadline).await?;
+                }
+            }
+        }
+    }
+
+    async fn pause_or_fail(&self, error: Error, deadline: Instant) -> Result<(), ApiError> {
+        let is_deleted = error.code() == Some(ErrorCode::UnknownTopicOrPartition)
+            && self.cluster.topic(&self.topic).await.is_err();
+        if is_deleted || !error.is_retriable() || Instant::now() >= deadline {
+            return Err(refusal(error, &self.topic, "Read"));
+        }
+        sleep(RETRY_PAUSE).await;
+        Ok(())
+    }
+
+    async fn fetch_once(
+        &self,
+        partition: i32,
+        offset: i64,
+        bytes_max: usize,
+        wait_ms: i32,
+    ) -> Result<Fetched, Error> {
+        let topic_id = self.cluster.topic(&self.topic).await?.id;
+        let connection = self.cluster.node(self.cluster.leader(&self.topic, partition).await?).await?;
+        let max_bytes = i32::try_from(bytes_max).unwrap_or(i32::MAX);
+        let wanted = FetchPartition {
+            partition,
+            fetch_offset: offset,
+            partition_max_bytes: max_bytes,
+            ..Default::default()
+        };
+        let request = FetchRequest {
+            max_wait_ms: wait_ms,
+            min_bytes: 1,
+            max_bytes,
+            isolation_level: self.isolation as i8,
+            topics: vec![FetchTopic { topic: Str::from(&*self.topic), topic_id, partitions: vec![wanted] }],
+            ..Default::default()
+        };
+        // Versions above 12 name a topic by its id only.
+        let version = connection.version(ApiKey::Fetch)?.min(if topic_id.is_zero() { 12 } else { i16::MAX });
+        let response = loop {
+            let response = connection.call_version(&request, version).await?;
+            Error::check(response.error_code, None)?;
+            // A caller above its quota gets no partition.
+            match u64::try_from(response.throttle_time_ms) {
+                Ok(ms @ 1..) if response.responses.is_empty() && wait_ms > 0 => {
+                    sleep(Duration::from_millis(ms)).await
+                }
+                _ => break response,
+            }
+        };
+        let data =
+            response.responses.into_iter().flat_map(|topic| topic.partitions).next().unwrap_or_default();
+        Error::check(data.error_code, None)?;
+        let bytes = data.records.bytes().unwrap_or_default();
+        match Batch::first(&bytes) {
+            Ok(Some(_)) => Ok(Fetched { bytes, aborted: data.aborted_transactions.unwrap_or_default() }),
+            Ok(None) => {
+                Err(Error::TimedOut(format!("partition {partition} gives no records at offset {offset}")))
+            }
+            Err(error) => Err(Error::Malformed(format!("partition {partition}, offset {offset}: {error}"))),
+        }
+    }
+}

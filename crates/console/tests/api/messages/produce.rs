@@ -1,0 +1,84 @@
+//! Sending messages, lines and files, and sending a message again.
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use serde_json::{Value, json};
+
+use super::{Site, refused};
+
+fn file(bytes: impl AsRef<[u8]>) -> Value {
+    json!({ "value": BASE64_STANDARD.encode(bytes), "value_encoding": "base64", "each_line": true })
+}
+
+#[test]
+fn a_message_is_sent_and_sent_again_with_its_exact_bytes() {
+    let site = Site::start();
+    site.create("t", 3);
+    site.create("other", 1);
+    let headers =
+        json!([{ "name": "h", "value": "/w==", "encoding": "base64" }, { "name": "h", "value": null }]);
+    let draft = json!({ "key": "", "value": "00 ff 41", "value_encoding": "hex", "headers": headers, "partition": 2 });
+    assert_eq!(
+        site.send("POST", "/topics/t/messages", draft).json,
+        json!({ "count": 1, "partition": 2, "offset": 0 })
+    );
+    let resend = |to| site.send("POST", "/topics/t/partitions/2/messages/0/resend", to).json;
+    assert_eq!(resend(json!({})), json!({ "count": 1, "partition": 2, "offset": 1 }));
+    assert_eq!(resend(json!({ "topic": "other" })), json!({ "count": 1, "partition": 0, "offset": 0 }));
+    for path in ["/topics/t/partitions/2/messages/1", "/topics/other/partitions/0/messages/0"] {
+        let message = site.get(path).json;
+        assert_eq!((&message["key"]["text"], &message["value"]["base64"]), (&json!(""), &json!("AP9B")));
+        let headers = &message["headers"];
+        assert_eq!(
+            (&headers[0]["value"]["base64"], &headers[1]),
+            (&json!("/w=="), &json!({ "name": "h", "value": null }))
+        );
+    }
+    let bytes = site.get("/topics/t/partitions/2/messages/0?bytes=value");
+    assert_eq!(
+        (bytes.text.as_str(), &bytes.headers["content-type"]),
+        ("\0\u{fffd}A", &"application/octet-stream".parse().unwrap())
+    );
+    site.send("POST", "/topics/other/messages", json!({ "key": "k", "value": null }));
+    assert_eq!(site.read("other", "key=k").0[0]["value"], Value::Null);
+}
+
+#[test]
+fn files_are_read_as_people_save_them_and_a_bad_one_sends_nothing() {
+    let site = Site::start();
+    site.create("t", 1);
+    let utf_16: Vec<u8> = "\u{feff}你好\r\n\r\n b \r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for bytes in [utf_16, "\u{feff}你好\n  \n b ".into(), "你好\r b \r".into()] {
+        assert_eq!(site.send("POST", "/topics/t/messages", file(bytes)).json["count"], 2);
+        assert_eq!(site.values("t", "limit=2"), [" b ", "你好"]);
+    }
+    site.send(
+        "POST",
+        "/topics/t/messages",
+        json!({ "value": "k:a:b", "each_line": true, "key_separator": ":" }),
+    );
+    assert_eq!(site.values("t", "key=k&match=equals"), ["a:b"]);
+    for (draft, status, text) in [
+        (file(b"a\n\xe9t\xe9"), 400, "line 2"),
+        (file("\n \r\n"), 400, "empty"),
+        (file("a\n".repeat(100_001)), 413, "100000 lines"),
+        (json!({ "key": "k".repeat(1 << 20), "value": "a\n".repeat(40), "each_line": true }), 413, "MiB"),
+        (json!({ "value": "k:a\n\nb", "each_line": true, "key_separator": ":" }), 400, "line 3"),
+        (json!({ "value": "a", "key_separator": ":" }), 400, "each_line"),
+        (json!({ "key": "k" }), 400, "value"),
+        (json!({ "value": "a", "vaule": "b" }), 400, "vaule"),
+        (json!({ "value": "abc", "value_encoding": "hex" }), 400, "not hex"),
+        (json!({ "value": "a", "partition": 1 }), 404, "no partition 1"),
+        (json!({ "value": "a".repeat(2 << 20) }), 413, "max.message.bytes"),
+    ] {
+        refused(&site.send("POST", "/topics/t/messages", draft), status, text);
+    }
+    assert_eq!(site.values("t", "").len(), 7);
+    refused(&site.send("POST", "/topics/none/messages", json!({ "value": "a" })), 404, "does not exist");
+    let partly = json!({ "value": format!("a\n{}", "b".repeat(2 << 20)), "each_line": true });
+    refused(
+        &site.send("POST", "/topics/t/messages", partly),
+        413,
+        "1 of 2 messages were acknowledged. Message 2",
+    );
+}
