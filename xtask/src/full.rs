@@ -10,7 +10,7 @@ use clap::Args;
 
 use crate::shell::{cargo, root};
 
-const STEPS: [&str; 27] = [
+const STEPS: [&str; 28] = [
     "sim --planted",
     "sim --nodes 3 --planted",
     "sim --nodes 3 --seeds 15000 --keep-going",
@@ -30,6 +30,7 @@ const STEPS: [&str; 27] = [
     "package --test",
     "upgrade --from-kafka",
     "monitoring",
+    "console --kafka",
     "kerberos",
     "compat --all",
     "compat --secure --all",

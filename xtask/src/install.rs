@@ -124,6 +124,16 @@ pub fn javascript() -> Result<PathBuf> {
     Ok(folder)
 }
 
+/// Installs Chromium, and the packages that build and test the console's pages. Returns the folder of the pages.
+pub fn console_pages() -> Result<PathBuf> {
+    packages(&[("chromium", "chromium"), ("npm", "npm")])?;
+    let pages = root().join("crates/console/pages");
+    once(&pages.join("node_modules"), &pages.join("package-lock.json"), || {
+        quietly(Command::new("npm").arg("ci").current_dir(&pages)).map(drop)
+    })?;
+    Ok(pages)
+}
+
 /// Builds a program of the Go module in `module`. Returns its path.
 pub fn go(module: &str, program: &str) -> Result<PathBuf> {
     let folder = cache()?.join(module.replace('/', "-")).join("bin");

@@ -9,6 +9,7 @@ mod chaos;
 mod ci;
 mod codegen;
 mod compat;
+mod console;
 mod console_bench;
 mod console_referee;
 mod exactly_once;
@@ -54,6 +55,8 @@ enum Command {
     Ci,
     /// Generate the protocol messages from their schemas
     Codegen(codegen::Codegen),
+    /// Check the console's pages, and drive them with Chromium against three nodes: docs/CONSOLE.md
+    Console(console::Console),
     /// Kill brokers and programs that use transactions: a copier, Kafka Streams, Connect, MirrorMaker 2, Flink
     ExactlyOnce(exactly_once::ExactlyOnce),
     /// Run the checks that take too long for CI; skips those that have passed for the same files
@@ -108,6 +111,7 @@ fn main() -> Result<()> {
         Command::Chaos(chaos) => chaos.run(),
         Command::Ci => ci::run(),
         Command::Codegen(codegen) => codegen.run(),
+        Command::Console(console) => console.run(),
         Command::ExactlyOnce(exactly_once) => exactly_once.run(),
         Command::Full(full) => full.run(),
         Command::Fuzz(fuzz) => fuzz.run(),

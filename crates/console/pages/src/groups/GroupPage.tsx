@@ -5,7 +5,6 @@ import type { Group } from "../api/cluster";
 import {
   api,
   Badge,
-  BrokerLink,
   Button,
   ConfirmDialog,
   common,
@@ -85,7 +84,8 @@ function Figures({ group }: { group: Group }) {
       />
       <Stat
         label={t.coordinator}
-        value={<BrokerLink broker={group.coordinator} />}
+        value={group.coordinator === null ? "–" : `${common.broker} ${group.coordinator}`}
+        href={group.coordinator === null ? undefined : ui`/brokers/${group.coordinator}`}
         detail={group.assignor && t.assignor(visibleText(group.assignor))}
       />
     </Stats>

@@ -1,6 +1,7 @@
 // The tabs Offsets and Members of a group.
 
 import type { MemberRow, OffsetRow } from "../api/cluster";
+import { HistoryChart } from "../history/HistoryChart";
 import {
   api,
   type Column,
@@ -50,12 +51,15 @@ const offsetColumns: Column<OffsetRow>[] = [
 
 export function OffsetsTab({ group }: { group: string }) {
   return (
-    <List
-      url={api`/groups/${group}/offsets`}
-      columns={offsetColumns}
-      rowKey={(row) => `${row.topic} ${row.partition}`}
-      empty={<Empty title={t.noOffsets} />}
-    />
+    <>
+      <HistoryChart kind="group" name={group} />
+      <List
+        url={api`/groups/${group}/offsets`}
+        columns={offsetColumns}
+        rowKey={(row) => `${row.topic} ${row.partition}`}
+        empty={<Empty title={t.noOffsets} />}
+      />
+    </>
   );
 }
 

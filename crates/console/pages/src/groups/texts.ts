@@ -28,7 +28,7 @@ export const t = defineTexts(
     lagHint: "Records that the group has not committed yet",
     unread: "unread records",
     behind: "Behind by",
-    behindHint: "Age of the oldest unread record",
+    behindHint: "Oldest unread record",
     reading: "Reading",
     writing: (rate: string) => `Producers write ${rate}`,
     coordinator: "Coordinator",

@@ -9,7 +9,7 @@ let lastId = 0;
 
 export function toast(text: string, tone: "good" | "bad" = "good") {
   const id = ++lastId;
-  toasts.set([...toasts.value.slice(-2), { id, text, tone }]);
+  toasts.set([...toasts.value.filter((other) => other.text !== text).slice(-2), { id, text, tone }]);
   setTimeout(() => toasts.set(toasts.value.filter((other) => other.id !== id)), tone === "bad" ? 10_000 : 4000);
 }
 

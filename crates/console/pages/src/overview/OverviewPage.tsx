@@ -3,6 +3,7 @@
 import type { BrokerRow, Overview, TopicRow } from "../api/cluster";
 import { addressOf } from "../brokers/parts";
 import { groupColumns } from "../groups/columns";
+import { HistoryChart } from "../history/HistoryChart";
 import {
   api,
   Card,
@@ -39,6 +40,7 @@ export function OverviewPage() {
             <Health overview={overview} />
             {overview.topics === 0 && <FirstSteps />}
             <Figures overview={overview} />
+            {overview.topics > 0 && <HistoryChart kind="cluster" />}
             {overview.topics > 0 && <Rankings overview={overview} />}
           </>
         )}
@@ -96,7 +98,7 @@ function Figures({ overview }: { overview: Overview }) {
       <Stat
         label={t.written}
         value={formatRate(overview.records_per_second)}
-        detail={formatRate(overview.bytes_per_second, formatBytes)}
+        detail={overview.bytes_per_second !== null && formatRate(overview.bytes_per_second, formatBytes)}
         href={withQuery(ui`/topics`, { sort: "-records_per_second" })}
       />
       <Stat

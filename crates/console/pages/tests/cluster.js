@@ -1,0 +1,187 @@
+// Three nodes of Barnabas or of Apache Kafka, and the consoles in front of them.
+// Clients of the listener OPEN may do everything. Clients of LOGIN are `admin`, or `ann`, who has no rights.
+
+import { once } from "node:events";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { root } from "../scripts/bundle.js";
+import { freePort, run, start, stop, until } from "./processes.js";
+
+const CLUSTER_ID = "QmFybmFiYXMgY29uc29sZQ";
+const BINARY = process.env.BARNABAS_BINARY;
+const KAFKA = process.env.KAFKA_CLASS_PATH;
+const JAVA = [
+  ...["java", "-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", KAFKA],
+  `-Dlog4j2.configurationFile=${join(root, "../../../compat/java/log4j2.properties")}`,
+];
+const SETTINGS = {
+  "process.roles": "broker,controller",
+  "controller.listener.names": "CONTROLLER",
+  "inter.broker.listener.name": "OPEN",
+  "listener.security.protocol.map": "OPEN:PLAINTEXT,LOGIN:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+  "sasl.enabled.mechanisms": "PLAIN",
+  "listener.name.login.plain.sasl.jaas.config":
+    'org.apache.kafka.common.security.plain.PlainLoginModule required user_admin="admin-secret" user_ann="ann-secret";',
+  "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+  "super.users": "User:admin;User:ANONYMOUS",
+  "default.replication.factor": 3,
+  "auto.create.topics.enable": false,
+  "offsets.topic.num.partitions": 3,
+  "transaction.state.log.num.partitions": 3,
+  "group.initial.rebalance.delay.ms": 0,
+};
+
+export class Cluster {
+  isKafka = KAFKA !== undefined;
+  nodes = [];
+  /** The bodies that the webhook of the alerts has received. */
+  alerts = [];
+
+  constructor(folder) {
+    this.folder = folder;
+  }
+
+  /** Sets `url` to a console without logins: that of node 1, or one that runs alone in front of Apache Kafka. */
+  async start() {
+    for (const id of [1, 2, 3]) {
+      const [open, login, controller, web] = await addresses(4);
+      this.nodes.push({ id, open, login, controller, web });
+    }
+    this.bootstrap = this.nodes.map((node) => node.open).join(",");
+    const alerts = await this.#alertsFile();
+    await Promise.all(this.nodes.map((node) => this.#formatAndStart(node, alerts)));
+    await until(
+      "three brokers",
+      async () => (await this.tool("kafka-broker-api-versions")).match(/\(id: /g).length === 3,
+    );
+    this.url = this.isKafka
+      ? await this.console("open", [
+          "--bootstrap-server",
+          this.bootstrap,
+          "--alerts",
+          alerts,
+          "--history-dir",
+          join(this.folder, "history"),
+        ])
+      : await answering(`http://${this.nodes[0].web}`);
+  }
+
+  async #alertsFile() {
+    const webhook = createServer(async (request, response) => {
+      this.alerts.push(await text(request));
+      response.end();
+    });
+    await once(webhook.listen(0, "127.0.0.1").unref(), "listening");
+    return this.file("alerts.properties", {
+      "interval.ms": 1000,
+      "receiver.ops.type": "webhook",
+      "receiver.ops.url": `http://127.0.0.1:${webhook.address().port}/`,
+      "rule.down.type": "offline",
+      "rule.down.minutes": 0,
+    });
+  }
+
+  async #formatAndStart(node, alerts) {
+    const folder = join(this.folder, `node-${node.id}`);
+    mkdirSync(folder);
+    const own = {
+      "barnabas.console.listener": node.web,
+      "barnabas.console.security": "OPEN",
+      "barnabas.alerts.file": alerts,
+      "barnabas.metrics.listener": "",
+      "barnabas.shards": 1,
+    };
+    node.properties = this.file(`node-${node.id}.properties`, {
+      ...SETTINGS,
+      ...(this.isKafka ? {} : own),
+      "node.id": node.id,
+      "log.dirs": folder,
+      listeners: `OPEN://${node.open},LOGIN://${node.login},CONTROLLER://${node.controller}`,
+      "controller.quorum.voters": this.nodes.map(({ id, controller }) => `${id}@${controller}`).join(","),
+    });
+    const storage = this.isKafka ? [...JAVA, "kafka.tools.StorageTool"] : [BINARY, "kafka-storage"];
+    await run([...storage, "format", "-t", CLUSTER_ID, "-c", node.properties]);
+    this.startNode(node.id);
+  }
+
+  startNode(id) {
+    const node = this.nodes[id - 1];
+    const server = this.isKafka ? [...JAVA, "kafka.Kafka"] : [BINARY, "server"];
+    node.process = start([...server, node.properties], join(this.folder, `node-${id}.log`));
+  }
+
+  killNode(id) {
+    return stop(this.nodes[id - 1].process);
+  }
+
+  /** Starts `barnabas console`, and gives its URL. */
+  async console(name, options) {
+    const [address] = await addresses(1);
+    start([BINARY, "console", "--listen", address, ...options], join(this.folder, `console-${name}.log`));
+    return answering(`http://${address}`);
+  }
+
+  /** Writes a properties file, and gives its path. */
+  file(name, properties) {
+    const path = join(this.folder, name);
+    writeFileSync(
+      path,
+      Object.entries(properties)
+        .map(([key, value]) => `${key}=${value}\n`)
+        .join(""),
+    );
+    return path;
+  }
+
+  /** Runs one of Kafka's tools. `line` is split at spaces, and `more` is not. */
+  tool(line, { more = [], input } = {}) {
+    return run(this.#command(line, more), input);
+  }
+
+  /** Starts one of Kafka's tools, and leaves it running. */
+  startTool(line, more = []) {
+    return start(this.#command(line, more), join(this.folder, "tools.log"));
+  }
+
+  #command(line, more) {
+    const [tool, ...rest] = line.split(" ");
+    return [BINARY, tool, "--bootstrap-server", this.bootstrap, ...rest, ...more];
+  }
+
+  /** Creates a topic, and waits until each broker knows it. */
+  async createTopic(name, options) {
+    await this.tool(`kafka-topics --create --topic ${name} ${options}`);
+    for (const node of this.nodes) {
+      await until(`the topic ${name}`, () =>
+        run([BINARY, "kafka-get-offsets", "--bootstrap-server", node.open, "--topic", name]),
+      );
+    }
+  }
+
+  /** Writes pairs of a key and a value. Neither may hold a tab or a line feed. */
+  produce(topic, records) {
+    const input = records.map((record) => `${record.join("\t")}\n`).join("");
+    return this.tool(`kafka-console-producer --topic ${topic} --reader-property parse.key=true --timeout 0`, { input });
+  }
+
+  /** Makes a group without members that has read nothing of the topic. */
+  async addIdleGroup(group, topic) {
+    const reset = `kafka-consumer-groups --reset-offsets --topic ${topic} --to-earliest --execute`;
+    await until(`the group ${group}`, async () =>
+      (await this.tool(reset, { more: ["--group", group] })).includes(topic),
+    );
+  }
+}
+
+async function addresses(count) {
+  const found = [];
+  while (found.length < count) found.push(`127.0.0.1:${await freePort()}`);
+  return found;
+}
+
+async function answering(url) {
+  await until(`the console at ${url}`, async () => (await fetch(`${url}/ui/`)).ok);
+  return url;
+}

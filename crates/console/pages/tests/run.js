@@ -1,0 +1,80 @@
+// Runs the scenarios in Chromium, in the order of their names, against one cluster.
+//
+//   BARNABAS_BINARY=... node tests/run.js [--screenshots] [--source] [WORD]...
+//
+// `--source` gives the browser the source as it is now, instead of the bundle in the binary.
+// With KAFKA_CLASS_PATH the nodes are Apache Kafka. Logs and pictures go to target/console.
+
+import assert from "node:assert/strict";
+import { mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { gunzipSync } from "node:zlib";
+import { chromium } from "playwright-core";
+import { bundle, root } from "../scripts/bundle.js";
+import { Cluster } from "./cluster.js";
+import { run, stopAll } from "./processes.js";
+import { Visitor } from "./visitor.js";
+
+const { values: flags, positionals: words } = parseArgs({
+  options: { screenshots: { type: "boolean" }, source: { type: "boolean" } },
+  allowPositionals: true,
+});
+const folder = join(root, "../../../target/console");
+const screenshots = flags.screenshots && join(folder, "screenshots");
+const assets = flags.source && (await bundle({ isMinified: false }));
+
+async function checkEmbeddedBundle(url) {
+  for (const name of ["app.js", "app.css"]) {
+    const served = await (await fetch(`${url}/ui/assets/${name}`)).text();
+    const committed = gunzipSync(readFileSync(join(root, "dist", `${name}.gz`))).toString();
+    assert.ok(served === committed, `the binary has another ${name} than dist/: build it again`);
+  }
+}
+
+/** Tells whether the scenario has passed. A failure leaves a picture of each browser. */
+async function play(name, browser, cluster) {
+  const visitors = [];
+  const visit = async (options) => {
+    visitors.push(await Visitor.open(browser, { url: cluster.url, screenshots, assets, ...options }));
+    return visitors.at(-1);
+  };
+  const began = performance.now();
+  const { default: scenario } = await import(`./scenarios/${name}`);
+  const failures = await scenario({ cluster, visit }).then(
+    () => [],
+    (error) => [error],
+  );
+  failures.push(...new Set(visitors.flatMap((visitor) => visitor.problems)));
+  console.log(
+    `${failures.length > 0 ? "FAILED" : "ok"} ${name} (${((performance.now() - began) / 1000).toFixed(1)} s)`,
+  );
+  for (const failure of failures) console.log(failure);
+  for (const [index, { page }] of visitors.entries()) {
+    if (failures.length > 0)
+      await page.screenshot({ path: join(folder, `failed-${name}-${index}.png`), caret: "initial" });
+    await page.context().close();
+  }
+  return failures.length === 0;
+}
+
+const all = readdirSync(join(root, "tests/scenarios")).sort();
+const chosen = all.filter((name) => words.length === 0 || words.some((word) => name.includes(word)));
+assert.ok(process.env.BARNABAS_BINARY, "set BARNABAS_BINARY, or run `cargo xtask console`");
+assert.ok(chosen.length > 0, `no scenario matches; there are ${all.join(", ")}`);
+rmSync(folder, { recursive: true, force: true });
+mkdirSync(screenshots || folder, { recursive: true });
+const executablePath = (await run(["which", "chromium"])).trim();
+const browser = await chromium.launch({ executablePath });
+const cluster = new Cluster(folder);
+try {
+  await cluster.start();
+  if (!assets) await checkEmbeddedBundle(cluster.url);
+  for (const name of chosen) {
+    if (!(await play(name, browser, cluster))) process.exitCode = 1;
+  }
+} finally {
+  await Promise.all([browser.close(), stopAll()]);
+}
+if (process.exitCode) console.log(`The logs and a picture of each failure are in ${folder}`);
+else for (const { id } of cluster.nodes) rmSync(join(folder, `node-${id}`), { recursive: true });

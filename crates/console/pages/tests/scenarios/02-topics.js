@@ -1,0 +1,76 @@
+// A topic is changed, cloned, extended, emptied and deleted. Kafka's tools confirm what the pages say.
+
+import assert from "node:assert/strict";
+import { until } from "../processes.js";
+
+export default async function ({ cluster, visit }) {
+  const described = (topic, pattern) =>
+    until(`${pattern} in ${topic}`, async () =>
+      pattern.test(await cluster.tool(`kafka-topics --describe --topic ${topic}`)),
+    );
+  await cluster.createTopic("invoices", "--partitions 2");
+  await cluster.produce(
+    "invoices",
+    Array.from({ length: 30 }, (_, index) => [`key-${index}`, "value"]),
+  );
+  const user = await visit();
+  await user.go("/topics/invoices/partitions");
+  await user.figure("Records", "30");
+  await user.row("1").waitFor();
+  await user.look("topic-partitions");
+
+  await user.tab("Settings");
+  await user.fill("Search", "retention.ms");
+  await user.press("Edit", user.row("retention.ms"));
+  await user.fill("Value", "soon");
+  user.expectStatus(400);
+  await user.press("Save");
+  await user.see("soon", user.dialog.getByRole("alert"));
+  await user.fill("Value", "3600000");
+  await user.submit("Save");
+  await user.row("retention.ms", "3600000 1 hr", "604800000 7 days", "This topic").waitFor();
+  await described("invoices", /retention\.ms=3600000/);
+  await user.fill("Search", "");
+  await user.row("cleanup.policy").waitFor();
+  await user.look("topic-settings");
+
+  const act = async (item) => {
+    await user.press("Actions");
+    await user.press(item);
+  };
+  await act("Add partitions");
+  await user.fill("Partitions afterwards", "5");
+  await user.submit("Add partitions");
+  await user.figure("Partitions", "5");
+
+  // Brokers learn of a new or deleted topic one after the other.
+  user.expectStatus(404);
+  await act("Clone");
+  await user.submit("Clone");
+  await user.page.getByRole("heading", { name: "invoices-copy" }).waitFor();
+  await described("invoices-copy", /PartitionCount: 5.*retention\.ms=3600000/);
+  await user.tab("Settings");
+  await user.press("Edit", user.row("retention.ms"));
+  await user.dialog.getByLabel("Use the default").check();
+  await user.submit("Save");
+  await user.figure("Retention", "7 days");
+
+  await act("Delete");
+  await user.look("topic-delete");
+  await user.confirm("invoices-copy", "Delete topic");
+  await user.row("invoices", "30").waitFor();
+  await user.row("invoices-copy").waitFor({ state: "detached" });
+  await until("the deletion", async () => !(await cluster.tool("kafka-topics --list")).includes("invoices-copy"));
+
+  await user.press("Actions", user.row("invoices"));
+  await user.press("Empty");
+  await user.confirm("invoices", "Empty topic");
+  await user.see("30 records deleted");
+  const offsets = (time) => cluster.tool(`kafka-get-offsets --topic invoices --time ${time}`);
+  assert.equal(await offsets("earliest"), await offsets("latest"));
+
+  await user.go("/topics/invoices-copy");
+  await user.see("Not found");
+  await user.go("/no-such-page");
+  await user.see("This page does not exist");
+}

@@ -1,0 +1,68 @@
+// With 10,000 topics, the list still asks for one page at a time, and search, order and export cover all topics.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect } from "node:net";
+import { until } from "../processes.js";
+
+const COUNT = 10_000;
+const BATCH = 1000;
+const nameOf = (index) => `bulk-${String(index).padStart(5, "0")}`;
+
+/** Sends one CreateTopics request of version 2, because the tools create only one topic a call. */
+async function createTopics(address, names) {
+  const int16 = (value) => Buffer.from(new Int16Array([value]).buffer).reverse();
+  const int32 = (value) => Buffer.from(new Int32Array([value]).buffer).reverse();
+  const header = [int16(19), int16(2), int32(1), int16(-1)];
+  // One partition, one replica, no assignments, no configs.
+  const topics = names.flatMap((name) => [
+    int16(name.length),
+    Buffer.from(name),
+    int32(1),
+    int16(1),
+    int32(0),
+    int32(0),
+  ]);
+  const request = Buffer.concat([...header, int32(names.length), ...topics, int32(120_000), Buffer.of(0)]);
+  const [host, port] = address.split(":");
+  const socket = connect(Number(port), host);
+  socket.write(Buffer.concat([int32(request.length), request]));
+  await once(socket, "data");
+  socket.destroy();
+}
+
+export default async function ({ cluster, visit }) {
+  for (let first = 0; first < COUNT; first += BATCH) {
+    await createTopics(
+      cluster.nodes[0].open,
+      Array.from({ length: BATCH }, (_, index) => nameOf(first + index)),
+    );
+  }
+  await until("all topics", async () => (await cluster.tool("kafka-topics --list")).match(/^bulk-/gm).length === COUNT);
+  const user = await visit();
+  await user.go("/topics?search=bulk");
+  await user.see("1–50 of 10,000");
+  assert.equal(await user.page.getByRole("row").count(), 51);
+  await user.look("topics-many");
+  await user.press("Next");
+  await user.row(nameOf(50)).waitFor();
+  await user.press("Topic");
+  await user.row(nameOf(COUNT - 1)).waitFor();
+  await user.press("Next");
+  await user.row(nameOf(COUNT - 51)).waitFor();
+
+  const colleague = await visit();
+  await colleague.page.goto(user.page.url());
+  await colleague.row(nameOf(COUNT - 51)).waitFor();
+  await colleague.see("51–100 of 10,000");
+  const csv = await colleague.download(() => colleague.follow("Export CSV"));
+  assert.equal(csv.match(/^bulk-/gm).length, COUNT);
+  await colleague.fill("Search topics", "bulk 0777");
+  await colleague.row(nameOf(7779)).waitFor();
+  await colleague.miss("of 10,000");
+
+  await user.page.keyboard.press("/");
+  await user.page.keyboard.type(nameOf(4242));
+  await user.page.keyboard.press("Enter");
+  await user.page.getByRole("heading", { name: nameOf(4242) }).waitFor();
+}
