@@ -11,10 +11,15 @@ use fjall::config::{PartitioningPolicy, PinningPolicy};
 use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode};
 
 use super::{Disk, Engine, Span};
+use crate::budget::{Budget, Share};
 use crate::{Blob, Error, Result};
 
-const MEMTABLE_BYTES: u64 = 8 << 20;
-/// The least that fjall accepts. It also bounds the sum of the memtables and the work after a restart.
+/// When the memtables together come near this size, those with more than an equal part of it are flushed.
+const MEMTABLES_BYTES: usize = 16 << 20;
+const FLUSH_BYTES_MIN: usize = 256 << 10;
+/// What a row costs in a memtable beside its bytes.
+const ROW_BYTES: usize = 64;
+/// The least that fjall accepts. It bounds the work after a restart.
 const JOURNAL_BYTES: u64 = 64 << 20;
 /// A write of this size goes straight into a table file, past the journal and the memtable.
 const INGESTION_BYTES: usize = 2 << 20;
@@ -25,13 +30,15 @@ pub(crate) struct Lsm(Arc<Shared>);
 struct Shared {
     path: PathBuf,
     block_cache_bytes: u64,
+    memtables: Arc<Budget>,
     /// None until the first write, so that an application without stores on disk starts no threads.
     database: Mutex<Option<Database>>,
 }
 
 impl Lsm {
     pub fn open(path: PathBuf, block_cache_bytes: u64) -> Result<Lsm> {
-        let lsm = Lsm(Arc::new(Shared { path, block_cache_bytes, database: Mutex::new(None) }));
+        let memtables = Budget::new(MEMTABLES_BYTES);
+        let lsm = Lsm(Arc::new(Shared { path, block_cache_bytes, memtables, database: Mutex::new(None) }));
         if lsm.marker().try_exists().map_err(|error| lsm.error(error))? {
             *lsm.database() = Some(lsm.open_database()?);
         }
@@ -61,10 +68,11 @@ impl Lsm {
     }
 
     fn open_database(&self) -> Result<Database> {
+        // With several workers, fjall's first one spins on a whole core for as long as compactions wait.
         Database::builder(&self.0.path)
             .cache_size(self.0.block_cache_bytes)
             .max_journaling_size(JOURNAL_BYTES)
-            .worker_threads(2)
+            .worker_threads(1)
             .open()
             .map_err(|error| self.error(error))
     }
@@ -84,9 +92,11 @@ impl Lsm {
 
     fn keyspace(&self, database: Database, name: &str) -> Result<(Database, Keyspace)> {
         // Filters and indexes are read in parts through the block cache, so memory does not grow with the data.
+        // `Tree::write` decides when a memtable is flushed. fjall would ask again at each write, and a single worker
+        // blocks for ever if these requests fill its queue.
         let options = || {
             KeyspaceCreateOptions::default()
-                .max_memtable_size(MEMTABLE_BYTES)
+                .max_memtable_size(u64::MAX)
                 .filter_block_partitioning_policy(PartitioningPolicy::new([false, true]))
                 .index_block_partitioning_policy(PartitioningPolicy::new([false, true]))
                 .index_block_pinning_policy(PinningPolicy::new([true, false]))
@@ -110,7 +120,8 @@ impl Engine for Lsm {
         if name.len() > usize::from(u8::MAX) {
             return Err(self.error(format!("the store name in {name} is too long for a store on disk")));
         }
-        Ok(Box::new(Tree { opened: self.existing(name)?, name: name.into(), lsm: self.clone() }))
+        let memtable = Share::new(&self.0.memtables);
+        Ok(Box::new(Tree { opened: self.existing(name)?, memtable, name: name.into(), lsm: self.clone() }))
     }
 
     fn names(&self) -> Vec<String> {
@@ -125,6 +136,8 @@ impl Engine for Lsm {
 
 struct Tree {
     opened: Option<(Database, Keyspace)>,
+    /// The rows that went through the journal since the last flush.
+    memtable: Share,
     name: String,
     lsm: Lsm,
 }
@@ -151,9 +164,17 @@ impl Disk for Tree {
         };
         let bytes: usize =
             rows.iter().map(|(key, value)| key.len() + value.as_deref().map_or(0, <[u8]>::len)).sum();
-        let written =
-            if bytes < INGESTION_BYTES { journal(database, keyspace, rows) } else { ingest(keyspace, rows) };
-        written.map_err(|error| self.lsm.error(error))
+        if bytes >= INGESTION_BYTES {
+            self.memtable.clear();
+            return ingest(keyspace, rows).map_err(|error| self.lsm.error(error));
+        }
+        self.memtable.exchange(0, bytes + rows.len() * ROW_BYTES);
+        journal(database, keyspace, rows).map_err(|error| self.lsm.error(error))?;
+        if self.memtable.bytes() >= FLUSH_BYTES_MIN && self.memtable.crowds_others() {
+            self.memtable.clear();
+            keyspace.rotate_memtable().map_err(|error| self.lsm.error(error))?;
+        }
+        Ok(())
     }
 
     fn bytes(&self) -> u64 {
@@ -172,6 +193,7 @@ fn journal(database: &Database, keyspace: &Keyspace, rows: Vec<(Blob, Option<Blo
     batch.commit()
 }
 
+/// This also flushes the memtable.
 fn ingest(keyspace: &Keyspace, mut rows: Vec<(Blob, Option<Blob>)>) -> fjall::Result<()> {
     rows.sort_unstable_by(|left, right| left.0.cmp(&right.0));
     let mut ingestion = keyspace.start_ingestion()?;

@@ -72,7 +72,7 @@ impl Store {
     }
 
     pub(crate) fn offset_sum(&self) -> i64 {
-        self.checkpoint.offsets.values().sum()
+        self.checkpoint.offsets.values().fold(0, |sum, offset| offset.saturating_add(sum))
     }
 
     /// Puts the writes since the last call and the offsets on disk in one atomic write, and removes expired rows. Call it
@@ -83,7 +83,9 @@ impl Store {
             return Err(self.spec.refuse("the cache must be flushed before the store is saved"));
         }
         let mut rows = 0;
-        if self.table.unsaved_bytes() > 0 || self.checkpoint != self.saved_checkpoint {
+        // A store whose changelog is empty gets no files, which keeps the first start fast.
+        let has_moved = self.checkpoint != self.saved_checkpoint && self.offset_sum() > 0;
+        if self.table.unsaved_bytes() > 0 || has_moved {
             rows =
                 self.table.save((CHECKPOINT.into(), self.checkpoint.encode()), self.role == Role::Active)?;
             self.saved_checkpoint = self.checkpoint.clone();

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use streams_state::{Error, Key, OpenStore, RecordContext, Scan, State, StateOptions, StoreKind, StoreSpec};
 
@@ -116,4 +117,30 @@ fn a_key_that_is_too_long_for_the_disk_is_refused() {
     assert_eq!(store.lock().get(Key::plain(&too_long)).unwrap(), None);
     assert_eq!(scan(&mut store.lock(), Scan::key(longest)).len(), 1);
     assert!(store.lock().next_page(&mut Scan::key(too_long)).is_err());
+}
+
+#[test]
+fn an_empty_store_has_no_files_and_small_commits_end_in_table_files() {
+    let (directory, spec) = (tempfile::tempdir().unwrap(), StoreSpec::new("s", StoreKind::KeyValue));
+    let state = state(directory.path());
+    let store = open(&state, &spec);
+    store.lock().restore(0, &[], 0).unwrap();
+    store.lock().save().unwrap();
+    assert!(!directory.path().join("app/barnabas/stores").exists());
+
+    let value = vec![7; 1 << 20];
+    for key in 0..20 {
+        store
+            .lock()
+            .put(Key::plain(&[key]), Some((&value, 0)), &RecordContext::default(), &mut |_| {})
+            .unwrap();
+        store.lock().save().unwrap();
+    }
+    let start = Instant::now();
+    while state.store_sizes()[0].disk_bytes == 0 {
+        assert!(start.elapsed() < Duration::from_secs(120), "the memtable was not flushed");
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    drop((store, state));
+    assert_eq!(scan(&mut open(&crate::state(directory.path()), &spec).lock(), Scan::all()).len(), 20);
 }

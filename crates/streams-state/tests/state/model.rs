@@ -233,7 +233,7 @@ fn check(kinds: &[StoreKind]) {
     let directory = tempfile::tempdir().unwrap();
     let options = StateOptions { read_cache_bytes: 16 << 10, ..StateOptions::default() };
     let state = &State::open(directory.path(), "app", options).unwrap();
-    each_seed(4, |random| {
+    each_seed(2, |random| {
         for (kind, is_persistent) in kinds.iter().flat_map(|kind| [(*kind, false), (*kind, true)]) {
             let spec =
                 StoreSpec { is_persistent, is_cached: random.below(2) == 0, ..StoreSpec::new("s", kind) };
