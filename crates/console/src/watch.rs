@@ -52,6 +52,7 @@ pub fn watch(
             recorder: history.map(Recorder::new),
             notifier: alerts.clone().map(|alerts| Notifier::new(alerts, target, gateway, node_id)),
             brokers: Vec::new(),
+            is_node: node_id.is_some(),
         };
         if watcher.recorder.is_some() || watcher.notifier.is_some() {
             let interval = alerts.as_ref().map_or(MINUTE, |alerts| alerts.interval);
@@ -70,8 +71,9 @@ struct Watcher {
     target: Arc<Target>,
     recorder: Option<Recorder>,
     notifier: Option<Notifier>,
-    /// The addresses of the last sample's brokers, for the time when the configured ones are down.
+    /// The addresses of the brokers in the last round, for the time when the configured ones are down.
     brokers: Vec<String>,
+    is_node: bool,
 }
 
 impl Watcher {
@@ -96,6 +98,13 @@ impl Watcher {
                 return 0;
             }
         };
+        if cluster.refresh(Some(&[])).await.is_ok() {
+            self.brokers = cluster.metadata().brokers.values().map(client::Broker::address).collect();
+        }
+        // A node that is still reading its logs does not listen yet. That is no failure of the cluster.
+        if self.is_node && self.brokers.is_empty() {
+            return 0;
+        }
         let is_notifying = match &mut self.notifier {
             Some(notifier) => notifier.prepare(&cluster).await,
             None => false,
@@ -121,15 +130,11 @@ impl Watcher {
         Ok(Cluster::with_options(options))
     }
 
-    async fn sample(&mut self, cluster: &Cluster) -> Result<Sample, String> {
+    async fn sample(&self, cluster: &Cluster) -> Result<Sample, String> {
         let outcome = tokio::time::timeout(SAMPLE_TIME_MAX, sample(cluster)).await;
         let outcome = outcome.map_err(|_| "no answer in time".to_owned())?.map_err(|error| error.to_string());
-        match &outcome {
-            Ok(_) => {
-                self.brokers = cluster.metadata().brokers.values().map(client::Broker::address).collect()
-            }
-            Err(error) => tracing::info!("a sample of cluster {} has failed: {error}", self.target.name),
-        }
-        outcome
+        outcome.inspect_err(|error| {
+            tracing::info!("a sample of cluster {} has failed: {error}", self.target.name)
+        })
     }
 }
