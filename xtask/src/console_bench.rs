@@ -209,7 +209,7 @@ impl Site {
     fn report(&mut self, what: &str, value: f64, limit: f64, unit: &str) {
         println!("    {what}: {value:.1} {unit} (limit {limit})");
         if value > limit {
-            self.misses.push(what.to_owned());
+            self.misses.extend(what.split(',').next().map(str::to_owned));
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use axum::Json;
 use axum::extract::Path;
@@ -23,6 +24,8 @@ use crate::list::{Answer, Cell, List, ListQuery, ToCell};
 
 /// The most records whose age one request fetches.
 const FETCHES_MAX: usize = 32;
+/// No fetch begins after this time. Ages are remembered, so the next request goes on with other partitions.
+const FETCHING_MAX: Duration = Duration::from_millis(80);
 
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Path)]
@@ -135,6 +138,7 @@ impl Reading {
         let (watch, mut budget) = (access.shared::<Watch>(), FETCHES_MAX);
         let mut positions = Vec::from_iter(&mut self.positions);
         positions.sort_by_key(|one| Reverse(one.lag));
+        let began = Instant::now();
         for one in positions {
             let topic = topics::find(&self.topics, &one.topic);
             one.lag_seconds = match (one.lag, topic, one.committed.zip(one.end)) {
@@ -145,6 +149,9 @@ impl Reading {
                 }
                 _ => None,
             };
+            if began.elapsed() > FETCHING_MAX {
+                budget = 0;
+            }
         }
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use client::messages::describe_quorum_request::{PartitionData, TopicData};
 use client::messages::{DescribeQuorumRequest, ListPartitionReassignmentsRequest, describe_quorum_response};
-use client::{Cluster, Error, ErrorCode, Str};
+use client::{ApiRequest, Cluster, Error, ErrorCode, Str};
 
 use super::call;
 
@@ -26,7 +26,7 @@ pub type Moves = BTreeMap<Str, BTreeMap<i32, Moving>>;
 
 pub async fn moves(cluster: &Cluster) -> Result<Moves, Error> {
     let request = ListPartitionReassignmentsRequest::default();
-    let response = call(&cluster.any().await?, &request, i16::MAX, PATIENCE).await?;
+    let response = ask_controller(cluster, &request).await?;
     Error::check(response.error_code, response.error_message.as_ref())?;
     let topics = response.topics.into_iter().map(|topic| {
         let partitions = topic.partitions.into_iter().map(|one| {
@@ -44,9 +44,18 @@ pub async fn quorum(cluster: &Cluster) -> Result<describe_quorum_response::Parti
         partitions: vec![PartitionData { partition_index: 0 }],
     };
     let request = DescribeQuorumRequest { topics: vec![log] };
-    let response = call(&cluster.any().await?, &request, i16::MAX, PATIENCE).await?;
+    let response = ask_controller(cluster, &request).await?;
     Error::check(response.error_code, response.error_message.as_ref())?;
     let found = response.topics.into_iter().flat_map(|topic| topic.partitions).next();
     let found = found.ok_or(Error::Broker(ErrorCode::UnknownServerError, None))?;
     Error::check(found.error_code, found.error_message.as_ref()).map(|()| found)
+}
+
+async fn ask_controller<R: ApiRequest>(cluster: &Cluster, request: &R) -> Result<R::Response, Error> {
+    call(&cluster.any().await?, request, i16::MAX, PATIENCE).await.map_err(|error| match error {
+        Error::TimedOut(_) => {
+            Error::TimedOut("No controller answers. Check that most controllers run.".to_owned())
+        }
+        error => error,
+    })
 }
