@@ -71,6 +71,8 @@ pub struct Transaction<'a> {
     /// The number of `send_offsets` calls that have not completed, because their future is still running or was
     /// dropped.
     offsets_in_doubt: u32,
+    /// Why the coordinator has refused the last offsets. The transaction cannot commit without them.
+    refused_offsets: Option<Error>,
 }
 
 impl TransactionalProducer {
@@ -108,7 +110,7 @@ impl TransactionalProducer {
             self.adding
                 .spawn(Arc::clone(inner).add_partitions(Arc::clone(&ongoing), self.registration.clone()));
         }
-        Ok(Transaction { owner: self, ongoing, records: 0, offsets_in_doubt: 0 })
+        Ok(Transaction { owner: self, ongoing, records: 0, offsets_in_doubt: 0, refused_offsets: None })
     }
 
     /// Closes the producer. Aborts the last `Transaction` if it was dropped unfinished.
@@ -189,9 +191,23 @@ impl Transaction<'_> {
         offsets: &BTreeMap<TopicPartition, Committed>,
         group: &GroupMetadata,
     ) -> Result<(), TransactionError> {
+        match self.try_send_offsets(offsets, group).await? {
+            Some(refusal) => Err(self.fail(refusal)),
+            None => Ok(()),
+        }
+    }
+
+    /// Like `send_offsets`, but if the group has a newer generation or member epoch, returns the coordinator's refusal
+    /// and keeps the transaction open. A member that still has its partitions can then send the same offsets again with
+    /// its new generation. Until that succeeds, `commit` fails.
+    pub async fn try_send_offsets(
+        &mut self,
+        offsets: &BTreeMap<TopicPartition, Committed>,
+        group: &GroupMetadata,
+    ) -> Result<Option<Error>, TransactionError> {
         self.check()?;
         if offsets.is_empty() {
-            return Ok(());
+            return Ok(None);
         }
         let TransactionalProducer { producer, registration, state, group_coordinator, .. } = &mut *self.owner;
         group_coordinator.take_if(|known| known.key != group.group_id);
@@ -203,7 +219,14 @@ impl Transaction<'_> {
         self.offsets_in_doubt += 1;
         let outcome = registration.send_offsets(coordinator, offsets, group).await;
         self.offsets_in_doubt -= 1;
-        outcome.map_err(|error| self.fail(error.naming_group(&group.group_id)))
+        self.refused_offsets = match outcome {
+            Ok(()) => None,
+            Err(error @ Error::Broker(ErrorCode::IllegalGeneration | ErrorCode::StaleMemberEpoch, _)) => {
+                Some(error)
+            }
+            Err(error) => return Err(self.fail(error.naming_group(&group.group_id))),
+        };
+        Ok(self.refused_offsets.clone())
     }
 
     /// Sends all queued records, and waits until they are acknowledged or one has failed.
@@ -218,6 +241,9 @@ impl Transaction<'_> {
     /// aborted. If the coordinator does not respond within `max.block.ms`, or this future is dropped while waiting for
     /// it, the outcome is unknown, which is fatal for the producer.
     pub async fn commit(mut self) -> Result<(), TransactionError> {
+        if let Some(refusal) = self.refused_offsets.take() {
+            self.fail(refusal);
+        }
         if let Err(error) = self.flush().await {
             self.abort().await?;
             return Err(error);
