@@ -10,7 +10,7 @@ use clap::Args;
 
 use crate::shell::{cargo, root};
 
-const STEPS: [&str; 28] = [
+const STEPS: [&str; 31] = [
     "sim --planted",
     "sim --nodes 3 --planted",
     "sim --nodes 3 --seeds 15000 --keep-going",
@@ -38,6 +38,9 @@ const STEPS: [&str; 28] = [
     "library --macos",
     "exactly-once streams streams-group connect mirror flink",
     "exactly-once copy",
+    "exactly-once rust-streams mixed-streams --minutes 10",
+    "exactly-once rust-streams mixed-streams --minutes 10 --protocol classic",
+    "exactly-once rust-streams --minutes 1 --subject kafka",
     "chaos",
 ];
 

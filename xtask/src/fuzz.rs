@@ -21,6 +21,7 @@ const TARGETS: &[(&str, &[&str])] = &[
     ("metadata", &["--test", "fuzz"]),
     ("coordinator", &["--test", "fuzz", "--test", "transaction_fuzz", "--test", "transaction_random"]),
     ("coordinator", &["--test", "consumer_random", "--test", "streams"]),
+    ("barnabas-streams", &["--lib", "rules"]),
     ("quota", &["--test", "rules"]),
     ("telemetry", &["--test", "pushes"]),
     ("broker", &["--test", "fuzz"]),

@@ -31,6 +31,7 @@ mod quotas;
 mod shell;
 mod sim;
 mod storage_referee;
+mod streams_bench;
 mod subject;
 mod tidy;
 mod tls_referee;
@@ -59,6 +60,8 @@ enum Command {
     Console(console::Console),
     /// Kill brokers and programs that use transactions: a copier, Kafka Streams, Connect, MirrorMaker 2, Flink
     ExactlyOnce(exactly_once::ExactlyOnce),
+    /// Compare Streams for Rust with Kafka Streams on the JVM: processor time, memory, restoring, first output
+    StreamsBench(streams_bench::StreamsBench),
     /// Run the checks that take too long for CI; skips those that have passed for the same files
     Full(full::Full),
     /// Feed random and mutated bytes to every decoder
@@ -113,6 +116,7 @@ fn main() -> Result<()> {
         Command::Codegen(codegen) => codegen.run(),
         Command::Console(console) => console.run(),
         Command::ExactlyOnce(exactly_once) => exactly_once.run(),
+        Command::StreamsBench(bench) => bench.run(),
         Command::Full(full) => full.run(),
         Command::Fuzz(fuzz) => fuzz.run(),
         Command::Compat(compat) => compat.run(),

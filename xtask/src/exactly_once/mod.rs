@@ -10,6 +10,7 @@ mod mirror;
 mod program;
 mod reader;
 mod run;
+mod rust_streams;
 mod streams;
 mod streams_group;
 mod verdicts;
@@ -22,7 +23,9 @@ use clap::{Args, ValueEnum};
 
 use crate::shell::root;
 use crate::subject::{self, Kind};
+pub use program::command as logged_command;
 use run::Run;
+pub use rust_streams::build as build_workloads;
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum Scenario {
@@ -32,6 +35,10 @@ enum Scenario {
     Streams,
     /// The same word count with group.protocol=streams, two instances and a standby
     StreamsGroup,
+    /// The word count of Streams for Rust on two instances; a broker or an instance is killed every few seconds
+    RustStreams,
+    /// The word count in Java and in Rust in one group; each joins the other and takes over from it
+    MixedStreams,
     /// Kafka Connect in distributed mode, with a file source and a file sink
     Connect,
     /// MirrorMaker 2 from Apache Kafka to the cluster, and from the cluster to Apache Kafka
@@ -50,15 +57,21 @@ pub struct ExactlyOnce {
     /// The level of transaction.version [default: that of a new cluster]
     #[arg(long, value_parser = clap::value_parser!(u8).range(0..=2))]
     transaction_version: Option<u8>,
-    /// Duration of the kills in `copy`
+    /// Duration of the kills in `copy` and `rust-streams`
     #[arg(long, default_value_t = 5.0)]
     minutes: f64,
-    /// The seed that chooses the kills in `copy`
+    /// The seed that chooses the kills in `copy` and `rust-streams`
     #[arg(long, default_value_t = 1)]
     seed: u64,
     /// The binary of the example copy_exactly_once [default: a release build]
     #[arg(long)]
     copier: Option<PathBuf>,
+    /// The group protocol of `rust-streams` and `mixed-streams`
+    #[arg(long, value_enum, default_value = "streams")]
+    protocol: rust_streams::Protocol,
+    /// The binary of the example workloads [default: a release build]
+    #[arg(long)]
+    workloads: Option<PathBuf>,
 }
 
 impl ExactlyOnce {
@@ -66,6 +79,7 @@ impl ExactlyOnce {
         let duration = Duration::try_from_secs_f64(self.minutes * 60.0).context("--minutes")?;
         subject::build(Kind::Barnabas)?;
         let scenarios = if self.scenarios.is_empty() { Scenario::value_variants() } else { &self.scenarios };
+        let workloads = || self.workloads.clone().map_or_else(build_workloads, Ok);
         let mut failed = Vec::new();
         for scenario in scenarios {
             let name = scenario.to_possible_value().context("a hidden scenario")?.get_name().to_owned();
@@ -77,6 +91,10 @@ impl ExactlyOnce {
                 Scenario::Copy => copy::check(&mut run, self.copier.clone(), duration, self.seed),
                 Scenario::Streams => streams::check(&mut run),
                 Scenario::StreamsGroup => streams_group::check(&mut run),
+                Scenario::RustStreams => {
+                    rust_streams::check_kills(&mut run, &workloads()?, self.protocol, duration, self.seed)
+                }
+                Scenario::MixedStreams => rust_streams::check_mixed(&mut run, &workloads()?, self.protocol),
                 Scenario::Connect => connect::check(&mut run),
                 Scenario::Mirror => mirror::check(&mut run),
                 Scenario::Flink => flink::check(&mut run),

@@ -1,5 +1,7 @@
 //! Kafka Streams counts words. After each kill it restores its counts from their compacted changelog.
 
+use std::path::PathBuf;
+
 use anyhow::Result;
 
 use super::feed::WORDS_PER_LINE;
@@ -26,6 +28,11 @@ pub fn check(run: &mut Run) -> Result<String> {
 
 /// Starts an instance of the Kafka Streams application. It keeps its state and its log file in a folder called `name`.
 pub fn instance(run: &Run, name: &str, own_properties: &str) -> Result<Program> {
+    let (folder, properties) = folder_and_properties(run, name, own_properties)?;
+    Program::with_properties("WordCount", &properties, &folder)
+}
+
+pub fn folder_and_properties(run: &Run, name: &str, own_properties: &str) -> Result<(PathBuf, String)> {
     let folder = run.folder.join(name);
     std::fs::create_dir_all(&folder)?;
     let properties = format!(
@@ -33,7 +40,7 @@ pub fn instance(run: &Run, name: &str, own_properties: &str) -> Result<Program> 
         run.bootstrap,
         folder.join("state").display()
     );
-    Program::with_properties("WordCount", &properties, &folder)
+    Ok((folder, properties))
 }
 
 /// Feeds the input while the nodes and this instance are killed, and checks the counts.
