@@ -1,1 +1,28 @@
-//! Kafka Streams for Rust.
+#![doc = include_str!("../README.md")]
+#![deny(missing_docs)]
+
+mod config;
+mod error;
+mod events;
+#[cfg(test)]
+#[path = "../../../fuzz/fuzzing.rs"]
+mod fuzzing;
+mod global;
+mod instance;
+mod lookups;
+mod member;
+mod metrics;
+pub mod rules;
+mod signal;
+mod streams;
+mod thread;
+mod warnings;
+
+pub use config::Config;
+pub use error::RunError;
+pub use events::{Reaction, RestoreProgress, RestoreStep, Status};
+pub use metrics::{Metrics, TaskRole, TaskStatus, ThreadMetrics};
+pub use rules::handover::{Host, Hosts};
+pub use streams::{Location, Streams, run};
+pub use streams_dsl::*;
+pub use streams_topology::*;

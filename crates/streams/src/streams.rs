@@ -1,0 +1,193 @@
+//! The handle of a running instance.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use client::TopicPartition;
+use streams_state::State;
+use streams_topology::{Queries, Query, Topology};
+use tokio::signal::unix::{SignalKind, signal};
+
+use crate::instance::Shared;
+use crate::{Config, Host, Hosts, Metrics, RunError, Status, warnings};
+
+/// Runs a topology until Ctrl-C or SIGTERM, then commits and leaves the group. A second signal gives that up. Returns
+/// the error if the application fails. The program needs no async runtime.
+pub fn run(topology: Topology, config: Config) -> Result<(), RunError> {
+    let streams = Streams::start(&topology, &config)?;
+    streams.stop_on_signal()?;
+    streams.wait()
+}
+
+/// One instance of an application. It runs on threads of its own, and any thread may use this handle. Dropping the
+/// handle stops the instance and waits for it.
+pub struct Streams {
+    shared: Arc<Shared>,
+}
+
+/// The instances that have one partition of a store.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Location {
+    /// The partition of the store.
+    pub partition: i32,
+    /// The instance that runs the task. `None` while the task moves, or if that instance has no `application.server`.
+    pub active: Option<Host>,
+    /// The instances with a copy, which may lag.
+    pub standbys: Vec<Host>,
+}
+
+impl Streams {
+    /// Checks the settings, locks the state folder and starts the threads. It does not wait for the cluster.
+    pub fn start(topology: &Topology, config: &Config) -> Result<Streams, RunError> {
+        let _printing = warnings::print_by_default();
+        Shared::start(topology, config).map(|shared| Streams { shared })
+    }
+
+    /// Removes the local state of an application that does not run. The next start restores it from the changelogs.
+    pub fn clean_up(config: &Config) -> Result<(), RunError> {
+        let settings = config.settings()?;
+        Ok(State::clean_up(&settings.state_dir, &settings.application_id)?)
+    }
+
+    /// The status now.
+    pub fn status(&self) -> Status {
+        self.shared.status()
+    }
+
+    /// Waits until the instance has this status or has ended, for `time_limit` at most. Returns the status then.
+    pub fn wait_for(&self, status: Status, time_limit: Duration) -> Status {
+        self.shared.wait_for(Some(time_limit), |now| now == status)
+    }
+
+    /// Waits until the instance has ended. Returns the error that has ended it.
+    pub fn wait(&self) -> Result<(), RunError> {
+        self.shared.wait_for(None, Status::has_ended);
+        self.shared.outcome()
+    }
+
+    /// Tells the threads to commit and to leave the group. It does not wait for them.
+    pub fn stop(&self) {
+        self.shared.stop();
+    }
+
+    /// `stop`, then `wait`.
+    pub fn close(&self) -> Result<(), RunError> {
+        self.stop();
+        self.wait()
+    }
+
+    /// Makes Ctrl-C and SIGTERM stop the instance. A second signal makes it fail without waiting for the cluster. From
+    /// this call on, the two signals no longer end the process.
+    pub fn stop_on_signal(&self) -> Result<(), RunError> {
+        let _entered = self.shared.background.enter();
+        let [interrupt, terminate] = [SignalKind::interrupt(), SignalKind::terminate()].map(signal);
+        let (mut interrupt, mut terminate) = match (interrupt, terminate) {
+            (Ok(interrupt), Ok(terminate)) => (interrupt, terminate),
+            // The background thread ends with the instance.
+            _ if self.status().has_ended() => return Ok(()),
+            (Err(error), _) | (_, Err(error)) => {
+                return Err(RunError::Lifecycle(format!("Cannot handle signals: {error}")));
+            }
+        };
+        let shared = Arc::clone(&self.shared);
+        self.shared.background.spawn(async move {
+            tokio::select! { _ = interrupt.recv() => {}, _ = terminate.recv() => {} }
+            shared.stop();
+            tokio::select! { _ = interrupt.recv() => {}, _ = terminate.recv() => {} }
+            shared.give_up(RunError::Lifecycle(
+                "The instance was interrupted before its last commit.".to_owned(),
+            ));
+        });
+        Ok(())
+    }
+
+    /// Stops processing and restoring. The instance keeps its tasks, commits what it has processed, and answers queries.
+    pub fn pause(&self) {
+        self.shared.set_paused(true);
+    }
+
+    /// Ends a pause.
+    pub fn resume(&self) {
+        self.shared.set_paused(false);
+    }
+
+    /// Whether the instance is paused.
+    pub fn is_paused(&self) -> bool {
+        self.shared.is_paused()
+    }
+
+    /// Starts one more stream thread. Returns its name.
+    pub fn add_thread(&self) -> Result<String, RunError> {
+        self.shared.add_thread()
+    }
+
+    /// Stops one stream thread, and waits until it has committed and left the group. Returns its name, or `None` if
+    /// there is no thread.
+    pub fn remove_thread(&self) -> Option<String> {
+        self.shared.remove_thread()
+    }
+
+    /// The figures of the threads, tasks and stores.
+    pub fn metrics(&self) -> Metrics {
+        self.shared.metrics()
+    }
+
+    /// A view of this instance's stores, for interactive queries: `store.get(&query, &key)`. It keeps the state folder locked, so
+    /// take a new one for each query.
+    pub fn query(&self) -> Result<Query, RunError> {
+        Ok(self.shared.state()?.query())
+    }
+
+    /// This instance's `application.server`.
+    pub fn host(&self) -> Option<&Host> {
+        self.shared.settings.host.as_ref()
+    }
+
+    /// The input partitions of all instances that have an `application.server`.
+    pub fn hosts(&self) -> Hosts {
+        self.shared.with_hosts(Hosts::clone)
+    }
+
+    /// The instances that have a key of a store, given the key's bytes. For a window or session store, give the key
+    /// without the window. `None` if there is no such store, if it is global, or before the first rebalance.
+    pub fn locate(&self, store: &str, key: &[u8]) -> Option<Location> {
+        self.locate_partition(store, client::partition_of_key(key, self.partition_count(store)?))
+    }
+
+    /// The number of partitions of a store.
+    pub fn partition_count(&self, store: &str) -> Option<i32> {
+        self.shared.task_count(self.shared.plan.subtopology_of_store(store)?.id)
+    }
+
+    /// Like `locate`, for programs whose topics have a partitioner of their own.
+    pub fn locate_partition(&self, store: &str, partition: i32) -> Option<Location> {
+        let subtopology = self.shared.plan.subtopology_of_store(store)?.id;
+        self.shared.task_count(subtopology).filter(|count| (0..*count).contains(&partition))?;
+        let is_input = |input: &TopicPartition| {
+            input.partition == partition
+                && self
+                    .shared
+                    .plan
+                    .subtopology_of_topic(&input.topic)
+                    .is_some_and(|one| one.id == subtopology)
+        };
+        let holders = |hosts: &BTreeMap<Host, BTreeSet<TopicPartition>>| -> Vec<Host> {
+            hosts
+                .iter()
+                .filter(|(_, inputs)| inputs.iter().any(is_input))
+                .map(|(host, _)| host.clone())
+                .collect()
+        };
+        let (mut active, standbys) =
+            self.shared.with_hosts(|hosts| (holders(&hosts.active), holders(&hosts.standby)));
+        Some(Location { partition, active: active.pop(), standbys })
+    }
+}
+
+impl Drop for Streams {
+    fn drop(&mut self) {
+        let _ = self.close();
+    }
+}

@@ -1,0 +1,102 @@
+//! Looks up where a task starts: in its inputs, and in the changelogs of its stores.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use client::{Cluster, Committed, EARLIEST, Error, GroupOffsets, LATEST, OffsetReset, TopicPartition};
+
+use crate::instance::Shared;
+use crate::lookups;
+use crate::rules::millis;
+use crate::rules::restore::Log;
+use crate::signal::{duration, wall_ms};
+
+/// What a task needs to know.
+pub struct Question {
+    pub shared: Arc<Shared>,
+    pub cluster: Cluster,
+    pub group: Arc<GroupOffsets>,
+    /// Empty for a standby.
+    pub inputs: Vec<TopicPartition>,
+    /// The inputs whose committed offsets are out of range.
+    pub out_of_range: BTreeSet<TopicPartition>,
+    /// Each changelog, and whether it is a source topic.
+    pub changelogs: Vec<(TopicPartition, bool)>,
+}
+
+pub struct Answer {
+    /// For each input, the first offset to read, and the committed offset if there is one.
+    pub inputs: BTreeMap<TopicPartition, (i64, Option<Committed>)>,
+    pub logs: BTreeMap<TopicPartition, Log>,
+}
+
+impl Question {
+    /// Tries for `task.timeout.ms`. It waits while a transaction of the task's last owner has offsets that are not
+    /// committed or aborted yet.
+    pub async fn ask(self) -> Result<Answer, Error> {
+        let time_limit =
+            duration(self.shared.settings.task_timeout_ms).max(self.cluster.config().request_timeout);
+        lookups::retrying(time_limit, || self.attempt()).await
+    }
+
+    async fn attempt(&self) -> Result<Answer, Error> {
+        let reused =
+            self.changelogs.iter().filter(|(_, is_source)| *is_source).map(|(partition, _)| partition);
+        let wanted = Vec::from_iter(self.inputs.iter().chain(reused).cloned().collect::<BTreeSet<_>>());
+        let committed = match wanted.is_empty() {
+            true => BTreeMap::new(),
+            false => self.group.committed(&wanted).await?,
+        };
+        let usable =
+            |input: &TopicPartition| committed.get(input).filter(|_| !self.out_of_range.contains(input));
+        let resets = self.reset(self.inputs.iter().filter(|input| usable(input).is_none())).await?;
+        let start = |input: &TopicPartition| {
+            let offset =
+                usable(input).map(|committed| committed.offset).or_else(|| resets.get(input).copied())?;
+            let committed = committed.get(input).map(|committed| Committed { offset, ..committed.clone() });
+            Some((input.clone(), (offset, committed)))
+        };
+        let partitions = || self.changelogs.iter().map(|(partition, _)| partition);
+        let starts = lookups::offsets(&self.cluster, partitions(), EARLIEST).await?;
+        let ends = lookups::offsets(&self.cluster, partitions(), LATEST).await?;
+        let log = |(partition, is_source): &(TopicPartition, bool)| {
+            let (start, end) = (starts[partition], ends[partition]);
+            let limit =
+                is_source.then(|| committed.get(partition).map_or(start, |committed| committed.offset));
+            (partition.clone(), Log { start, end, limit })
+        };
+        Ok(Answer {
+            inputs: self.inputs.iter().filter_map(start).collect(),
+            logs: self.changelogs.iter().map(log).collect(),
+        })
+    }
+
+    /// The offsets at which these inputs start by their reset policy.
+    async fn reset(
+        &self,
+        inputs: impl Iterator<Item = &TopicPartition>,
+    ) -> Result<BTreeMap<TopicPartition, i64>, Error> {
+        let mut times = Vec::new();
+        for input in inputs {
+            let time = match self.shared.offset_reset(&input.topic) {
+                OffsetReset::Earliest => EARLIEST,
+                OffsetReset::Latest => LATEST,
+                OffsetReset::By(age) => wall_ms().saturating_sub(millis(age)).max(0),
+                OffsetReset::None => {
+                    return Err(Error::Config(format!(
+                        "The application has no valid committed offset for {input}, and its offset reset policy is none. \
+                         Set auto.offset.reset, or set the offsets with kafka-streams-application-reset.sh."
+                    )));
+                }
+            };
+            times.push((input.clone(), time));
+        }
+        // The ends are listed first. A record that arrives between the two lookups is then not skipped.
+        let isolation = self.shared.settings.main.config.isolation_level;
+        let by_time = times.iter().filter(|(_, time)| *time >= 0).map(|(input, _)| (input.clone(), LATEST));
+        let mut offsets = lookups::offsets_at(&self.cluster, isolation, &Vec::from_iter(by_time)).await?;
+        let found = lookups::offsets_at(&self.cluster, isolation, &times).await?;
+        offsets.extend(found.into_iter().filter(|(_, offset)| *offset >= 0));
+        Ok(offsets)
+    }
+}

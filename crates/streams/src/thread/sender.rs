@@ -1,0 +1,73 @@
+//! The producer of a stream thread. It runs beside the thread's loop and takes commands in order. With exactly once it
+//! always has a transaction open, which ends with a commit command or, as an abort, when the commands end.
+
+use std::collections::BTreeMap;
+
+use client::{
+    BatchCompletion, Cluster, ClusterOptions, Committed, Error, GroupMetadata, Producer, ProducerBatch,
+};
+use client::{ProducerConfig, TopicPartition, TransactionError, TransactionalConfig, TransactionalProducer};
+use tokio::sync::{mpsc, oneshot};
+
+pub type Offsets = BTreeMap<TopicPartition, Committed>;
+pub type Commands = mpsc::UnboundedReceiver<Command>;
+
+pub enum Command {
+    Send(ProducerBatch, BatchCompletion),
+    /// Commits the transaction with these offsets. The reply is an error if the member's generation is outdated; the
+    /// transaction then stays open. After any other failure, the sender ends without a reply.
+    Commit(Offsets, GroupMetadata, oneshot::Sender<Result<(), Error>>),
+}
+
+/// Ends when the commands have ended and every batch has an outcome.
+pub async fn send_at_least_once(
+    cluster: ClusterOptions,
+    config: ProducerConfig,
+    mut commands: Commands,
+) -> Result<(), Error> {
+    let producer = Producer::new(Cluster::with_options(cluster), config);
+    let mut outcome = Ok(());
+    while outcome.is_ok()
+        && let Some(Command::Send(batch, completion)) = commands.recv().await
+    {
+        outcome = producer.send_batch(batch, completion).await;
+    }
+    producer.close().await;
+    outcome
+}
+
+/// The start fences the thread's previous producer, and ends its transaction.
+pub async fn send_exactly_once(
+    cluster: ClusterOptions,
+    config: TransactionalConfig,
+    commands: Commands,
+) -> Result<(), Error> {
+    let mut producer = TransactionalProducer::init(cluster, config).await.map_err(|error| error.0)?;
+    let outcome = transactions(&mut producer, commands).await;
+    // If this abort fails, the next producer or the transaction's timeout aborts it.
+    let _ = producer.close().await;
+    outcome.map_err(|error| error.reason().clone())
+}
+
+async fn transactions(
+    producer: &mut TransactionalProducer,
+    mut commands: Commands,
+) -> Result<(), TransactionError> {
+    loop {
+        let mut transaction = producer.begin().await?;
+        let reply = loop {
+            match commands.recv().await {
+                Some(Command::Send(batch, completion)) => transaction.send_batch(batch, completion).await?,
+                Some(Command::Commit(offsets, member, reply)) => {
+                    match transaction.try_send_offsets(&offsets, &member).await? {
+                        Some(refusal) => drop(reply.send(Err(refusal))),
+                        None => break reply,
+                    }
+                }
+                None => return Ok(()),
+            }
+        };
+        transaction.commit().await?;
+        let _ = reply.send(Ok(()));
+    }
+}

@@ -1,0 +1,7 @@
+//! Applications that run against a broker in this process.
+
+mod failures;
+mod groups;
+mod setup;
+mod sources;
+mod word_count;
