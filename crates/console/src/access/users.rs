@@ -44,7 +44,8 @@ pub struct NamedUser {
 
 /// All users, or the one with this name if it exists.
 pub async fn users(admin: &Admin, name: Option<&str>) -> Result<Vec<ScramUser>, ApiError> {
-    let users = name.map(|name| vec![UserName { name: Str::from(name) }]);
+    // An empty list means all users, as null does. Kafka 4.3 does not answer null if the caller lacks the right.
+    let users = Some(name.map(|name| UserName { name: Str::from(name) }).into_iter().collect());
     let response = admin.call(&DescribeUserScramCredentialsRequest { users }).await?;
     Error::check(response.error_code, response.error_message.as_ref())?;
     let mut found = Vec::new();

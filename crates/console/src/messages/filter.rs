@@ -111,8 +111,13 @@ fn pattern(name: &str, text: &str, matching: Matching) -> Result<Option<Regex>, 
         Matching::Equals => format!("^{}$", regex::escape(text)),
         Matching::Regex => text.to_owned(),
     };
-    let built =
-        RegexBuilder::new(&source).size_limit(REGEX_BYTES_MAX).dfa_size_limit(REGEX_CACHE_BYTES_MAX).build();
+    let mut builder = RegexBuilder::new(&source);
+    builder.size_limit(REGEX_BYTES_MAX).dfa_size_limit(REGEX_CACHE_BYTES_MAX);
+    // `\w{32}` is too large with all letters of Unicode, and small with those of ASCII.
+    let built = builder.build().or_else(|error| match error {
+        regex::Error::CompiledTooBig(_) => builder.unicode(false).build(),
+        error => Err(error),
+    });
     let refusal =
         |error| ApiError::bad_request(format!("`{name}` is not a usable regular expression: {error}"));
     built.map(Some).map_err(refusal)

@@ -7,11 +7,11 @@ import { t } from "./texts";
 function Resource({ rule }: { rule: Rule }) {
   const isAll = rule.resource_name === "*" && rule.pattern_type === "LITERAL";
   return (
-    <>
+    <span>
       <span class="muted">{t.resources[rule.resource_type] ?? rule.resource_type}</span>{" "}
       {isAll ? <Badge tone="info">{t.anyName}</Badge> : <Visible text={rule.resource_name} />}{" "}
       {rule.pattern_type === "PREFIXED" && <Badge tone="info">{t.prefix}</Badge>}
-    </>
+    </span>
   );
 }
 

@@ -99,8 +99,14 @@ function SearchStatus({ reader }: { reader: Reader }) {
   );
 }
 
+/** JSON in one line, with letters in place of their escapes. */
+function readable(json: string): string {
+  const letter = (whole: string, hex?: string) => (hex ? String.fromCharCode(Number.parseInt(hex, 16)) : whole);
+  return json.replace(/\s*\n\s*/g, " ").replace(/\\\\|\\u([0-9a-fA-F]{4})/g, letter);
+}
+
 function Preview({ content }: { content: Content }) {
-  const text = content.format === "json" ? content.text.replace(/\s*\n\s*/g, " ") : content.text;
+  const text = content.format === "json" ? readable(content.text) : content.text;
   const isCut = content.is_cut || text.length > PREVIEW_LENGTH;
   return (
     <span class="preview">

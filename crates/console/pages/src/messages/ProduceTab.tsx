@@ -66,6 +66,14 @@ export function ProduceTab({ topic }: { topic: string }) {
       <div class="toolbar">
         <Segments label={t.produce} options={Object.entries(t.kinds)} {...bound("kind")} />
         {isOne && <Checkbox label={t.sendTombstone} {...bound("isTombstone")} />}
+        <span class="spacer" />
+        <Button
+          kind="quiet"
+          icon="plus"
+          onClick={() => bound("headers").onChange([...draft.headers, { name: "", value: "" }])}
+        >
+          {t.addHeader}
+        </Button>
       </div>
       {draft.kind === "file" ? (
         <Field label={t.file} hint={t.fileHint(formatBytes(FILE_BYTES_MAX))}>
@@ -73,7 +81,12 @@ export function ProduceTab({ topic }: { topic: string }) {
         </Field>
       ) : (
         <Field label={isOne ? t.value : t.lines}>
-          <TextArea rows={4} disabled={isOne && draft.isTombstone} placeholder={t.valueHint} {...bound("value")} />
+          <TextArea
+            rows={isOne ? 2 : 5}
+            disabled={isOne && draft.isTombstone}
+            placeholder={t.valueHint}
+            {...bound("value")}
+          />
         </Field>
       )}
       <div class="fields">
@@ -135,11 +148,6 @@ function HeaderRows({ value: headers, onChange }: { value: Header[]; onChange: (
           />
         </div>
       ))}
-      <div>
-        <Button kind="quiet" icon="plus" onClick={() => onChange([...headers, { name: "", value: "" }])}>
-          {t.addHeader}
-        </Button>
-      </div>
     </>
   );
 }

@@ -25,7 +25,7 @@ const NOTHING: Progress = { cursor: "", records: 0, bytes: 0, remaining: 0, skip
 
 export class Reader {
   messages: Message[] = [];
-  /** The first event of the first response. */
+  /** The first event of the first response, with the unavailable partitions of all responses. */
   start?: Start;
   /** The sums over all responses. */
   progress = NOTHING;
@@ -83,7 +83,10 @@ export class Reader {
     const known = new Set(this.messages.map(placeOf));
     const added: Message[] = [];
     for (const event of events) {
-      if (event.type === "start") this.start ??= event;
+      if (event.type === "start") {
+        const unavailable = [...new Set([...(this.start?.unavailable ?? []), ...event.unavailable])];
+        this.start = { ...(this.start ?? event), unavailable };
+      }
       if (event.type === "message") {
         if (!known.has(placeOf(event))) added.push(event);
       } else if (event.type !== "error") {

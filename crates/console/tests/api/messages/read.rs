@@ -118,6 +118,7 @@ fn conditions_apply_to_the_decoded_key_value_and_headers() {
         ("field=id", &[0, 1]),
         ("field=id&value=9007199254740993&match=equals", &[0]),
         ("field=id&value=%5E%5Cd$&match=regex", &[1]),
+        ("value=%5Cw%7B16%7D%5Cw%7B0,40%7D&match=regex", &[0]),
         ("search=inside", &[3]),
         ("value=00ff&value_format=hex", &[3]),
     ] {
