@@ -157,11 +157,13 @@ impl Store {
         log: Log,
     ) -> Result<()> {
         if self.spec.kind.keeps_duplicates() {
-            if row.is_none() {
-                return Ok(());
-            }
             self.checkpoint.sequence = (self.checkpoint.sequence + 1) & i64::from(i32::MAX);
             key.extra = self.checkpoint.sequence;
+            if row.is_none() {
+                // There is nothing to delete, but the JVM takes a number and logs the deletion.
+                self.log_write(key, None, context, log);
+                return Ok(());
+            }
         }
         let previous = self.write(key, row)?;
         if let Some(cache) = &mut self.cache {

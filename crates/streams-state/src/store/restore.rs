@@ -46,6 +46,9 @@ impl Store {
         if kind.keeps_duplicates() {
             // The JVM counts from 0 after each start, and can then overwrite a row with the same key and time.
             self.checkpoint.sequence = self.checkpoint.sequence.max(key.extra);
+            if value.is_none() {
+                return Ok(());
+            }
         }
         self.write(key, value.map(|value| (value, record.timestamp))).map(drop)
     }

@@ -47,10 +47,14 @@ impl TestDriver {
     pub fn with_options(
         topology: &Topology,
         application_id: &str,
-        config: TaskConfig,
+        mut config: TaskConfig,
         start_ms: i64,
         options: StateOptions,
     ) -> Result<TestDriver> {
+        // As in Kafka's driver, closed windows and outer joins come out at once, without a move of the clock.
+        for operator in ["windowed.aggregation", "outer.join.spurious.results.fix"] {
+            config.settings.entry(format!("__emit.interval.ms.kstreams.{operator}__")).or_insert("0".into());
+        }
         let state = State::in_memory(options);
         let cluster = Cluster::start(topology.plan(application_id)?, Arc::new(config), &state, start_ms)?;
         Ok(TestDriver { cluster: Rc::new(RefCell::new(cluster)), query: state.query() })
