@@ -10,7 +10,7 @@ use clap::Args;
 
 use crate::shell::{cargo, root};
 
-const STEPS: [&str; 31] = [
+const STEPS: [&str; 32] = [
     "sim --planted",
     "sim --nodes 3 --planted",
     "sim --nodes 3 --seeds 15000 --keep-going",
@@ -22,6 +22,7 @@ const STEPS: [&str; 31] = [
     "group-referee",
     "acl-referee",
     "tls-referee",
+    "dsl-referee",
     "console-referee",
     "console-bench",
     "quotas",

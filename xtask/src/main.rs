@@ -12,6 +12,7 @@ mod compat;
 mod console;
 mod console_bench;
 mod console_referee;
+mod dsl_referee;
 mod exactly_once;
 mod full;
 mod fuzz;
@@ -84,6 +85,8 @@ enum Command {
     GroupReferee,
     /// Record which requests Apache Kafka authorizes, and compare Barnabas with it: docs/ACLS.md
     AclReferee,
+    /// Record what Kafka Streams does with the programs of compat/streams-dsl, and compare the DSL with it
+    DslReferee,
     /// Compare certificate checks and principals with Apache Kafka's, and read the stores of keytool
     TlsReferee,
     /// Check the alert rules, the dashboard and docs/MONITORING.md with Prometheus and three nodes
@@ -128,6 +131,7 @@ fn main() -> Result<()> {
         Command::MetadataReferee(referee) => referee.run(),
         Command::GroupReferee => group_referee::run(),
         Command::AclReferee => acl_referee::run(),
+        Command::DslReferee => dsl_referee::run(),
         Command::TlsReferee => tls_referee::run(),
         Command::Monitoring => monitoring::run(),
         Command::Model(model) => model.run(),

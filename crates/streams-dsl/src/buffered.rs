@@ -4,7 +4,8 @@
 //! timestamp i64, offset i64, topic, partition i32, header count i32, (name, value)..., prior, old, new, buffer time i64
 //! ```
 //!
-//! A text or a value is a length i32 and its bytes. The length -1 is a null, and the length -2 says that `old` equals `prior`.
+//! A text or a value is a length i32 and its bytes. The length -1 is a null, and the length -2 says that `old` equals
+//! `prior`.
 
 use std::sync::Arc;
 
@@ -134,8 +135,8 @@ pub(crate) fn take_sized(bytes: &mut Bytes) -> Option<Option<Bytes>> {
     }
 }
 
-/// A serde with the topic that it is told, for keys and values that are part of a larger format. A schema registry derives its subject
-/// from that topic.
+/// A serde with the topic that it is told, for keys and values that are part of a larger format. A schema registry
+/// derives its subject from that topic.
 #[derive(Clone)]
 pub(crate) struct Codec<T> {
     serde: SerdeOf<T>,

@@ -9,8 +9,9 @@ use crate::table::{GlobalKTable, KTable, TableStore, source_processor};
 
 /// Builds a topology from operators on streams and tables.
 ///
-/// Nodes, stores and internal topics without a given name get numbers in the order of the calls, as on the JVM. A new operator
-/// therefore renames what follows it: name the stores and repartition topics of an application that will change.
+/// Nodes, stores and internal topics without a given name get numbers in the order of the calls, as on the JVM. A new
+/// operator therefore renames what follows it: name the stores and repartition topics of an application that will
+/// change.
 #[derive(Default)]
 pub struct StreamsBuilder {
     graph: SharedGraph,
@@ -28,7 +29,8 @@ impl StreamsBuilder {
         self
     }
 
-    /// Lets `build` fail if a store or an internal topic has a generated name, as `ensure.explicit.internal.resource.naming` does.
+    /// Lets `build` fail if a store or an internal topic has a generated name, as
+    /// `ensure.explicit.internal.resource.naming` does.
     pub fn require_names(self) -> StreamsBuilder {
         self.graph.lock().requires_names = true;
         self

@@ -1,5 +1,8 @@
-//! The DSL of Barnabas Streams: streams, tables, windows and joins. A [`StreamsBuilder`] turns calls into a topology whose
-//! names, internal topics and records equal those of the same program on the JVM. `docs/STREAMS-DSL.md` is the manual.
+//! The DSL of Barnabas Streams: streams, tables, windows and joins. A [`StreamsBuilder`] turns calls into a topology
+//! whose names, internal topics and records equal those of the same program on the JVM. `docs/STREAMS-DSL.md` is the
+//! manual.
+
+#![deny(missing_docs)]
 
 mod aggregate;
 mod buffered;
@@ -12,6 +15,7 @@ mod step;
 mod stream;
 mod suppress;
 mod table;
+mod throttle;
 mod windows;
 
 pub use aggregate::{

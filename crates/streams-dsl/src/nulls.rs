@@ -1,5 +1,5 @@
-//! Null keys and values. A record holds `None` for a null, except that a type such as `Option<T>` has a value of its own for
-//! it, which its serde recognizes. Closures get no `None`: see "Null keys and values" in `docs/STREAMS-DSL.md`.
+//! Null keys and values. A record holds `None` for a null, except that a type such as `Option<T>` has a value of its
+//! own for it, which its serde recognizes. Closures get no `None`: see "Null keys and values" in `docs/STREAMS-DSL.md`.
 
 use std::any::{Any, type_name};
 use std::borrow::Cow;

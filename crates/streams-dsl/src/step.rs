@@ -1,5 +1,5 @@
-//! Turns closures into the processors of the graph. The closures are boxed first, so that the code around them is compiled once
-//! for each combination of types, and not once for each operator of a program.
+//! Turns closures into the processors of the graph. The closures are boxed first, so that the code around them is
+//! compiled once for each combination of types, and not once for each operator of a program.
 
 use std::sync::Arc;
 

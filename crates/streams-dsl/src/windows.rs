@@ -1,5 +1,5 @@
-//! The kinds of windows. A window closes when stream time, the highest timestamp seen, has passed its end and its grace. The grace
-//! is zero unless it is set, and records for a closed window are dropped.
+//! The kinds of windows. A window closes when stream time, the highest timestamp seen, has passed its end and its
+//! grace. The grace is zero unless it is set, and records for a closed window are dropped.
 
 use std::time::Duration;
 
@@ -7,7 +7,8 @@ pub(crate) fn millis(duration: Duration) -> i64 {
     i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
 }
 
-/// Windows of a fixed size that start at multiples of their advance, counted from 1970. A window includes its start, but not its end.
+/// Windows of a fixed size that start at multiples of their advance, counted from 1970. A window includes its start,
+/// but not its end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TimeWindows {
     pub(crate) size_ms: i64,
@@ -66,7 +67,8 @@ impl TimeWindows {
     }
 }
 
-/// A window for each set of records of a key whose timestamps differ by at most a given time. A window includes both its ends.
+/// A window for each set of records of a key whose timestamps differ by at most a given time. A window includes both
+/// its ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SlidingWindows {
     pub(crate) difference_ms: i64,

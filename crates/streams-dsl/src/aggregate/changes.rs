@@ -1,6 +1,6 @@
-//! The values in the repartition topic of a grouped table. The last byte says what precedes it:
-//! 0 the old value; 1 the new value; 2 the length of the new value as a zigzag varint, the new value and the old value.
-//! 3 to 5 are the same with one more byte before the last, which says whether the row is the latest. The JVM reads but never writes those.
+//! The values in the repartition topic of a grouped table. The last byte says what precedes it: 0 the old value; 1 the
+//! new value; 2 the length of the new value as a zigzag varint, the new value and the old value. 3 to 5 are the same
+//! with one more byte before the last, which says whether the row is the latest. The JVM reads but never writes those.
 
 use streams_topology::{BoxError, Change, Destination, Item, Origin, Outcome, Serde, SerdeOf};
 
@@ -42,7 +42,7 @@ fn insert_length(out: &mut Vec<u8>, start: usize) {
     out[start..].rotate_right(added);
 }
 
-pub(crate) fn split(bytes: &[u8]) -> Option<Change<&[u8]>> {
+fn split(bytes: &[u8]) -> Option<Change<&[u8]>> {
     let (layout, is_latest, values) = match bytes {
         [values @ .., layout @ 0..=2] => (*layout, true, values),
         [values @ .., is_latest @ 0..=1, layout @ 3..=5] => (layout - 3, *is_latest == 1, values),

@@ -2,27 +2,27 @@
 
 use streams_topology::TaskContext;
 
-/// A look costs a scan of the store, so the JVM takes one in each second of the wall clock.
-const SCAN_INTERVAL_MS: i64 = 1000;
+use crate::throttle::{AGGREGATION_SETTING, Throttle};
 
-/// Windows that end before the close time are closed. The committed offsets hold the close time of the last scan, under the name of the
-/// store.
+/// Windows that end before the close time are closed. The committed offsets hold the close time of the last scan, under
+/// the name of the store.
 #[derive(Clone)]
 pub(super) struct Closing {
     store: String,
     /// How long the store keeps a window after it has closed.
     slack_ms: i64,
     scanned: Option<i64>,
-    next_scan_ms: i64,
+    throttle: Throttle,
 }
 
 impl Closing {
     pub fn new(store: &str, slack_ms: i64) -> Closing {
-        Closing { store: store.to_owned(), slack_ms, scanned: None, next_scan_ms: 0 }
+        Closing { store: store.to_owned(), slack_ms, scanned: None, throttle: Throttle::default() }
     }
 
     pub fn init(&mut self, context: &TaskContext) {
         self.scanned = context.saved_time(&self.store);
+        self.throttle = Throttle::new(context, AGGREGATION_SETTING);
     }
 
     /// The close time of the last scan.
@@ -37,12 +37,7 @@ impl Closing {
     }
 
     pub fn is_due(&mut self, context: &TaskContext, close_time: i64) -> bool {
-        let now = context.wall_clock_time();
-        if now < self.next_scan_ms {
-            return false;
-        }
-        self.next_scan_ms = now.saturating_add(SCAN_INTERVAL_MS);
-        self.scanned.is_none_or(|scanned| scanned < close_time)
+        self.throttle.allows(context) && self.scanned.is_none_or(|scanned| scanned < close_time)
     }
 
     pub fn finish_scan(&mut self, context: &mut TaskContext, close_time: i64) {

@@ -56,7 +56,8 @@ impl<K: Item, A: Item> CogroupedKStream<K, A> {
         self
     }
 
-    /// Aggregates in [`TimeWindows`](crate::TimeWindows), [`SlidingWindows`](crate::SlidingWindows) or [`SessionWindows`].
+    /// Aggregates in [`TimeWindows`](crate::TimeWindows), [`SlidingWindows`](crate::SlidingWindows) or
+    /// [`SessionWindows`].
     pub fn windowed_by<W>(&self, windows: W) -> WindowedCogroupedKStream<K, A, W> {
         WindowedCogroupedKStream { cogrouped: self.clone(), windows }
     }
@@ -173,8 +174,8 @@ where
 }
 
 impl<K: Item, A: Item> WindowedCogroupedKStream<K, A, SessionWindows> {
-    /// The aggregate of each session, which starts as `initializer` gives it. `merger` combines the aggregates of two sessions that
-    /// become one.
+    /// The aggregate of each session, which starts as `initializer` gives it. `merger` combines the aggregates of two
+    /// sessions that become one.
     pub fn aggregate(
         &self,
         initializer: impl Fn() -> A + Send + Sync + 'static,

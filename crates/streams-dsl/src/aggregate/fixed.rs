@@ -60,6 +60,8 @@ impl FixedWindows {
         // A new sliding window starts from the aggregate of a window that ends before it.
         let needed_ms = if self.is_sliding() { open_ms.saturating_add(size_ms) } else { open_ms };
         let (name, retention_ms) = options.for_windows(graph, prefix, needed_ms);
+        // A sliding window is emitted one millisecond after its grace, also if its size is zero.
+        let retention_ms = retention_ms.max(open_ms.saturating_add((on_close && self.is_sliding()).into()));
         let kind = StoreKind::Window {
             size_ms,
             retention_ms,

@@ -1,5 +1,5 @@
-//! `KGroupedTable`: the aggregations of the rows of a table. A change of a row leaves the aggregate of its old group and enters that
-//! of its new group.
+//! `KGroupedTable`: the aggregations of the rows of a table. A change of a row leaves the aggregate of its old group
+//! and enters that of its new group.
 
 use std::sync::Arc;
 
@@ -60,7 +60,8 @@ impl<K: Item + PartialEq, V: Item> KGroupedTable<K, V> {
         )
     }
 
-    /// Combines the values of each group. `adder` and `subtractor` get the result so far and the value that enters or leaves.
+    /// Combines the values of each group. `adder` and `subtractor` get the result so far and the value that enters or
+    /// leaves.
     pub fn reduce(
         &self,
         adder: impl Fn(V, &V) -> V + Send + Sync + 'static,
@@ -85,8 +86,8 @@ impl<K: Item + PartialEq, V: Item> KGroupedTable<K, V> {
         )
     }
 
-    /// Combines the values of each group into an aggregate that starts as `initializer` gives it. For a change within a group,
-    /// `subtractor` runs first.
+    /// Combines the values of each group into an aggregate that starts as `initializer` gives it. For a change within a
+    /// group, `subtractor` runs first.
     pub fn aggregate<A: Data>(
         &self,
         initializer: impl Fn() -> A + Send + Sync + 'static,

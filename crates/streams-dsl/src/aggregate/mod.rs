@@ -1,5 +1,5 @@
-//! Aggregations. A [`Fold`] knows the values of a stream, and an [`Aggregation`] knows the windows and the store, so that each
-//! kind of window serves `count`, `reduce`, `aggregate` and cogroups alike.
+//! Aggregations. A [`Fold`] knows the values of a stream, and an [`Aggregation`] knows the windows and the store, so
+//! that each kind of window serves `count`, `reduce`, `aggregate` and cogroups alike.
 
 mod changes;
 mod closing;
@@ -50,8 +50,8 @@ impl<K: Item, A: Item> Arrival<'_, K, A> {
     }
 }
 
-/// The state of an aggregation in one task. The old value of a new row is `None`. The JVM sends the initial value there if its cache is
-/// off, so that an aggregation downstream subtracts a row that it has never added.
+/// The state of an aggregation in one task. The old value of a new row is `None`. The JVM sends the initial value there
+/// if its cache is off, so that an aggregation downstream subtracts a row that it has never added.
 trait Aggregation<K, KOut, A>: Send {
     fn init(&mut self, context: &mut Context<KOut, Change<A>>) -> Outcome;
 

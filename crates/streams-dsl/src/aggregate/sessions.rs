@@ -1,4 +1,5 @@
-//! Aggregations in sessions. A record joins all sessions within its gap into one, and the sessions that it replaces are deleted.
+//! Aggregations in sessions. A record joins all sessions within its gap into one, and the sessions that it replaces are
+//! deleted.
 
 use std::sync::Arc;
 
@@ -33,6 +34,8 @@ impl SessionWindows {
         on_close: bool,
     ) -> (Shape, Option<Closing>) {
         let (name, retention_ms) = options.for_windows(graph, prefix, self.open_ms());
+        // A session is emitted one millisecond after its gap and grace.
+        let retention_ms = retention_ms.max(self.open_ms().saturating_add(on_close.into()));
         let mut store =
             options.spec(&name, StoreKind::Session { retention_ms, is_indexed_by_time: on_close });
         store.is_cached &= !on_close;
@@ -159,10 +162,20 @@ impl<K: Item, A: Item> Sessions<K, A> {
         close_time: i64,
     ) -> Outcome {
         let Some(closing) = self.closing.as_mut().filter(|_| close_time > 0) else { return Ok(()) };
-        for row in self.store.ending_between(context, closing.scanned().unwrap_or(0), close_time - 1) {
-            let (session, aggregate) = row?;
-            let end = session.end;
-            forward(context, arrival.change(session, Some(aggregate), None, end))?;
+        let mut rows =
+            self.store.ending_between(context, closing.scanned().unwrap_or(0), close_time - 1).peekable();
+        while let Some(first) = rows.next().transpose()? {
+            // The JVM sends the sessions with the same end in the order of their starts.
+            let (end, mut closed) = (first.0.end, vec![first]);
+            while let Some(row) =
+                rows.next_if(|row| row.as_ref().is_ok_and(|(session, _)| session.end == end))
+            {
+                closed.push(row?);
+            }
+            closed.sort_by_key(|(session, _)| session.start);
+            for (session, aggregate) in closed {
+                forward(context, arrival.change(session, Some(aggregate), None, end))?;
+            }
         }
         closing.finish_scan(context, close_time);
         Ok(())

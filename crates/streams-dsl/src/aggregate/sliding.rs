@@ -1,6 +1,6 @@
-//! Sliding windows (KIP-450). A record at time t defines two windows of the size d: its left window [t - d, t], and its right window
-//! [t + 1, t + 1 + d], which exists once it has a record. The timestamp of a row is that of its newest record, so the rows near t
-//! tell where the record before t lies, and no record has to be stored.
+//! Sliding windows (KIP-450). A record at time t defines two windows of the size d: its left window [t - d, t], and its
+//! right window [t + 1, t + 1 + d], which exists once it has a record. The timestamp of a row is that of its newest
+//! record, so the rows near t tell where the record before t lies, and no record has to be stored.
 
 use streams_topology::{Item, Outcome, Timestamped};
 
@@ -12,7 +12,8 @@ struct Neighbors<A> {
     starts: Vec<i64>,
     /// The time of the newest record before this one, if its right window may be missing.
     previous_time: Option<i64>,
-    /// The last window that starts at or before the record and ends after it. Its later records are those of the right window.
+    /// The last window that starts at or before the record and ends after it. Its later records are those of the right
+    /// window.
     latest: Option<Timestamped<A>>,
 }
 

@@ -19,14 +19,16 @@ pub struct WindowedKStream<K, V, W> {
 }
 
 impl<K: Item, V: Item> KGroupedStream<K, V> {
-    /// Aggregates in [`TimeWindows`](crate::TimeWindows), [`SlidingWindows`](crate::SlidingWindows) or [`SessionWindows`].
+    /// Aggregates in [`TimeWindows`](crate::TimeWindows), [`SlidingWindows`](crate::SlidingWindows) or
+    /// [`SessionWindows`].
     pub fn windowed_by<W>(&self, windows: W) -> WindowedKStream<K, V, W> {
         WindowedKStream { grouped: self.clone(), windows, emits_on_close: false }
     }
 }
 
 impl<K, V, W> WindowedKStream<K, V, W> {
-    /// Sends the result of each window once, after the window has closed, and not after every update. Only records close windows.
+    /// Sends the result of each window once, after the window has closed, and not after every update. Only records
+    /// close windows.
     pub fn emit_on_window_close(self) -> Self {
         WindowedKStream { emits_on_close: true, ..self }
     }
@@ -136,8 +138,8 @@ impl<K: Item, V: Item> WindowedKStream<K, V, SessionWindows> {
         self.in_sessions(REDUCE, (fold, merge), materialized, Some(&self.grouped.values))
     }
 
-    /// Combines the values of each session into an aggregate that starts as `initializer` gives it. `merger` combines the aggregates
-    /// of two sessions that become one.
+    /// Combines the values of each session into an aggregate that starts as `initializer` gives it. `merger` combines
+    /// the aggregates of two sessions that become one.
     pub fn aggregate<A: Data>(
         &self,
         initializer: impl Fn() -> A + Send + Sync + 'static,

@@ -1,5 +1,5 @@
-//! The graph of a program before it becomes a topology. It knows names, edges and stores, but no record types, so that all
-//! programs share one compiled copy of it. The graph keeps the first mistake of a program for `build` to report.
+//! The graph of a program before it becomes a topology. It knows names, edges and stores, but no record types, so that
+//! all programs share one compiled copy of it. The graph keeps the first mistake of a program for `build` to report.
 
 mod optimize;
 mod place;

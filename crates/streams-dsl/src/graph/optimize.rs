@@ -1,5 +1,5 @@
-//! Rewrites of the graph: sources of the same topics become one, and the optimizations that a program asks for. Each gives
-//! the topology that the JVM gives, because the names of internal topics depend on it.
+//! Rewrites of the graph: sources of the same topics become one, and the optimizations that a program asks for. Each
+//! gives the topology that the JVM gives, because the names of internal topics depend on it.
 
 use std::str::FromStr;
 
@@ -8,8 +8,8 @@ use streams_topology::{Error, Topics};
 use super::repartition::topic_name;
 use super::{Effect, Feeds, Graph, Kind, Node, NodeId, SourceNode, StreamJoin};
 
-/// The optimizations of a topology, which the JVM takes from `topology.optimization`. They change its internal topics, so a
-/// running application must keep its choice. `parse` reads the values of that setting.
+/// The optimizations of a topology, which the JVM takes from `topology.optimization`. They change its internal topics,
+/// so a running application must keep its choice. `parse` reads the values of that setting.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Optimization {
     /// `reuse.ktable.source.topics`: the topic of a table is also the changelog of its store.
@@ -153,7 +153,8 @@ impl Graph {
         groups.extend(added);
     }
 
-    /// Replaces `repartitions` with one directly below `origin`. A repartitioning of other types than those of `origin` stays.
+    /// Replaces `repartitions` with one directly below `origin`. A repartitioning of other types than those of `origin`
+    /// stays.
     fn merge_group(&mut self, origin: NodeId, repartitions: &[NodeId]) {
         let mut merged = None;
         for &old in repartitions {

@@ -58,7 +58,8 @@ pub(crate) fn topic_ends<K: Item, V: Item>(
     })
 }
 
-/// In a repartition topic of the JVM, all bytes of a windowed key choose the partition. In other topics the window does not count.
+/// In a repartition topic of the JVM, all bytes of a windowed key choose the partition. In other topics the window does
+/// not count.
 struct WholeKey<K>(SerdeOf<K>);
 
 impl<K: Item> Serde<K> for WholeKey<K> {

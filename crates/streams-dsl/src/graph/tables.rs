@@ -18,7 +18,8 @@ pub(crate) enum TableRole {
 }
 
 impl Graph {
-    /// Asks the table of `node` to send old values, and returns whether it does. Only `force` gives a store to a source table.
+    /// Asks the table of `node` to send old values, and returns whether it does. Only `force` gives a store to a source
+    /// table.
     pub fn send_old_values(&mut self, node: NodeId, force: bool) -> bool {
         // Views have one parent, so they form a chain up to the table that decides.
         let decides = |node: &Node| node.table != Some(TableRole::View);

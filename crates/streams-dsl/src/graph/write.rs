@@ -1,4 +1,5 @@
-//! Writes the graph into a topology. The order of the nodes is the JVM's, because it numbers the subtopologies and so the tasks.
+//! Writes the graph into a topology. The order of the nodes is the JVM's, because it numbers the subtopologies and so
+//! the tasks.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;

@@ -18,7 +18,7 @@ pub(super) struct GraceBuffer {
     grace_ms: i64,
     /// The timestamps of the rows, so that no scan has to pass deleted rows.
     times: BTreeSet<i64>,
-    /// The rest of the keys of the oldest timestamp, last one first.
+    /// The remaining rows of the oldest timestamp, last one first.
     due: Vec<(Bytes, Bytes)>,
     stream_time: i64,
     sequence: i32,
@@ -29,7 +29,8 @@ impl GraceBuffer {
     pub fn new(graph: &mut Graph, join: &str, grace_ms: i64, history_ms: Option<i64>) -> GraceBuffer {
         if history_ms.is_none_or(|history_ms| history_ms < grace_ms) {
             graph.refuse(format!(
-                "{join} has a grace of {grace_ms} ms, so its table must be versioned with at least that much history: see Materialized::versioned"
+                "{join} has a grace of {grace_ms} ms, so its table must be versioned with at least that \
+                 much history: see Materialized::versioned"
             ));
         }
         let spec = StoreSpec::new(format!("{join}-Buffer"), StoreKind::KeyValue);
@@ -41,7 +42,8 @@ impl GraceBuffer {
         self.store.spec()
     }
 
-    /// The sequence goes on after the highest number in the store. The JVM starts again, and can then overwrite a waiting record.
+    /// The sequence goes on after the highest number in the store. The JVM starts again, and can then overwrite a
+    /// waiting record.
     pub fn restore(&mut self, context: &TaskContext) -> Outcome {
         for row in self.store.all(context) {
             let (time, _, sequence) = split(&row?.0)?;

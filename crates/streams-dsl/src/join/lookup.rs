@@ -1,4 +1,5 @@
-//! The joins of a stream with a table or a global table. Each record of the stream looks up a row, and changes of the table send nothing.
+//! The joins of a stream with a table or a global table. Each record of the stream looks up a row, and changes of the
+//! table send nothing.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -16,8 +17,8 @@ use crate::stream::KStream;
 use crate::table::{GlobalKTable, KTable, Read};
 
 impl<K: Item, V: Item> KStream<K, V> {
-    /// Joins each record with the row of its key, and drops it if there is none. A versioned table gives the row that was valid at the
-    /// time of the record.
+    /// Joins each record with the row of its key, and drops it if there is none. A versioned table gives the row that
+    /// was valid at the time of the record.
     pub fn join_table<VTable: Item, VOut: Item>(
         &self,
         table: &KTable<K, VTable>,

@@ -29,7 +29,8 @@ impl JoinType {
     }
 }
 
-/// Joins the values of a key. `None` is a null or a missing row, and the result is `None` if the join has no row for these values.
+/// Joins the values of a key. `None` is a null or a missing row, and the result is `None` if the join has no row for
+/// these values.
 type Joiner<K, L, R, Out> =
     Arc<dyn Fn(Option<&K>, Option<&L>, Option<&R>) -> Result<Option<Out>, BoxError> + Send + Sync>;
 

@@ -24,7 +24,8 @@ pub(super) fn store_records<K: Item, V: Item>(
 ) -> Make {
     let (keys, values) = (keys.clone(), values.clone());
     step::<K, V, K, V>(Arc::new(move |context, record, flags| {
-        // A join of a stream with itself reads this store, and must not find the record there. Other joins need no copy of it.
+        // A join of a stream with itself reads this store, and must not find the record there. Other joins need no copy
+        // of it.
         if flags.is_self_join {
             forward(context, record.clone())?;
         }
@@ -111,7 +112,8 @@ impl<K: Item, V: Item, VOther: Item, VOut: Item> Side<K, V, VOther, VOut> {
                     },
                 )
             });
-            // The records leave also if a node downstream fails, so that an application that goes on does not meet them again.
+            // The records leave also if they cannot be joined, so that an application that goes on does not meet them
+            // again.
             unmatched.remove(context, &waiting)?;
             outcome?;
         }

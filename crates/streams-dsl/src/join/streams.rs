@@ -1,5 +1,5 @@
-//! The joins of two streams: their operators, nodes and stores. Each stream has a node that stores its records and a node that looks
-//! for their partners in the store of the other stream.
+//! The joins of two streams: their operators, nodes and stores. Each stream has a node that stores its records and a
+//! node that looks for their partners in the store of the other stream.
 
 use std::sync::Arc;
 
@@ -15,7 +15,8 @@ use crate::stream::KStream;
 use crate::windows::JoinWindows;
 
 impl<K: Item, V: Item> KStream<K, V> {
-    /// Joins each record with each record of `other` that has the same key and is close in time. The result has the later timestamp.
+    /// Joins each record with each record of `other` that has the same key and is close in time. The result has the
+    /// later timestamp.
     pub fn join<VOther: Data, VOut: Item>(
         &self,
         other: &KStream<K, VOther>,

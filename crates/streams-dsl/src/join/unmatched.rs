@@ -1,4 +1,5 @@
-//! The records of a left or an outer join of two streams that still wait for a partner. Both sides share this store and one clock.
+//! The records of a left or an outer join of two streams that still wait for a partner. Both sides share this store and
+//! one clock.
 //!
 //! ```text
 //! key:   timestamp i64, side (1 left, 0 right), key
@@ -11,10 +12,9 @@ use bytes::{Buf, BufMut, Bytes};
 use streams_topology::{BoxError, Data, KeyValueStore, Outcome, Rows, StoreSpec, TaskContext, Timestamped};
 
 use crate::buffered::take_sized;
+use crate::throttle::{JOIN_SETTING, Throttle};
 use crate::windows::JoinWindows;
 
-/// A look for closed windows costs a scan of the store, so the JVM takes one in each second of the wall clock.
-const SCAN_INTERVAL_MS: i64 = 1000;
 const PREFIX_LENGTH: usize = 9;
 const DAMAGED: &str = "a row of the store of an outer join is damaged";
 
@@ -22,11 +22,12 @@ const DAMAGED: &str = "a row of the store of an outer join is damaged";
 struct Clock {
     /// The highest timestamp that either side has seen since it started.
     stream_time: i64,
-    /// No record in the store is older than this. `None` if a scan has to find out.
-    oldest_time: Option<i64>,
-    /// A scan has run, so that `oldest_time` also covers restored records.
+    /// The next scan waits until a window from this time has closed. As on the JVM, it is the time of the last row that
+    /// a scan has seen, or of an older record that has come since. `None` lets the next scan run at once.
+    watched_time: Option<i64>,
+    /// A scan has run, so that restored records have been seen.
     has_scanned: bool,
-    next_scan_ms: i64,
+    throttle: Throttle,
 }
 
 /// The key of the records of one side with the same key and timestamp.
@@ -69,6 +70,7 @@ impl Unmatched {
     /// Returns the name of the changelog.
     pub fn init(&mut self, context: &mut TaskContext) -> String {
         self.clock = context.shared(&self.store.spec().name);
+        self.clock().throttle = Throttle::new(context, JOIN_SETTING);
         format!("{}-{}-changelog", context.application_id(), self.store.spec().name)
     }
 
@@ -86,8 +88,8 @@ impl Unmatched {
     pub fn add(&self, context: &mut TaskContext, waiting: &Waiting, value: &[u8]) -> Outcome {
         let mut clock = self.clock();
         if clock.has_scanned {
-            clock.oldest_time =
-                Some(clock.oldest_time.map_or(waiting.time(), |oldest| oldest.min(waiting.time())));
+            clock.watched_time =
+                Some(clock.watched_time.map_or(waiting.time(), |time| time.min(waiting.time())));
         }
         drop(clock);
         let mut values = self.store.get(context, &waiting.0)?.map_or(Ok(Vec::new()), decode)?;
@@ -116,15 +118,14 @@ impl Unmatched {
         timestamp: i64,
         is_left: bool,
     ) -> Result<Option<Closed<'_>>, BoxError> {
-        let (mut clock, now) = (self.clock(), context.wall_clock_time());
+        let mut clock = self.clock();
         let is_all_open =
-            clock.oldest_time.is_some_and(|oldest| self.is_open(oldest, is_left, clock.stream_time));
-        if timestamp < clock.stream_time || is_all_open || now < clock.next_scan_ms {
+            clock.watched_time.is_some_and(|time| self.is_open(time, is_left, clock.stream_time));
+        if timestamp < clock.stream_time || is_all_open || !clock.throttle.allows(context) {
             return Ok(None);
         }
-        (clock.oldest_time, clock.has_scanned, clock.next_scan_ms) =
-            (None, true, now.saturating_add(SCAN_INTERVAL_MS));
-        Ok(Some(Closed { unmatched: self, rows: self.store.all(context) }))
+        (clock.watched_time, clock.has_scanned) = (None, true);
+        Ok(Some(Closed { unmatched: self, rows: self.store.all(context), has_open: [false; 2] }))
     }
 }
 
@@ -132,6 +133,8 @@ impl Unmatched {
 pub(super) struct Closed<'a> {
     unmatched: &'a Unmatched,
     rows: Rows<(Bytes, Timestamped<Bytes>)>,
+    /// For each side, whether the scan has reached its open windows.
+    has_open: [bool; 2],
 }
 
 impl Closed<'_> {
@@ -141,12 +144,16 @@ impl Closed<'_> {
             let waiting =
                 Some(Waiting(key)).filter(|waiting| waiting.0.len() >= PREFIX_LENGTH).ok_or(DAMAGED)?;
             let mut clock = self.unmatched.clock();
-            clock.oldest_time = Some(waiting.time());
-            let is_open = |is_left| self.unmatched.is_open(waiting.time(), is_left, clock.stream_time);
-            if !is_open(waiting.is_left()) {
+            clock.watched_time = Some(waiting.time());
+            if self.has_open == [true; 2] {
+                break;
+            }
+            if !self.unmatched.is_open(waiting.time(), waiting.is_left(), clock.stream_time) {
                 return Ok(Some((waiting, decode(row.value)?)));
             }
-            if is_open(!waiting.is_left()) {
+            self.has_open[usize::from(waiting.is_left())] = true;
+            // The JVM goes on for one more record, which can be in the same row.
+            if self.has_open == [true; 2] && decode(row.value)?.len() > 1 {
                 break;
             }
         }
@@ -165,7 +172,7 @@ fn encode(is_left: bool, values: &[Bytes]) -> Bytes {
     out.into()
 }
 
-pub(crate) fn decode(mut list: Bytes) -> Result<Vec<Bytes>, BoxError> {
+fn decode(mut list: Bytes) -> Result<Vec<Bytes>, BoxError> {
     let count = list.try_get_u8().and_then(|_| list.try_get_u32()).map_err(|_| DAMAGED)?;
     let value =
         |_| take_sized(&mut list).flatten().filter(|value| !value.is_empty()).map(|value| value.slice(1..));

@@ -29,7 +29,8 @@ impl<K, V> Joined<K, V> {
         Joined { name: Some(name.to_owned()), ..self }
     }
 
-    /// Holds each record back for `grace` of stream time, so that late rows of the table still count. The table must be versioned.
+    /// Holds each record back for `grace` of stream time, so that late rows of the table still count. The table must be
+    /// versioned.
     pub fn grace(self, grace: Duration) -> Self {
         Joined { grace_ms: Some(millis(grace)), ..self }
     }

@@ -113,8 +113,8 @@ impl<K, V> Materialized<K, V> {
         self
     }
 
-    /// Keeps the earlier versions of each row for `history`. Joins then read the row that was valid at the time of a record,
-    /// and a late record does not replace a newer row.
+    /// Keeps the earlier versions of each row for `history`. Joins then read the row that was valid at the time of a
+    /// record, and a late record does not replace a newer row.
     pub fn versioned(mut self, history: Duration) -> Self {
         self.store.history_ms = Some(millis(history));
         self

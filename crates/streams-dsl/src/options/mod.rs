@@ -1,5 +1,5 @@
-//! The options of the operators whose names end in `_with`. Options hold the serdes of their operator. `new` and `named` need
-//! types that have a default serde, and `with` takes serdes, so a missing serde is a compile error.
+//! The options of the operators whose names end in `_with`. Options hold the serdes of their operator. `new` and
+//! `named` need types that have a default serde, and `with` takes serdes, so a missing serde is a compile error.
 
 mod joins;
 mod materialized;

@@ -48,8 +48,8 @@ impl<K, V> Produced<K, V> {
         Produced { keys, values, partitioner: None }
     }
 
-    /// Chooses the partitions of a record from the topic, the record and the number of partitions. `None` leaves the choice to
-    /// the hash of the key.
+    /// Chooses the partitions of a record from the topic, the record and the number of partitions. `None` leaves the
+    /// choice to the hash of the key.
     pub fn partitioner(
         self,
         partitioner: impl Fn(&str, &Record<K, V>, i32) -> Option<Vec<i32>> + Send + Sync + 'static,

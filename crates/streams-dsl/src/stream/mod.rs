@@ -18,8 +18,8 @@ use crate::table::{KTable, TableStore};
 
 /// A sequence of records. A stream can feed any number of operators, and each of them gets every record.
 ///
-/// Closures get no nulls, unless the type is an `Option`. A record without a value passes an operator that keeps keys, and is
-/// dropped by one that computes keys. For a missing key, a closure gets an empty text or zero.
+/// Closures get no nulls, unless the type is an `Option`. A record without a value passes an operator that keeps keys,
+/// and is dropped by one that computes keys. For a missing key, a closure gets an empty text or zero.
 #[derive(Clone)]
 pub struct KStream<K, V> {
     pub(crate) place: Place,
@@ -85,7 +85,8 @@ impl<K: Item, V: Item> KStream<K, V> {
         Terminal(self.place.at(graph.add(name, Kind::Sink(sink.into()), &[self.place.node])))
     }
 
-    /// Sends the records through an internal topic. Joins and aggregations do so by themselves after a change of the key.
+    /// Sends the records through an internal topic. Joins and aggregations do so by themselves after a change of the
+    /// key.
     pub fn repartition(&self) -> KStream<K, V>
     where
         K: Data,

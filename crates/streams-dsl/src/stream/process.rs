@@ -8,8 +8,8 @@ use super::KStream;
 use crate::graph::{Effect, Place};
 
 impl<K: Item, V: Item> KStream<K, V> {
-    /// Gives each record to a processor, of which `supplier` creates one for each task. The processor can use `stores`. A store
-    /// with the name of a table's store is that store.
+    /// Gives each record to a processor, of which `supplier` creates one for each task. The processor can use `stores`.
+    /// A store with the name of a table's store is that store.
     pub fn process<KOut: Item, VOut: Item, P: Processor<K, V, KOut, VOut>>(
         &self,
         supplier: impl Fn() -> P + Send + Sync + 'static,
@@ -33,8 +33,8 @@ impl<K: Item, V: Item> KStream<K, V> {
         KStream::new(place, self.keys.clone(), None, self.needs_repartition)
     }
 
-    /// Gives each record to an asynchronous function, such as a call to another service. A task has at most `limit` open calls,
-    /// and the results of one key keep their order.
+    /// Gives each record to an asynchronous function, such as a call to another service. A task has at most `limit`
+    /// open calls, and the results of one key keep their order.
     pub fn process_async<KOut: Item, VOut: Item, Call>(
         &self,
         limit: usize,

@@ -11,8 +11,8 @@ use crate::step::{pass, step};
 
 type Predicate<K, V> = Arc<dyn Fn(&K, &V) -> bool + Send + Sync>;
 
-/// A stream that is being split. Each record goes to the first branch whose predicate is true for it, or else to the default branch
-/// if there is one. A record without a value goes to the default branch.
+/// A stream that is being split. Each record goes to the first branch whose predicate is true for it, or else to the
+/// default branch if there is one. A record without a value goes to the default branch.
 pub struct BranchedKStream<K, V> {
     split: KStream<K, V>,
     predicates: Vec<Predicate<K, V>>,

@@ -1,5 +1,5 @@
-//! The operators of a stream that look at one record at a time. The error of a `try_` operator goes to the application's handler of
-//! processing errors.
+//! The operators of a stream that look at one record at a time. The error of a `try_` operator goes to the
+//! application's handler of processing errors.
 
 use std::fmt::Debug;
 use std::io::Write;

@@ -1,5 +1,5 @@
-//! The buffer of a suppression in one task. Its store has the rows as of the last commit, and only a commit writes the changelog, so
-//! that a key with many updates costs one record there.
+//! The buffer of a suppression in one task. Its store has the rows as of the last commit, and only a commit writes the
+//! changelog, so that a key with many updates costs one record there.
 
 use std::collections::{BTreeMap, BTreeSet};
 

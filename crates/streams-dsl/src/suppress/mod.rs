@@ -15,8 +15,8 @@ use crate::table::KTable;
 use crate::windows::millis;
 use processor::{Rules, Suppression};
 
-/// How long a table holds back the updates of a key, and how much it may hold. Only records move time: without new records, nothing is
-/// sent. The buffer is in memory and has a changelog.
+/// How long a table holds back the updates of a key, and how much it may hold. Only records move time: without new
+/// records, nothing is sent. The buffer is in memory and has a changelog.
 pub struct Suppressed<K> {
     /// `None` if a row waits for the end of its window, which `window_end` gives.
     limit_ms: Option<i64>,
@@ -46,7 +46,8 @@ impl<K> WindowedKey for Session<K> {
 }
 
 impl<K> Suppressed<K> {
-    /// Sends a key when stream time is `limit` past its first update in the buffer. A full buffer sends its oldest key early.
+    /// Sends a key when stream time is `limit` past its first update in the buffer. A full buffer sends its oldest key
+    /// early.
     pub fn until_time_limit(limit: Duration) -> Suppressed<K> {
         Suppressed {
             limit_ms: Some(millis(limit)),

@@ -133,7 +133,7 @@ impl<K: Item, V: Item> Processor<K, Change<V>> for Suppression<K, V> {
         row.new = change.new.map(|new| self.values.write(&new, &mut row.headers)).transpose()?;
         lock(&self.buffer).put(context, &self.store, key, row)?;
         while let Some((key, row)) = self.due_row(context)? {
-            // The row leaves also if a node downstream fails, so that an application that goes on does not meet it again.
+            // The row leaves also if it cannot be read, so that an application that goes on does not meet it again.
             let outcome = self.emit(context, &key, &row);
             lock(&self.buffer).remove(key, &row);
             outcome?;

@@ -28,7 +28,8 @@ pub(crate) struct View<K, V> {
     pub read: Read<K, V>,
 }
 
-/// The latest value of each key. A table has a store if it is an aggregate, if its store has a name, or if an operator needs one.
+/// The latest value of each key. A table has a store if it is an aggregate, if its store has a name, or if an operator
+/// needs one.
 #[derive(Clone)]
 pub struct KTable<K, V> {
     pub(crate) place: Place,
@@ -39,7 +40,8 @@ pub struct KTable<K, V> {
 }
 
 impl<K: Item, V: Item> KTable<K, V> {
-    /// The table of the records of `parent`. It uses `store` if the store has a given name, or once an operator needs it.
+    /// The table of the records of `parent`. It uses `store` if the store has a given name, or once an operator needs
+    /// it.
     pub(crate) fn of_updates(
         parent: &Place,
         name: String,
@@ -66,8 +68,8 @@ impl<K: Item, V: Item> KTable<K, V> {
         }
     }
 
-    /// Names the operator that gives this table. Call it directly after that operator. [`Materialized`](crate::Materialized) names
-    /// the store.
+    /// Names the operator that gives this table. Call it directly after that operator.
+    /// [`Materialized`](crate::Materialized) names the store.
     pub fn named(self, name: &str) -> KTable<K, V> {
         self.place.rename(name);
         self
@@ -83,7 +85,8 @@ impl<K: Item, V: Item> KTable<K, V> {
         self.queryable_name.as_deref()
     }
 
-    /// The changes of the table. A deletion is a record without a value, which closures do not get, and which `to` writes as a null.
+    /// The changes of the table. A deletion is a record without a value, which closures do not get, and which `to`
+    /// writes as a null.
     pub fn to_stream(&self) -> KStream<K, V> {
         let values = self.values.clone();
         let null = move || values.as_ref().and_then(|values| values.null());
@@ -132,7 +135,8 @@ impl<K: Item, V: Item> KTable<K, V> {
 
 type Conversion<V, VOut> = Box<dyn Fn(Option<V>) -> Option<VOut> + Send + Sync>;
 
-/// A table of which each instance of the application has all rows. A stream joins it by any key, without repartitioning.
+/// A table of which each instance of the application has all rows. A stream joins it by any key, without
+/// repartitioning.
 #[derive(Clone)]
 pub struct GlobalKTable<K, V> {
     pub(crate) place: Place,

@@ -1,5 +1,5 @@
-//! The operators of a table that look at one row at a time. Without a store of its own, such a table is computed again whenever a
-//! join reads it, so its closures may run more than once for a row.
+//! The operators of a table that look at one row at a time. Without a store of its own, such a table is computed again
+//! whenever a join reads it, so its closures may run more than once for a row.
 
 use std::sync::Arc;
 
@@ -55,7 +55,8 @@ impl<K: Item, V: Item> KTable<K, V> {
         self.filter_map_values(move |_, value| Some(mapper(value)))
     }
 
-    /// [`map_values`](Self::map_values) with a mapper that also gets the key, and that deletes the row by returning `None`.
+    /// [`map_values`](Self::map_values) with a mapper that also gets the key, and that deletes the row by returning
+    /// `None`.
     pub fn filter_map_values<VOut: Item>(
         &self,
         mapper: impl Fn(&K, V) -> Option<VOut> + Send + Sync + 'static,
@@ -76,7 +77,8 @@ impl<K: Item, V: Item> KTable<K, V> {
         self.derived(MAP_VALUES, compute, Some(materialized), None)
     }
 
-    /// Replaces each row with the result of a function that can fail and can use `stores`. `None` is a missing row, on both sides.
+    /// Replaces each row with the result of a function that can fail and can use `stores`. `None` is a missing row, on
+    /// both sides.
     pub fn transform_values<VOut: Item>(
         &self,
         transformer: impl Fn(&mut TaskContext, &K, Option<V>) -> Result<Option<VOut>, BoxError>

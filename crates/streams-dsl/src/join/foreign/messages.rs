@@ -1,4 +1,5 @@
-//! The values of the two internal topics of a join by a foreign key. The top bit of the version says that there is no hash.
+//! The values of the two internal topics of a join by a foreign key. The top bit of the version says that there is no
+//! hash.
 //!
 //! ```text
 //! subscription: version 1, instruction, hash, primary key, partition i32 (not in version 0)
@@ -20,13 +21,13 @@ pub(super) enum Instruction {
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Subscription {
+pub(super) struct Subscription {
     /// The hash of the left row, or `None` if the row is deleted. It tells whether an answer is for the current row.
-    pub(super) hash: Option<u128>,
-    pub(super) instruction: Instruction,
-    pub(super) primary_key: Bytes,
+    pub hash: Option<u128>,
+    pub instruction: Instruction,
+    pub primary_key: Bytes,
     /// The partition of the left row.
-    pub(super) partition: Option<i32>,
+    pub partition: Option<i32>,
 }
 
 impl Subscription {
@@ -38,7 +39,7 @@ impl Subscription {
         out.extend(self.partition.iter().flat_map(|partition| partition.to_be_bytes()));
     }
 
-    pub fn decode(bytes: &[u8]) -> Option<Subscription> {
+    fn decode(bytes: &[u8]) -> Option<Subscription> {
         use Instruction::{AnswerAlways, AnswerIfFound, Delete, DeleteAndAnswer};
         let [version, instruction, rest @ ..] = bytes else { return None };
         let instruction =

@@ -1,5 +1,5 @@
-//! The joins of two tables by a foreign key (KIP-213). A left row subscribes to its right row through one internal topic, and the right
-//! side answers through another, at once and whenever its row changes.
+//! The joins of two tables by a foreign key (KIP-213). A left row subscribes to its right row through one internal
+//! topic, and the right side answers through another, at once and whenever its row changes.
 
 mod messages;
 mod murmur3;
@@ -16,15 +16,14 @@ use crate::buffered::Codec;
 use crate::graph::{Graph, Kind, Make, NodeId};
 use crate::options::{KeyPartitioner, Materialized, TableJoined};
 use crate::table::{KTable, TableStore};
-pub(crate) use messages::Subscription;
-use messages::{Response, ResponseSerde, SubscriptionSerde};
+use messages::{Response, ResponseSerde, Subscription, SubscriptionSerde};
 use processors::{Extractor, Parts};
 
 const OUTPUT: &str = "KTABLE-FK-JOIN-OUTPUT-";
 
 impl<K: Item, V: Item> KTable<K, V> {
-    /// Joins each row with the row of `other` whose key `foreign_key` gives. The result has the keys of this table, and no row where the
-    /// foreign key or its row is missing.
+    /// Joins each row with the row of `other` whose key `foreign_key` gives. The result has the keys of this table, and
+    /// no row where the foreign key or its row is missing.
     pub fn join_by_foreign_key<KOther: Data, VOther: Data, VOut: Data>(
         &self,
         other: &KTable<KOther, VOther>,
@@ -44,7 +43,8 @@ impl<K: Item, V: Item> KTable<K, V> {
         )
     }
 
-    /// [`join_by_foreign_key`](Self::join_by_foreign_key) with options, and with a foreign key that can depend on the key.
+    /// [`join_by_foreign_key`](Self::join_by_foreign_key) with options, and with a foreign key that can depend on the
+    /// key.
     pub fn join_by_foreign_key_with<KOther: Item, VOther: Item, VOut: Item>(
         &self,
         other: &KTable<KOther, VOther>,
@@ -81,7 +81,8 @@ impl<K: Item, V: Item> KTable<K, V> {
         )
     }
 
-    /// [`left_join_by_foreign_key`](Self::left_join_by_foreign_key) with options, and with a foreign key that can depend on the key.
+    /// [`left_join_by_foreign_key`](Self::left_join_by_foreign_key) with options, and with a foreign key that can
+    /// depend on the key.
     pub fn left_join_by_foreign_key_with<KOther: Item, VOther: Item, VOut: Item>(
         &self,
         other: &KTable<KOther, VOther>,

@@ -1,4 +1,5 @@
-//! MurmurHash3 for 64-bit machines with 128 bits of output, as Kafka Streams seeds it. Internal topics hold these hashes.
+//! MurmurHash3 for 64-bit machines with 128 bits of output, as Kafka Streams seeds it. Internal topics hold these
+//! hashes.
 
 const SEED: u64 = 104_729;
 const C1: u64 = 0x87c3_7b91_1142_53d5;
