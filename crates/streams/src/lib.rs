@@ -26,3 +26,8 @@ pub use rules::handover::{Host, Hosts};
 pub use streams::{Location, Streams, run};
 pub use streams_dsl::*;
 pub use streams_topology::*;
+
+/// Tests the examples in the manual of the Processor API.
+#[cfg(doctest)]
+#[doc = include_str!("../../../docs/STREAMS-PROCESSORS.md")]
+struct ProcessorsManual;
