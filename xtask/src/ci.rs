@@ -70,6 +70,7 @@ fn test_with_clients() -> Result<()> {
     // Test the release binary with real clients. CI uses only the clients that are quick to install.
     cargo(&["xtask", "compat"])?;
     cargo(&["xtask", "compat", "--secure"])?;
+    cargo(&["xtask", "console"])?;
     // Run two of these clients against a three-node cluster, and kill each node in turn while the clients are busy.
     cargo(&["xtask", "compat", "--nodes", "3", "--only", "confluent", "--records", "2000"])
 }
