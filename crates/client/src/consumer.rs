@@ -59,6 +59,7 @@ pub struct Consumer {
     cluster: Cluster,
     config: ConsumerConfig,
     group_protocol: GroupProtocol,
+    unpacked_bytes_max: usize,
     subscription: Subscription,
     /// Whether the subscription has changed since the last join started, so that another join must follow.
     subscription_is_new: bool,
@@ -125,6 +126,7 @@ impl Consumer {
             cluster,
             config: options.config,
             group_protocol: options.group_protocol,
+            unpacked_bytes_max: options.unpacked_bytes_max,
             subscription: Subscription::None,
             subscription_is_new: false,
             positions: BTreeMap::new(),
@@ -153,6 +155,15 @@ impl Consumer {
         self.subscription = Subscription::Assigned;
         self.membership = None;
         self.positions = partitions.into_iter().map(|p| (p, Position::default())).collect();
+    }
+
+    /// Like `assign`, but partitions that stay keep their positions, also one that `seek_to_time` has not found yet.
+    pub fn reassign(&mut self, partitions: impl IntoIterator<Item = TopicPartition>) {
+        let before = std::mem::take(&mut self.positions);
+        self.assign(partitions);
+        for (partition, position) in before {
+            self.positions.entry(partition).and_modify(|new| *new = position);
+        }
     }
 
     /// Reads the partitions of these topics that the group assigns to this member.
@@ -358,7 +369,10 @@ impl Consumer {
     fn take_records(&mut self) -> Result<Vec<ConsumerRecord>, Error> {
         let mut out = Vec::new();
         let mut kept = VecDeque::new();
-        while out.len() < self.config.max_poll_records {
+        let mut unpacked_bytes = 0;
+        while out.len() < self.config.max_poll_records
+            && (out.is_empty() || unpacked_bytes < self.unpacked_bytes_max)
+        {
             if let Some(record) = self.rest.pop_front() {
                 let partition =
                     TopicPartition { topic: Arc::clone(&record.topic), partition: record.partition };
@@ -378,7 +392,19 @@ impl Consumer {
                 kept.push_back(fetched);
                 continue;
             }
-            let Some((records, next)) = fetched.next(fetched.fetch_offset)? else { continue };
+            fetched.batch_bytes_max = self.unpacked_bytes_max;
+            let (records, next) = match fetched.next(fetched.fetch_offset) {
+                Ok(Some(batch)) => batch,
+                Ok(None) => continue,
+                // The positions are already past the records in `out`, so the application must get them. The next poll
+                // fails.
+                Err(_) if !out.is_empty() => {
+                    self.fetcher.buffered.push_front(fetched);
+                    break;
+                }
+                Err(error) => return Err(error),
+            };
+            unpacked_bytes += fetched.unpacked_bytes;
             match records.is_empty() {
                 // The batch has no records that are visible to the application, but the position must still move past
                 // it.

@@ -11,6 +11,7 @@ mod fuzzing;
 mod history;
 mod messages;
 mod pages;
+mod rights;
 mod tree;
 mod watch;
 

@@ -89,7 +89,7 @@ impl Watcher {
         }
     }
 
-    /// Returns the number of partitions.
+    /// Returns the number of partitions, or 0 if the next round must not wait longer for their sake.
     async fn round(&mut self) -> usize {
         let cluster = match self.cluster() {
             Ok(cluster) => cluster,
@@ -119,12 +119,14 @@ impl Watcher {
         if let Some(notifier) = &mut self.notifier {
             notifier.check(&cluster, sample.as_ref().filter(|_| is_notifying), now_ms()).await;
         }
-        sample.and_then(Result::ok).map_or(0, |sample| sample.partitions)
+        sample.filter(|_| !is_notifying).and_then(Result::ok).map_or(0, |sample| sample.partitions)
     }
 
     fn cluster(&self) -> Result<Cluster, ApiError> {
-        let own =
-            self.target.own_cluster().unwrap_or_else(|| Err(ApiError::unauthorized("it needs a login")))?;
+        let own = self
+            .target
+            .privileged_cluster()
+            .unwrap_or_else(|| Err(ApiError::unauthorized("it needs a login")))?;
         let mut options = own.options().clone();
         options.config.bootstrap_servers.extend(self.brokers.iter().cloned());
         Ok(Cluster::with_options(options))

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use axum::extract::{FromRequestParts, RawPathParams};
-use axum::http::HeaderMap;
 use axum::http::header::AUTHORIZATION;
 use axum::http::request::Parts;
+use axum::http::{HeaderMap, StatusCode};
 use barnabas_http::{Credentials, KeepAlive};
 use client::messages::DescribeClusterRequest;
 use client::{AclOperation, Admin, Cluster};
 
-use crate::logins::Login;
+use crate::logins::{Login, TRUST_TIME};
 use crate::{ApiError, Gateway, Target};
 
 /// A caller who is logged in at a cluster: the one that the path's `{cluster_id}` names, or else the first one.
@@ -57,18 +57,16 @@ impl Access {
         Ok(operations & 1 << operation as i8 != 0)
     }
 
-    /// The text of this node's `/metrics`, which is large in a large cluster. `None` if the process is not a node, or
-    /// the caller may not describe the cluster.
-    pub async fn node_metrics(&self) -> Option<String> {
-        let metrics = self.target().metrics.clone()?;
-        if !self.may(AclOperation::Describe).await.ok()? {
-            return None;
+    /// Ends when the cluster refuses the caller's credentials. A response that takes long races with it, because a broker
+    /// keeps the connections of a deleted user open.
+    pub async fn revoked(self) -> ApiError {
+        loop {
+            tokio::time::sleep(TRUST_TIME / 4).await;
+            match self.login.confirm().await {
+                Err(error) if error.status == StatusCode::UNAUTHORIZED => return error,
+                _ => {}
+            }
         }
-        let read = move || {
-            let mut text = Vec::new();
-            metrics(&mut text).and_then(|()| String::from_utf8(text).ok())
-        };
-        tokio::task::spawn_blocking(read).await.ok()?
     }
 }
 

@@ -6,10 +6,10 @@ use axum::Json;
 use axum::body::{Bytes, HttpBody};
 use axum::extract::{FromRequest, FromRequestParts, Query, Request};
 use axum::http::request::Parts;
-use http_body_util::{BodyExt, LengthLimitError, Limited};
+use http_body_util::BodyExt;
 use serde::de::DeserializeOwned;
 
-use crate::ApiError;
+use crate::{ApiError, BodyMemory};
 
 /// The largest body that is read whole.
 pub const BODY_BYTES_MAX: usize = 16 << 20;
@@ -23,16 +23,37 @@ pub struct Body<T>(pub T);
 pub struct Params<T>(pub T);
 
 /// Reads a whole body of at most `limit` bytes. A body that is announced as larger is not read.
-pub async fn read_body(body: axum::body::Body, limit: usize) -> Result<Bytes, ApiError> {
+pub async fn read_body(mut body: axum::body::Body, limit: usize) -> Result<Bytes, ApiError> {
     let too_large = || ApiError::new(413, format!("The body may have {limit} bytes at most."));
     if body.size_hint().lower() > limit as u64 {
         return Err(too_large());
     }
-    match tokio::time::timeout(BODY_TIME, Limited::new(body, limit).collect()).await {
-        Ok(Ok(collected)) => Ok(collected.to_bytes()),
-        Ok(Err(error)) if error.is::<LengthLimitError>() => Err(too_large()),
-        Ok(Err(_)) => Err(ApiError::bad_request("The body is incomplete or malformed.")),
-        Err(_) => Err(ApiError::new(408, "The body did not arrive in time.")),
+    let reading = async {
+        let mut held = Held { bytes: Vec::new(), memory: BodyMemory::default() };
+        while let Some(frame) = body.frame().await {
+            let frame = frame.map_err(|_| ApiError::bad_request("The body is incomplete or malformed."))?;
+            let piece = frame.data_ref().map_or(&[][..], |data| data);
+            if held.bytes.len() + piece.len() > limit {
+                return Err(too_large());
+            }
+            held.memory.hold(held.bytes.len() + piece.len())?;
+            held.bytes.extend_from_slice(piece);
+        }
+        Ok(Bytes::from_owner(held))
+    };
+    let late = |_| Err(ApiError::new(408, "The body did not arrive in time."));
+    tokio::time::timeout(BODY_TIME, reading).await.unwrap_or_else(late)
+}
+
+/// A body counts until its last slice is dropped.
+struct Held {
+    bytes: Vec<u8>,
+    memory: BodyMemory,
+}
+
+impl AsRef<[u8]> for Held {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
     }
 }
 

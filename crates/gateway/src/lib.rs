@@ -4,6 +4,7 @@
 //! checks the password, the ACLs and the quotas, and writes the audit log. No service has rules of its own.
 
 mod access;
+mod budgets;
 mod error;
 mod extract;
 mod logins;
@@ -17,6 +18,7 @@ mod target;
 use std::sync::Arc;
 
 pub use access::Access;
+pub use budgets::{BodyMemory, Seat};
 pub use error::ApiError;
 pub use extract::{BODY_BYTES_MAX, Body, Params, read_body};
 pub use outgoing::send;

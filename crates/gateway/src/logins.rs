@@ -19,7 +19,7 @@ use crate::{ApiError, Target, lock};
 /// A login that nobody uses is dropped after this time, with its connections and caches.
 const IDLE_TIME: Duration = Duration::from_secs(300);
 /// A broker keeps the connections of a deleted user open, so the credentials are tried again after this time.
-const TRUST_TIME: Duration = Duration::from_secs(60);
+pub const TRUST_TIME: Duration = Duration::from_secs(45);
 const LOGINS_MAX: usize = 1000;
 /// The number of logins that are tried at the same time.
 const ATTEMPTS_MAX: usize = 8;
@@ -39,6 +39,17 @@ pub struct Login {
 }
 
 impl Login {
+    /// Notes that the login is in use. Tries its credentials again if the cluster has not accepted them lately.
+    pub async fn confirm(&self) -> Result<(), ApiError> {
+        let now = Instant::now();
+        if self.target.needs_login() && now >= *lock(&self.accepted) + TRUST_TIME {
+            self.own_connections().any().await.map_err(failure)?;
+            *lock(&self.accepted) = now;
+        }
+        *lock(&self.used) = now;
+        Ok(())
+    }
+
     /// The brokers that are known by now are bootstrap servers too, because the configured ones may be down.
     pub fn own_connections(&self) -> Cluster {
         let mut options = self.cluster.options().clone();
@@ -79,25 +90,9 @@ impl Logins {
         let key = key(target, credentials);
         let known = lock(&self.known).get(&key).cloned();
         match known {
-            Some(login) => self.confirm(login).await,
+            Some(login) => login.confirm().await.map(|()| login),
             None => self.add(key, target, credentials).await,
         }
-    }
-
-    async fn confirm(&self, login: Arc<Login>) -> Result<Arc<Login>, ApiError> {
-        let now = Instant::now();
-        *lock(&login.used) = now;
-        if !login.target.needs_login() || now < *lock(&login.accepted) + TRUST_TIME {
-            return Ok(login);
-        }
-        if let Err(error) = login.own_connections().any().await {
-            if is_refusal(&error) {
-                lock(&self.known).remove(&login.key);
-            }
-            return Err(failure(error));
-        }
-        *lock(&login.accepted) = now;
-        Ok(login)
     }
 
     async fn add(

@@ -39,7 +39,7 @@ impl Gateway {
     }
 
     async fn discover(&self, access: &Access) -> Option<Vec<String>> {
-        let admin = Admin::new(access.target().own_cluster()?.ok()?);
+        let admin = Admin::new(access.target().privileged_cluster()?.ok()?);
         let scheme = self.options.own_url.split_once("://")?.0;
         let mut urls = Vec::new();
         for broker in access.cluster.refresh(Some(&[])).await.ok()?.brokers {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use client::{Cluster, ClusterOptions, Error, Properties};
 
 use crate::ApiError;
+use crate::shared::Shared;
 
 /// Writes the text of a node's `/metrics`. It blocks, and returns `None` if the node does not answer.
 pub type Metrics = Arc<dyn Fn(&mut dyn std::io::Write) -> Option<()> + Send + Sync>;
@@ -31,6 +32,7 @@ pub struct Target {
     pub(crate) mechanisms: Vec<&'static str>,
     /// Known after the first connection.
     pub(crate) cluster_id: OnceLock<String>,
+    pub(crate) shared: Shared,
 }
 
 impl Target {
@@ -45,8 +47,17 @@ impl Target {
             properties.insert("security.protocol".to_owned(), transport.to_owned());
         }
         let bootstrap = ClusterOptions::from_properties(&properties)?.config.bootstrap_servers;
-        let (name, cluster_id) = (name.to_owned(), OnceLock::new());
-        Ok(Target { name, bootstrap, metrics: None, own_login: None, properties, mechanisms, cluster_id })
+        let (name, cluster_id, shared) = (name.to_owned(), OnceLock::new(), Shared::default());
+        Ok(Target {
+            name,
+            bootstrap,
+            metrics: None,
+            own_login: None,
+            properties,
+            mechanisms,
+            cluster_id,
+            shared,
+        })
     }
 
     /// Whether each caller brings a password or a token.
@@ -74,7 +85,7 @@ impl Target {
     }
 
     /// A client with the login of the process itself, if it has one.
-    pub fn own_cluster(&self) -> Option<Result<Cluster, ApiError>> {
+    pub fn privileged_cluster(&self) -> Option<Result<Cluster, ApiError>> {
         let properties = match &self.own_login {
             Some(own_login) => own_login().map_err(Error::Config),
             None if self.needs_login() => return None,

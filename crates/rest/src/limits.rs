@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::ConsumerConfig;
+use client::ConsumerOptions;
 
 /// The size of a v2 request, and of one object in a v3 stream of records.
 pub const REQUEST_BYTES_MAX: usize = 8 << 20;
@@ -12,7 +12,9 @@ pub const ITEMS_MAX: usize = 50_000;
 pub const READ_BYTES_MAX: usize = 8 << 20;
 
 /// Makes a consumer hold little: one response of each broker, and the records of one poll.
-pub fn limit_memory(config: &mut ConsumerConfig) {
+pub fn limit_memory(options: &mut ConsumerOptions) {
+    options.unpacked_bytes_max = 16 << 20;
+    let config = &mut options.config;
     config.fetch_max_bytes = 1 << 20;
     config.max_partition_fetch_bytes = 256 << 10;
     config.max_poll_records = 2000;

@@ -129,11 +129,19 @@ pub struct ConsumerOptions {
     pub group_protocol: GroupProtocol,
     /// `group.remote.assignor`: `uniform` or `range`, for the consumer protocol. None leaves the choice to the broker.
     pub remote_assignor: Option<String>,
+    /// The most bytes to which one batch may unpack: 1 GiB. A larger batch fails the poll, and a poll unpacks no further
+    /// batch after this many bytes.
+    pub unpacked_bytes_max: usize,
 }
 
 impl From<ConsumerConfig> for ConsumerOptions {
     fn from(config: ConsumerConfig) -> ConsumerOptions {
-        ConsumerOptions { config, group_protocol: GroupProtocol::Classic, remote_assignor: None }
+        ConsumerOptions {
+            config,
+            group_protocol: GroupProtocol::Classic,
+            remote_assignor: None,
+            unpacked_bytes_max: super::fetched::BATCH_BYTES_MAX,
+        }
     }
 }
 

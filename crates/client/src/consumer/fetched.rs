@@ -10,8 +10,8 @@ use types::TopicPartition;
 
 use crate::{ConsumerRecord, Error, Header};
 
-/// Maximum size of a decompressed batch.
-const BATCH_BYTES_MAX: usize = 1 << 30;
+/// The default for the maximum size of a decompressed batch.
+pub const BATCH_BYTES_MAX: usize = 1 << 30;
 /// The maximum number of records to preallocate space for, based only on the record count in the batch header.
 const RECORDS_AHEAD_MAX: usize = 4096;
 
@@ -28,6 +28,9 @@ pub struct Fetched {
     aborted: Option<VecDeque<AbortedTransaction>>,
     aborted_producers: BTreeSet<i64>,
     check_crcs: bool,
+    pub batch_bytes_max: usize,
+    /// The decompressed size of the last batch whose records were decoded.
+    pub unpacked_bytes: usize,
 }
 
 impl Fetched {
@@ -43,7 +46,16 @@ impl Fetched {
             VecDeque::from(aborted)
         });
         let aborted_producers = BTreeSet::new();
-        Fetched { partition, fetch_offset, bytes, aborted, aborted_producers, check_crcs }
+        Fetched {
+            partition,
+            fetch_offset,
+            bytes,
+            aborted,
+            aborted_producers,
+            check_crcs,
+            batch_bytes_max: BATCH_BYTES_MAX,
+            unpacked_bytes: 0,
+        }
     }
 
     /// The number of bytes that are not decoded yet.
@@ -67,17 +79,17 @@ impl Fetched {
         let buffer = self.bytes.clone();
         let batch = Batch::first(&buffer).map_err(|error| self.corrupt(position, &error.to_string()))?;
         let Some(batch) = batch else { return Ok(None) };
-        self.bytes = self.bytes.slice(batch.bytes().len()..);
         if self.check_crcs {
             batch.verify_crc().map_err(|error| self.corrupt(position, &error.to_string()))?;
         }
         let next = batch.next_offset().0.max(position);
         // Compaction can leave an empty batch behind to preserve a producer's sequence number. Such a batch has nothing
         // to decompress.
-        if self.is_hidden(&batch) || batch.record_count() == 0 {
-            return Ok(Some((Vec::new(), next)));
-        }
-        let records = self.decode(&buffer, &batch, position)?;
+        let is_empty = self.is_hidden(&batch) || batch.record_count() == 0;
+        let (records, unpacked_bytes) =
+            if is_empty { (Vec::new(), 0) } else { self.decode(&buffer, &batch, position)? };
+        // A batch that has failed stays, and fails again at the next call.
+        (self.bytes, self.unpacked_bytes) = (buffer.slice(batch.bytes().len()..), unpacked_bytes);
         Ok(Some((records, next)))
     }
 
@@ -99,10 +111,15 @@ impl Fetched {
         batch.is_transactional() && self.aborted_producers.contains(&batch.producer_id().0)
     }
 
-    fn decode(&self, buffer: &Bytes, batch: &Batch<'_>, position: i64) -> Result<Vec<ConsumerRecord>, Error> {
+    fn decode(
+        &self,
+        buffer: &Bytes,
+        batch: &Batch<'_>,
+        position: i64,
+    ) -> Result<(Vec<ConsumerRecord>, usize), Error> {
         let corrupt = |error: records::RecordError| self.corrupt(position, &error.to_string());
         // Keys and values are slices of the response or of the decompressed data.
-        let data = match batch.data(BATCH_BYTES_MAX).map_err(corrupt)? {
+        let data = match batch.data(self.batch_bytes_max).map_err(corrupt)? {
             std::borrow::Cow::Borrowed(slice) => buffer.slice_ref(slice),
             std::borrow::Cow::Owned(owned) => Bytes::from(owned),
         };
@@ -114,7 +131,7 @@ impl Fetched {
                 found.push(self.owned(&record, &data, batch));
             }
         }
-        Ok(found)
+        Ok((found, data.len()))
     }
 
     fn owned(&self, record: &Record<'_>, data: &Bytes, batch: &Batch<'_>) -> ConsumerRecord {

@@ -74,7 +74,7 @@ struct State {
 
 impl Group {
     pub fn new(cluster: Cluster, options: ConsumerOptions, id: &str) -> Group {
-        let ConsumerOptions { config, group_protocol: protocol, remote_assignor } = options;
+        let ConsumerOptions { config, group_protocol: protocol, remote_assignor, .. } = options;
         let identity = Identity { member_id: Str::default(), generation: -1 };
         let state = State {
             identity,

@@ -57,6 +57,26 @@ async fn records_are_returned_if_rebalances_are_not_taken() {
 }
 
 #[tokio::test]
+async fn records_before_a_batch_that_cannot_be_read_are_returned() {
+    let broker = TestBroker::start();
+    let compression = crate::Compression::new(crate::Codec::Zstd);
+    let producer = Producer::new(broker.cluster(), ProducerConfig { compression, ..Default::default() });
+    for size in [10, 5000] {
+        let record =
+            ProducerRecord { topic: "t".into(), value: Some(vec![0; size].into()), ..Default::default() };
+        producer.send(record).await.unwrap().wait().await.unwrap();
+    }
+    let options = ConsumerOptions { unpacked_bytes_max: 1000, ..config(Assignor::Range).into() };
+    let mut consumer = Consumer::with_options(broker.cluster(), options);
+    consumer.assign([partition()]);
+    consumer.seek_to_time(&partition(), EARLIEST);
+    consumer.reassign([partition()]);
+    assert_eq!(consumer.poll(TIMEOUT).await.unwrap().len(), 1);
+    consumer.poll(TIMEOUT).await.unwrap_err();
+    assert_eq!(consumer.position(&partition()), Some(1));
+}
+
+#[tokio::test]
 async fn the_classic_protocol_is_used_if_the_broker_has_no_other() {
     let broker = TestBroker::start();
     produce(&broker, "a").await;

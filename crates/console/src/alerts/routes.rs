@@ -11,10 +11,11 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::routes;
 
-use super::rules::Rule;
+use super::rules::{Finding, Rule};
 use super::wording::{Language, Message, sentence};
 use super::{Alerts, ledger, stored};
 use crate::list::{Answer, List, ListQuery};
+use crate::rights::{check_group, check_topic};
 use crate::watch::{Watched, now_ms};
 
 pub fn routes() -> Routes {
@@ -48,7 +49,7 @@ struct AlertRow {
 
 crate::columns!(AlertRow: rule, subject, state, since_ms, text, told);
 
-/// The alerts that have begun.
+/// The alerts that have begun, without those of topics and groups that the caller may not describe.
 #[utoipa::path(get, path = "/api/clusters/{cluster_id}/alerts", tag = "alerts",
     params(("cluster_id" = String, Path), ListQuery), responses((status = 200, body = List<AlertRow>)))]
 async fn alerts(
@@ -57,11 +58,20 @@ async fn alerts(
     Params(query): Params<ListQuery>,
 ) -> Result<Answer<AlertRow>, ApiError> {
     let alerts = configured(&gateway, &access, AclOperation::Describe).await?;
-    let ledgers = match alerts.and_then(|_| access.target().own_cluster()) {
+    let ledgers = match alerts.and_then(|_| access.target().privileged_cluster()) {
         Some(cluster) => stored::load(&cluster?).await?,
         None => Default::default(),
     };
-    let rows = ledgers.into_values().flat_map(|ledger| ledger.entries).map(|entry| AlertRow {
+    let mut entries = Vec::new();
+    for entry in ledgers.into_values().flat_map(|ledger| ledger.entries) {
+        let checked = match entry.finding {
+            Finding::Lag(_) => check_group(&access, &entry.subject).await,
+            Finding::Silent => check_topic(&access, &entry.subject).await,
+            _ => Ok(()),
+        };
+        entries.extend(checked.ok().map(|()| entry));
+    }
+    let rows = entries.into_iter().map(|entry| AlertRow {
         state: match entry.state {
             ledger::State::Waiting => "waiting",
             ledger::State::Firing => "firing",

@@ -119,7 +119,7 @@ async fn start_reassignment(
     if let Some(rate) = rate {
         let mut moves = controller::moves(&forwarding).await?;
         planned.into_iter().for_each(|(topic, all)| moves.entry(topic).or_default().extend(all));
-        throttle::set(&forwarding, &moves, rate).await?;
+        throttle::set(&access, &forwarding, &moves, rate).await?;
     }
     alter(&access, wanted).await
 }

@@ -6,8 +6,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use client::messages::DescribeGroupsRequest;
-use client::{AclOperation, CoordinatorKind, Error, ErrorCode};
+use client::AclOperation;
 use gateway::{Access, ApiError, Gateway, Params, Routes};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -15,6 +14,7 @@ use utoipa_axum::routes;
 
 use super::frame::Series;
 use super::store::{DAY, HOUR, WEEK};
+use crate::rights::{check_group, check_topic};
 use crate::watch::{Watched, now_ms};
 
 pub fn routes() -> Routes {
@@ -87,8 +87,7 @@ async fn columns(access: &Access, query: &HistoryQuery) -> Result<Vec<(&'static 
     match (&query.topic, &query.group) {
         (Some(_), Some(_)) => Err(ApiError::bad_request("Name a topic or a group, not both.")),
         (Some(topic), None) => {
-            access.cluster.forget(topic);
-            access.cluster.topic(topic).await?;
+            check_topic(access, topic).await?;
             Ok(traffic(Series::Topic(topic)))
         }
         (None, Some(group)) => {
@@ -105,15 +104,5 @@ async fn columns(access: &Access, query: &HistoryQuery) -> Result<Vec<(&'static 
             columns.extend([("under_replicated_partitions", health, 0), ("offline_partitions", health, 1)]);
             Ok(columns)
         }
-    }
-}
-
-/// A coordinator checks the permission first. It does not find a group of a newer protocol with this request.
-async fn check_group(access: &Access, group: &str) -> Result<(), Error> {
-    let request = DescribeGroupsRequest { groups: vec![group.into()], ..Default::default() };
-    let response = access.cluster.coordinator(CoordinatorKind::Group, group).await?.call(&request).await?;
-    match response.groups.first().map_or(ErrorCode::UnknownServerError, |it| ErrorCode::from(it.error_code)) {
-        ErrorCode::None | ErrorCode::GroupIdNotFound => Ok(()),
-        code => Err(Error::Broker(code, None)),
     }
 }

@@ -9,7 +9,7 @@ use axum::response::{IntoResponse, Response};
 use client::{EARLIEST, LATEST, TopicMetadata};
 use gateway::{Access, ApiError, Params};
 use serde::Deserialize;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::mpsc;
 use utoipa::{IntoParams, ToSchema};
 
 use super::browse::{Browse, Direction};
@@ -22,7 +22,6 @@ use super::source::{Source, check_partition};
 
 const LIMIT: usize = 50;
 const READERS_MAX: usize = 64;
-static READERS: Semaphore = Semaphore::const_new(READERS_MAX);
 
 /// Where a reader starts. `end` reads backwards, and all others forwards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, ToSchema)]
@@ -185,9 +184,8 @@ pub async fn read_messages(
     Params(query): Params<ReadQuery>,
 ) -> Result<Response, ApiError> {
     let (_, name) = path;
-    let busy =
-        format!("{READERS_MAX} lists of messages are open. Close a live view or a search, and try again.");
-    let permit = READERS.try_acquire().map_err(|_| ApiError::new(429, busy))?;
+    let busy = || ApiError::new(429, "Too many lists of messages are open. Close a live view or a search.");
+    let seat = access.seat::<Reader>(READERS_MAX).ok_or_else(busy)?;
     let (start, selection) = (query.start()?, query.selection(&name)?);
     let cursor = query.cursor.as_deref().filter(|text| !text.is_empty()).map(str::parse).transpose()?;
     let source = Source::open(&access, &name, query.committed).await?;
@@ -214,9 +212,10 @@ pub async fn read_messages(
     tokio::spawn(async move {
         tokio::select! {
             () = running => {}
+            error = access.revoked() => drop(sender.send(Err(error)).await),
             () = sender.closed() => {}
         }
-        drop(permit);
+        drop(seat);
     });
     let body = Body::from_stream(futures_util::stream::poll_fn(move |context| pieces.poll_recv(context)));
     Ok(response(&topic.name, query.format, body))

@@ -6,7 +6,7 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
 use client::messages::create_topics_request::CreatableTopic;
-use client::{Admin, Producer, ProducerRecord};
+use client::{Acl, AclOperation, Admin, Producer, ProducerRecord, ResourcePattern};
 use console::{Alerts, Watching};
 use serde_json::{Value, json};
 use test_node::{TestNode, Web};
@@ -107,6 +107,9 @@ fn a_silent_topic_is_told_until_it_arrives_and_again_when_it_is_over() {
     let (admin, alerts) = (web.user("admin"), "/api/clusters/test/alerts");
     until(|| admin.get(alerts).json["items"][0]["told"] == "ops");
     assert_eq!(web.user("ann").get(alerts).status, 403);
+    let right = Acl::allow("User:ann", AclOperation::Describe, ResourcePattern::cluster());
+    runtime.block_on(Admin::new(cluster.clone()).create_acls(&[right])).unwrap();
+    until(|| web.user("ann").get(alerts).json["total"] == 0);
     runtime.block_on(async {
         let record =
             ProducerRecord { topic: "orders".into(), value: Some("tea".into()), ..Default::default() };

@@ -52,7 +52,7 @@ pub struct Events {
 
 impl Events {
     pub fn new(cluster: Cluster, plan: Plan) -> Events {
-        let mut config = ConsumerConfig {
+        let config = ConsumerConfig {
             auto_commit: false,
             // Records that are deleted before they are read end the stream, instead of leaving a silent gap.
             offset_reset: OffsetReset::None,
@@ -60,8 +60,9 @@ impl Events {
             allow_auto_create_topics: false,
             ..Default::default()
         };
-        limit_memory(&mut config);
-        let consumer = Consumer::new(cluster.clone(), config);
+        let mut options = config.into();
+        limit_memory(&mut options);
+        let consumer = Consumer::with_options(cluster.clone(), options);
         let (polled, checked) = (VecDeque::new(), Instant::now());
         let mut events =
             Events { plan, cluster, consumer, polled, checked, has_started: false, has_ended: false };

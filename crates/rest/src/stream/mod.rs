@@ -4,20 +4,15 @@
 mod events;
 pub mod position;
 
-use std::convert::Infallible;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
-
 use axum::Extension;
 use axum::body::Body;
-use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use client::messages::metadata_response::MetadataResponseTopic;
 use client::{AclOperation, Cluster, EARLIEST, ErrorCode, IsolationLevel, LATEST};
-use futures_util::{StreamExt, stream};
-use gateway::{Access, ApiError, Gateway, Params, Routes};
+use futures_util::stream;
+use gateway::{Access, ApiError, Params, Routes};
 use serde::Deserialize;
 use utoipa::IntoParams;
 use utoipa_axum::routes;
@@ -57,42 +52,20 @@ struct Wanted {
     isolation_level: Option<String>,
 }
 
-/// The number of open streams in this process.
-#[derive(Default)]
-struct Open(AtomicUsize);
-
-/// One of the open streams, until it is dropped.
-struct Seat(Arc<Open>);
-
-impl Seat {
-    fn take(open: Arc<Open>, limit: usize) -> Result<Seat, ApiError> {
-        let (others, seat) = (open.0.fetch_add(1, Ordering::Relaxed), Seat(Arc::clone(&open)));
-        let full =
-            || ApiError::new(TOO_MANY, format!("This node sends {limit} streams, which is the limit."));
-        if others < limit { Ok(seat) } else { Err(full()) }
-    }
-}
-
-impl Drop for Seat {
-    fn drop(&mut self) {
-        self.0.0.fetch_sub(1, Ordering::Relaxed);
-    }
-}
-
 /// Streams the records of a topic.
 ///
 /// With `Accept: text/event-stream` the response has server-sent events, and otherwise one JSON object in each line.
 #[utoipa::path(get, path = "/api/clusters/{cluster_id}/topics/{topic_name}/records", params(Wanted),
     responses((status = 200, content((String = "application/x-ndjson"), (String = "text/event-stream")))))]
 async fn read_records(
-    State(gateway): State<Arc<Gateway>>,
     Extension(limits): Extension<Limits>,
     access: Access,
     names: Names,
     Params(wanted): Params<Wanted>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let seat = Seat::take(gateway.shared(), limits.streams_max)?;
+    let full = || ApiError::new(TOO_MANY, "Too many streams are open. Close one, or ask another node.");
+    let seat = access.seat::<Events>(limits.streams_max).ok_or_else(full)?;
     let cluster = access.own_cluster().await?;
     let topic = lookup::topic(&cluster, names.text("topic_name"), true).await?;
     // A fetch would be refused too, but only after the status has been sent.
@@ -102,13 +75,18 @@ async fn read_records(
     let plan = plan(&cluster, &topic, wanted, &headers).await?;
     let content_type = if plan.has_events { EVENT_STREAM } else { "application/x-ndjson" };
     let start = plan.position.to_string();
-    let pieces = stream::unfold((Events::new(cluster, plan), seat), |(mut events, seat)| async {
-        Some((events.next().await?, (events, seat)))
+    let state = Some((Events::new(cluster, plan), Box::pin(access.revoked()), seat));
+    let pieces = stream::unfold(state, |state| async {
+        let (mut events, mut revoked, seat) = state?;
+        tokio::select! {
+            piece = events.next() => Some((Ok(piece?), Some((events, revoked, seat)))),
+            error = &mut revoked => Some((Err(error), None)),
+        }
     });
     // nginx would hold records back without the last header.
     let headers =
         [(CONTENT_TYPE.as_str(), content_type), ("barnabas-position", &start), ("x-accel-buffering", "no")];
-    Ok((headers, Body::from_stream(pieces.map(Ok::<_, Infallible>))).into_response())
+    Ok((headers, Body::from_stream(pieces)).into_response())
 }
 
 async fn plan(

@@ -26,6 +26,7 @@ use crate::request::{Few, Names, origin, parse, read_body};
 use crate::v3::ConfigValue;
 use crate::{Limits, groups, lookup};
 
+const PATTERN_TEXT_MAX: usize = 1000;
 const WAIT_DEFAULT: Duration = Duration::from_secs(1);
 const WAIT_MAX: Duration = Duration::from_secs(60);
 /// The memory of a compiled `topic_pattern`.
@@ -238,7 +239,7 @@ impl Settings {
         let properties: Properties =
             properties.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect();
         let mut options = ConsumerOptions::from_properties(&properties).map_err(|error| error.to_string())?;
-        limit_memory(&mut options.config);
+        limit_memory(&mut options);
         Ok((format, wait_max, options))
     }
 }
@@ -255,6 +256,13 @@ async fn protocol(cluster: &Cluster, group: &str) -> Result<GroupProtocol, ApiEr
 }
 
 fn pattern(text: &str) -> Result<Pattern, ApiError> {
+    // The limit of the compiled size applies only after parsing, in which `\w` takes kilobytes.
+    if text.len() > PATTERN_TEXT_MAX {
+        return Err(ApiError::new(
+            UNPROCESSABLE,
+            format!("topic_pattern may have {PATTERN_TEXT_MAX} bytes at most."),
+        ));
+    }
     let compile = |text: &str| regex::RegexBuilder::new(text).size_limit(PATTERN_BYTES_MAX).build();
     // The first step refuses a text such as `a)|(b`, which is valid only between the brackets.
     let regex = compile(text).and_then(|_| compile(&format!("^(?:{text})$")));

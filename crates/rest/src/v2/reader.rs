@@ -128,8 +128,7 @@ impl Reader {
         if self.options.config.auto_commit {
             self.consumer.commit(&positions).await?;
         }
-        self.consumer.assign(partitions);
-        positions.iter().for_each(|(partition, position)| self.consumer.seek(partition, position.offset));
+        self.consumer.reassign(partitions);
         self.source = Source::Partitions;
         Ok(())
     }

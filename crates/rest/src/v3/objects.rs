@@ -28,6 +28,11 @@ impl Objects {
         self.buffer.extend_from_slice(piece);
     }
 
+    /// The bytes after the last complete object.
+    pub fn unfinished_bytes(&self) -> usize {
+        self.buffer.len()
+    }
+
     /// The next complete object. The body cannot be read further after an error.
     pub fn pop(&mut self) -> Result<Option<Bytes>, ApiError> {
         if self.depth == 0 && !self.find_start()? {

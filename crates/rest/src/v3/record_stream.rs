@@ -9,7 +9,7 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
-use gateway::ApiError;
+use gateway::{Access, ApiError, BodyMemory};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
 use super::objects::Objects;
@@ -28,11 +28,11 @@ const GROUP_RECORDS_MAX: usize = 1024;
 
 type Group = (Sent, OwnedSemaphorePermit);
 
-pub async fn run(destination: Destination, cluster_id: &str, body: Body) -> Result<Response, ApiError> {
+pub async fn run(destination: Destination, access: Access, body: Body) -> Result<Response, ApiError> {
     let (sender, groups) = mpsc::unbounded_channel();
-    let mut answers = Answers::new(groups, cluster_id, &destination.topic);
+    let mut answers = Answers::new(groups, &access.cluster_id, &destination.topic);
     let room = Arc::new(Semaphore::new(UNSENT_BYTES_MAX));
-    tokio::spawn(Intake { destination, sender, room }.run(body));
+    tokio::spawn(Intake { destination, sender, room }.run(access, body));
     let first = answers.next().await.ok_or_else(|| ApiError::new(BAD_PAYLOAD, "The body has no record."))?;
     let body = if answers.groups.is_closed() && answers.groups.is_empty() {
         Body::from(first)
@@ -50,13 +50,14 @@ struct Intake {
 }
 
 impl Intake {
-    async fn run(self, body: Body) {
+    async fn run(self, access: Access, body: Body) {
         tokio::select! {
             outcome = self.read(body.into_data_stream()) => {
                 if let Err(error) = outcome {
                     self.queue(vec![Err(error)]).await;
                 }
             }
+            error = access.revoked() => self.queue(vec![Err(error)]).await,
             () = self.sender.closed() => {}
         }
     }
@@ -64,6 +65,7 @@ impl Intake {
     /// Returns the error that has ended the stream early.
     async fn read(&self, mut body: BodyDataStream) -> Result<(), ApiError> {
         let mut objects = Objects::new(REQUEST_BYTES_MAX);
+        let mut memory = BodyMemory::default();
         let mut piece = first_piece(&mut body).await?;
         while let Some(bytes) = piece {
             objects.push(&bytes);
@@ -76,6 +78,7 @@ impl Intake {
                 }
                 tokio::task::yield_now().await;
             }
+            memory.hold(objects.unfinished_bytes())?;
             piece = next_piece(&mut body).await?;
         }
         objects.finish()

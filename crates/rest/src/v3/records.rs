@@ -114,7 +114,7 @@ struct Refused {
     responses((status = 200, body = Written)))]
 async fn produce(access: Access, names: Names, body: Body) -> Result<Response, ApiError> {
     let destination = Destination::of(&access, &names).await?;
-    record_stream::run(destination, &access.cluster_id, body).await
+    record_stream::run(destination, access, body).await
 }
 
 /// Produces a list of records, each with an id.

@@ -2,6 +2,7 @@
 //! A throttle that stays would also slow replicas that catch up after a failure, so a task removes it at the end.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::StatusCode;
@@ -33,6 +34,10 @@ const FAILURES_MAX: u32 = 3600;
 /// Held from setting a throttle until its moves run, so that the task of an earlier reassignment does not remove it.
 pub static CHANGING: Mutex<()> = Mutex::const_new(());
 
+/// The topics and the brokers that one login has throttled. `None` while no task waits to remove a throttle.
+#[derive(Default)]
+struct Throttled(Mutex<Option<(BTreeSet<Str>, BTreeSet<i32>)>>);
+
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ThrottleRequest {
@@ -53,7 +58,7 @@ pub async fn change_throttle(
     let moves = controller::moves(&cluster).await?;
     match rate {
         Some(_) if moves.is_empty() => return Err(ApiError::new(409, "No partition is moving.")),
-        Some(rate) => set(&cluster, &moves, rate).await?,
+        Some(rate) => set(&access, &cluster, &moves, rate).await?,
         None => {
             let names = Vec::from_iter(topics::all(&cluster).await?.into_iter().map(|topic| topic.name));
             let mut throttled = configs::of_topics(&cluster, &names, REPLICAS[0]).await?;
@@ -91,12 +96,20 @@ pub fn brokers_of(moves: &Moves) -> BTreeSet<i32> {
 }
 
 /// Throttles the moves, and starts the task that removes the throttle. The caller holds `CHANGING`.
-pub async fn set(cluster: &Cluster, moves: &Moves, rate: i64) -> Result<(), Error> {
+pub async fn set(access: &Access, cluster: &Cluster, moves: &Moves, rate: i64) -> Result<(), Error> {
     let involved = brokers_of(moves);
     let mut brokers = Brokers::read(cluster).await?.online();
     brokers.retain(|id| involved.contains(id));
     // The task starts first, so that it also removes a throttle that is only partly set.
-    tokio::spawn(remove_at_end(cluster.clone(), moves.keys().cloned().collect(), brokers.clone()));
+    let shared = access.shared::<Throttled>();
+    let mut known = shared.0.lock().await;
+    if known.is_none() {
+        tokio::spawn(remove_at_end(cluster.clone(), Arc::clone(&shared)));
+    }
+    let (known_topics, known_brokers) = known.get_or_insert_default();
+    known_topics.extend(moves.keys().cloned());
+    known_brokers.extend(&brokers);
+    drop(known);
     let topics = Vec::from_iter(moves.iter().map(|(topic, all)| {
         resource(TOPIC, topic.clone(), REPLICAS, [Some(replicas(all, false)), Some(replicas(all, true))])
     }));
@@ -113,15 +126,16 @@ fn replicas(moves: &BTreeMap<i32, Moving>, are_destinations: bool) -> Str {
     if text.len() > VALUE_BYTES_MAX { "*".into() } else { text.into() }
 }
 
-async fn remove_at_end(cluster: Cluster, topics: Vec<Str>, brokers: Vec<i32>) {
+async fn remove_at_end(cluster: Cluster, throttled: Arc<Throttled>) {
     let mut failures = 0;
     loop {
         tokio::time::sleep(CHECK_PAUSE).await;
-        match remove_if_ended(&cluster, &topics, &brokers).await {
+        match remove_if_ended(&cluster, &throttled).await {
             Ok(true) => return,
             Ok(false) => failures = 0,
             Err(error) if error.is_retriable() && failures < FAILURES_MAX => failures += 1,
             Err(error) => {
+                *throttled.0.lock().await = None;
                 return tracing::warn!(
                     "The throttle of a reassignment may still be set. Remove it on the page Reassignment: {error}"
                 );
@@ -130,17 +144,19 @@ async fn remove_at_end(cluster: Cluster, topics: Vec<Str>, brokers: Vec<i32>) {
     }
 }
 
-async fn remove_if_ended(cluster: &Cluster, topics: &[Str], brokers: &[i32]) -> Result<bool, Error> {
+async fn remove_if_ended(cluster: &Cluster, throttled: &Throttled) -> Result<bool, Error> {
     if !controller::moves(cluster).await?.is_empty() {
         return Ok(false);
     }
     let _changing = CHANGING.lock().await;
     let has_ended = controller::moves(cluster).await?.is_empty();
     if has_ended {
+        let (topics, brokers) = throttled.0.lock().await.clone().unwrap_or_default();
         let existing = Vec::from_iter(
-            topics::existing(cluster, topics.to_vec()).await?.into_iter().map(|topic| topic.name),
+            topics::existing(cluster, Vec::from_iter(topics)).await?.into_iter().map(|topic| topic.name),
         );
-        remove(cluster, &existing, brokers).await?;
+        remove(cluster, &existing, &Vec::from_iter(brokers)).await?;
+        *throttled.0.lock().await = None;
     }
     Ok(has_ended)
 }
