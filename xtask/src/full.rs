@@ -10,7 +10,7 @@ use clap::Args;
 
 use crate::shell::{cargo, root};
 
-const STEPS: [&str; 32] = [
+const STEPS: [&str; 34] = [
     "sim --planted",
     "sim --nodes 3 --planted",
     "sim --nodes 3 --seeds 15000 --keep-going",
@@ -25,6 +25,8 @@ const STEPS: [&str; 32] = [
     "dsl-referee",
     "console-referee",
     "console-bench",
+    "schema-registry",
+    "schema-registry --broker kafka",
     "quotas",
     "torture",
     "upgrade",

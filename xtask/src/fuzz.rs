@@ -34,6 +34,7 @@ const TARGETS: &[(&str, &[&str])] = &[
     ("streams-topology", &["--test", "topology"]),
     ("console", &["--lib", "fuzz::"]),
     ("rest", &["--lib", "fuzz::"]),
+    ("schema-registry", &["--lib", "fuzz::"]),
     ("schemas", &["--test", "schemas", "fuzz::"]),
 ];
 

@@ -93,8 +93,13 @@ pub fn java(name: &str, shared: &[&str]) -> Result<String> {
 
 /// Creates a virtual environment with `compat/python/requirements.txt`. Returns its interpreter.
 pub fn python() -> Result<PathBuf> {
-    let list = root().join("compat/python/requirements.txt");
-    let folder = cache()?.join("compat/python");
+    python_in("compat/python")
+}
+
+/// Like `python`, with the `requirements.txt` of another folder.
+pub fn python_in(source: &str) -> Result<PathBuf> {
+    let list = root().join(source).join("requirements.txt");
+    let folder = cache()?.join(source);
     let interpreter = folder.join("bin/python");
     once(&folder, &list, || {
         let python = if found("python3.11") { "python3.11" } else { "python3" };
@@ -108,9 +113,13 @@ pub fn python() -> Result<PathBuf> {
 /// Installs Node 22 and the clients of `compat/javascript/package.json`. Copies the programs to the same folder,
 /// because a program looks for its modules there. Returns that folder.
 pub fn javascript() -> Result<PathBuf> {
-    let source = root().join("compat/javascript");
+    javascript_in("compat/javascript")
+}
+
+/// Like `javascript`, with the `package.json` and the programs of another folder.
+pub fn javascript_in(source: &str) -> Result<PathBuf> {
+    let (source, folder) = (root().join(source), cache()?.join(source));
     let list = source.join("package.json");
-    let folder = cache()?.join("compat/javascript");
     once(&folder, &list, || {
         fs::copy(&list, folder.join("package.json"))?;
         quietly(Command::new("npm").args(["install", "--no-audit", "--no-fund"]).current_dir(&folder))?;

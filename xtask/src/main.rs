@@ -29,6 +29,7 @@ mod process;
 mod quorum_nodes;
 mod quorum_referee;
 mod quotas;
+mod schema_registry;
 mod shell;
 mod sim;
 mod storage_referee;
@@ -99,6 +100,8 @@ enum Command {
     QuorumReferee(quorum_referee::QuorumReferee),
     /// Measure the rates of real clients under quotas, and check their telemetry: docs/QUOTAS.md
     Quotas(quotas::Quotas),
+    /// Test the schema registry with Confluent's clients and with paused nodes, or measure it: docs/SCHEMA-REGISTRY.md
+    SchemaRegistry(schema_registry::SchemaRegistry),
     /// Run seeds of the simulator: whole nodes with their clients, network and disks, under faults
     Sim(sim::Sim),
     /// Install the programs that the tests need, and run all tests
@@ -138,6 +141,7 @@ fn main() -> Result<()> {
         Command::Package(package) => package.run(),
         Command::QuorumReferee(referee) => referee.run(),
         Command::Quotas(quotas) => quotas.run(),
+        Command::SchemaRegistry(registry) => registry.run(),
         Command::Sim(sim) => sim.run(),
         Command::Test => ci::test(),
         Command::Tidy => tidy::run(),

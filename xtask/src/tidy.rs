@@ -115,6 +115,10 @@ const LAYERS: &[(&str, &[&str])] = &[
             "rest",
         ],
     ),
+    (
+        "schema-registry",
+        &["types", "text", "records", "sasl", "barnabas-http", "client", "gateway", "schemas"],
+    ),
     ("streams-state", &["client"]),
     ("streams-topology", &["client", "streams-state"]),
     ("streams-dsl", &["client", "streams-state", "streams-topology"]),
@@ -168,6 +172,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "barnabas-http",
             "gateway",
             "console",
+            "schema-registry",
         ],
     ),
 ];

@@ -69,6 +69,7 @@ pub fn own() -> Vec<Command> {
         of_clap::<stop::Arguments>("server-stop"),
         of_clap::<cluster::Arguments>("cluster"),
         of_clap::<crate::console::Arguments>("console"),
+        of_clap::<crate::schema_registry::Arguments>("schema-registry"),
         of_clap::<crate::secure::Arguments>("secure"),
         Command::new("storage", &storage::COMMANDS, &storage::flags()),
         Command::new("run-class", &[], &["--help"]),

@@ -22,6 +22,7 @@ mod node;
 #[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
 mod resolver;
 mod run_class;
+mod schema_registry;
 mod secure;
 mod stop;
 mod storage;
@@ -75,7 +76,9 @@ fn main() -> ExitCode {
 /// Runs the command with this name. The first element of `arguments` is the program name to show in usage messages.
 fn run(name: &str, mut arguments: Vec<OsString>) -> ExitCode {
     let short = name.strip_prefix("kafka-").unwrap_or(name);
-    if !matches!(short, "server" | "server-start" | "container" | "console") {
+    if !matches!(short, "server" | "server-start" | "container" | "console")
+        && !short.starts_with("schema-registry")
+    {
         tools::exit_when_output_closes();
     }
     match short {
@@ -88,6 +91,7 @@ fn run(name: &str, mut arguments: Vec<OsString>) -> ExitCode {
         "console" => console::run(arguments),
         "container" => container::run(arguments),
         "links" => links::run(arguments),
+        "schema-registry" | "schema-registry-start" => schema_registry::run(arguments),
         "secure" => secure::run(arguments),
         "server-stop" => stop::run(arguments),
         "storage" => storage::run(arguments.get(1..).unwrap_or_default()),

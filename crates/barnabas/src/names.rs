@@ -19,6 +19,9 @@ Look at a cluster in a browser, or reach it with curl:
   console --bootstrap-server HOST:PORT      the web console and the REST API alone, also for Apache Kafka.
                                             Plain `barnabas` has them too, and prints their address
 
+Keep the schemas of Avro, Protobuf and JSON records:
+  schema-registry [FILE]                    a registry with Confluent's API and properties, on 127.0.0.1:8081
+
 Try a cluster of several nodes on this machine:
   cluster start|status|stop                 for example: barnabas cluster start --nodes 3
                                             status --watch shows leaders, lag and in-sync replicas every second
@@ -67,6 +70,7 @@ Examples:
 pub fn is_tool(name: &str) -> bool {
     name.starts_with("kafka-")
         || name.starts_with("zookeeper-")
+        || name == "schema-registry-start"
         || crate::missing_tools::names().any(|tool| tool == name)
 }
 

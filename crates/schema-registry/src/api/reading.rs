@@ -1,0 +1,238 @@
+//! The endpoints that read schemas, subjects and contexts.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use gateway::ApiError;
+use serde_json::json;
+
+use super::errors::{schema_not_found, subject_not_found, version_not_found};
+use super::views::View;
+use super::{Answer, Call, Outcome, reply};
+use crate::record::Version;
+use crate::state::Registered;
+use crate::subject::{self, ALL_CONTEXTS, DEFAULT_CONTEXT};
+
+const SCHEMAS_MAX: usize = 1000;
+const UNLIMITED: usize = usize::MAX;
+
+/// `None` is the latest version.
+pub fn version_number(text: &str) -> Result<Option<i32>, ApiError> {
+    match text.trim().parse() {
+        Ok(number @ 1..) => Ok(Some(number)),
+        Ok(-1) => Ok(None),
+        _ if text.trim().eq_ignore_ascii_case("latest") => Ok(None),
+        _ => Err(ApiError::new(
+            42202,
+            format!("The version '{text}' is invalid: write a number from 1 to 2^31-1, or \"latest\"."),
+        )),
+    }
+}
+
+fn text(view: View) -> Answer {
+    Ok(Outcome { body: view.content.into_owned().schema.into_bytes(), records: Vec::new() })
+}
+
+impl<'a> Call<'a> {
+    /// Whether `deleted` and `deletedOnly` let this version be seen.
+    pub fn shows(&self, version: &Version) -> bool {
+        match version.is_deleted {
+            true => self.request.flag("deleted") || self.request.flag("deletedOnly"),
+            false => !self.request.flag("deletedOnly"),
+        }
+    }
+
+    /// The versions of a subject that the request may see. There is at least one.
+    pub fn visible(
+        self,
+        subject: &str,
+    ) -> Result<impl DoubleEndedIterator<Item = &'a Version> + Clone + use<'a>, ApiError> {
+        let versions = self.state.versions(subject).filter(move |version| self.shows(version));
+        if versions.clone().next_back().is_none() { Err(subject_not_found(subject)) } else { Ok(versions) }
+    }
+
+    pub fn version(self, subject: &str, number: &str) -> Result<&'a Version, ApiError> {
+        let wanted = version_number(number)?;
+        let mut versions = self.visible(subject)?;
+        let found = match wanted {
+            Some(number) => {
+                self.state.version(&(subject.into(), number)).filter(|version| self.shows(version))
+            }
+            None => versions.next_back(),
+        };
+        found.ok_or_else(|| version_not_found(number))
+    }
+
+    /// The schema of an id. `subject` chooses the context; without one, the contexts are tried in turn.
+    fn registered(self, id: &str) -> Result<&'a Registered, ApiError> {
+        let number: i32 = id.parse().map_err(|_| schema_not_found(id))?;
+        let given = self.request.text("subject");
+        let hint = given.map_or_else(|| self.subject(""), |name| self.readable(name));
+        let is_fixed = subject::context(&self.subject(given.unwrap_or(""))) != DEFAULT_CONTEXT
+            || given.is_some_and(|name| name.starts_with(":."));
+        let in_hinted =
+            self.state.context(subject::context(&hint)).and_then(|context| context.schemas.get(&number));
+        let elsewhere = || {
+            self.state.contexts().filter(|_| !is_fixed).find_map(|(_, context)| context.schemas.get(&number))
+        };
+        in_hinted.or_else(elsewhere).ok_or_else(|| schema_not_found(id))
+    }
+
+    fn uses(self, registered: &'a Registered) -> impl Iterator<Item = &'a Version> {
+        registered.places.iter().filter_map(move |place| self.state.version(place))
+    }
+
+    /// The view of a schema without its id. It has a subject and a version if the request names a subject that uses it.
+    fn view_of(self, registered: &'a Registered, name: &str) -> Result<View<'a>, ApiError> {
+        let hinted = self.request.text("subject").and_then(|name| {
+            let subject: std::sync::Arc<str> = self.readable(name).into();
+            self.state.version(
+                registered.places.range((subject.clone(), i32::MIN)..=(subject, i32::MAX)).next_back()?,
+            )
+        });
+        let version =
+            hinted.or_else(|| self.uses(registered).next()).ok_or_else(|| schema_not_found(name))?;
+        let context =
+            self.request.flag("fetchMaxId").then(|| self.state.context(subject::context(&version.subject)));
+        let view =
+            View { id: None, max_id: context.flatten().map(|context| context.id_max), ..self.view(version)? };
+        Ok(if hinted.is_some() { view } else { View { subject: None, version: None, deleted: None, ..view } })
+    }
+
+    pub fn by_id(self, id: &str) -> Answer {
+        reply(self.view_of(self.registered(id)?, id)?)
+    }
+
+    pub fn text_by_id(self, id: &str) -> Answer {
+        text(self.view_of(self.registered(id)?, id)?)
+    }
+
+    pub fn subjects_of_id(self, id: &str) -> Answer {
+        let uses = self.uses(self.registered(id)?).filter(|version| self.shows(version));
+        reply(self.request.page(uses.map(|version| &*version.subject).collect::<BTreeSet<_>>(), UNLIMITED)?)
+    }
+
+    pub fn versions_of_id(self, id: &str) -> Answer {
+        let uses = self.uses(self.registered(id)?).filter(|version| self.shows(version));
+        reply(self.request.page(
+            uses.map(|version| json!({"subject": *version.subject, "version": version.number})),
+            UNLIMITED,
+        )?)
+    }
+
+    fn with_guid(self, guid: &str) -> Result<Vec<(&'a str, i32, &'a Registered)>, ApiError> {
+        let parsed = guid.parse().map_err(|_| schema_not_found(guid))?;
+        let all = self
+            .state
+            .contexts()
+            .flat_map(|(name, context)| context.with_guid(parsed).map(move |(id, each)| (name, id, each)));
+        Some(all.collect::<Vec<_>>()).filter(|found| !found.is_empty()).ok_or_else(|| schema_not_found(guid))
+    }
+
+    pub fn by_guid(self, guid: &str) -> Answer {
+        reply(self.view_of(self.with_guid(guid)?[0].2, guid)?)
+    }
+
+    pub fn ids_of_guid(self, guid: &str) -> Answer {
+        reply(
+            self.with_guid(guid)?
+                .iter()
+                .map(|(context, id, _)| json!({"context": context, "id": id}))
+                .collect::<Vec<_>>(),
+        )
+    }
+
+    /// Without `subjectPrefix`, a list has all contexts, unless the path names one.
+    fn prefix(self) -> String {
+        match self.request.all("subjectPrefix").next() {
+            Some(prefix) if prefix.starts_with(ALL_CONTEXTS) && self.request.context == DEFAULT_CONTEXT => {
+                prefix.to_owned()
+            }
+            None if self.request.context == DEFAULT_CONTEXT => ALL_CONTEXTS.to_owned(),
+            prefix => self.subject(prefix.unwrap_or_default().trim_start_matches(ALL_CONTEXTS)),
+        }
+    }
+
+    pub fn subjects(self) -> Answer {
+        let prefix = self.prefix();
+        let mut names: Vec<&str> = self
+            .state
+            .with_prefix(&prefix)
+            .filter(|each| self.shows(each))
+            .map(|each| &*each.subject)
+            .collect();
+        names.dedup();
+        names.retain(|name| !self.request.flag("deletedOnly") || self.state.live(name).next().is_none());
+        reply(self.request.page(names, UNLIMITED)?)
+    }
+
+    pub fn schemas(self) -> Answer {
+        let prefix = self.prefix();
+        let mut versions: Vec<&Version> =
+            self.state.with_prefix(&prefix).filter(|version| self.shows(version)).collect();
+        if self.request.flag("latestOnly") {
+            versions = versions
+                .chunk_by(|left, right| left.subject == right.subject)
+                .filter_map(|all| all.last().copied())
+                .collect();
+        }
+        if let Some(wanted) = self.request.text("ruleType") {
+            versions.retain(|version| {
+                version.content.rule_set.as_ref().is_some_and(|rules| rules.has_type(wanted))
+            });
+        }
+        let mut aliases: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+        for name in self
+            .state
+            .configs
+            .iter()
+            .filter(|(_, config)| self.request.flag("aliases") && config.alias.is_some())
+            .map(|each| each.0)
+        {
+            aliases.entry(self.aliased(name)).or_default().push(name);
+        }
+        let views = self.request.page(versions, SCHEMAS_MAX)?.into_iter().map(|version| {
+            Ok(View {
+                aliases: aliases.get(&*version.subject).cloned().unwrap_or_default(),
+                ..self.view(version)?
+            })
+        });
+        reply(views.collect::<Result<Vec<_>, ApiError>>()?)
+    }
+
+    pub fn version_numbers(self, name: &str) -> Answer {
+        reply(
+            self.request
+                .page(self.visible(&self.readable(name))?.map(|version| version.number), UNLIMITED)?,
+        )
+    }
+
+    pub fn by_version(self, name: &str, number: &str) -> Answer {
+        reply(self.view(self.version(&self.readable(name), number)?)?)
+    }
+
+    pub fn text_by_version(self, name: &str, number: &str) -> Answer {
+        text(self.view(self.version(&self.readable(name), number)?)?)
+    }
+
+    pub fn referrers(self, name: &str, number: &str) -> Answer {
+        let referrers =
+            self.state.referrers(self.version(&self.readable(name), number)?).filter(|each| self.shows(each));
+        reply(self.request.page(referrers.map(|version| version.id).collect::<BTreeSet<_>>(), UNLIMITED)?)
+    }
+
+    pub fn by_metadata(self, name: &str) -> Answer {
+        let pairs = || self.request.all("key").zip(self.request.all("value"));
+        let has_all =
+            |version: &&Version| pairs().all(|(key, value)| version.content.property(key) == Some(value));
+        let found = self.visible(&self.readable(name))?.rev().find(has_all);
+        reply(self.view(found.ok_or_else(|| ApiError::new(40403, "Schema not found"))?)?)
+    }
+
+    pub fn contexts(self) -> Answer {
+        let used =
+            self.state.contexts().filter(|(_, context)| context.is_listed || !context.schemas.is_empty());
+        let names: BTreeSet<&str> = used.map(|(name, _)| name).chain([DEFAULT_CONTEXT]).collect();
+        let prefix = super::request::context_name(self.request.text("contextPrefix").unwrap_or_default());
+        reply(self.request.page(names.into_iter().filter(|name| name.starts_with(&prefix)), UNLIMITED)?)
+    }
+}

@@ -1,0 +1,297 @@
+//! Registers a schema, and looks one up. Within a context, equal content has one id.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use gateway::ApiError;
+use schemas::Schema;
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::errors::{invalid_rules, invalid_schema, invalid_subject, not_permitted};
+use super::views::View;
+use super::{Answer, Call, Outcome, parsing, reply, write};
+use crate::config::{Config, Mode};
+use crate::content::{self, Content, Forms, Metadata, Reference, RuleSet, or_default};
+use crate::record::{Record, Version};
+use crate::subject::{self, DEFAULT_CONTEXT};
+
+/// The body of a request. Unknown fields are ignored, because newer clients send them.
+#[derive(Clone, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Proposal {
+    #[serde(deserialize_with = "or_default")]
+    schema: String,
+    schema_type: Option<String>,
+    #[serde(deserialize_with = "or_default")]
+    references: Vec<Reference>,
+    /// 0 is any version, and -1 says that only the latest version counts as a duplicate.
+    #[serde(alias = "newVersion", deserialize_with = "or_default")]
+    version: i32,
+    id: Option<i32>,
+    metadata: Option<Box<Metadata>>,
+    rule_set: Option<Box<RuleSet>>,
+    #[serde(alias = "tagsToAdd", deserialize_with = "or_default")]
+    schema_tags_to_add: Vec<Value>,
+    #[serde(alias = "tagsToRemove", deserialize_with = "or_default")]
+    schema_tags_to_remove: Vec<Value>,
+    rules_to_merge: Option<RuleSet>,
+    #[serde(deserialize_with = "or_default")]
+    rules_to_remove: Vec<String>,
+}
+
+/// A proposed schema in the form in which it would be stored.
+pub struct Candidate {
+    pub content: Content,
+    pub parsed: Schema,
+    is_normalized: bool,
+}
+
+impl Proposal {
+    /// Takes what is missing from the latest version, and adds the config's metadata and rules.
+    fn inheriting(mut self, latest: Option<&Content>, config: &Config) -> Proposal {
+        if let Some(latest) = latest {
+            if self.schema.trim().is_empty() {
+                (self.schema, self.references) = (latest.schema.clone(), latest.references.clone());
+                self.schema_type = Some(latest.schema_type.clone());
+            }
+            self.metadata = self.metadata.or_else(|| latest.metadata.clone());
+            self.rule_set = self.rule_set.or_else(|| latest.rule_set.clone());
+        }
+        let (metadata, rules) = (self.metadata.as_deref(), self.rule_set.as_deref());
+        self.metadata =
+            Metadata::merged([config.default_metadata.as_ref(), metadata, config.override_metadata.as_ref()]);
+        self.rule_set =
+            RuleSet::merged([config.default_rule_set.as_ref(), rules, config.override_rule_set.as_ref()]);
+        self
+    }
+}
+
+impl<'a> Call<'a> {
+    fn candidate(self, subject: &str, proposal: Proposal) -> Result<Candidate, ApiError> {
+        let Proposal { schema, schema_type, mut references, metadata, rule_set, .. } = proposal;
+        if schema.trim().is_empty() {
+            return Err(invalid_schema("the field \"schema\" is empty"));
+        } else if !proposal.schema_tags_to_add.is_empty() || !proposal.schema_tags_to_remove.is_empty() {
+            return Err(invalid_schema(
+                "this registry does not edit tags in a schema: write them into its text, or into metadata.tags",
+            ));
+        }
+        let context = subject::context(subject);
+        for reference in &mut references {
+            reference.version = parsing::target(self.state, context, reference)?.number;
+        }
+        let is_normalized =
+            self.request.flag("normalize") || self.state.config(subject).normalize == Some(true);
+        if is_normalized {
+            references.sort();
+            references.dedup();
+        }
+        let schema_type = parsing::format(&content::schema_type(schema_type))?.name().to_owned();
+        let mut content =
+            Content { schema_type, references, metadata, rule_set, schema, ..Content::default() };
+        let parsed = parsing::parse(self.state, context, &content)?;
+        content.schema = if is_normalized { parsed.normalized() } else { parsed.canonical() };
+        Ok(Candidate { content, parsed, is_normalized })
+    }
+
+    /// The proposal as the next version of the subject.
+    pub fn next_candidate(
+        self,
+        subject: &str,
+        proposal: Proposal,
+        config: &Config,
+    ) -> Result<Candidate, ApiError> {
+        let latest = self.state.live(subject).next_back().map(|version| &*version.content);
+        self.candidate(subject, proposal.inheriting(latest, config))
+    }
+
+    /// The newest of the versions that is the candidate. Another registry, or another `normalize`, may have stored it with
+    /// another text.
+    pub fn find(
+        self,
+        candidate: &Candidate,
+        versions: impl DoubleEndedIterator<Item = &'a Version> + Clone,
+    ) -> Option<&'a Version> {
+        let (wanted, is_normalized) = (&candidate.content, candidate.is_normalized);
+        let (hash, references) = (Forms::hash(&wanted.schema), BTreeSet::from_iter(&wanted.references));
+        let is_equivalent = |version: &&Version| {
+            let stored = &*version.content;
+            let text = || {
+                let parsed = parsing::parse(self.state, subject::context(&version.subject), stored).ok()?;
+                Some(if is_normalized { parsed.normalized() } else { parsed.canonical() })
+            };
+            stored.schema_type == wanted.schema_type
+                && (&stored.metadata, &stored.rule_set) == (&wanted.metadata, &wanted.rule_set)
+                && BTreeSet::from_iter(&stored.references) == references
+                && stored.forms.get(is_normalized, text) == Some(hash)
+        };
+        versions
+            .clone()
+            .rev()
+            .find(|version| *version.content == *wanted)
+            .or_else(|| versions.rev().find(is_equivalent))
+    }
+
+    pub fn look_up(self, name: &str) -> Answer {
+        let (subject, proposal) = (self.readable(name), self.request.json()?);
+        let versions = self.visible(&subject)?;
+        let found = self.find(&self.candidate(&subject, proposal)?, versions);
+        reply(self.view(found.ok_or_else(|| ApiError::new(40403, "Schema not found"))?)?)
+    }
+
+    /// The version that a proposal repeats.
+    fn duplicate(self, subject: &str, proposal: &Proposal, candidate: &Candidate) -> Option<&'a Version> {
+        let latest = self.state.live(subject).next_back()?.number;
+        let number = if proposal.version == -1 { latest } else { proposal.version };
+        let id = proposal.id.filter(|id| *id >= 0);
+        self.find(
+            candidate,
+            self.state
+                .live(subject)
+                .filter(|each| [0, each.number].contains(&number) && id.is_none_or(|id| id == each.id)),
+        )
+    }
+
+    pub fn registered_before(self, name: &str) -> Option<Outcome> {
+        let (subject, proposal): (_, Proposal) = (self.aliased(name), self.request.json().ok()?);
+        self.state.live(&subject).next()?;
+        let found = self.duplicate(&subject, &proposal, &self.candidate(&subject, proposal.clone()).ok()?)?;
+        self.registered_as(found, Vec::new()).ok()
+    }
+
+    fn registered_as(self, version: &Version, records: Vec<Record>) -> Answer {
+        let ts = Some(version.timestamp).filter(|_| records.is_empty());
+        write(records, View { subject: None, deleted: None, ts, ..self.view(version)? })
+    }
+
+    pub fn register(self, name: &str) -> Answer {
+        self.registered_before(name).map_or_else(|| self.add(&self.aliased(name), self.request.json()?), Ok)
+    }
+
+    /// Registers a version again, with other metadata or rules.
+    pub fn retag(self, name: &str, number: &str) -> Answer {
+        let (subject, mut proposal): (_, Proposal) = (self.aliased(name), self.request.json()?);
+        let Content { schema_type, references, metadata, rule_set, schema, .. } =
+            (*self.version(&subject, number)?.content).clone();
+        let mut rule_set = RuleSet::merged([
+            proposal.rule_set.or(rule_set).as_deref(),
+            proposal.rules_to_merge.as_ref(),
+            None,
+        ]);
+        rule_set
+            .iter_mut()
+            .for_each(|rules| rules.remove(&proposal.rules_to_remove.iter().map(String::as_str).collect()));
+        proposal.rule_set = rule_set;
+        let (metadata, version) =
+            (proposal.metadata.or(metadata), if proposal.version > 0 { proposal.version } else { -1 });
+        self.add(
+            &subject,
+            Proposal { schema, schema_type: Some(schema_type), references, metadata, version, ..proposal },
+        )
+    }
+
+    fn add(self, subject: &str, proposal: Proposal) -> Answer {
+        if !subject::is_valid(subject) || subject::split(subject).1.is_empty() {
+            return Err(invalid_subject());
+        }
+        let (config, given_id) = (self.state.config(subject), proposal.id.filter(|id| *id >= 0));
+        let is_import = self.is_import(subject, given_id)?;
+        proposal.rule_set.iter().try_for_each(|rules| rules.validate()).map_err(invalid_rules)?;
+        let candidate = match is_import {
+            true => self.candidate(subject, proposal.clone())?,
+            false => self.next_candidate(subject, proposal.clone(), &config)?,
+        };
+        if let Some(found) = self.duplicate(subject, &proposal, &candidate) {
+            return self.registered_as(found, Vec::new());
+        }
+        if !is_import {
+            self.check_new(subject, &candidate, &config)?;
+        }
+        let (number, id) = (
+            self.number(subject, proposal.version, is_import)?,
+            self.id(subject, &candidate.content, given_id)?,
+        );
+        let content = Arc::new(candidate.content);
+        let version = Version {
+            subject: subject.into(),
+            number,
+            id,
+            md5: None,
+            content,
+            is_deleted: false,
+            timestamp: 0,
+        };
+        self.registered_as(&version, self.records(&version))
+    }
+
+    fn is_import(self, subject: &str, given_id: Option<i32>) -> Result<bool, ApiError> {
+        self.check_writable(subject)?;
+        match (self.state.mode(subject), given_id) {
+            (Mode::ReadWrite, Some(_)) => Err(not_permitted(format!(
+                "Subject {subject} is not in import mode, so a schema may not have an id"
+            ))),
+            (Mode::Import | Mode::Forward, None) => {
+                Err(not_permitted(format!("Subject {subject} is in import mode, so a schema needs an id")))
+            }
+            (_, id) => Ok(id.is_some()),
+        }
+    }
+
+    fn number(self, subject: &str, given: i32, is_import: bool) -> Result<i32, ApiError> {
+        let next = self.state.versions(subject).next_back().map_or(0, |latest| latest.number).checked_add(1);
+        let is_taken =
+            self.state.version(&(subject.into(), given)).is_some_and(|version| !version.is_deleted);
+        match next {
+            _ if is_import && is_taken => Err(not_permitted(format!(
+                "Version {given} of the subject {subject} exists with another schema"
+            ))),
+            _ if is_import && given > 0 => Ok(given),
+            Some(next) if given <= 0 || given == next => Ok(next),
+            Some(next) => Err(invalid_schema(format_args!(
+                "the version is {given}, but the next version of the subject is {next}"
+            ))),
+            None => Err(not_permitted("The subject has reached the highest version")),
+        }
+    }
+
+    fn id(self, subject: &str, content: &Content, given: Option<i32>) -> Result<i32, ApiError> {
+        let Some(context) = self.state.context(subject::context(subject)) else {
+            return Ok(given.unwrap_or(1));
+        };
+        let known = context
+            .with_guid(content.guid())
+            .find(|(_, registered)| *registered.content == *content)
+            .map(|(id, _)| id);
+        match (given, given.and_then(|id| context.schemas.get(&id))) {
+            (Some(id), Some(taken)) if *taken.content != *content => {
+                Err(not_permitted(format!("The id {id} belongs to another schema")))
+            }
+            // An import repeats the ids of another registry, which may have several for one schema.
+            (Some(id), _) => Ok(id),
+            (None, _) => known
+                .or(context.id_max.checked_add(1))
+                .ok_or_else(|| not_permitted("The context has reached the highest id")),
+        }
+    }
+
+    /// The new version comes before the tombstones of its soft deleted twins, so that their id never vanishes.
+    fn records(self, new: &Version) -> Vec<Record> {
+        let context = subject::context(&new.subject);
+        let is_new_context =
+            context != DEFAULT_CONTEXT && !self.state.context(context).is_some_and(|known| known.is_listed);
+        let is_twin = |old: &&Version| {
+            old.is_deleted
+                && old.id == new.id
+                && old.number < new.number
+                && self.state.referrers(old).next().is_none()
+        };
+        let twins = self
+            .state
+            .versions(&new.subject)
+            .filter(is_twin)
+            .map(|old| Record::SchemaTombstone(old.subject.clone(), old.number));
+        let listing = is_new_context.then(|| Record::Context { name: context.to_owned(), exists: true });
+        listing.into_iter().chain([Record::Schema(new.clone())]).chain(twins).collect()
+    }
+}

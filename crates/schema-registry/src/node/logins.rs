@@ -1,0 +1,66 @@
+//! With `authentication.method=BASIC`, the cluster checks each caller's password or token, and its ACLs decide about changes.
+//! Every user may read. Who may write to a topic may register its key and value. All else needs the right to write to `_schemas`.
+
+use std::sync::Arc;
+
+use axum::http::HeaderMap;
+use client::AclOperation;
+use client::messages::MetadataRequest;
+use client::messages::metadata_request::MetadataRequestTopic;
+use gateway::{Access, ApiError, Gateway, Options, Target};
+
+use super::Node;
+use crate::api::Request;
+use crate::{Settings, subject};
+
+pub struct Logins(Arc<Gateway>);
+
+impl Logins {
+    pub fn new(settings: &Settings) -> Result<Logins, String> {
+        // Callers trust what the registry trusts, and get nothing of its own login.
+        let mut properties = settings.client.clone();
+        properties.retain(|name, _| !name.starts_with("sasl."));
+        let target = Target::new("kafkastore", properties).map_err(|error| error.to_string())?;
+        Ok(Logins(Gateway::new(vec![target], Options::default())))
+    }
+
+    pub async fn check(&self, headers: &HeaderMap) -> Result<Access, ApiError> {
+        self.0.access(&self.0.targets()[0], headers).await
+    }
+}
+
+impl Node {
+    pub async fn authorize(&self, access: &Access, request: &Request) -> Result<(), ApiError> {
+        let is_alias =
+            |name: &String| self.state().configs.get(name).is_some_and(|config| config.alias.is_some());
+        let subject = request
+            .registers_in()
+            .filter(|name| subject::context(name) == subject::DEFAULT_CONTEXT && !is_alias(name));
+        let own_topic = subject
+            .as_deref()
+            .and_then(|name| name.strip_suffix("-value").or_else(|| name.strip_suffix("-key")));
+        let names: Vec<&str> = own_topic.into_iter().chain([self.settings.topic.as_str()]).collect();
+        let topics = names
+            .iter()
+            .map(|name| MetadataRequestTopic { name: Some((*name).into()), ..Default::default() });
+        let question = MetadataRequest {
+            topics: Some(topics.collect()),
+            allow_auto_topic_creation: false,
+            include_topic_authorized_operations: true,
+            ..Default::default()
+        };
+        let answer = access.admin().call(&question).await?;
+        if answer
+            .topics
+            .iter()
+            .any(|topic| topic.topic_authorized_operations & 1 << AclOperation::Write as i8 != 0)
+        {
+            return Ok(());
+        }
+        Err(ApiError::forbidden(format!(
+            "{} needs the right to write to the topic {}",
+            access.principal,
+            names.join(" or ")
+        )))
+    }
+}

@@ -1,0 +1,162 @@
+//! A running registry. One thread follows the topic and takes part in the election; each listener has a thread of its own.
+
+mod election;
+mod logins;
+mod reader;
+mod serving;
+mod topic;
+mod writer;
+
+use std::net::TcpListener;
+use std::sync::{Arc, Mutex, PoisonError, mpsc};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use client::{Cluster, TopicPartition};
+use tokio::sync::{Semaphore, oneshot, watch};
+
+use crate::Settings;
+use crate::settings::Listener;
+use crate::state::State;
+use election::{Identity, Leader};
+
+/// The number of requests whose schemas are parsed at the same time.
+const WORKERS: usize = 4;
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
+
+/// A registry that runs until this is dropped. It then leaves its group, and its listeners answer with the status 503.
+pub struct Registry {
+    urls: Vec<String>,
+    stop: Option<oneshot::Sender<()>>,
+    thread: Option<JoinHandle<()>>,
+}
+
+/// What the threads of a registry share.
+struct Node {
+    settings: Settings,
+    cluster: Cluster,
+    partition: TopicPartition,
+    own: Identity,
+    /// A slow request keeps the state that it began with. The reader then changes a copy.
+    state: Mutex<Arc<State>>,
+    /// The offset after the last record in `state`.
+    applied: watch::Sender<i64>,
+    leader: watch::Sender<Leader>,
+    /// The right to write. Its lock lets one change be decided at a time.
+    epoch: tokio::sync::Mutex<Option<writer::Epoch>>,
+    workers: Arc<Semaphore>,
+    logins: Option<logins::Logins>,
+    cluster_id: std::sync::OnceLock<String>,
+}
+
+impl Node {
+    fn state(&self) -> Arc<State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+}
+
+impl Registry {
+    /// Creates the topic if it is missing, reads it to its end, and then serves the listeners. Blocks until then.
+    pub fn start(settings: Settings) -> Result<Registry, String> {
+        let sockets = settings.listeners.iter().map(bind).collect::<Result<Vec<_>, _>>()?;
+        let bound: Vec<Listener> = sockets.iter().map(|(_, listener)| listener.clone()).collect();
+        let mut options =
+            client::ClusterOptions::from_properties(&settings.client).map_err(|error| error.to_string())?;
+        options.config.warn = |text| tracing::warn!("schema registry: {text}");
+        let node = Arc::new(Node {
+            cluster: Cluster::with_options(options),
+            partition: TopicPartition { topic: settings.topic.as_str().into(), partition: 0 },
+            own: Identity::of(&settings, &bound)?,
+            state: Mutex::new(Arc::new(State::new(settings.level))),
+            applied: watch::Sender::new(0),
+            leader: watch::Sender::new(Leader::Unknown),
+            epoch: tokio::sync::Mutex::default(),
+            workers: Arc::new(Semaphore::new(WORKERS)),
+            logins: settings.needs_login.then(|| logins::Logins::new(&settings)).transpose()?,
+            cluster_id: std::sync::OnceLock::new(),
+            settings,
+        });
+        let securities = bound
+            .iter()
+            .map(|listener| serving::security(&node.settings, listener))
+            .collect::<Result<Vec<_>, _>>()?;
+        let ((stop, stopped), (report, loaded)) = (oneshot::channel(), mpsc::channel());
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()
+            .map_err(|error| error.to_string())?;
+        let running = Arc::clone(&node);
+        let thread = std::thread::Builder::new().name("schema-registry".to_owned());
+        let thread = thread
+            .spawn(move || runtime.block_on(running.run(report, stopped)))
+            .map_err(|error| error.to_string())?;
+        let registry = Registry {
+            urls: bound.iter().map(|each| url(each.has_tls, &each.host, each.port)).collect(),
+            stop: Some(stop),
+            thread: Some(thread),
+        };
+        loaded.recv().map_err(|error| error.to_string())??;
+        for ((socket, _), security) in sockets.into_iter().zip(securities) {
+            serving::start(&node, socket, security).map_err(|error| error.to_string())?;
+        }
+        Ok(registry)
+    }
+
+    /// The URL of each listener, with the port that is bound.
+    pub fn urls(&self) -> &[String] {
+        &self.urls
+    }
+}
+
+impl Drop for Registry {
+    fn drop(&mut self) {
+        self.stop.take();
+        let _ = self.thread.take().map(JoinHandle::join);
+    }
+}
+
+impl Node {
+    async fn run(self: Arc<Node>, report: mpsc::Sender<Result<(), String>>, stopped: oneshot::Receiver<()>) {
+        let mut member = election::Member::new(&self);
+        let load = async {
+            self.prepare_topic().await?;
+            let follower = Arc::clone(&self);
+            let reader = tokio::spawn(async move { follower.follow().await });
+            tokio::select! {
+                caught_up = self.catch_up() => caught_up.map_err(|error| error.to_string()),
+                refusal = reader => Err(refusal.map_or_else(|error| error.to_string(), |error| error.to_string())),
+            }
+        };
+        let late = |_| Err("no answer within kafkastore.init.timeout.ms".to_owned());
+        let loaded = tokio::time::timeout(self.settings.start_time, load).await.unwrap_or_else(late);
+        let (servers, is_loaded) = (self.cluster.config().bootstrap_servers.join(","), loaded.is_ok());
+        let _ = report.send(loaded.map_err(|reason| {
+            format!("cannot read the topic {} at {servers}: {reason}", self.settings.topic)
+        }));
+        if is_loaded {
+            tokio::select! {
+                _ = stopped => {}
+                () = member.take_part() => {}
+            }
+        }
+        self.leader.send_replace(Leader::Stopped);
+        member.leave().await;
+    }
+}
+
+fn bind(listener: &Listener) -> Result<(TcpListener, Listener), String> {
+    let failed =
+        |error| format!("cannot listen on {}: {error}", url(listener.has_tls, &listener.host, listener.port));
+    let socket = TcpListener::bind((listener.host.as_str(), listener.port)).map_err(failed)?;
+    let port = socket.local_addr().map_err(failed)?.port();
+    Ok((socket, Listener { port, ..listener.clone() }))
+}
+
+fn url(has_tls: bool, host: &str, port: u16) -> String {
+    let scheme = if has_tls { "https" } else { "http" };
+    if host.contains(':') {
+        format!("{scheme}://[{host}]:{port}")
+    } else {
+        format!("{scheme}://{host}:{port}")
+    }
+}

@@ -1,0 +1,89 @@
+//! Creates the topic, or checks that the existing one keeps every schema.
+
+use client::messages::MetadataRequest;
+use client::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use client::messages::metadata_request::MetadataRequestTopic;
+use client::{Admin, Error, ErrorCode};
+
+use super::{Node, RETRY_PAUSE};
+
+const TOPIC_RESOURCE: i8 = 2;
+
+impl Node {
+    /// Waits for a cluster that is still starting.
+    pub async fn prepare_topic(&self) -> Result<(), String> {
+        loop {
+            match self.try_to_prepare().await {
+                Err(error) if error.is_retriable() => tracing::debug!("schema registry: {error}"),
+                result => return result.map_err(|error| error.to_string()),
+            }
+            tokio::time::sleep(RETRY_PAUSE / 5).await;
+        }
+    }
+
+    async fn try_to_prepare(&self) -> Result<(), Error> {
+        let (admin, name) = (Admin::new(self.cluster.clone()), &self.settings.topic);
+        // `Admin::metadata` would warn about a topic that is missing.
+        let topics =
+            Some(vec![MetadataRequestTopic { name: Some(name.as_str().into()), ..Default::default() }]);
+        let request = MetadataRequest { topics, allow_auto_topic_creation: false, ..Default::default() };
+        let metadata = admin.call(&request).await?;
+        self.cluster_id.get_or_init(|| metadata.cluster_id.as_deref().unwrap_or_default().to_owned());
+        let topic = metadata
+            .topics
+            .first()
+            .ok_or_else(|| Error::Malformed("the metadata lacks the topic".to_owned()))?;
+        if ErrorCode::from(topic.error_code) == ErrorCode::UnknownTopicOrPartition {
+            return self.create(&admin, metadata.brokers.len()).await;
+        }
+        Error::check(topic.error_code, None)?;
+        if !self.settings.checks_topic {
+            return Ok(());
+        } else if topic.partitions.len() != 1 {
+            return Err(Error::Config(format!(
+                "it must have 1 partition, but has {}",
+                topic.partitions.len()
+            )));
+        }
+        for result in admin.configs(TOPIC_RESOURCE, std::slice::from_ref(name), false).await? {
+            Error::check(result.error_code, result.error_message.as_ref())?;
+            let policy = result
+                .configs
+                .iter()
+                .find(|config| config.name == *"cleanup.policy")
+                .and_then(|config| config.value.as_deref());
+            if let Some(policy) = policy.filter(|policy| *policy != "compact") {
+                return Err(Error::Config(format!(
+                    "its cleanup.policy is {policy}, which deletes old schemas. Set it to compact"
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    async fn create(&self, admin: &Admin, brokers: usize) -> Result<(), Error> {
+        let wanted = self.settings.replication_factor;
+        let replication_factor = wanted.min(brokers.max(1).try_into().unwrap_or(i16::MAX));
+        let configs =
+            vec![CreatableTopicConfig { name: "cleanup.policy".into(), value: Some("compact".into()) }];
+        let name = self.settings.topic.as_str();
+        let topic = CreatableTopic {
+            name: name.into(),
+            num_partitions: 1,
+            replication_factor,
+            configs,
+            ..Default::default()
+        };
+        match admin.create_topics(vec![topic]).await?.pop().map_or(Ok(()), |(_, result)| result) {
+            Ok(()) if replication_factor < wanted => {
+                tracing::warn!(
+                    "the topic {name} has the replication factor {replication_factor}, because the cluster has no more brokers"
+                );
+            }
+            Err(error) if error.code() != Some(ErrorCode::TopicAlreadyExists) => return Err(error),
+            _ => {}
+        }
+        // The next round checks the topic, which another node may have created.
+        Err(Error::Broker(ErrorCode::LeaderNotAvailable, None))
+    }
+}

@@ -1,0 +1,200 @@
+//! The properties of Confluent's `schema-registry.properties`.
+
+use std::time::Duration;
+
+use axum::http::Uri;
+use client::{ClientKind, ClusterOptions, Properties};
+use schemas::Level;
+
+const DEFAULT_LISTENER: &str = "http://127.0.0.1:8081";
+const STORE: &str = "kafkastore.";
+const CLIENT_PREFIXES: [&str; 5] = ["bootstrap.servers", "security.protocol", "ssl.", "sasl.", "client.id"];
+
+#[derive(Clone, Debug)]
+pub(crate) struct Listener {
+    pub has_tls: bool,
+    pub host: String,
+    pub port: u16,
+}
+
+/// The settings of a registry.
+#[derive(Clone)]
+pub struct Settings {
+    /// One text for each property that has no effect, or whose effect may surprise.
+    pub warnings: Vec<String>,
+    pub(crate) listeners: Vec<Listener>,
+    pub(crate) host_name: Option<String>,
+    /// Whether other nodes reach this one with TLS. `None` means: as the first listener says.
+    pub(crate) forwards_with_tls: Option<bool>,
+    /// The `ssl.*` properties of the listeners, and for requests to the leader.
+    pub(crate) ssl: Properties,
+    /// The registry's own login at the cluster.
+    pub(crate) client: Properties,
+    pub(crate) needs_login: bool,
+    pub(crate) topic: String,
+    pub(crate) replication_factor: i16,
+    pub(crate) checks_topic: bool,
+    pub(crate) write_time: Duration,
+    pub(crate) start_time: Duration,
+    pub(crate) group: String,
+    pub(crate) may_lead: bool,
+    pub(crate) session_time: Duration,
+    pub(crate) heartbeat_time: Duration,
+    pub(crate) level: Level,
+    pub(crate) modes_may_change: bool,
+}
+
+/// The properties that are not read yet.
+struct Unread(Properties);
+
+impl Unread {
+    /// Reads the first of the names that is given. The others are older names of the setting.
+    fn parse<T>(
+        &mut self,
+        names: &[&str],
+        expected: &str,
+        parse: impl Fn(&str) -> Option<T>,
+    ) -> Result<Option<T>, String> {
+        let found =
+            names.iter().find_map(|name| self.0.remove_entry(*name)).filter(|(_, value)| !value.is_empty());
+        found
+            .map(|(name, value)| {
+                parse(&value).ok_or_else(|| format!("{name} must be {expected}, not '{value}'"))
+            })
+            .transpose()
+    }
+
+    fn text(&mut self, names: &[&str]) -> Option<String> {
+        self.parse(names, "", |text| Some(text.to_owned())).unwrap_or_default()
+    }
+
+    fn flag(&mut self, names: &[&str]) -> Result<Option<bool>, String> {
+        self.parse(names, "true or false", |text| text.to_ascii_lowercase().parse().ok())
+    }
+
+    /// Reads which of two words a setting has.
+    fn is_second(&mut self, names: &[&str], words: [&str; 2]) -> Result<Option<bool>, String> {
+        self.parse(names, &words.join(" or "), |text| {
+            Some(words.iter().position(|word| word.eq_ignore_ascii_case(text))? == 1)
+        })
+    }
+
+    fn time(&mut self, name: &str, default_ms: i32) -> Result<Duration, String> {
+        let given = self.parse(&[name], "a positive number of milliseconds", |text| {
+            text.parse().ok().filter(|ms: &i32| *ms > 0)
+        })?;
+        Ok(Duration::from_millis(given.unwrap_or(default_ms) as u64))
+    }
+
+    fn listeners(&mut self) -> Result<Vec<Listener>, String> {
+        let port: Option<u16> = if self.0.contains_key("listeners") {
+            None
+        } else {
+            self.parse(&["port"], "a port", |text| text.parse().ok())?
+        };
+        let default = port.map_or(DEFAULT_LISTENER.to_owned(), |port| format!("http://0.0.0.0:{port}"));
+        let text = self.text(&["listeners"]).unwrap_or(default);
+        let invalid =
+            |url: &str| format!("listeners must have URLs such as http://0.0.0.0:8081, not '{url}'");
+        text.trim_end_matches(',')
+            .split(',')
+            .map(str::trim)
+            .map(|url| listener(url).ok_or_else(|| invalid(url)))
+            .collect()
+    }
+
+    /// The `kafkastore.*` properties of the client. A server may be written as `PLAINTEXT://host:port`.
+    fn client(&mut self) -> Properties {
+        let is_clients = |name: &str| CLIENT_PREFIXES.iter().any(|prefix| name.starts_with(prefix));
+        let own = self.0.extract_if(.., |name, _| name.strip_prefix(STORE).is_some_and(is_clients));
+        let mut client: Properties =
+            own.map(|(name, value)| (name[STORE.len()..].to_owned(), value)).collect();
+        let servers = client.remove("bootstrap.servers").unwrap_or_else(|| "localhost:9092".to_owned());
+        let bare: Vec<&str> =
+            servers.split(',').map(|server| server.rsplit("://").next().unwrap_or(server).trim()).collect();
+        client.insert("bootstrap.servers".to_owned(), bare.join(","));
+        client.entry("client.id".to_owned()).or_insert_with(|| "schema-registry".to_owned());
+        client
+    }
+}
+
+fn listener(url: &str) -> Option<Listener> {
+    let url: Uri = url.replace("://:", "://0.0.0.0:").parse().ok()?;
+    let has_tls = ["http", "https"].iter().position(|scheme| Some(*scheme) == url.scheme_str())? == 1;
+    Some(Listener { has_tls, host: url.host()?.trim_matches(['[', ']']).to_owned(), port: url.port_u16()? })
+}
+
+impl Settings {
+    /// Reads Confluent's properties. The error names the property that is wrong.
+    pub fn from_properties(properties: &Properties) -> Result<Settings, String> {
+        let mut unread =
+            Unread(properties.iter().map(|(name, value)| (name.clone(), value.trim().to_owned())).collect());
+        let levels = format!("one of {}", Level::ALL.map(Level::name).join(", "));
+        let factor = |text: &str| text.parse().ok().filter(|factor| *factor > 0);
+        let mut settings = Settings {
+            warnings: Vec::new(),
+            listeners: unread.listeners()?,
+            host_name: unread.text(&["host.name"]),
+            forwards_with_tls: unread.is_second(
+                &["inter.instance.protocol", "schema.registry.inter.instance.protocol"],
+                ["http", "https"],
+            )?,
+            ssl: unread.0.extract_if(.., |name, _| name.starts_with("ssl.")).collect(),
+            client: unread.client(),
+            needs_login: unread.is_second(&["authentication.method"], ["NONE", "BASIC"])?.unwrap_or(false),
+            topic: unread.text(&["kafkastore.topic"]).unwrap_or_else(|| "_schemas".to_owned()),
+            replication_factor: unread
+                .parse(&["kafkastore.topic.replication.factor"], "a positive number", factor)?
+                .unwrap_or(3),
+            checks_topic: !unread.flag(&["kafkastore.topic.skip.validation"])?.unwrap_or(false),
+            write_time: unread.time("kafkastore.timeout.ms", 30_000)?,
+            start_time: unread.time("kafkastore.init.timeout.ms", 60_000)?,
+            group: unread.text(&["schema.registry.group.id"]).unwrap_or_else(|| "schema-registry".to_owned()),
+            may_lead: unread.flag(&["leader.eligibility", "master.eligibility"])?.unwrap_or(true),
+            session_time: unread.time("kafkagroup.session.timeout.ms", 10_000)?,
+            heartbeat_time: unread.time("kafkagroup.heartbeat.interval.ms", 3_000)?,
+            level: unread
+                .parse(&["schema.compatibility.level", "avro.compatibility.level"], &levels, Level::named)?
+                .unwrap_or_default(),
+            modes_may_change: unread.flag(&["mode.mutability"])?.unwrap_or(true),
+        };
+        unread.0.retain(|name, value| name != "debug" || value != "false");
+        settings.warnings =
+            unread.0.keys().map(|name| format!("{name} has no effect in this registry")).collect();
+        settings.check_security()?;
+        Ok(settings)
+    }
+
+    fn check_security(&mut self) -> Result<(), String> {
+        let in_store = |text: String| format!("{STORE}*: {text}");
+        let warnings = client::check_properties(&[ClientKind::Admin], &self.client)
+            .map_err(|error| in_store(error.to_string()))?;
+        self.warnings.extend(warnings.into_iter().map(in_store));
+        ClusterOptions::from_properties(&self.client).map_err(|error| in_store(error.to_string()))?;
+        if let Some(mode) = self.ssl.remove("ssl.client.authentication") {
+            self.ssl.insert("ssl.client.auth".to_owned(), mode.to_ascii_lowercase());
+        } else if let Some(mode) = self.ssl.get_mut("ssl.client.auth") {
+            *mode = mode.to_ascii_lowercase().replace("true", "required").replace("false", "none");
+        }
+        let has_tls = self.listeners.iter().any(|listener| listener.has_tls);
+        if !has_tls && !self.ssl.is_empty() {
+            self.warnings.push("ssl.* has no effect on clients without an https listener".to_owned());
+        }
+        let has_sasl = self
+            .client
+            .get("security.protocol")
+            .is_some_and(|name| name.to_ascii_uppercase().starts_with("SASL_"));
+        match (self.needs_login, has_sasl) {
+            (true, false) => {
+                return Err(format!(
+                    "authentication.method=BASIC needs SASL in {STORE}security.protocol: the cluster checks the passwords"
+                ));
+            }
+            (false, true) => self.warnings.push(
+                "every caller may change schemas: authentication.method=BASIC asks for a login".to_owned(),
+            ),
+            _ => {}
+        }
+        Ok(())
+    }
+}

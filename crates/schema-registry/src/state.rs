@@ -1,0 +1,232 @@
+//! What the records of the topic add up to. Every node applies the same records in the same order. No schema is parsed here.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
+use std::sync::Arc;
+
+use schemas::Level;
+use schemas::wire::Guid;
+
+use crate::config::{Config, Mode};
+use crate::content::Content;
+use crate::record::{Record, Version};
+use crate::subject::{self, DEFAULT_CONTEXT, GLOBAL};
+
+/// A subject and the number of a version.
+pub type Place = (Arc<str>, i32);
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct State {
+    /// The level where no config has one.
+    pub default_level: Level,
+    versions: BTreeMap<Place, Version>,
+    contexts: BTreeMap<String, Context>,
+    /// Pairs of a version and one that refers to it.
+    references: BTreeSet<(Place, Place)>,
+    pub configs: BTreeMap<String, Config>,
+    pub modes: BTreeMap<String, Mode>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Context {
+    pub is_listed: bool,
+    /// The highest id that a record has had, also if it is deleted.
+    pub id_max: i32,
+    pub schemas: BTreeMap<i32, Registered>,
+    by_guid: BTreeSet<(Guid, i32)>,
+}
+
+/// The schema of an id, as long as a version has it.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Registered {
+    pub guid: Guid,
+    pub content: Arc<Content>,
+    pub places: BTreeSet<Place>,
+}
+
+impl Context {
+    pub fn with_guid(&self, guid: Guid) -> impl Iterator<Item = (i32, &Registered)> {
+        self.by_guid
+            .range((guid, i32::MIN)..=(guid, i32::MAX))
+            .filter_map(|(_, id)| Some((*id, self.schemas.get(id)?)))
+    }
+}
+
+impl Version {
+    pub fn place(&self) -> Place {
+        (self.subject.clone(), self.number)
+    }
+
+    fn targets(&self) -> impl Iterator<Item = Place> {
+        let context = subject::context(&self.subject);
+        self.content
+            .references
+            .iter()
+            .map(move |each| (subject::resolve(context, &each.subject).into(), each.version))
+    }
+}
+
+impl State {
+    pub fn new(default_level: Level) -> State {
+        State { default_level, ..State::default() }
+    }
+
+    /// Refuses a record that would give an id a second schema.
+    pub fn apply(&mut self, record: Record) -> Result<(), String> {
+        match record {
+            Record::Schema(version) => return self.put(version),
+            Record::SchemaTombstone(subject, number) => self.remove(&(subject, number)),
+            Record::Config(subject, Some(config)) => _ = self.configs.insert(subject, *config),
+            Record::Config(subject, None) => _ = self.configs.remove(&subject),
+            Record::Mode(subject, Some(mode)) => _ = self.modes.insert(subject, mode),
+            Record::Mode(subject, None) => _ = self.modes.remove(&subject),
+            Record::DeleteSubject(subject, last) => {
+                let subject: Arc<str> = subject.into();
+                let deleted = self.versions.range_mut((subject.clone(), i32::MIN)..=(subject, last));
+                deleted.for_each(|(_, version)| version.is_deleted = true);
+            }
+            Record::ClearSubject(scope) => {
+                let deleted: Vec<Place> =
+                    self.in_scope(&scope).filter(|each| each.is_deleted).map(Version::place).collect();
+                deleted.iter().for_each(|place| self.remove(place));
+            }
+            Record::Context { name, exists } => self.contexts.entry(name).or_default().is_listed = exists,
+            Record::Noop => {}
+        }
+        Ok(())
+    }
+
+    fn put(&mut self, mut version: Version) -> Result<(), String> {
+        let (place, id) = (version.place(), version.id);
+        let context = subject::context(&place.0);
+        let known = self.context(context).and_then(|context| context.schemas.get(&id));
+        if let Some(known) = known {
+            if known.content.schema != version.content.schema {
+                return Err(format!("the id {id} belongs to another schema"));
+            } else if known.content == version.content {
+                version.content = known.content.clone();
+            }
+        }
+        self.remove(&place);
+        let context = self.contexts.entry(context.to_owned()).or_default();
+        let registered = context.schemas.entry(id).or_insert_with(|| Registered {
+            guid: version.content.guid(),
+            content: version.content.clone(),
+            places: BTreeSet::new(),
+        });
+        registered.places.insert(place.clone());
+        context.by_guid.insert((registered.guid, id));
+        context.id_max = context.id_max.max(id);
+        self.references.extend(version.targets().map(|target| (target, place.clone())));
+        self.versions.insert(place, version);
+        Ok(())
+    }
+
+    fn remove(&mut self, place: &Place) {
+        let Some(version) = self.versions.remove(place) else { return };
+        for target in version.targets() {
+            self.references.remove(&(target, place.clone()));
+        }
+        let Some(context) = self.contexts.get_mut(subject::context(&place.0)) else { return };
+        let Some(registered) = context.schemas.get_mut(&version.id) else { return };
+        registered.places.remove(place);
+        if registered.places.is_empty() {
+            context.by_guid.remove(&(registered.guid, version.id));
+            context.schemas.remove(&version.id);
+        }
+    }
+
+    pub fn version(&self, place: &Place) -> Option<&Version> {
+        self.versions.get(place)
+    }
+
+    /// The versions of a subject, oldest first, with the soft deleted ones.
+    pub fn versions(&self, subject: &str) -> impl DoubleEndedIterator<Item = &Version> + Clone + use<'_> {
+        let subject: Arc<str> = subject.into();
+        self.versions.range((subject.clone(), i32::MIN)..=(subject, i32::MAX)).map(|(_, version)| version)
+    }
+
+    pub fn live(&self, subject: &str) -> impl DoubleEndedIterator<Item = &Version> + Clone + use<'_> {
+        self.versions(subject).filter(|version| !version.is_deleted)
+    }
+
+    /// The versions of the subjects that begin with `prefix`, in its context or in all.
+    pub fn with_prefix<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = &'a Version> {
+        let everywhere = prefix.strip_prefix(subject::ALL_CONTEXTS);
+        let (context, name) = subject::split(everywhere.unwrap_or(prefix));
+        let start = if everywhere.is_some() { String::new() } else { subject::join(context, name) };
+        let from =
+            self.versions.range((Bound::Included((Arc::from(start.as_str()), i32::MIN)), Bound::Unbounded));
+        from.map(|(_, version)| version)
+            .take_while(move |version| version.subject.starts_with(&start))
+            .filter(move |version| {
+                let own = subject::split(&version.subject);
+                own.1.starts_with(name) && (everywhere.is_some() || own.0 == context)
+            })
+    }
+
+    /// The versions to which the mode of `scope` applies: those of a subject, or of a whole context.
+    pub fn in_scope<'a>(&'a self, scope: &'a str) -> Box<dyn Iterator<Item = &'a Version> + 'a> {
+        match subject::split(scope) {
+            _ if scope == GLOBAL => Box::new(self.versions.values()),
+            (_, "") => Box::new(self.with_prefix(scope)),
+            _ => Box::new(self.versions(scope)),
+        }
+    }
+
+    /// The versions that refer to this one, with the soft deleted ones.
+    pub fn referrers(&self, version: &Version) -> impl Iterator<Item = &Version> {
+        let place = version.place();
+        let from = self.references.range((place.clone(), (Arc::from(""), i32::MIN))..);
+        from.take_while(move |(target, _)| *target == place)
+            .filter_map(|(_, referrer)| self.versions.get(referrer))
+    }
+
+    pub fn context(&self, name: &str) -> Option<&Context> {
+        self.contexts.get(name)
+    }
+
+    /// The default context comes first.
+    pub fn contexts(&self) -> impl Iterator<Item = (&str, &Context)> {
+        self.contexts.iter().map(|(name, context)| (name.as_str(), context))
+    }
+
+    pub fn guid(&self, version: &Version) -> Guid {
+        let registered =
+            self.context(subject::context(&version.subject)).and_then(|each| each.schemas.get(&version.id));
+        registered.map_or_else(|| version.content.guid(), |registered| registered.guid)
+    }
+
+    /// A name without a context that the default context lacks means the subject of the first context that has it.
+    pub fn anywhere(&self, name: String) -> String {
+        if subject::context(&name) != DEFAULT_CONTEXT
+            || self.contexts.len() < 2 && self.context(DEFAULT_CONTEXT).is_some()
+        {
+            return name;
+        }
+        let candidates = self.contexts.keys().map(|context| subject::join(context, &name));
+        candidates.into_iter().find(|candidate| self.versions(candidate).next().is_some()).unwrap_or(name)
+    }
+
+    /// The config that applies: that of the subject, else of its context, else the one above all contexts.
+    pub fn config(&self, subject: &str) -> Config {
+        let mut found = scopes(subject).into_iter().filter_map(|scope| self.configs.get(&scope));
+        let nearest = found.next().cloned().unwrap_or_default();
+        self.with_level(found.fold(nearest, Config::inheriting))
+    }
+
+    pub fn with_level(&self, mut config: Config) -> Config {
+        config.compatibility_level.get_or_insert_with(|| self.default_level.name().to_owned());
+        config
+    }
+
+    /// The mode that applies, found as the config is.
+    pub fn mode(&self, subject: &str) -> Mode {
+        let mut found = scopes(subject).into_iter().filter_map(|scope| self.modes.get(&scope).copied());
+        found.clone().find(|mode| *mode == Mode::ReadOnlyOverride).or(found.next()).unwrap_or_default()
+    }
+}
+
+fn scopes(name: &str) -> [String; 3] {
+    [name.to_owned(), subject::join(subject::context(name), ""), GLOBAL.to_owned()]
+}
