@@ -12,6 +12,13 @@ use crate::table::{GlobalKTable, KTable, TableStore, source_processor};
 /// Nodes, stores and internal topics without a given name get numbers in the order of the calls, as on the JVM. A new
 /// operator therefore renames what follows it: name the stores and repartition topics of an application that will
 /// change.
+///
+/// A type without a serde cannot enter a topic or a store:
+///
+/// ```compile_fail,E0277
+/// let builder = streams_dsl::StreamsBuilder::new();
+/// builder.stream::<String, String>("in").map_values(|line| (line.len(), line)).to("out");
+/// ```
 #[derive(Default)]
 pub struct StreamsBuilder {
     graph: SharedGraph,

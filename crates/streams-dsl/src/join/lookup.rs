@@ -1,7 +1,6 @@
 //! The joins of a stream with a table or a global table. Each record of the stream looks up a row, and changes of the
 //! table send nothing.
 
-use std::borrow::Cow;
 use std::sync::Arc;
 
 use streams_topology::{BoxError, Context, Data, Item, Outcome, Processor, Record, SerdeOf};
@@ -95,6 +94,17 @@ impl<K: Item, V: Item> KStream<K, V> {
         self.look_up_globally(table, JoinType::Inner, Box::new(selector), joiner)
     }
 
+    /// [`join_global`](Self::join_global) with a joiner that also gets the key of the record.
+    pub fn join_global_with_key<KTable: Item, VTable: Item, VOut: Item>(
+        &self,
+        table: &GlobalKTable<KTable, VTable>,
+        selector: impl Fn(&K, &V) -> KTable + Send + Sync + 'static,
+        joiner: impl Fn(&K, &V, &VTable) -> VOut + Send + Sync + 'static,
+    ) -> KStream<K, VOut> {
+        let joiner = with_key(move |key, value, row| Some(joiner(key, value?, row?)));
+        self.look_up_globally(table, JoinType::Inner, Box::new(selector), joiner)
+    }
+
     /// [`join_global`](Self::join_global) that also keeps a record without a row.
     pub fn left_join_global<KTable: Item, VTable: Item, VOut: Item>(
         &self,
@@ -103,6 +113,17 @@ impl<K: Item, V: Item> KStream<K, V> {
         joiner: impl Fn(&V, Option<&VTable>) -> VOut + Send + Sync + 'static,
     ) -> KStream<K, VOut> {
         let joiner = without_key(move |value, row| Some(joiner(value?, row)));
+        self.look_up_globally(table, JoinType::Left, Box::new(selector), joiner)
+    }
+
+    /// [`left_join_global`](Self::left_join_global) with a joiner that also gets the key of the record.
+    pub fn left_join_global_with_key<KTable: Item, VTable: Item, VOut: Item>(
+        &self,
+        table: &GlobalKTable<KTable, VTable>,
+        selector: impl Fn(&K, &V) -> KTable + Send + Sync + 'static,
+        joiner: impl Fn(&K, &V, Option<&VTable>) -> VOut + Send + Sync + 'static,
+    ) -> KStream<K, VOut> {
+        let joiner = with_key(move |key, value, row| Some(joiner(key, value?, row)));
         self.look_up_globally(table, JoinType::Left, Box::new(selector), joiner)
     }
 
@@ -160,8 +181,7 @@ impl<K: Item, V: Item> KStream<K, V> {
             let Some(value) = record.value.as_ref().filter(|value| !is_null(value)) else {
                 return skip(context, NO_KEY_OR_VALUE);
             };
-            let key: Cow<K> = shown(record.key.as_ref())?;
-            let key = selector(&key, value);
+            let key = selector(&*shown(record.key.as_ref())?, value);
             let joined = lookup.join(context, present(&keys, Some(&key)), &record)?;
             joined.map_or(Ok(()), |joined| forward(context, record.with_value(Some(joined))))
         }));

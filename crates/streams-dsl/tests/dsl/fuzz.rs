@@ -20,7 +20,7 @@ fn damaged_changelogs() {
         let program = pick(&PROGRAMS, random);
         let (plan, records, mut kafka) =
             (build(program).unwrap().plan("app").unwrap(), ordered_inputs(program), Kafka::default());
-        kafka.run(&plan, &records[..15]).unwrap();
+        kafka.run(&plan, &records[..15], 1).unwrap();
         for record in
             kafka.topics.values_mut().flatten().filter(|record| record.topic.ends_with("-changelog"))
         {
@@ -28,7 +28,7 @@ fn damaged_changelogs() {
                 damage(record, random);
             }
         }
-        assert!(peak_of(|| kafka.run(&plan, &records[15..30]).is_ok()).1 < MEMORY_MAX);
+        assert!(peak_of(|| kafka.run(&plan, &records[15..30], 1).is_ok()).1 < MEMORY_MAX);
     });
 }
 

@@ -7,6 +7,8 @@ use std::time::Duration;
 use streams_dsl::*;
 use streams_topology::*;
 
+use crate::restart::{Kafka, PARTITIONS};
+
 type Row = (Option<String>, Option<String>);
 
 fn ms(millis: u64) -> Duration {
@@ -158,6 +160,40 @@ fn processors_reach_their_own_stores_those_of_tables_and_global_ones() {
         .into_iter()
         .for_each(|topic| driver.input_topic::<String, String>(topic).pipe("k", topic).unwrap());
     assert_eq!(output(&driver), [row("k", "intg")]);
+}
+
+#[test]
+fn a_join_with_a_global_table_can_use_the_key() {
+    let builder = StreamsBuilder::new();
+    let (stream, table) =
+        (builder.stream::<String, String>("in"), builder.global_table::<String, String>("g"));
+    stream
+        .join_global_with_key(&table, |_, value| value.clone(), |key, _, row| format!("{key}{row}"))
+        .to("out");
+    stream
+        .left_join_global_with_key(&table, |key, _| key.clone(), |key, _, row| format!("{key}{row:?}"))
+        .to("out");
+    let driver = uncached(&builder);
+    driver.input_topic::<String, String>("g").pipe("v", "!").unwrap();
+    driver.input_topic::<String, String>("in").pipe("k", "v").unwrap();
+    assert_eq!(output(&driver), [row("k", "k!"), row("k", "kNone")]);
+}
+
+#[test]
+fn the_window_of_a_key_chooses_the_partition_only_in_a_repartition_topic() {
+    let builder = StreamsBuilder::new();
+    let windows =
+        builder.stream::<String, String>("a").map(|key, value| (Windowed { key, start: 7, end: 9 }, value));
+    windows.to("out");
+    windows.repartition_with(Repartitioned::named("r"));
+    let (mut kafka, (topic, key, value)) =
+        (Kafka::default(), ("a".into(), Some("k".into()), Some("v".into())));
+    let record =
+        ProducerRecord { topic, partition: None, timestamp: Some(0), key, value, headers: Vec::new() };
+    kafka.run(&builder.build().unwrap().plan("app").unwrap(), &[record], 1).unwrap();
+    let expected = |key: &[u8]| Some(client::partition_of_key(key, PARTITIONS));
+    assert_eq!(kafka.topics["out"][0].partition, expected(b"k"));
+    assert_eq!(kafka.topics["app-r-repartition"][0].partition, expected(b"k\0\0\0\0\0\0\0\x07"));
 }
 
 #[test]

@@ -23,6 +23,9 @@ pub const PROGRAMS: [&str; 10] = [
     "table:a table:b outerJoin,store=j toStream to:out",
 ];
 
+/// The number of partitions among which the output chooses.
+pub const PARTITIONS: i32 = 1000;
+
 /// What Kafka keeps between two runs.
 #[derive(Default)]
 pub struct Kafka {
@@ -74,10 +77,10 @@ impl Kafka {
         Ok(task)
     }
 
-    /// Starts a task, and lets it process and commit each of the records.
-    pub fn run(&mut self, plan: &Arc<Plan>, records: &[ProducerRecord]) -> Result<()> {
+    /// Starts a task, and lets it process the records. It commits after every `batch` of them and after the last.
+    pub fn run(&mut self, plan: &Arc<Plan>, records: &[ProducerRecord], batch: usize) -> Result<()> {
         let mut task = self.start(plan)?;
-        for record in records {
+        for (record, count) in records.iter().zip(1..) {
             self.append(record.clone());
             let (topic, now) = (record.topic.clone(), record.timestamp.unwrap() * 1000);
             task.add_records(
@@ -85,9 +88,16 @@ impl Kafka {
                 self.read(&topic, self.topics[&topic].len() - 1),
             );
             task.process(now, 1)?;
+            if count % batch != 0 && count < records.len() {
+                continue;
+            }
             let commits = task.prepare_commit(now)?.unwrap();
             task.drain_output(|output| {
-                self.append(output.to_record());
+                let partition = match output.partitions(PARTITIONS)? {
+                    Partitions::One(partition) => Some(partition),
+                    _ => None,
+                };
+                self.append(ProducerRecord { partition, ..output.to_record() });
                 Ok::<_, Error>(())
             })?;
             self.committed.extend(
@@ -109,8 +119,8 @@ pub fn ordered_inputs(program: &str) -> Vec<ProducerRecord> {
     inputs(program).into_iter().zip(0..).map(timed).collect()
 }
 
-/// The results of a program whose task is replaced after every `length` records.
-fn results(program: &str, length: usize) -> Vec<String> {
+/// The results of a program whose task is replaced after every `length` records, and commits after every `batch`.
+fn results(program: &str, length: usize, batch: usize) -> Vec<String> {
     let (plan, mut kafka) = (build(program).unwrap().plan("app").unwrap(), Kafka::default());
     let mut records = ordered_inputs(program);
     let (topic, key, value) = ("a".into(), Some("a".into()), Some("closes all windows".into()));
@@ -122,7 +132,7 @@ fn results(program: &str, length: usize) -> Vec<String> {
         value,
         headers: Vec::new(),
     });
-    records.chunks(length).for_each(|records| kafka.run(&plan, records).unwrap());
+    records.chunks(length).for_each(|records| kafka.run(&plan, records, batch).unwrap());
     let mut results = kafka.topics.remove("out").unwrap();
     if program.contains("outerJoin:") {
         // A new task looks for records without a partner at once, and they get the headers of the record that it has
@@ -136,8 +146,18 @@ fn results(program: &str, length: usize) -> Vec<String> {
 #[test]
 fn restarts_change_no_result() {
     for program in PROGRAMS {
-        let once = results(program, usize::MAX);
+        let once = results(program, usize::MAX, 1);
         assert!(once.len() > 10, "{program}");
-        assert_eq!(results(program, 7), once, "{program}");
+        assert_eq!(results(program, 7, 1), once, "{program}");
+    }
+}
+
+#[test]
+fn a_suppression_sends_the_same_however_often_it_commits() {
+    for program in [
+        "table:a,nocache suppress:20,records=3 toStream to:out",
+        "stream:a table:b,nocache suppress:25 leftJoin to:out",
+    ] {
+        assert_eq!(results(program, 25, 10), results(program, usize::MAX, 1), "{program}");
     }
 }
