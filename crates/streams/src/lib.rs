@@ -1,3 +1,5 @@
+//! The runtime of Barnabas Streams. The crate also re-exports the DSL and the Processor API.
+//!
 #![doc = include_str!("../README.md")]
 #![deny(missing_docs)]
 

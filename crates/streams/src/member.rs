@@ -10,6 +10,7 @@ use client::messages::{
 };
 use client::{ApiRequest, Cluster, Connection, CoordinatorKind, Error, ErrorCode, Uuid};
 
+use crate::RunError;
 use crate::config::Protocol;
 use crate::instance::Shared;
 use crate::lookups;
@@ -63,9 +64,13 @@ impl Driver {
     async fn run_streams(&mut self, profile: Profile) {
         let link = Arc::clone(&self.link);
         // The broker creates missing topics too, but then assigns their tasks only after its assignment interval. So
-        // the member tries first, and leaves all errors to the broker.
-        let _ =
+        // the member tries first, and leaves all errors but those of its own settings to the broker.
+        let created =
             until_leaving(&link, lookups::create_internal_topics(&self.cluster, &self.shared.topics)).await;
+        if let Err(RunError::Cluster(error @ Error::Config(_))) = created {
+            link.handover().fail(error.into());
+            return link.thread.raise();
+        }
         let random = |half: u8| RandomState::new().hash_one(half) as i64;
         let member_id = Uuid::from_halves(random(0), random(1)).to_string();
         let mut member = StreamsMember::new(profile, Arc::clone(&self.shared.topics), member_id);

@@ -14,6 +14,7 @@ mod writer;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use client::{Cluster, GroupOffsets, PartitionReader, TopicPartition};
 
@@ -31,6 +32,8 @@ use crate::{Reaction, RunError, TaskId};
 
 /// The shortest time between two updates of a thread's metrics.
 const PUBLISH_INTERVAL_MS: i64 = 100;
+/// How long a thread that ends waits for its member to leave the group.
+const LEAVE_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// How the instance reaches a thread.
 #[derive(Debug, Default)]
@@ -111,7 +114,9 @@ pub fn run(shared: &Arc<Shared>, number: usize, control: &Control) -> Option<(Ru
         handover.ending = Some(if is_for_all { Ending::ShutDownApplication } else { Ending::Leave })
     });
     // If the coordinator does not answer, it removes the member when its session expires.
-    member.map(|end| end.recv_timeout(shared.settings.main.cluster.config.request_timeout));
+    let time_limit =
+        if is_for_all { shared.settings.main.cluster.config.request_timeout } else { LEAVE_TIME_MAX };
+    member.map(|end| end.recv_timeout(time_limit));
     failure
 }
 

@@ -1,8 +1,9 @@
 //! One instance: counting, restarts, restoring, pauses and purges.
 
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, mpsc};
+use std::time::Duration;
 
-use barnabas_streams::{RestoreStep, Status, Streams};
+use barnabas_streams::{Record, RestoreStep, Status, Streams, StreamsBuilder};
 use client::{EARLIEST, IsolationLevel, TopicPartition};
 use test_node::TestNode;
 
@@ -48,6 +49,30 @@ fn streams_protocol_exactly_once() {
 #[test]
 fn classic_protocol_exactly_once() {
     counts_across_restarts("classic", EXACTLY_ONCE);
+}
+
+#[test]
+fn a_commit_waits_for_asynchronous_calls() {
+    let (setup, builder, (started, has_started)) = (Setup::new(), StreamsBuilder::new(), mpsc::channel());
+    let gate = Arc::new(tokio::sync::Semaphore::new(0));
+    let of_calls = gate.clone();
+    let call = move |record: Record<String, String>| {
+        let (gate, _) = (of_calls.clone(), started.send(()));
+        async move {
+            drop(gate.acquire().await?);
+            tokio::time::sleep(Duration::from_millis(1)).await;
+            Ok(vec![record])
+        }
+    };
+    builder.stream::<String, String>("input").process_async(4, call).to("output");
+    setup.write("input", &[("k", "a")]);
+    let streams =
+        Streams::start(&builder.build().unwrap(), &setup.config("only", "streams", EXACTLY_ONCE)).unwrap();
+    has_started.recv_timeout(PATIENCE).unwrap();
+    streams.stop();
+    gate.add_permits(1);
+    streams.wait().unwrap();
+    assert_eq!(setup.texts("output", 1), ["a"]);
 }
 
 #[test]

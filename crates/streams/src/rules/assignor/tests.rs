@@ -121,3 +121,33 @@ fn user_data_survives_a_round_trip_and_damage() {
         assert!(peak < 100 * damaged.len() + 10_000, "{peak} bytes");
     });
 }
+
+/// `Assignments.java` has written the file, and describes its lines.
+#[test]
+fn the_results_are_those_of_kafka() {
+    let list = |tasks: &BTreeSet<TaskId>| Vec::from_iter(tasks.iter().map(TaskId::to_string)).join(",");
+    for line in include_str!("../../../testdata/assignments.txt").lines() {
+        let parts = Vec::from_iter(
+            line.split(" | ")
+                .map(|part| Vec::from_iter(part.split(' ').map(|word| word.trim_matches(['[', ']'])))),
+        );
+        let [stateful, stateless, standbys, warmups_max] =
+            [0, 1, 2, 3].map(|index| parts[0][index].parse::<usize>().unwrap());
+        let (stateful, stateless) = (tasks(0, stateful as u64), tasks(1, stateless as u64));
+        let instance = |words: &Vec<&str>| Instance {
+            capacity: words[0].parse().unwrap(),
+            lags: stateful.iter().copied().zip(words[1].split(',').map(|lag| lag.parse().unwrap())).collect(),
+            ..Default::default()
+        };
+        let mut instances = Vec::from_iter(parts[1..].iter().map(instance));
+        let options = Options { acceptable_lag: 10, warmups_max, standbys, ..Default::default() };
+        assert_eq!(
+            assign(&mut instances, &stateful, &stateless, &options).to_string(),
+            parts[0][4],
+            "{line}"
+        );
+        for (instance, words) in instances.iter().zip(&parts[1..]) {
+            assert_eq!([list(&instance.active), list(&instance.standby)], words[2..], "{line}");
+        }
+    }
+}
