@@ -8,6 +8,7 @@ use super::{Avro, Field, Id, Kind, Named, Node, split_name};
 use crate::{Import, excerpt, json_text};
 
 const NAME_BYTES_MAX: usize = 1024;
+const ALIASES_MAX: usize = 10_000;
 const NODES_MAX: usize = 200_000;
 const TYPE_ATTRIBUTES: &[&str] =
     &["doc", "fields", "items", "name", "namespace", "size", "symbols", "values", "type", "aliases"];
@@ -21,6 +22,8 @@ struct Parser {
     names: BTreeMap<String, Id>,
     /// Two imports may each define a type that they share.
     is_import: bool,
+    /// The aliases of types, each of which holds a full name.
+    aliases: usize,
 }
 
 impl Avro {
@@ -120,8 +123,12 @@ impl Parser {
             return Err(format!("the type {full_name} is defined twice"));
         }
         let namespace = split_name(&full_name).0;
-        let aliases =
-            aliases(object)?.iter().map(|alias| qualify(alias, namespace)).collect::<Result<_, _>>()?;
+        let aliases = aliases(object)?;
+        self.aliases += aliases.len();
+        if self.aliases > ALIASES_MAX {
+            return Err(format!("the types have more than {ALIASES_MAX} aliases"));
+        }
+        let aliases = aliases.iter().map(|alias| qualify(alias, namespace)).collect::<Result<_, _>>()?;
         // The node exists before its fields do, because they may refer to it.
         let id = self.add(Kind::Null, others(object, TYPE_ATTRIBUTES))?;
         let doc = text(object, "doc").map(str::to_owned);

@@ -8,7 +8,7 @@ use prost_reflect::prost_types::{
 use prost_reflect::{FileDescriptor, Kind, MessageDescriptor};
 use protox::file::{File, FileResolver, GoogleFileResolver};
 
-use super::{Protobuf, is_generated_entry, options, serialized, well_known};
+use super::{Protobuf, is_generated_entry, options, qualify, serialized, well_known};
 use crate::{Import, excerpt};
 
 /// The name of the file, as in Confluent's descriptors.
@@ -43,16 +43,30 @@ pub(super) fn link(text: &str, imports: &[Import]) -> Result<Protobuf, String> {
         file.source_code_info = None;
         file.message_type.iter_mut().for_each(move_entries_to_end);
     }
-    // Confluent accepts custom options whose definition is not imported.
-    let linked = compile(files.clone()).or_else(|_| {
-        let is_custom = |option: &UninterpretedOption| option.name.iter().any(|part| part.is_extension);
-        files
-            .values_mut()
-            .for_each(|file| each_option_list(file, &mut |list| list.retain(|option| !is_custom(option))));
-        compile(files)
-    })?;
+    // The linker panics on options whose own types are malformed, so it first runs without those options.
+    let defines_options = files.values().any(|file| defines_options(file.package(), &file.message_type));
+    let (mut plain, mut has_more) = (files.clone(), false);
+    for file in plain.values_mut() {
+        each_option_list(file, &mut |list| {
+            let is_custom = |option: &UninterpretedOption| option.name.iter().any(|part| part.is_extension);
+            has_more |= !defines_options && list.iter().any(is_custom);
+            list.retain(|option| !defines_options && !is_custom(option));
+        });
+    }
+    let linked = compile(plain)?;
     linked.parent_pool().all_messages().filter(MessageDescriptor::is_map_entry).try_for_each(check_entry)?;
-    Ok(Protobuf { written, linked })
+    // Confluent accepts custom options whose definition is not imported.
+    let with_options = if has_more { compile(files).ok() } else { None };
+    Ok(Protobuf { written, linked: with_options.unwrap_or(linked) })
+}
+
+/// Whether the messages take the place of those in Google's `descriptor.proto`.
+fn defines_options(scope: &str, messages: &[DescriptorProto]) -> bool {
+    messages.iter().any(|message| match scope {
+        "google.protobuf" => message.name().ends_with("Options"),
+        "" | "google" => defines_options(&qualify(scope, message.name()), &message.nested_type),
+        _ => false,
+    })
 }
 
 fn compile(files: BTreeMap<String, FileDescriptorProto>) -> Result<FileDescriptor, String> {
@@ -74,17 +88,22 @@ fn parse(name: &str, text: &str) -> Result<FileDescriptorProto, String> {
         )
     })?;
     let mut file = file.file_descriptor_proto().clone();
+    check_names(&file)?;
+    let mut result = Ok(());
+    each_option_list(&mut file, &mut |list| {
+        result = result.clone().and_then(|()| list.iter().try_for_each(options::check))
+    });
+    result.map(|()| file)
+}
+
+pub(super) fn check_names(file: &FileDescriptorProto) -> Result<(), String> {
     let services = file.service.iter().map(|service| service.name().len());
     let inner =
         file.message_type.iter().map(longest_name).chain(file.enum_type.iter().map(|each| each.name().len()));
     if file.package().len() + inner.chain(services).max().unwrap_or(0) > FULL_NAME_BYTES_MAX {
         return Err(format!("a full name is longer than {FULL_NAME_BYTES_MAX} bytes"));
     }
-    let mut result = Ok(());
-    each_option_list(&mut file, &mut |list| {
-        result = result.clone().and_then(|()| list.iter().try_for_each(options::check))
-    });
-    result.map(|()| file)
+    Ok(())
 }
 
 fn longest_name(message: &DescriptorProto) -> usize {

@@ -33,6 +33,7 @@ pub(super) fn to_text(bytes: &[u8], pool: Option<&DescriptorPool>) -> Result<Str
     spell_options(&mut message);
     let mut file: FileDescriptorProto = message.transcode_to().map_err(invalid)?;
     file.source_code_info = None;
+    super::link::check_names(&file)?;
     prepare(&mut file.message_type, file.extension.iter_mut().collect(), 0)?;
     let syntax = if file.syntax() == "proto3" { "" } else { "syntax = \"proto2\";\n" };
     Ok(syntax.to_owned() + &text::write(&file, Style { linked: None, has_extensions: true }))

@@ -1,6 +1,7 @@
 //! Protobuf's bytes to and from its JSON mapping. Fields with their default value are shown, as Confluent shows them.
 
 use prost_reflect::prost::Message;
+use prost_reflect::prost_types::Any;
 use prost_reflect::{DynamicMessage, ReflectMessage, SerializeOptions};
 use serde_json::Value;
 
@@ -49,20 +50,15 @@ impl Inspection {
         let mut values =
             message.fields().map(|field| field.1).chain(message.extensions().map(|field| field.1));
         values.try_for_each(|value| self.value(value, depth))?;
-        match (descriptor.full_name(), message.get_field_by_number(1), message.get_field_by_number(2)) {
-            ("google.protobuf.Any", Some(url), Some(bytes)) => {
-                let name = url.as_str().and_then(|url| url.rsplit('/').next()).unwrap_or_default();
-                let (Some(inner), Some(bytes)) =
-                    (descriptor.parent_pool().get_message_by_name(name), bytes.as_bytes())
-                else {
-                    return Ok(());
-                };
-                self.spend(bytes.len())?;
-                // Each Any starts a decoder of its own, which may go as deep again.
-                self.message(&DynamicMessage::decode(inner, bytes.clone()).map_err(excerpt)?, depth + 10)
-            }
-            _ => Ok(()),
+        if descriptor.full_name() != "google.protobuf.Any" {
+            return Ok(());
         }
+        let Any { type_url, value } = message.transcode_to().map_err(excerpt)?;
+        let name = type_url.rsplit('/').next().unwrap_or_default();
+        let Some(inner) = descriptor.parent_pool().get_message_by_name(name) else { return Ok(()) };
+        self.spend(value.len())?;
+        // Each Any starts a decoder of its own, which may go as deep again.
+        self.message(&DynamicMessage::decode(inner, value.as_slice()).map_err(excerpt)?, depth + 10)
     }
 
     fn value(&mut self, value: &prost_reflect::Value, depth: usize) -> Result<(), String> {

@@ -50,8 +50,8 @@ fn changed_schemas_never_panic_and_their_stored_text_is_stable() {
     each_seed(600, |random| {
         let format = *pick(&FORMATS, random);
         let mut text = pick(&tables[format as usize], random).1.clone();
-        if format == Format::Protobuf && random.one_in(4) {
-            text = (*pick(&[texts::PROTO2, texts::PROTO2, texts::PROTO3], random)).to_owned();
+        if format == Format::Protobuf && random.one_in(2) {
+            text = (*pick(&[texts::PROTO2, texts::OPTIONS, texts::PROTO3], random)).to_owned();
         }
         let original = parse(format, &text);
         let changed = match original.formatted("serialized").unwrap().filter(|_| random.one_in(3)) {

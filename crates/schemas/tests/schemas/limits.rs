@@ -75,3 +75,20 @@ fn deep_protobuf_values_are_refused() {
     });
     assert!(schema.decode(&packed, &[]).unwrap_err().to_string().contains("nested deeper"));
 }
+
+#[test]
+fn a_schema_may_define_googles_types_in_another_shape() {
+    let types = "message FieldOptions { optional string packed = 2; } message Any { optional int32 a = 1; }
+        message Timestamp { repeated Timestamp seconds = 1; } message Value { optional string a = 6; }
+        message M { repeated int32 a = 1 [packed = 'x']; optional Any b = 2; optional Timestamp c = 3; optional Value d = 4; }";
+    for text in [
+        format!("package google.protobuf; {types}"),
+        format!("package google; message protobuf {{ {types} }}"),
+    ] {
+        let schema = parse(Format::Protobuf, &text);
+        let message = schema.message_indexes("google.protobuf.M").unwrap();
+        assert!(schema.decode(b"\x12\x02\x08\x01", &message).is_err());
+        assert!(schema.decode(b"\x1a\x02\x0a\x00", &message).is_err());
+        assert!(schema.encode(&json!({"c": "2020-01-01T00:00:00Z"}), &message).is_err());
+    }
+}

@@ -21,6 +21,11 @@ message A { required string s = 1 [default = "a\"b"]; optional bytes b = 2 [defa
   repeated group G = 3 { optional double d = 4 [default = -inf]; } enum E { option allow_alias = true; X = -1; Y = -1; reserved 5; } }
 extend A { optional A.E e = 100 [default = X]; }"#;
 
+pub const OPTIONS: &str = r#"syntax = "proto2"; import "google/protobuf/descriptor.proto";
+message O { enum E { A = 0; } optional E e = 1; map<string, O> m = 2; repeated sint32 r = 3; optional O o = 4; optional float f = 5; }
+extend google.protobuf.MessageOptions { optional O o = 5000; repeated bytes b = 5001; }
+message M { option (o) = { e: A m { key: "k" value { r: [1, -2] } } }; option (o).o.f = 1.5; option (b) = "b"; option deprecated = true; }"#;
+
 #[test]
 fn protobuf_is_stored_without_comments_in_a_fixed_order() {
     let expected = r#"syntax = "proto3";
