@@ -1,4 +1,5 @@
-// Runs the scenarios in Chromium, in the order of their names, against one cluster.
+// Runs the scenarios in Chromium against one cluster. They start in the order of their names, a few at a time.
+// A scenario that exports `isAlone` has the cluster to itself.
 //
 //   BARNABAS_BINARY=... node tests/run.js [--screenshots] [--source] [WORD]...
 //
@@ -16,6 +17,8 @@ import { Cluster } from "./cluster.js";
 import { run, stopAll } from "./processes.js";
 import { Visitor } from "./visitor.js";
 
+const AT_A_TIME = 3;
+
 const { values: flags, positionals: words } = parseArgs({
   options: { screenshots: { type: "boolean" }, source: { type: "boolean" } },
   allowPositionals: true,
@@ -32,15 +35,14 @@ async function checkEmbeddedBundle(url) {
   }
 }
 
-/** Tells whether the scenario has passed. A failure leaves a picture of each browser. */
-async function play(name, browser, cluster) {
+/** A failure sets the exit code, and leaves a picture of each browser. */
+async function play(name, scenario, browser, cluster) {
   const visitors = [];
   const visit = async (options) => {
     visitors.push(await Visitor.open(browser, { url: cluster.url, screenshots, assets, ...options }));
     return visitors.at(-1);
   };
   const began = performance.now();
-  const { default: scenario } = await import(`./scenarios/${name}`);
   const failures = await scenario({ cluster, visit }).then(
     () => [],
     (error) => [error],
@@ -55,7 +57,19 @@ async function play(name, browser, cluster) {
       await page.screenshot({ path: join(folder, `failed-${name}-${index}.png`), caret: "initial" });
     await page.context().close();
   }
-  return failures.length === 0;
+  if (failures.length > 0) process.exitCode = 1;
+}
+
+async function playAll(names, browser, cluster) {
+  const playing = new Set();
+  for (const name of names) {
+    const { default: scenario, isAlone } = await import(`./scenarios/${name}`);
+    while (playing.size >= (isAlone ? 1 : AT_A_TIME)) await Promise.race(playing);
+    const end = play(name, scenario, browser, cluster).finally(() => playing.delete(end));
+    playing.add(end);
+    if (isAlone) await end;
+  }
+  await Promise.all(playing);
 }
 
 const all = readdirSync(join(root, "tests/scenarios")).sort();
@@ -70,9 +84,7 @@ const cluster = new Cluster(folder);
 try {
   await cluster.start();
   if (!assets) await checkEmbeddedBundle(cluster.url);
-  for (const name of chosen) {
-    if (!(await play(name, browser, cluster))) process.exitCode = 1;
-  }
+  await playAll(chosen, browser, cluster);
 } finally {
   await Promise.all([browser.close(), stopAll()]);
 }

@@ -44,7 +44,7 @@ export function addSidebarEntry(entry: SidebarEntry) {
   insert(sidebarEntries, entry);
 }
 
-/** Adds `/topics/NAME/ID`. Orders: messages 10, partitions 30, groups 40, configs 50, charts 60, access 70. */
+/** Adds `/topics/NAME/ID`. Orders: messages 10, produce 20, partitions 30, groups 40, configs 50, charts 60, access 70. */
 export function addTopicTab(tab: Tab<{ topic: string }>) {
   insert(topicTabs, tab);
 }

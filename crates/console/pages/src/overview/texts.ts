@@ -26,7 +26,7 @@ export const t = defineTexts(
     welcome: "Start with a topic",
     steps: [
       "Create a topic. A topic is a named log of messages.",
-      "On the topic's page, choose Produce, type a message, and see it arrive.",
+      "On the topic's tab Produce, type a message, and see it arrive.",
       "Connect your programs. The page Groups then shows how far they have read.",
     ],
     connectTo: "Kafka clients connect to",
@@ -78,7 +78,7 @@ export const t = defineTexts(
     welcome: "从创建主题开始",
     steps: [
       "创建一个主题。主题是一份有名称的消息日志。",
-      "在主题页面发送一条消息，并查看它的到达。",
+      "在主题页面发送一条消息，即可看到它实时到达。",
       "连接您的程序。“消费组”页面会显示它们的消费进度。",
     ],
     connectTo: "Kafka 客户端的连接地址：",

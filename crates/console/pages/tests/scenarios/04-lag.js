@@ -15,7 +15,7 @@ export default async function ({ cluster, visit }) {
   };
   const user = await visit();
   await user.go("/");
-  await user.see("1 group is lagging");
+  await user.see(/groups? (is|are) lagging/);
   await user.row("billing", "Lagging", "1,200").waitFor();
   await user.look("overview");
   await user.open("Topics");

@@ -31,6 +31,8 @@ async function createTopics(address, names) {
   socket.destroy();
 }
 
+export const isAlone = true;
+
 export default async function ({ cluster, visit }) {
   for (let first = 0; first < COUNT; first += BATCH) {
     await createTopics(

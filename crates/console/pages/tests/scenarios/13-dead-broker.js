@@ -2,6 +2,8 @@
 
 import { until } from "../processes.js";
 
+export const isAlone = true;
+
 export default async function ({ cluster, visit }) {
   await cluster.createTopic("sturdy", "--partitions 3");
   await cluster.createTopic("fragile", "--replica-assignment 3");

@@ -1,0 +1,50 @@
+// A topic's messages: the newest, from an offset, a search that a colleague opens by its address, one message, a file.
+
+import assert from "node:assert/strict";
+
+const order = (id) => [`order-${id}`, JSON.stringify({ id, item: { name: id === 77 ? "teapot" : "cup" }, paid: true })];
+
+export default async function ({ cluster, visit }) {
+  await cluster.createTopic("orders", "--partitions 1");
+  await cluster.produce(
+    "orders",
+    Array.from({ length: 300 }, (_, id) => order(id)),
+  );
+  const user = await visit();
+  await user.go("/topics/orders");
+  await user.row("order-299").waitFor();
+  await user.look("topic-messages");
+  await user.press("From offset");
+  await user.fill("Offset", "120");
+  await user.row("order-0").waitFor({ state: "detached" });
+  await user.row("120", "order-120").waitFor();
+  await user.press("Oldest");
+  await user.fill("Search key, value, headers", "teapot");
+  await user.see(/Found 1 of 300 read.*The search is complete/);
+  await user.press("Filters and formats");
+  await user.look("topic-search");
+
+  const colleague = await visit();
+  await colleague.page.goto(user.page.url());
+  await colleague.row("order-77").getByTitle("Open the message").click();
+  await colleague.see('"teapot"', colleague.dialog);
+  await colleague.look("message");
+  const saved = await colleague.download(() => colleague.follow("Download as JSON", colleague.dialog));
+  assert.equal(JSON.parse(saved).offset, 77);
+  await user.press("Live");
+  await user.main.getByRole("button", { name: "Pause" }).waitFor();
+  await colleague.press("Send again");
+  await colleague.submit("Send");
+  await user.row("300", "order-77").waitFor();
+
+  await user.tab("Produce");
+  await user.see("Waiting for messages");
+  await user.press("A file");
+  const buffer = Buffer.from("\ufefffirst line\r\nsecond line\r\n");
+  await user.main.getByLabel("Text file").setInputFiles({ name: "lines.txt", mimeType: "text/plain", buffer });
+  await user.press("Send");
+  await user.row("301", "first line").waitFor();
+  await user.row("302", "second line").waitFor();
+  await user.tab("Charts");
+  await user.main.getByRole("img", { name: "Size" }).waitFor();
+}

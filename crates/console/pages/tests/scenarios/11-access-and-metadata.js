@@ -1,0 +1,46 @@
+// A user, an ACL and a quota are made on the page Access, and the metadata tree is walked. Kafka's tools confirm them.
+
+import { until } from "../processes.js";
+
+export default async function ({ cluster, visit }) {
+  const told = (line, pattern) => until(`${pattern} from ${line}`, async () => pattern.test(await cluster.tool(line)));
+  const user = await visit();
+  await user.go("/access");
+  await user.press("Create user");
+  await user.fill("Name", "carol");
+  await user.fill("Password", "carol-secret");
+  await user.fill("The password again", "carol-secret");
+  await user.submit("Create");
+  await user.row("carol").waitFor();
+  await told("kafka-configs --describe --entity-type users", /carol.*SCRAM/);
+  await user.look("access-users");
+
+  await user.press("Actions", user.row("carol"));
+  await user.press("Grant access");
+  await user.press("Consumer");
+  await user.fill("Topics", "reports*");
+  await user.fill("Groups", "analysts");
+  await user.look("access-grant");
+  await user.submit("Create ACLs");
+  await told("kafka-acls --list --principal User:carol", /name=reports, patternType=PREFIXED/);
+  await user.tab("ACLs");
+  await user.see("analysts");
+  await user.look("access-acls");
+
+  await user.tab("Quotas");
+  await user.press("Set quota");
+  await user.dialog.getByRole("textbox", { name: "User" }).fill("carol");
+  await user.fill("Produce, bytes/s", "1048576");
+  await user.submit("Save");
+  await user.row("1 MiB/s").waitFor();
+  await told("kafka-configs --describe --entity-type users", /producer_byte_rate=1048576/);
+  await user.look("access-quotas");
+  await user.tab("Tokens");
+  await user.see(/Tokens need a login|no secret for tokens/);
+
+  await user.open("Metadata");
+  for (const directory of ["image", "cluster", "brokers"]) await user.follow(directory, user.page.getByRole("table"));
+  await user.follow("2", user.page.getByRole("table"));
+  await user.see(cluster.nodes[1].open.split(":")[1]);
+  await user.look("metadata");
+}
