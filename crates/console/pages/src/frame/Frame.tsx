@@ -17,7 +17,7 @@ import {
 } from "../kit";
 import { sidebarEntries } from "../kit/registry";
 import { pageAddress } from "../kit/router";
-import type { Me } from "../kit/session";
+import type { Cluster, Me } from "../kit/session";
 import { Preferences } from "./Preferences";
 import { SearchButton } from "./Search";
 import { t } from "./texts";
@@ -76,6 +76,12 @@ export function Frame({ me, children }: { me: Me; children: ComponentChildren })
   );
 }
 
+/** The cluster of a node has the product's name, which already stands above it. */
+function labelOf({ name, error }: Cluster): string {
+  if (name !== "Barnabas") return name;
+  return error === null ? t.connected : t.notConnected;
+}
+
 export function ClusterSwitch({ me }: { me: Me }) {
   const cluster = currentCluster();
   const options = me.clusters.map(
@@ -86,7 +92,7 @@ export function ClusterSwitch({ me }: { me: Me }) {
     <div class="cluster">
       <span class={`dot ${cluster?.error === null ? "good" : cluster?.needs_login ? "neutral" : "bad"}`} />
       {cluster && options.length === 1 ? (
-        <span title={cluster.cluster_id ?? ""}>{cluster.name}</span>
+        <span title={cluster.cluster_id ?? ""}>{labelOf(cluster)}</span>
       ) : (
         <Select aria-label={t.cluster} value={cluster?.name ?? ""} options={options} onChange={open} />
       )}

@@ -5,6 +5,8 @@ import { defineTexts } from "../kit";
 export const t = defineTexts(
   {
     cluster: "Cluster",
+    connected: "Connected",
+    notConnected: "Not connected",
     menu: "Menu",
     pages: "Pages",
     kinds: { page: "Page", topic: "Topic", group: "Group", broker: "Broker", transaction: "Transaction", user: "User" },
@@ -30,6 +32,8 @@ export const t = defineTexts(
   },
   {
     cluster: "集群",
+    connected: "已连接",
+    notConnected: "未连接",
     menu: "菜单",
     pages: "页面",
     kinds: { page: "页面", topic: "主题", group: "消费组", broker: "Broker", transaction: "事务", user: "用户" },

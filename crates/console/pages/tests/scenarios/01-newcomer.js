@@ -7,7 +7,8 @@ export const isAlone = true;
 export default async function ({ cluster, visit }) {
   const user = await visit();
   await user.page.goto("/");
-  await user.see("The cluster is healthy");
+  // The disk of the machine that runs this test may be almost full.
+  await user.see(/The cluster is healthy|A disk of broker 1 is/);
   await user.see("Start with a topic");
   await user.see(cluster.nodes[0].open);
   await user.look("overview-empty");

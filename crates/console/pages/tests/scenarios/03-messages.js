@@ -38,7 +38,7 @@ export default async function ({ cluster, visit }) {
   await user.row("300", "order-77").waitFor();
 
   await user.tab("Produce");
-  await user.see("Waiting for messages");
+  await user.row("order-299").waitFor();
   await user.press("A file");
   const buffer = Buffer.from("\ufefffirst line\r\nsecond line\r\n");
   await user.main.getByLabel("Text file").setInputFiles({ name: "lines.txt", mimeType: "text/plain", buffer });

@@ -8,7 +8,7 @@ export default async function ({ cluster, visit }) {
   await cluster.addIdleGroup("结算组", "dingdan");
   const user = await visit({ locale: "zh-CN" });
   await user.go("/");
-  await user.see("集群运行正常");
+  await user.see(/集群运行正常|的一块磁盘已使用/);
   assert.equal(await user.page.locator("html").getAttribute("lang"), "zh-CN");
   await user.look("chinese-overview");
   await user.visitEveryPage(async () => assert.match(await user.main.innerText(), /\p{Script=Han}/u));

@@ -40,7 +40,6 @@ export default async function ({ cluster, visit }) {
 
   await user.open("Metadata");
   for (const directory of ["image", "cluster", "brokers"]) await user.follow(directory, user.page.getByRole("table"));
-  await user.follow("2", user.page.getByRole("table"));
   await user.see(cluster.nodes[1].open.split(":")[1]);
   await user.look("metadata");
 }

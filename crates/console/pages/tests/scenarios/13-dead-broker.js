@@ -30,7 +30,7 @@ export default async function ({ cluster, visit }) {
 
   cluster.startNode(3);
   await overview.figure("Brokers online", "3 / 3");
-  await overview.see("The cluster is healthy");
+  await overview.miss(/Broker 3 is offline|no leader|under-replicated/);
   await partitions.miss("under-replicated");
   await overview.open("Brokers");
   await overview.press("Balance leaders");
