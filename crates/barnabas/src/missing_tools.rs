@@ -15,7 +15,7 @@ const MISSING: &[(&str, &str)] = &[
     ("kafka-share-groups", SHARE_GROUPS),
     (
         "kafka-streams-application-reset",
-        "Barnabas has no Kafka Streams of its own yet. Run Apache Kafka's script against this cluster",
+        "Barnabas cannot reset a Streams application yet. Run Apache Kafka's script against this cluster",
     ),
     ("kafka-verifiable-share-consumer", SHARE_GROUPS),
 ];

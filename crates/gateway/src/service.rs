@@ -35,8 +35,14 @@ pub fn router(gateway: Arc<Gateway>, routes: Routes) -> Router {
     let document = json(document);
     router
         .route("/openapi.json", get(async move || ([(CONTENT_TYPE, "application/json")], document)))
-        .method_not_allowed_fallback(async || ApiError::new(405, "HTTP 405 Method Not Allowed"))
-        .fallback(async || ApiError::not_found("HTTP 404 Not Found"))
+        .method_not_allowed_fallback(async || {
+            ApiError::new(405, "HTTP 405 Method Not Allowed. /openapi.json lists the methods of each path.")
+        })
+        .fallback(async || {
+            ApiError::not_found(
+                "HTTP 404 Not Found. Begin at /v3/clusters or /topics; /openapi.json lists all paths.",
+            )
+        })
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
         .layer(from_fn_with_state(Arc::clone(&gateway), around))
         .with_state(gateway)

@@ -88,7 +88,7 @@ impl Format {
 
 /// A key or a value in v3.
 #[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = r#"an object such as {"type": "STRING", "data": "hello"}"#)]
 #[schema(as = RecordData)]
 pub struct Data<'a> {
     /// BINARY (the default), JSON or STRING.
@@ -151,7 +151,8 @@ pub fn from_base64(text: &str) -> Result<Bytes, ApiError> {
 fn not_base64() -> ApiError {
     ApiError::new(
         BAD_REQUEST,
-        "Binary data must be a string in base64. To send text or JSON, name that format.",
+        "Binary data must be a string in base64. For JSON, send `Content-Type: application/vnd.kafka.json.v2+json` in v2. \
+         In v3, add \"type\": \"JSON\" or \"type\": \"STRING\" beside \"data\".",
     )
 }
 

@@ -92,6 +92,9 @@ fn print_first_steps(folder: &Folder) -> anyhow::Result<()> {
     print!("{}", first_steps(&nodes::servers(&nodes[..1])));
     println!("  stop      {} cluster stop --folder {}", program(), quoted(&folder.path().canonicalize()?));
     if let Some(line) = nodes.iter().find_map(|node| folder.console_line(node.id)) {
+        if let Some(file) = folder.command_config() {
+            println!("  browser   log in as admin, with the password in {file}");
+        }
         println!("{line}");
     }
     Ok(())

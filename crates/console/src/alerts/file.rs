@@ -109,7 +109,14 @@ impl Section {
     }
 
     fn required(&mut self, key: &'static str) -> Result<String> {
-        self.optional(key).ok_or_else(|| self.fault(key, "is missing"))
+        self.optional(key).ok_or_else(|| self.missing(key))
+    }
+
+    fn missing(&self, key: &str) -> String {
+        match settings::did_you_mean(key, self.values.keys().map(String::as_str)) {
+            Some(typed) => self.fault(typed, &format!("is not known (did you mean {key}?)")),
+            None => self.fault(key, "is missing"),
+        }
     }
 
     fn fault(&self, key: &str, what: &str) -> String {
@@ -141,8 +148,8 @@ impl Section {
         range: std::ops::RangeInclusive<i64>,
         default: Option<i64>,
     ) -> Result<i64> {
-        let number =
-            self.optional(key).map_or(default, |text| text.parse().ok()).filter(|it| range.contains(it));
+        let Some(text) = self.optional(key) else { return default.ok_or_else(|| self.missing(key)) };
+        let number = text.parse().ok().filter(|it| range.contains(it));
         number.ok_or_else(|| {
             self.fault(key, &format!("must be a whole number from {} to {}", range.start(), range.end()))
         })
@@ -169,7 +176,7 @@ fn rule(mut section: Section, receivers: &[Receiver]) -> Result<Rule> {
             let groups = section.list("groups").unwrap_or_else(|| vec!["*".to_owned()]);
             (groups, section.number("records", 0..=i64::MAX, None)?, 5)
         }
-        Kind::Silent => (section.list("topics").ok_or_else(|| section.fault("topics", "is missing"))?, 0, 15),
+        Kind::Silent => (section.list("topics").ok_or_else(|| section.missing("topics"))?, 0, 15),
         Kind::Disk => (Vec::new(), section.number("percent", 1..=100, Some(85))?, 0),
         Kind::Certificate => (Vec::new(), section.number("days", 1..=36_500, Some(14))?, 0),
         Kind::Offline => (Vec::new(), 0, 1),
@@ -248,8 +255,7 @@ fn mail(section: &mut Section) -> Result<Mail> {
         (Some(user), Some(password)) => Some((user, password)),
         _ => return Err(section.fault("user", "and its password must be given together")),
     };
-    let (from, to) =
-        (section.required("from")?, section.list("to").ok_or_else(|| section.fault("to", "is missing"))?);
+    let (from, to) = (section.required("from")?, section.list("to").ok_or_else(|| section.missing("to"))?);
     let address =
         |key, text: &str| text.parse::<Mailbox>().map_err(|_| section.fault(key, "is not an e-mail address"));
     let to = to.iter().map(|text| address("to", text)).collect::<Result<_>>()?;
@@ -287,7 +293,8 @@ mod tests {
     fn mistakes_are_refused_by_name_and_without_secrets() {
         for (lines, expected) in [
             ("rule.a.type=lags", "rule.a.type must be one of: lag, offline"),
-            ("rule.a.type=lag", "rule.a.records must be a whole number"),
+            ("rule.a.type=lag\nrule.a.records=1k", "rule.a.records must be a whole number"),
+            ("rule.a.type=lag\nrule.a.record=1", "rule.a.record is not known (did you mean records?)"),
             (
                 "rule.a.type=disk\nrule.a.topics=x",
                 "rule.a.topics is not known. The settings here are: type, percent",

@@ -1,6 +1,6 @@
 //! The alerts that have begun, and who has been told. Each receiver hears of an alert once, and once of its end.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -33,6 +33,8 @@ pub enum State {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ledger {
     pub entries: Vec<Entry>,
+    /// Why the last message has not reached a receiver, by its name.
+    pub failures: BTreeMap<String, String>,
 }
 
 impl Ledger {

@@ -176,14 +176,19 @@ impl Kept {
                 Some(self.ledger.news(&receiver.name, &alerts.rules)).filter(|news| !news.is_empty())?;
             let outcome =
                 receiver.send(&Message::of(&news, alerts.language, &target.name, url), now_ms).await;
-            let name = &receiver.name;
-            outcome
-                .inspect_err(|error| tracing::warn!("an alert has not reached {name}: {error}"))
-                .ok()
-                .map(|()| name)
+            Some((&receiver.name, outcome))
         });
-        for name in join_all(sent).await.into_iter().flatten() {
-            self.ledger.mark_told(name, &alerts.rules);
+        for (name, outcome) in join_all(sent).await.into_iter().flatten() {
+            match outcome {
+                Ok(()) => {
+                    self.ledger.failures.remove(name);
+                    self.ledger.mark_told(name, &alerts.rules);
+                }
+                Err(error) => {
+                    tracing::warn!("an alert has not reached {name}: {error}");
+                    self.ledger.failures.insert(name.clone(), error);
+                }
+            }
         }
     }
 }

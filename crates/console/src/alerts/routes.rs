@@ -34,6 +34,11 @@ async fn configured(
     Ok(gateway.shared::<Watched>().alerts.get().cloned())
 }
 
+async fn ledgers(access: &Access) -> Result<Vec<ledger::Ledger>, ApiError> {
+    let Some(cluster) = access.target().privileged_cluster() else { return Ok(Vec::new()) };
+    Ok(stored::load(&cluster?).await?.into_values().collect())
+}
+
 #[derive(Serialize, ToSchema)]
 struct AlertRow {
     rule: String,
@@ -58,12 +63,9 @@ async fn alerts(
     Params(query): Params<ListQuery>,
 ) -> Result<Answer<AlertRow>, ApiError> {
     let alerts = configured(&gateway, &access, AclOperation::Describe).await?;
-    let ledgers = match alerts.and_then(|_| access.target().privileged_cluster()) {
-        Some(cluster) => stored::load(&cluster?).await?,
-        None => Default::default(),
-    };
+    let ledgers = if alerts.is_some() { ledgers(&access).await? } else { Vec::new() };
     let mut entries = Vec::new();
-    for entry in ledgers.into_values().flat_map(|ledger| ledger.entries) {
+    for entry in ledgers.into_iter().flat_map(|ledger| ledger.entries) {
         let checked = match entry.finding {
             Finding::Lag(_) => check_group(&access, &entry.subject).await,
             Finding::Silent => check_topic(&access, &entry.subject).await,
@@ -98,6 +100,8 @@ struct AlertSettings {
 struct AlertReceiver {
     name: String,
     kind: &'static str,
+    /// Why the last alert has not reached it.
+    failure: Option<String>,
 }
 
 /// The rules and the receivers.
@@ -110,7 +114,12 @@ async fn settings(
     let Some(alerts) = configured(&gateway, &access, AclOperation::Describe).await? else {
         return Ok(Json(AlertSettings::default()));
     };
-    let receivers = alerts.receivers.iter().map(|it| AlertReceiver { name: it.name.clone(), kind: it.kind });
+    // The rules and the test button are of use also while the topic cannot be read.
+    let ledgers = ledgers(&access).await.unwrap_or_default();
+    let receivers = alerts.receivers.iter().map(|it| {
+        let failure = ledgers.iter().find_map(|ledger| ledger.failures.get(&it.name)).cloned();
+        AlertReceiver { name: it.name.clone(), kind: it.kind, failure }
+    });
     Ok(Json(AlertSettings { rules: alerts.rules.clone(), receivers: receivers.collect() }))
 }
 

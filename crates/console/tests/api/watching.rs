@@ -91,8 +91,9 @@ fn a_silent_topic_is_told_until_it_arrives_and_again_when_it_is_over() {
     };
     runtime.block_on(Admin::new(cluster.clone()).create_topics(vec![topic])).unwrap();
     let (url, requests) = webhook(&[(503, ""), (200, "")]);
+    let (broken, _) = webhook(&[(404, "")]);
     let file = format!(
-        "interval.ms=100\nreceiver.ops.type=webhook\nreceiver.ops.url={url}\n\
+        "receiver.a.type=slack\nreceiver.a.url={broken}\ninterval.ms=100\nreceiver.ops.type=webhook\nreceiver.ops.url={url}\n\
          rule.quiet.type=silent\nrule.quiet.topics=ord*\nrule.quiet.minutes=0"
     );
     let web = watched(&node, &file, Some(folder.path()));
@@ -106,6 +107,8 @@ fn a_silent_topic_is_told_until_it_arrives_and_again_when_it_is_over() {
     }
     let (admin, alerts) = (web.user("admin"), "/api/clusters/test/alerts");
     until(|| admin.get(alerts).json["items"][0]["told"] == "ops");
+    let receivers = admin.get(&format!("{alerts}/settings")).json["receivers"].take();
+    assert!(receivers[0]["failure"].as_str().unwrap().contains("404") && receivers[1]["failure"].is_null());
     assert_eq!(web.user("ann").get(alerts).status, 403);
     let right = Acl::allow("User:ann", AclOperation::Describe, ResourcePattern::cluster());
     runtime.block_on(Admin::new(cluster.clone()).create_acls(&[right])).unwrap();

@@ -44,6 +44,7 @@ interface Rule {
 interface Receiver {
   name: string;
   kind: string;
+  failure: string | null;
 }
 
 const EXAMPLE = `receiver.ops.type=slack
@@ -79,6 +80,17 @@ const RECEIVERS: Column<Receiver>[] = [
   { title: t.receiver, cell: ({ name }) => <Visible text={name} /> },
   { title: t.kind, cell: ({ kind }) => kind },
   {
+    title: t.failure,
+    cell: ({ failure }) =>
+      failure ? (
+        <Badge tone="bad">
+          <Visible text={failure} />
+        </Badge>
+      ) : (
+        "–"
+      ),
+  },
+  {
     title: "",
     cell: ({ name }) => (
       <ActionButton writes icon="send" action={() => test(name)}>
@@ -89,7 +101,7 @@ const RECEIVERS: Column<Receiver>[] = [
 ];
 
 export function AlertsPage() {
-  const load = useLoad<{ rules: Rule[]; receivers: Receiver[] }>(api`/alerts/settings`, { refreshMs: 0 });
+  const load = useLoad<{ rules: Rule[]; receivers: Receiver[] }>(api`/alerts/settings`);
   return (
     <Page title={t.title} hint={t.hint}>
       <Loaded load={load}>

@@ -20,6 +20,7 @@ export const t = defineTexts(
     receivers: "Receivers",
     receiver: "Receiver",
     kind: "Type",
+    failure: "Last alert failed",
     test: "Send a test",
     sent: (name: string) => `The test has reached ${name}.`,
     conditions: {
@@ -49,6 +50,7 @@ export const t = defineTexts(
     receivers: "接收方",
     receiver: "接收方",
     kind: "类型",
+    failure: "上次发送失败",
     test: "发送测试",
     sent: (name) => `测试消息已送达 ${name}。`,
     conditions: {
