@@ -35,7 +35,7 @@ pub fn plan(mut all: Properties) -> Result<(Plan, Vec<String>)> {
     targets.sort_by_key(|target| order.iter().position(|name| *name == target.name));
     let (keys, unknown): (Properties, Properties) =
         all.into_iter().partition(|(key, _)| key.starts_with("ssl."));
-    for key in unknown.keys() {
+    if let Some(key) = unknown.keys().next() {
         // A misspelled `read.only` would allow changes.
         match tools::spelling::closest(key, KEYS) {
             Some(meant) => bail!("unknown setting {key} (did you mean {meant}?)"),
