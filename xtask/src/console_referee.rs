@@ -9,7 +9,7 @@ use crate::quorum_nodes::{Nodes, Voters};
 use crate::shell::{cargo, root};
 use crate::subject::{self, Kind};
 
-const TESTS: [&str; 5] = ["test", "--package", "console", "--test", "api"];
+const TESTS: [&str; 6] = ["test", "--package", "console", "--test", "api", "--features=test-share-groups"];
 const PROPERTIES: &[(&str, &str)] = &[
     ("group.initial.rebalance.delay.ms", "0"),
     ("group.streams.initial.rebalance.delay.ms", "0"),
@@ -35,7 +35,7 @@ pub fn run() -> Result<()> {
     let servers = nodes.bootstrap(None);
     nodes.until("two brokers", |nodes| Ok((nodes.brokers(&servers)? == 2).then_some(())))?;
     let mut tests = Command::new(std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned()));
-    tests.args(TESTS).args(["cluster::", "--", "--include-ignored"]).env("CONSOLE_TEST_BOOTSTRAP", &servers);
+    tests.args(TESTS).args(["cluster::"]).env("CONSOLE_TEST_BOOTSTRAP", &servers);
     ensure!(tests.current_dir(root()).status()?.success(), "the console's API fails on Apache Kafka");
     println!("console-referee: the console's API works on Apache Kafka");
     Ok(())

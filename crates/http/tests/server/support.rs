@@ -24,6 +24,8 @@ pub const PATIENT: Limits = Limits {
     idle_time: LONG,
     body_time: LONG,
     write_time: LONG,
+    streams_bodies: false,
+    keeps_all_connections: false,
 };
 pub const LARGE_LINES: usize = 200_000;
 

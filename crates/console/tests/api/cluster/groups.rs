@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use client::messages::join_group_request::JoinGroupRequestProtocol;
 use client::messages::streams_group_heartbeat_request::{Subtopology, Topology};
-use client::messages::{JoinGroupRequest, ShareGroupHeartbeatRequest, StreamsGroupHeartbeatRequest};
+use client::messages::{JoinGroupRequest, StreamsGroupHeartbeatRequest};
 use client::{Consumer, Properties};
 use serde_json::{Value, json};
 
@@ -158,8 +158,10 @@ fn streams_and_connect_groups_have_members() {
 }
 
 #[test]
-#[ignore = "needs a cluster with share groups: cargo xtask console-referee"]
+#[cfg(feature = "test-share-groups")]
 fn a_share_group_is_reset_and_deleted() {
+    use client::messages::ShareGroupHeartbeatRequest;
+
     let site = Site::start();
     site.create("queue", 1, &[]);
     site.produce("queue", 0, [now_ms(); 3]);
