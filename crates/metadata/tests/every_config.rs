@@ -25,6 +25,7 @@ const CRATES: &[&str] = &[
     "text",
     "sasl",
     "tls",
+    "barnabas",
 ];
 /// Source paths that only validate config values. A config that appears only there does not count as being read.
 const VALIDATION_CODE: &[&str] = &[

@@ -86,17 +86,17 @@ pub fn is_cluster_command(arguments: &[OsString]) -> bool {
 fn print_first_steps(folder: &Folder) -> anyhow::Result<()> {
     let nodes = folder.existing_nodes()?;
     println!();
+    if let Some(line) = nodes.iter().find_map(|node| folder.console_line(node.id)) {
+        println!("{line}");
+        if let Some(file) = folder.command_config() {
+            println!("  browser   log in as admin, with the password in {file}");
+        }
+    }
     if let Some(file) = folder.command_config() {
         println!("  log in    {}", crate::secure::login_command(file.as_ref()));
     }
     print!("{}", first_steps(&nodes::servers(&nodes[..1])));
     println!("  stop      {} cluster stop --folder {}", program(), quoted(&folder.path().canonicalize()?));
-    if let Some(line) = nodes.iter().find_map(|node| folder.console_line(node.id)) {
-        if let Some(file) = folder.command_config() {
-            println!("  browser   log in as admin, with the password in {file}");
-        }
-        println!("{line}");
-    }
     Ok(())
 }
 
