@@ -106,7 +106,7 @@ impl Bench<'_> {
         Ok(())
     }
 
-    /// The JVM gets its default heap and collector, as an application does that nobody has tuned.
+    /// The JVM gets its default heap and collector, like an untuned application.
     fn command(
         &self,
         language: Language,

@@ -13,7 +13,7 @@ use client::{AclOperation, Admin, Cluster};
 use crate::logins::{Login, TRUST_TIME};
 use crate::{ApiError, Gateway, Target};
 
-/// A caller who is logged in at a cluster: the one that the path's `{cluster_id}` names, or else the first one.
+/// A caller's login at the cluster that the path's `{cluster_id}` names, or else at the first cluster.
 #[derive(Clone)]
 pub struct Access {
     /// All requests of the caller share these connections.
@@ -82,7 +82,7 @@ impl Gateway {
         Ok(Access { cluster, cluster_id, principal: login.principal.clone(), login })
     }
 
-    /// Logs in at the cluster with this id or name. The id of a cluster is known only after somebody's login.
+    /// Logs in at the cluster with this id or name. The gateway learns a cluster's id at the first login.
     async fn find(&self, id: &str, headers: &HeaderMap) -> Result<Access, ApiError> {
         let has_id = |target: &&Arc<Target>| target.cluster_id.get().is_some_and(|known| known == id);
         let mut targets = self.targets.iter();

@@ -24,7 +24,7 @@ pub struct Target {
     pub bootstrap: Vec<String>,
     /// The metrics of the node that this process is, if it is one.
     pub metrics: Option<Metrics>,
-    /// For the work that nobody has asked for: history and alerts. It is never used for a caller.
+    /// The login for history, alerts and finding peers. A caller's own requests never use it.
     pub own_login: Option<OwnLogin>,
     /// The properties of the callers' connections.
     pub(crate) properties: Properties,

@@ -1,4 +1,4 @@
-//! A router that is built for the first request, so that a service costs nothing until somebody uses it.
+//! Builds a router at the first request, so that an unused service costs nothing.
 
 use std::sync::{Arc, LazyLock};
 

@@ -14,7 +14,7 @@ use super::draft::Draft;
 use super::scan::{WHOLE_RECORD_BYTES_MAX, on_worker};
 use super::source::{check_partition, describe, refusal};
 
-/// Somebody waits for the answer, so the producer gives up sooner than usual.
+/// A user waits for the answer, so the producer gives up sooner than usual.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// The messages that the cluster has acknowledged.
