@@ -94,8 +94,9 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("barnabas-client", &["client"]),
     ("test-node", &["barnabas-http", "server", "client", "gateway"]),
     ("schemas", &[]),
-    ("gateway", &["text", "settings", "tls", "sasl", "barnabas-http", "client"]),
-    ("rest", &["text", "records", "protocol", "tls", "barnabas-http", "client", "gateway"]),
+    ("schema-client", &["tls", "sasl", "schemas"]),
+    ("gateway", &["text", "settings", "tls", "sasl", "barnabas-http", "client", "barnabas-schema-client"]),
+    ("rest", &["text", "records", "protocol", "tls", "barnabas-http", "client", "gateway", "barnabas-schema-client"]),
     (
         "console",
         &[
@@ -113,6 +114,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "client",
             "gateway",
             "rest",
+            "barnabas-schema-client",
         ],
     ),
     (

@@ -7,6 +7,7 @@ use axum::http::header::AUTHORIZATION;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode};
 use barnabas_http::{Credentials, KeepAlive};
+use barnabas_schema_client::Registry;
 use client::messages::DescribeClusterRequest;
 use client::{AclOperation, Admin, Cluster};
 
@@ -31,6 +32,11 @@ impl Access {
 
     pub fn target(&self) -> &Target {
         &self.login.target
+    }
+
+    /// The cluster's schema registry, if one is configured. Its methods block, so call them inside [`Registry::run`].
+    pub fn registry(&self) -> Option<&Registry> {
+        self.login.registry.as_ref()
     }
 
     /// The one value of this type for this login. It is dropped when no request has used the login for five minutes and

@@ -10,6 +10,7 @@ mod extract;
 mod logins;
 mod outgoing;
 mod peers;
+mod registry;
 mod service;
 mod sessions;
 mod shared;
@@ -22,6 +23,7 @@ pub use budgets::{BodyMemory, Seat};
 pub use error::ApiError;
 pub use extract::{BODY_BYTES_MAX, Body, Params, read_body};
 pub use outgoing::send;
+pub use registry::TargetRegistry;
 pub use service::{limits, router};
 pub use target::{Metrics, OwnLogin, Target};
 

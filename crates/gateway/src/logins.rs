@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use aws_lc_rs::digest::{Context, SHA256};
 use barnabas_http::Credentials;
+use barnabas_schema_client::Registry;
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use client::{Cluster, Error, ErrorCode};
@@ -34,6 +35,7 @@ pub struct Login {
     pub cluster_id: String,
     pub principal: String,
     pub shared: Shared,
+    pub registry: Option<Registry>,
     used: Mutex<Instant>,
     accepted: Mutex<Instant>,
 }
@@ -121,6 +123,7 @@ impl Logins {
             cluster_id,
             principal: principal(credentials),
             shared: Shared::default(),
+            registry: target.registry.as_ref().map(|registry| registry.of_caller(credentials)),
             used: Mutex::new(Instant::now()),
             accepted: Mutex::new(Instant::now()),
         });

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use client::{Cluster, ClusterOptions, Error, Properties};
 
-use crate::ApiError;
 use crate::shared::Shared;
+use crate::{ApiError, TargetRegistry};
 
 /// Writes the text of a node's `/metrics`. It blocks, and returns `None` if the node does not answer.
 pub type Metrics = Arc<dyn Fn(&mut dyn std::io::Write) -> Option<()> + Send + Sync>;
@@ -26,6 +26,8 @@ pub struct Target {
     pub metrics: Option<Metrics>,
     /// The login for history, alerts and finding peers. A caller's own requests never use it.
     pub own_login: Option<OwnLogin>,
+    /// The cluster's schema registry.
+    pub registry: Option<TargetRegistry>,
     /// The properties of the callers' connections.
     pub(crate) properties: Properties,
     /// The mechanisms with which a caller logs in. With none, all callers connect as the properties say.
@@ -38,7 +40,9 @@ pub struct Target {
 impl Target {
     /// Takes Kafka's client properties. If they ask for SASL and have no login, each caller must bring one.
     /// `sasl.mechanism` may then list several mechanisms, and all that HTTP can carry are tried if it is missing.
+    /// `schema.registry.url` and the other keys of Confluent's clients name the registry.
     pub fn new(name: &str, mut properties: Properties) -> Result<Target, Error> {
+        let registry = TargetRegistry::take(&mut properties).map_err(|error| Error::Config(error.to_string()))?;
         let protocol = properties.get("security.protocol").map(|name| name.trim().to_ascii_uppercase());
         let transport = protocol.as_deref().and_then(|name| name.strip_prefix("SASL_"));
         let mut mechanisms = Vec::new();
@@ -53,6 +57,7 @@ impl Target {
             bootstrap,
             metrics: None,
             own_login: None,
+            registry,
             properties,
             mechanisms,
             cluster_id,
@@ -68,7 +73,8 @@ impl Target {
     /// Whether the properties have a login or a client certificate, whose rights all callers then get.
     pub fn shares_login(&self) -> bool {
         let has_key = |key: &String| matches!(key.as_str(), "ssl.keystore.location" | "ssl.keystore.key");
-        !self.needs_login() && (has_login(&self.properties) || self.properties.keys().any(has_key))
+        let at_registry = self.registry.as_ref().is_some_and(|registry| registry.client.has_login());
+        !self.needs_login() && (at_registry || has_login(&self.properties) || self.properties.keys().any(has_key))
     }
 
     pub(crate) fn takes_passwords(&self) -> bool {

@@ -73,6 +73,14 @@ impl Login {
         matches!(self.mechanism, Mechanism::OAuthBearer | Mechanism::Gssapi)
     }
 
+    /// The token of a login by OAUTHBEARER, for a request over HTTP. It may block as [`Login::begin`] does.
+    pub fn token(&self) -> Result<Option<String>, Error> {
+        match &self.credentials {
+            Credentials::OAuth(login) => login.token().map(Some),
+            _ => Ok(None),
+        }
+    }
+
     /// Begins a login at the server with this host name.
     pub fn begin(&self, host: &str) -> Result<Exchange, Error> {
         Ok(Exchange(match &self.credentials {
@@ -82,6 +90,12 @@ impl Login {
             Credentials::Kerberos(initiator) => State::Kerberos(initiator.begin(host)?),
         }))
     }
+}
+
+/// `USER:PASSWORD` from `sasl.jaas.config`, for a request over HTTP.
+pub fn user_info(properties: &Properties) -> Result<String, Error> {
+    let Account { user, password, .. } = Jaas::of(properties)?.account(Mechanism::Plain)?;
+    Ok(format!("{user}:{password}"))
 }
 
 /// 144 random bits as text.

@@ -14,12 +14,12 @@ mod properties;
 mod scram;
 mod server;
 
-pub use client::{Exchange, Login};
+pub use client::{Exchange, Login, user_info};
 pub use error::Error;
 pub use jaas::{java_options, java_options_from_environment};
 pub use kerberos::KerberosRules;
 pub use mechanism::MECHANISMS;
-pub use oauth::{KeySet, KeySource};
+pub use oauth::{KeySet, KeySource, http_agent};
 pub use properties::{Properties, listener_properties};
 pub use scram::{ScramCredential, ScramHash, TokenCredential};
 pub use server::{Context, Failure, Identity, Session, Step, Verifier};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use anyhow::{Context, Result, bail, ensure};
 use client::{ClientKind, Properties};
 use console::Alerts;
-use gateway::Target;
+use gateway::{Target, TargetRegistry};
 
 use super::{AUTO, Plan, read_properties};
 
@@ -90,7 +90,9 @@ fn target(name: &str, mut properties: Properties, warnings: &mut Vec<String>) ->
     if target.needs_login() {
         properties.remove("sasl.mechanism");
     }
-    let found = client::check_properties(&[ClientKind::Admin], &properties)?;
+    let registry = TargetRegistry::take(&mut properties)?;
+    let mut found = client::check_properties(&[ClientKind::Admin], &properties)?;
+    found.extend(registry.iter().flat_map(|registry| registry.client.warnings()).cloned());
     warnings.extend(found.into_iter().map(|warning| format!("cluster {name}: {warning}")));
     if let Some(own) = own_login {
         properties.extend(own);
@@ -139,6 +141,8 @@ mod tests {
             ("clusters=a".to_owned(), "a.bootstrap.servers is missing"),
             (format!("{one}readonly=true"), "did you mean read.only?"),
             (format!("{one}security.protocol=SSL"), "a.security.protocol"),
+            (format!("{one}a.schema.registry.url=y:8081"), "must be URLs"),
+            (format!("{one}a.schema.registry.url=http://u:p@y\nlistener=0.0.0.0:8080"), "would get the login"),
             (format!("{one}read.only=yes"), "true or false"),
             (format!("{one}listener=8080"), "neither auto nor host:port"),
             (format!("{one}peers=node-2:8080"), "is not a URL"),

@@ -62,8 +62,8 @@ impl OAuthLogin {
         Ok(OAuthLogin { source: Source::Given(token.to_owned()), extensions: String::new() })
     }
 
-    pub fn begin(self: &Arc<Self>) -> Result<OAuthExchange, Error> {
-        let token = match &self.source {
+    pub fn token(&self) -> Result<String, Error> {
+        Ok(match &self.source {
             Source::Unsecured(unsecured) => unsecured.token(now_ms()),
             Source::Given(token) => token.clone(),
             Source::File(path) => read_token(TOKEN_URL, path)?,
@@ -73,7 +73,11 @@ impl OAuthLogin {
                     false => grant.endpoint.with_retries(|| grant.request(now_ms())),
                 })?
             }
-        };
+        })
+    }
+
+    pub fn begin(self: &Arc<Self>) -> Result<OAuthExchange, Error> {
+        let token = self.token()?;
         Ok(OAuthExchange { login: self.clone(), state: State::New(message::write(&token, &self.extensions)) })
     }
 }

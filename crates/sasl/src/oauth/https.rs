@@ -40,8 +40,8 @@ pub(super) fn trust(
         .map_err(|error| Error::Config(format!("TLS for {key} (options in sasl.jaas.config): {error}")))
 }
 
-/// An agent without `trust` speaks only http.
-pub(super) fn agent(config: ureq::config::Config, trust: Option<Arc<ClientConfig>>) -> ureq::Agent {
+/// An HTTP client with these TLS settings. Without `trust` it speaks only http.
+pub fn agent(config: ureq::config::Config, trust: Option<Arc<ClientConfig>>) -> ureq::Agent {
     let connector = ().chain(TcpConnector::default()).chain(TlsConnector(trust));
     ureq::Agent::with_parts(config, connector, DefaultResolver::default())
 }

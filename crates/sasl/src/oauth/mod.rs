@@ -15,6 +15,7 @@ mod server;
 mod unsecured;
 
 pub(crate) use client::{OAuthExchange, OAuthLogin};
+pub use https::agent as http_agent;
 pub use key_set::KeySet;
 pub use key_source::KeySource;
 pub(crate) use server::{Validator, Verdict};

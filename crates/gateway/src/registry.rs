@@ -1,0 +1,64 @@
+//! The schema registry of a cluster, and the login with which a caller's requests reach it.
+
+use barnabas_http::Credentials;
+use barnabas_schema_client::{Error, Properties, Registry, URL_KEY, is_setting};
+
+use crate::ApiError;
+
+const CALLER_LOGIN_KEY: &str = "schema.registry.caller.login";
+/// A page should not wait long for a registry, and should see a new version at once.
+const DEFAULTS: [(&str, &str); 3] =
+    [("http.read.timeout.ms", "10000"), ("max.retries", "0"), ("latest.cache.ttl.sec", "0")];
+
+/// The registry of a [`Target`](crate::Target).
+#[derive(Clone, Debug)]
+pub struct TargetRegistry {
+    pub client: Registry,
+    /// Whether the registry gets the password or the token of each caller. Only the node's own registry may get them, or
+    /// one for which the operator has set `schema.registry.caller.login=true`.
+    pub gets_caller_login: bool,
+}
+
+impl TargetRegistry {
+    /// Removes the keys of the registry's client from `properties`. Without `schema.registry.url` it changes nothing.
+    pub fn take(properties: &mut Properties) -> Result<Option<TargetRegistry>, Error> {
+        if properties.get(URL_KEY).is_none_or(|url| url.trim().is_empty()) {
+            return Ok(None);
+        }
+        let given = properties.remove(CALLER_LOGIN_KEY).map(|text| text.trim().to_ascii_lowercase().parse());
+        let gets_caller_login = given
+            .unwrap_or(Ok(false))
+            .map_err(|_| Error::Config(format!("{CALLER_LOGIN_KEY} must be true or false")))?;
+        let mut all: Properties = DEFAULTS.iter().map(|(key, it)| ((*key).to_owned(), (*it).to_owned())).collect();
+        all.extend(properties.clone());
+        properties.retain(|key, _| !is_setting(key));
+        Ok(Some(TargetRegistry { client: Registry::from_properties(&all)?, gets_caller_login }))
+    }
+
+    pub(crate) fn of_caller(&self, credentials: Option<&Credentials>) -> Registry {
+        match credentials.filter(|_| self.gets_caller_login) {
+            Some(Credentials::Password { user, password }) => self.client.with_password(user, password),
+            Some(Credentials::Token(token)) => self.client.with_token(token),
+            None => self.client.clone(),
+        }
+    }
+}
+
+/// A refusal keeps the registry's code. Only its 401 becomes 403, because the caller's login at the cluster is valid.
+impl From<Error> for ApiError {
+    fn from(error: Error) -> ApiError {
+        match error {
+            Error::Refused { status: 401, .. } => ApiError::forbidden(format!(
+                "The schema registry does not accept the login. Set basic.auth.user.info or {CALLER_LOGIN_KEY} \
+                 beside its URL."
+            )),
+            Error::Refused { status, code, message } => {
+                ApiError::new(if code / 100 == i32::from(status) { code } else { status.into() }, message)
+            }
+            Error::Unavailable(text) => ApiError::new(50303, text),
+            Error::Config(text) => ApiError::new(500, text),
+            Error::Schema(text) => ApiError::new(42201, text),
+            Error::Value(text) => ApiError::new(422, text),
+        }
+    }
+}

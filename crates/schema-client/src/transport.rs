@@ -1,0 +1,205 @@
+//! One request to a registry with several URLs: failover, retries, limits of time and size.
+//!
+//! Redirects are not followed and no proxy is used, so a login reaches only the configured URLs.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
+
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use serde_json::Value;
+use ureq::Agent;
+use ureq::http::{Request, Uri};
+
+use crate::login::basic_header;
+use crate::settings::Settings;
+use crate::{Error, URL_KEY};
+
+const MEDIA_TYPE: &str = "application/vnd.schemaregistry.v1+json";
+const TOO_LATE: &str = "has not answered in time";
+const ANSWER_BYTES_MAX: u64 = 32 << 20;
+const MESSAGE_CHARACTERS_MAX: usize = 4000;
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_');
+
+/// Makes a subject or another text fit for one segment of a path, or for a value in a query.
+pub fn escape(text: &str) -> String {
+    utf8_percent_encode(text, ESCAPED).to_string()
+}
+
+pub(crate) struct Url {
+    /// Without user, password and a `/` at the end.
+    pub base: String,
+    pub authorization: Option<String>,
+}
+
+impl Url {
+    fn parse(text: &str) -> Option<Url> {
+        let (scheme, rest) = text.split_once("://")?;
+        let scheme = Some(scheme.to_ascii_lowercase()).filter(|it| it == "http" || it == "https")?;
+        let (user_info, rest) = rest.rsplit_once('@').map_or((None, rest), |(info, rest)| (Some(info), rest));
+        let base = format!("{scheme}://{}", rest.trim_end_matches('/'));
+        let uri: Uri = base.parse().ok().filter(|_| !base.contains(['?', '#']))?;
+        let host = uri.host().filter(|host| !host.is_empty())?;
+        let has_bad_port = uri.port().is_none() && uri.authority()?.as_str() != host;
+        let authorization = user_info.map(|info| basic_header(&percent_decode_str(info).decode_utf8_lossy()));
+        (!has_bad_port).then_some(Url { base, authorization })
+    }
+}
+
+pub(crate) struct Call<'a> {
+    pub method: &'a str,
+    pub path: &'a str,
+    pub body: Option<String>,
+    pub authorization: Option<String>,
+}
+
+/// Why one URL has given no answer.
+struct Failure {
+    reason: String,
+    may_have_arrived: bool,
+}
+
+pub(crate) struct Transport {
+    pub urls: Vec<Url>,
+    /// The URL that has answered last.
+    current: AtomicUsize,
+    agent: Agent,
+    headers: Vec<(&'static str, String)>,
+    retries: i32,
+    first_pause: Duration,
+}
+
+impl Transport {
+    pub fn new(settings: &mut Settings, warnings: &mut Vec<String>) -> Result<Transport, Error> {
+        let list = settings.take("url").unwrap_or_default();
+        let urls: Option<Vec<Url>> =
+            list.split(',').map(str::trim).filter(|url| !url.is_empty()).map(Url::parse).collect();
+        let urls = urls.filter(|urls| !urls.is_empty()).ok_or_else(|| {
+            Error::Config(format!("{URL_KEY} must be URLs such as http://localhost:8081, separated by commas"))
+        })?;
+        let mut trust = None;
+        if urls.iter().any(|url| url.base.starts_with("https:")) {
+            let loaded = tls::ClientTls::load(&settings.take_ssl());
+            let loaded = loaded.map_err(|error| Error::Config(format!("schema.registry.ssl.*: {error}")))?;
+            warnings.extend(loaded.warnings);
+            trust = Some(loaded.config);
+        }
+        let config = Agent::config_builder()
+            .timeout_connect(Some(settings.milliseconds("http.connect.timeout.ms", 5000, 1)?))
+            .max_redirects(0)
+            .http_status_as_error(false)
+            .proxy(None)
+            .user_agent("barnabas")
+            .accept(format!("{MEDIA_TYPE}, application/json"));
+        let headers = [
+            ("target-sr-cluster", "bearer.auth.logical.cluster"),
+            ("confluent-identity-pool-id", "bearer.auth.identity.pool.id"),
+        ];
+        Ok(Transport {
+            urls,
+            current: AtomicUsize::new(0),
+            agent: sasl::http_agent(config.build(), trust),
+            headers: headers.into_iter().filter_map(|(name, key)| Some((name, settings.take(key)?))).collect(),
+            retries: settings.number("max.retries", 3, 0)?,
+            first_pause: settings.milliseconds("retries.wait.ms", 250, 0)?,
+        })
+    }
+
+    /// Tries each URL in turn, in up to `1 + retries` rounds. A URL gets its share of the time that is left, so one that
+    /// hangs does not hide the others.
+    pub fn send(&self, call: &Call, deadline: Instant) -> Result<Value, Error> {
+        let left = || deadline.saturating_duration_since(Instant::now());
+        let (mut pause, mut last) = (self.first_pause, self.too_late());
+        for round in 0..=self.retries {
+            let (first, count) = (self.current.load(Ordering::Relaxed), self.urls.len());
+            for step in (0..count).take_while(|_| !left().is_zero()) {
+                let index = (first + step) % count;
+                let url = &self.urls[index];
+                let failure = match self.attempt(url, call, left() / (count - step) as u32) {
+                    Ok(answer) => {
+                        self.current.store(index, Ordering::Relaxed);
+                        return answer;
+                    }
+                    Err(failure) => failure,
+                };
+                last = Error::Unavailable(format!("the schema registry at {} {}", url.base, failure.reason));
+                // A second DELETE of `latest` would delete another version.
+                if failure.may_have_arrived && call.method == "DELETE" {
+                    return Err(last);
+                }
+            }
+            if round == self.retries || pause >= left() {
+                break;
+            }
+            std::thread::sleep(pause);
+            pause = pause.saturating_mul(2);
+        }
+        Err(last)
+    }
+
+    pub fn too_late(&self) -> Error {
+        Error::Unavailable(format!("the schema registry at {} {TOO_LATE}", self.urls[0].base))
+    }
+
+    fn attempt(&self, url: &Url, call: &Call, time: Duration) -> Result<Result<Value, Error>, Failure> {
+        let mut request = Request::builder().method(call.method).uri(format!("{}{}", url.base, call.path));
+        let authorization = call.authorization.as_ref().or(url.authorization.as_ref());
+        let own = self.headers.iter().map(|(name, value)| (*name, value));
+        for (name, value) in own.chain(authorization.map(|value| ("authorization", value))) {
+            request = request.header(name, value);
+        }
+        let response = match &call.body {
+            Some(body) => self.run(request.header("content-type", MEDIA_TYPE).body(body.as_str()), time),
+            None => self.run(request.body(()), time),
+        };
+        let (status, bytes) = response.map_err(explain)?;
+        let json = serde_json::from_slice::<Value>(&bytes);
+        let failure = |reason| Err(Failure { reason, may_have_arrived: true });
+        match (status, json) {
+            (200..300, _) if bytes.is_empty() => Ok(Ok(Value::Null)),
+            (200..300, Ok(json)) => Ok(Ok(json)),
+            (200..300, Err(_)) => failure("answers with something other than JSON: check the URL".to_owned()),
+            (300..400, _) => failure("redirects: use the URL to which it leads".to_owned()),
+            (408 | 429 | 500.., json) => failure(format!("answers {status}: {}", message(&json.unwrap_or_default()))),
+            (_, json) => {
+                let json = json.unwrap_or_default();
+                let code = json["error_code"].as_i64().and_then(|code| code.try_into().ok());
+                Ok(Err(Error::Refused { status, code: code.unwrap_or(status.into()), message: message(&json) }))
+            }
+        }
+    }
+
+    fn run(
+        &self,
+        request: Result<Request<impl ureq::AsSendBody>, ureq::http::Error>,
+        time: Duration,
+    ) -> Result<(u16, Vec<u8>), ureq::Error> {
+        let request = self.agent.configure_request(request?).timeout_global(Some(time)).build();
+        let (head, body) = self.agent.run(request)?.into_parts();
+        Ok((head.status.as_u16(), body.into_with_config().limit(ANSWER_BYTES_MAX).read_to_vec()?))
+    }
+}
+
+/// The text of an error, short and in one line.
+fn message(body: &Value) -> String {
+    let text = body["message"].as_str().unwrap_or("no reason is given");
+    text.chars().take(MESSAGE_CHARACTERS_MAX).map(|it| if it.is_control() { ' ' } else { it }).collect()
+}
+
+fn explain(error: ureq::Error) -> Failure {
+    use ureq::{Error, Timeout};
+    let is_unconnected = match &error {
+        Error::Io(error) => error.kind() == std::io::ErrorKind::ConnectionRefused,
+        Error::Timeout(step) => matches!(step, Timeout::Resolve | Timeout::Connect),
+        other => matches!(other, Error::HostNotFound | Error::ConnectionFailed),
+    };
+    let reason = match error {
+        Error::BodyExceedsLimit(_) => format!("has sent more than {ANSWER_BYTES_MAX} bytes"),
+        Error::Timeout(_) => TOO_LATE.to_owned(),
+        Error::Io(error) => match error.get_ref().and_then(|inner| inner.downcast_ref()) {
+            Some(failure) => format!("fails the TLS handshake (schema.registry.ssl.*): {}", tls::explain(failure)),
+            None => format!("cannot be reached: {error}"),
+        },
+        other => format!("cannot be reached: {other}"),
+    };
+    Failure { reason, may_have_arrived: !is_unconnected }
+}
