@@ -29,7 +29,8 @@ impl TargetRegistry {
         let gets_caller_login = given
             .unwrap_or(Ok(false))
             .map_err(|_| Error::Config(format!("{CALLER_LOGIN_KEY} must be true or false")))?;
-        let mut all: Properties = DEFAULTS.iter().map(|(key, it)| ((*key).to_owned(), (*it).to_owned())).collect();
+        let mut all: Properties =
+            DEFAULTS.iter().map(|(key, it)| ((*key).to_owned(), (*it).to_owned())).collect();
         all.extend(properties.clone());
         properties.retain(|key, _| !is_setting(key));
         Ok(Some(TargetRegistry { client: Registry::from_properties(&all)?, gets_caller_login }))

@@ -42,7 +42,8 @@ impl Target {
     /// `sasl.mechanism` may then list several mechanisms, and all that HTTP can carry are tried if it is missing.
     /// `schema.registry.url` and the other keys of Confluent's clients name the registry.
     pub fn new(name: &str, mut properties: Properties) -> Result<Target, Error> {
-        let registry = TargetRegistry::take(&mut properties).map_err(|error| Error::Config(error.to_string()))?;
+        let registry =
+            TargetRegistry::take(&mut properties).map_err(|error| Error::Config(error.to_string()))?;
         let protocol = properties.get("security.protocol").map(|name| name.trim().to_ascii_uppercase());
         let transport = protocol.as_deref().and_then(|name| name.strip_prefix("SASL_"));
         let mut mechanisms = Vec::new();
@@ -74,7 +75,8 @@ impl Target {
     pub fn shares_login(&self) -> bool {
         let has_key = |key: &String| matches!(key.as_str(), "ssl.keystore.location" | "ssl.keystore.key");
         let at_registry = self.registry.as_ref().is_some_and(|registry| registry.client.has_login());
-        !self.needs_login() && (at_registry || has_login(&self.properties) || self.properties.keys().any(has_key))
+        !self.needs_login()
+            && (at_registry || has_login(&self.properties) || self.properties.keys().any(has_key))
     }
 
     pub(crate) fn takes_passwords(&self) -> bool {

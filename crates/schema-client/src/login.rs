@@ -43,7 +43,11 @@ impl Login {
             Some("OAUTHBEARER") => Some(provider(provider_keys(settings, all)?)?),
             Some("SASL_OAUTHBEARER_INHERIT") => Some(provider(all.clone())?),
             Some(other) => {
-                return Err(unknown(BEARER_SOURCE, other, "STATIC_TOKEN, OAUTHBEARER or SASL_OAUTHBEARER_INHERIT"));
+                return Err(unknown(
+                    BEARER_SOURCE,
+                    other,
+                    "STATIC_TOKEN, OAUTHBEARER or SASL_OAUTHBEARER_INHERIT",
+                ));
             }
         };
         if basic.is_some() && bearer.is_some() {
@@ -76,7 +80,9 @@ fn user_info(text: &str) -> Result<Login, Error> {
 fn static_token(token: &str) -> Result<Login, Error> {
     match token.bytes().all(|byte| byte.is_ascii_graphic()) {
         true => Ok(Login::bearer(token)),
-        false => Err(Error::Config("bearer.auth.token must be one token, without the word Bearer".to_owned())),
+        false => {
+            Err(Error::Config("bearer.auth.token must be one token, without the word Bearer".to_owned()))
+        }
     }
 }
 

@@ -44,10 +44,11 @@ impl Imports<'_> {
             let subject = format!("{prefix}{subject}");
             let deleted = if *version > 0 { "?deleted=true" } else { "" };
             let path = format!("/subjects/{}/versions/{version}{deleted}", escape(&subject));
-            let answer = self.registry.call("GET", &path, None).map_err(|error| match error.is_not_found() {
-                true => Error::Schema(format!("the reference {name} is missing: {error}")),
-                false => error,
-            })?;
+            let answer =
+                self.registry.call("GET", &path, None).map_err(|error| match error.is_not_found() {
+                    true => Error::Schema(format!("the reference {name} is missing: {error}")),
+                    false => error,
+                })?;
             let imported = Definition::of_answer(&answer)?;
             self.bytes += imported.text.len();
             self.add(&subject, &imported.references)?;

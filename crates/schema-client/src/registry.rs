@@ -178,7 +178,11 @@ impl Registry {
             return Ok(known);
         }
         let stored = self.parse(subject, definition)?;
-        lock(&self.caller.schemas).insert((id, context(subject).to_owned()), Arc::clone(&stored), stored.bytes);
+        lock(&self.caller.schemas).insert(
+            (id, context(subject).to_owned()),
+            Arc::clone(&stored),
+            stored.bytes,
+        );
         Ok(stored)
     }
 
@@ -218,7 +222,13 @@ impl Registry {
     }
 
     /// Asks about a subject, unless the cache has a recent answer. An old answer serves while the registry is down.
-    fn ask(&self, subject: &str, path: &str, body: Option<Value>, id: Option<i32>) -> Result<Registered, Error> {
+    fn ask(
+        &self,
+        subject: &str,
+        path: &str,
+        body: Option<Value>,
+        id: Option<i32>,
+    ) -> Result<Registered, Error> {
         let question = format!("{path} {}", body.as_ref().unwrap_or(&Value::Null));
         let known = match lock(&self.caller.subjects).get(&question) {
             Some((known, at)) if at.elapsed() < self.shared.subject_age_max => return Ok(known),

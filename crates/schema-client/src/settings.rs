@@ -55,6 +55,8 @@ impl Settings {
     }
 
     pub fn warnings(self) -> impl Iterator<Item = String> {
-        self.0.into_keys().map(|key| format!("the setting {key} of the schema registry's client has no effect"))
+        self.0
+            .into_keys()
+            .map(|key| format!("the setting {key} of the schema registry's client has no effect"))
     }
 }

@@ -71,7 +71,9 @@ impl Stored {
     pub fn message_indexes(&self, name: Option<&str>) -> Result<Vec<u32>, Error> {
         let Some(name) = name else { return Ok(Vec::new()) };
         let indexes = self.schema.message_indexes(name);
-        indexes.ok_or_else(|| Error::Schema(format!("the schema has no Protobuf message with the full name {name}")))
+        indexes.ok_or_else(|| {
+            Error::Schema(format!("the schema has no Protobuf message with the full name {name}"))
+        })
     }
 }
 

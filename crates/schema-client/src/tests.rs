@@ -27,7 +27,8 @@ fn serve(answer: impl Fn(&str, usize) -> (u16, Value) + Send + 'static) -> Mock 
             reader.read_exact(&mut body).unwrap();
             let words: Vec<&str> = head[0].split(' ').collect();
             let (status, body) = answer(words[1], lock(&seen).len());
-            lock(&seen).push(format!("{} {} {}", words[0], words[1], header("authorization: ")).trim().into());
+            lock(&seen)
+                .push(format!("{} {} {}", words[0], words[1], header("authorization: ")).trim().into());
             let body = body.to_string();
             let head = format!("HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {}", body.len());
             let _ = (&stream).write_all(format!("{head}\r\n\r\n{body}").as_bytes());
@@ -44,7 +45,9 @@ impl Mock {
 
 fn client(url: &str, more: &[(&str, &str)]) -> Result<Registry, Error> {
     let own = [(URL_KEY, url), ("retries.wait.ms", "0")];
-    Registry::from_properties(&own.iter().chain(more).map(|(key, it)| ((*key).into(), (*it).into())).collect())
+    Registry::from_properties(
+        &own.iter().chain(more).map(|(key, it)| ((*key).into(), (*it).into())).collect(),
+    )
 }
 
 fn int() -> (u16, Value) {
@@ -113,7 +116,9 @@ fn references_are_read_in_their_context_and_have_a_limit() {
     };
     let server = serve(move |path, earlier| match path {
         "/schemas/ids/1?subject=%3A%2Ex%3At" => refers("F", r#"{"type":"array","items":"F"}"#),
-        "/subjects/%3A%2Ex%3AF/versions/1?deleted=true" => refers("F", r#"{"type":"fixed","name":"F","size":1}"#),
+        "/subjects/%3A%2Ex%3AF/versions/1?deleted=true" => {
+            refers("F", r#"{"type":"fixed","name":"F","size":1}"#)
+        }
         _ => refers(&format!("N{earlier}"), "\"int\""),
     });
     let registry = client(&server.0, &[]).unwrap();
@@ -135,7 +140,11 @@ fn each_source_gives_its_login() {
     for (url, keys, expected) in [
         (server.0.replace("//", "//%61:b@"), &[][..], "Basic YTpi"),
         (server.0.clone(), &[("schema.registry.basic.auth.user.info", "a:b")], "Basic YTpi"),
-        (server.0.clone(), &[("basic.auth.credentials.source", "sasl_inherit"), ("sasl.jaas.config", jaas)], "Basic YTpi"),
+        (
+            server.0.clone(),
+            &[("basic.auth.credentials.source", "sasl_inherit"), ("sasl.jaas.config", jaas)],
+            "Basic YTpi",
+        ),
         (server.0.clone(), &[("bearer.auth.token", "t")], "Bearer t"),
         (server.0.clone(), &provider, "Bearer given"),
     ] {
@@ -161,7 +170,9 @@ fn wrong_settings_are_named() {
         let error = client(url, keys).unwrap_err().to_string();
         assert!(error.contains(expected), "{url} {keys:?}: {error}");
     }
-    assert!(client("http://a", &[("basic.auth.userinfo", "a:b")]).unwrap().warnings()[0].contains("userinfo"));
+    assert!(
+        client("http://a", &[("basic.auth.userinfo", "a:b")]).unwrap().warnings()[0].contains("userinfo")
+    );
 }
 
 #[test]

@@ -74,7 +74,9 @@ impl Transport {
         let urls: Option<Vec<Url>> =
             list.split(',').map(str::trim).filter(|url| !url.is_empty()).map(Url::parse).collect();
         let urls = urls.filter(|urls| !urls.is_empty()).ok_or_else(|| {
-            Error::Config(format!("{URL_KEY} must be URLs such as http://localhost:8081, separated by commas"))
+            Error::Config(format!(
+                "{URL_KEY} must be URLs such as http://localhost:8081, separated by commas"
+            ))
         })?;
         let mut trust = None;
         if urls.iter().any(|url| url.base.starts_with("https:")) {
@@ -98,7 +100,10 @@ impl Transport {
             urls,
             current: AtomicUsize::new(0),
             agent: sasl::http_agent(config.build(), trust),
-            headers: headers.into_iter().filter_map(|(name, key)| Some((name, settings.take(key)?))).collect(),
+            headers: headers
+                .into_iter()
+                .filter_map(|(name, key)| Some((name, settings.take(key)?)))
+                .collect(),
             retries: settings.number("max.retries", 3, 0)?,
             first_pause: settings.milliseconds("retries.wait.ms", 250, 0)?,
         })
@@ -159,11 +164,17 @@ impl Transport {
             (200..300, Ok(json)) => Ok(Ok(json)),
             (200..300, Err(_)) => failure("answers with something other than JSON: check the URL".to_owned()),
             (300..400, _) => failure("redirects: use the URL to which it leads".to_owned()),
-            (408 | 429 | 500.., json) => failure(format!("answers {status}: {}", message(&json.unwrap_or_default()))),
+            (408 | 429 | 500.., json) => {
+                failure(format!("answers {status}: {}", message(&json.unwrap_or_default())))
+            }
             (_, json) => {
                 let json = json.unwrap_or_default();
                 let code = json["error_code"].as_i64().and_then(|code| code.try_into().ok());
-                Ok(Err(Error::Refused { status, code: code.unwrap_or(status.into()), message: message(&json) }))
+                Ok(Err(Error::Refused {
+                    status,
+                    code: code.unwrap_or(status.into()),
+                    message: message(&json),
+                }))
             }
         }
     }
@@ -196,7 +207,9 @@ fn explain(error: ureq::Error) -> Failure {
         Error::BodyExceedsLimit(_) => format!("has sent more than {ANSWER_BYTES_MAX} bytes"),
         Error::Timeout(_) => TOO_LATE.to_owned(),
         Error::Io(error) => match error.get_ref().and_then(|inner| inner.downcast_ref()) {
-            Some(failure) => format!("fails the TLS handshake (schema.registry.ssl.*): {}", tls::explain(failure)),
+            Some(failure) => {
+                format!("fails the TLS handshake (schema.registry.ssl.*): {}", tls::explain(failure))
+            }
             None => format!("cannot be reached: {error}"),
         },
         other => format!("cannot be reached: {other}"),

@@ -88,6 +88,17 @@ impl TestNode {
         Cluster::from_properties(&self.properties()).unwrap()
     }
 
+    /// The properties of a schema registry for this node, on a free port.
+    pub fn registry_properties(&self, more: &[(&str, &str)]) -> Properties {
+        let own = [("listeners", "http://127.0.0.1:0"), ("kafkastore.timeout.ms", "100000")];
+        let own = own.iter().chain(more).map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
+        self.properties()
+            .into_iter()
+            .map(|(key, value)| (format!("kafkastore.{key}"), value))
+            .chain(own)
+            .collect()
+    }
+
     /// The node as a cluster of a gateway, whose callers log in if the node is secured.
     pub fn target(&self) -> gateway::Target {
         let mut properties = Properties::from([("bootstrap.servers".to_owned(), self.bootstrap())]);

@@ -142,7 +142,10 @@ mod tests {
             (format!("{one}readonly=true"), "did you mean read.only?"),
             (format!("{one}security.protocol=SSL"), "a.security.protocol"),
             (format!("{one}a.schema.registry.url=y:8081"), "must be URLs"),
-            (format!("{one}a.schema.registry.url=http://u:p@y\nlistener=0.0.0.0:8080"), "would get the login"),
+            (
+                format!("{one}a.schema.registry.url=http://u:p@y\nlistener=0.0.0.0:8080"),
+                "would get the login",
+            ),
             (format!("{one}read.only=yes"), "true or false"),
             (format!("{one}listener=8080"), "neither auto nor host:port"),
             (format!("{one}peers=node-2:8080"), "is not a URL"),
