@@ -175,15 +175,39 @@ impl Schema {
         self.decode_with(bytes, message, Unions::Wrapped)
     }
 
-    /// Like [`Schema::decode`], but an Avro union is its bare value, as `serde` expects an `Option`.
+    /// Like [`Schema::decode`], but as `serde` expects it: an Avro union is its bare value, and Protobuf has the field
+    /// names of the schema, and numbers for 64-bit integers.
     pub fn decode_plain(&self, bytes: &[u8], message: &[u32]) -> Result<Value, Error> {
         self.decode_with(bytes, message, Unions::Bare)
+    }
+
+    /// Like [`Schema::decode_plain`], but gives the value as the schema `reader` sees it. Avro follows its rules of schema
+    /// resolution. Protobuf uses the reader's message with the same name. JSON must be valid for the reader.
+    pub fn decode_as(&self, reader: &Schema, bytes: &[u8], message: &[u32]) -> Result<Value, Error> {
+        match (&self.0, &reader.0) {
+            (Parsed::Avro(writer), Parsed::Avro(reader)) => {
+                writer.decode_as(reader, bytes).map_err(Error::Value)
+            }
+            (Parsed::Protobuf(writer), Parsed::Protobuf(_)) => {
+                let written = writer.message(message).map_err(Error::Value)?;
+                let name = written.full_name();
+                let missing = || Error::Value(format!("the reader's schema has no message {name}"));
+                reader.decode_plain(bytes, &reader.message_indexes(name).ok_or_else(missing)?)
+            }
+            (Parsed::Json(_), Parsed::Json(_)) => {
+                self.decode_plain(bytes, message).and_then(|value| reader.encode(&value, &[]).map(|_| value))
+            }
+            _ => {
+                let (written, read) = (self.format().name(), reader.format().name());
+                Err(Error::Value(format!("the data is {written}, and the reader's schema is {read}")))
+            }
+        }
     }
 
     fn decode_with(&self, bytes: &[u8], message: &[u32], unions: Unions) -> Result<Value, Error> {
         let decoded = match &self.0 {
             Parsed::Avro(avro) => avro.decode(bytes, unions),
-            Parsed::Protobuf(protobuf) => protobuf.decode(bytes, message),
+            Parsed::Protobuf(protobuf) => protobuf.decode(bytes, message, unions == Unions::Bare),
             Parsed::Json(_) => {
                 serde_json::from_slice(bytes).map_err(|error| format!("invalid JSON: {error}"))
             }

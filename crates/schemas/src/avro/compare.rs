@@ -107,7 +107,7 @@ impl Comparison<'_> {
     }
 }
 
-fn names_match(reader: &Node, writer: &Node) -> bool {
+pub(super) fn names_match(reader: &Node, writer: &Node) -> bool {
     let (Some(read), Some(written)) = (&reader.named, &writer.named) else { return true };
     split_name(&read.full_name).1 == split_name(&written.full_name).1
         || read.aliases.contains(&written.full_name)

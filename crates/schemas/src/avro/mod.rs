@@ -7,6 +7,7 @@ mod compare;
 mod decode;
 mod encode;
 mod parse;
+mod resolve;
 mod text;
 pub(crate) mod varint;
 

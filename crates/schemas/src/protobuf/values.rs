@@ -17,10 +17,13 @@ impl Protobuf {
         Ok(message.encode_to_vec())
     }
 
-    pub fn decode(&self, bytes: &[u8], indexes: &[u32]) -> Result<Value, String> {
+    pub fn decode(&self, bytes: &[u8], indexes: &[u32], is_plain: bool) -> Result<Value, String> {
         let message = DynamicMessage::decode(self.message(indexes)?, bytes).map_err(excerpt)?;
         Inspection { memory_left: decoded_bytes_max(bytes), needs_required: false }.message(&message, 0)?;
-        let options = SerializeOptions::new().skip_default_fields(false);
+        let options = SerializeOptions::new()
+            .skip_default_fields(false)
+            .use_proto_field_name(is_plain)
+            .stringify_64_bit_integers(!is_plain);
         message.serialize_with_options(serde_json::value::Serializer, &options).map_err(excerpt)
     }
 }
