@@ -103,6 +103,9 @@ impl Comparison<'_> {
             | (Shape::Combined(criterion @ One, read), Shape::Combined(One, written)) => {
                 return self.branches(*criterion, read, written, search);
             }
+            (Shape::Combined(One, _), _) if written.is_all_of() => {
+                return search.changed("COMBINED_TYPE_CHANGED", "The type", reader.name(), writer.name());
+            }
             (Shape::Combined(Any | One, branches), _) => {
                 branches.iter().any(|branch| self.fits(*branch, written, search))
             }

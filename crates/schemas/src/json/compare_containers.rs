@@ -23,6 +23,13 @@ const WAS_OPEN: &str = ", whose open content model allows any value there";
 const IS_CLOSED: &str = ", whose content model is closed";
 const NOT_COVERED: &str = ", whose schema for others of its kind does not fit";
 
+impl Node {
+    /// The schema of the items of an array that is no tuple.
+    fn every_item(&self) -> Option<Id> {
+        self.items.filter(|_| self.prefix_items.is_empty())
+    }
+}
+
 impl Json {
     fn model(&self, schema: Option<Id>) -> Model {
         let Some(id) = schema else { return Model::Open };
@@ -35,6 +42,10 @@ impl Json {
 
     fn other_properties(&self, node: &Node) -> Model {
         self.model(node.additional_properties.or(node.unevaluated_properties))
+    }
+
+    fn other_items(&self, node: &Node) -> Model {
+        self.model(node.items.or(node.unevaluated_items).filter(|_| node.every_item().is_none()))
     }
 
     fn unlisted_property(&self, node: &Node, name: &str, search: &mut Search) -> Model {
@@ -171,10 +182,12 @@ impl Comparison<'_> {
     }
 
     pub fn arrays(&self, reader: &Node, writer: &Node, search: &mut Search) {
-        let models = (
-            self.reader.model(reader.items.or(reader.unevaluated_items)),
-            self.writer.model(writer.items.or(writer.unevaluated_items)),
-        );
+        search.at("items", |search| match (reader.every_item(), writer.every_item()) {
+            (Some(read), Some(written)) => self.schemas(read, written, search),
+            (Some(_), None) => search.only_in_reader("SCHEMA_ADDED", "The schema of all items", ""),
+            _ => {}
+        });
+        let models = (self.reader.other_items(reader), self.writer.other_items(writer));
         let listed = reader.prefix_items.len().max(writer.prefix_items.len());
         search.spend(listed);
         for position in 0..listed {
@@ -187,9 +200,7 @@ impl Comparison<'_> {
             });
         }
         let kinds = ["ADDITIONAL_ITEMS_REMOVED", "ADDITIONAL_ITEMS_NARROWED"];
-        search.at(if listed == 0 { "items" } else { "additionalItems" }, |search| {
-            self.models(models, kinds, search)
-        });
+        search.at("additionalItems", |search| self.models(models, kinds, search));
         search.at("contains", |search| match (reader.contains, writer.contains) {
             (Some(read), Some(written)) => self.schemas(read, written, search),
             (Some(_), None) => search.only_in_reader("CONTAINS_ADDED", "The keyword 'contains'", ""),

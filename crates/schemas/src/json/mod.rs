@@ -45,6 +45,8 @@ struct Node {
     /// The schema `false`.
     is_never: bool,
     has_default: bool,
+    /// An earlier item of its list is equal. A comparison counts such a branch once.
+    is_repetition: bool,
     assertions: Assertions,
     /// The position in `Json::patterns`.
     pattern: Option<usize>,

@@ -11,6 +11,8 @@ use crate::{Import, excerpt, json_text};
 
 const NODES_MAX: usize = 100_000;
 const PATTERNS_MAX: usize = 500;
+/// An item of a list is compared with so many first ones, which keeps the work linear.
+const REPETITION_REACH: usize = 32;
 const URI_BYTES_MAX: usize = 2048;
 const DEFAULT_BASE: &str = "json-schema:///";
 const ASSERTIONS: [&str; 19] = [
@@ -249,12 +251,15 @@ impl<'a> Parser<'a> {
     }
 
     fn list(&mut self, value: &'a Value, scope: &Scope) -> Result<Vec<Id>, String> {
-        value
-            .as_array()
-            .ok_or("expected an array of schemas")?
-            .iter()
-            .map(|item| self.schema(item, scope))
-            .collect()
+        let items = value.as_array().ok_or("expected an array of schemas")?;
+        let mut ids = Vec::new();
+        for item in items {
+            let id = self.schema(item, scope)?;
+            let mut earlier = items.iter().take(ids.len().min(REPETITION_REACH));
+            self.nodes[id].is_repetition = earlier.any(|other| other == item);
+            ids.push(id);
+        }
+        Ok(ids)
     }
 
     fn pattern(&mut self, pattern: &'a str) -> Result<usize, String> {

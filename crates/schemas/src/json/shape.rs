@@ -49,6 +49,11 @@ impl Part {
         Part(id, Aspect::Whole)
     }
 
+    /// Whether this is the keyword `allOf`, and not a schema with several kinds of keywords.
+    pub fn is_all_of(self) -> bool {
+        matches!(self.1, Aspect::Combined(Criterion::All))
+    }
+
     /// A number that only this part has.
     pub fn number(self) -> usize {
         let aspect = match self.1 {
@@ -112,7 +117,8 @@ impl Json {
             Aspect::Conditional => Shape::Conditional,
             Aspect::Combined(criterion) => {
                 let branches = [&node.all_of, &node.any_of, &node.one_of][criterion as usize];
-                Shape::Combined(criterion, branches.iter().copied().map(Part::whole).collect())
+                let distinct = branches.iter().copied().filter(|id| !self.nodes[*id].is_repetition);
+                Shape::Combined(criterion, distinct.map(Part::whole).collect())
             }
         }
     }

@@ -8,7 +8,7 @@ use prost_reflect::prost_types::{
 use prost_reflect::{FileDescriptor, Kind, MessageDescriptor};
 use protox::file::{File, FileResolver, GoogleFileResolver};
 
-use super::{Protobuf, is_generated_entry, options, qualify, serialized, well_known};
+use super::{NO_EDITIONS, Protobuf, is_generated_entry, options, qualify, serialized, well_known};
 use crate::{Import, excerpt};
 
 /// The name of the file, as in Confluent's descriptors.
@@ -81,6 +81,9 @@ fn compile(files: BTreeMap<String, FileDescriptorProto>) -> Result<FileDescripto
 fn parse(name: &str, text: &str) -> Result<FileDescriptorProto, String> {
     let file = File::from_source(name, text).map_err(|error| {
         let described = format!("{error:?}");
+        if described.ends_with("found 'edition'") {
+            return NO_EDITIONS.to_owned();
+        }
         excerpt(
             described
                 .strip_prefix(&format!("{name}:"))

@@ -17,6 +17,9 @@ pub(crate) use compare::compare;
 use crate::Import;
 use text::Style;
 
+const NO_EDITIONS: &str =
+    "Protobuf editions are not supported: write the file with syntax = \"proto3\" or \"proto2\"";
+
 #[derive(Debug)]
 pub(crate) struct Protobuf {
     /// The file as it is written: type names are not resolved, and options are not interpreted.

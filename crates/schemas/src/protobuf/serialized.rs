@@ -32,6 +32,9 @@ pub(super) fn to_text(bytes: &[u8], pool: Option<&DescriptorPool>) -> Result<Str
     let mut message = DynamicMessage::decode(descriptor, bytes).map_err(invalid)?;
     spell_options(&mut message);
     let mut file: FileDescriptorProto = message.transcode_to().map_err(invalid)?;
+    if file.syntax() == "editions" {
+        return Err(super::NO_EDITIONS.to_owned());
+    }
     file.source_code_info = None;
     super::link::check_names(&file)?;
     prepare(&mut file.message_type, file.extension.iter_mut().collect(), 0)?;

@@ -1,4 +1,4 @@
-//! The checker against the verdicts in `testdata`, which were written before it.
+//! The checker against the verdicts in `testdata`, which were written without it.
 
 use schemas::{Format, Level, Policy};
 

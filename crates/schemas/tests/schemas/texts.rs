@@ -1,5 +1,6 @@
 //! The stored, normalized and formatted texts of schemas, and the refusals of invalid ones.
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use schemas::Format;
 
 use crate::{parse, parse_with, refusal};
@@ -131,6 +132,8 @@ fn an_invalid_schema_is_refused_with_its_place() {
         (Format::Avro, r#"["int","int"]"#.into(), "occurs twice"),
         (Format::Avro, "{".into(), "line 1 column 1"),
         (Format::Protobuf, "message M {\n int32 = 1; }".into(), "line 2"),
+        (Format::Protobuf, "// New\nedition = '2023';".into(), "editions are not supported"),
+        (Format::Protobuf, BASE64_STANDARD.encode(b"\x62\x08editions"), "editions are not supported"),
         (Format::Protobuf, "import 'Cargo.toml';".into(), "add a reference"),
         (Format::Protobuf, "message M { option map_entry = true; }".into(), "must have a key"),
         (Format::Json, r#"{"properties":{"a":5}}"#.into(), "in \"a\": 5 is not a schema"),
