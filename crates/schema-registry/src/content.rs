@@ -8,6 +8,9 @@ use schemas::Format;
 use schemas::wire::Guid;
 use serde::{Deserialize, Deserializer, Serialize};
 
+/// The property of the metadata in which the registry notes the number of the version.
+pub const VERSION_PROPERTY: &str = "confluent:version";
+
 /// Reads `null` like a missing field.
 pub fn or_default<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(json: D) -> Result<T, D::Error> {
     Ok(Option::deserialize(json)?.unwrap_or_default())
@@ -28,17 +31,26 @@ pub struct Content {
     pub forms: Forms,
 }
 
-/// Hashes of the canonical and the normalized text, so that a search parses each stored schema only once.
+/// The way in which the text of a stored schema is written before it is compared with a proposed one.
+#[derive(Clone, Copy)]
+pub struct Form {
+    pub is_normalized: bool,
+    /// Avro's references are replaced by the types that they name.
+    pub is_inlined: bool,
+}
+
+/// A hash of the text in each form, so that a search parses each stored schema only once.
 #[derive(Clone, Debug, Default)]
-pub struct Forms([OnceLock<Option<[u8; 16]>>; 2]);
+pub struct Forms([[OnceLock<Option<[u8; 16]>>; 2]; 2]);
 
 impl Forms {
     pub fn hash(text: &str) -> [u8; 16] {
         Md5::digest(text).into()
     }
 
-    pub fn get(&self, is_normalized: bool, text: impl FnOnce() -> Option<String>) -> Option<[u8; 16]> {
-        *self.0[usize::from(is_normalized)].get_or_init(|| text().as_deref().map(Forms::hash))
+    pub fn get(&self, form: Form, text: impl FnOnce() -> Option<String>) -> Option<[u8; 16]> {
+        let slot = &self.0[usize::from(form.is_normalized)][usize::from(form.is_inlined)];
+        *slot.get_or_init(|| text().as_deref().map(Forms::hash))
     }
 }
 
@@ -152,6 +164,16 @@ impl Content {
         Guid(hash.finalize().into())
     }
 
+    /// Whether `text` differs from this schema only in its spacing, or in the order of JSON members. Karapace rewrites a
+    /// schema in this way and keeps its id.
+    pub fn is_respelled_as(&self, text: &str) -> bool {
+        let json = |text| serde_json::from_str::<serde_json::Value>(text).ok();
+        match json(&self.schema) {
+            Some(own) => Some(own) == json(text),
+            None => self.schema.split_whitespace().eq(text.split_whitespace()),
+        }
+    }
+
     pub fn property(&self, name: &str) -> Option<&str> {
         self.metadata.as_ref()?.properties.get(name).map(String::as_str)
     }
@@ -162,6 +184,13 @@ fn pairs(map: &BTreeMap<String, String>) -> impl Iterator<Item = &String> {
 }
 
 impl Metadata {
+    /// The metadata without `VERSION_PROPERTY`. Metadata that has nothing else is like none.
+    pub fn unnumbered(metadata: Option<&Metadata>) -> Option<Box<Metadata>> {
+        let mut rest = metadata?.clone();
+        let was_numbered = rest.properties.remove(VERSION_PROPERTY).is_some();
+        (!was_numbered || rest != Metadata::default()).then(|| Box::new(rest))
+    }
+
     /// Merges the layers. A later one wins.
     pub fn merged(layers: [Option<&Metadata>; 3]) -> Option<Box<Metadata>> {
         let merge = |mut all: Metadata, layer: Metadata| {

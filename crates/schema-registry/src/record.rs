@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use base64::prelude::{BASE64_STANDARD, Engine};
+use schemas::wire::Guid;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -20,6 +22,33 @@ pub struct Version {
     pub is_deleted: bool,
     /// The time of the record. It is not in the value.
     pub timestamp: i64,
+}
+
+impl Version {
+    /// The GUID that Confluent's registry has given to the content.
+    pub fn guid(&self) -> Guid {
+        let stored = self.md5.as_ref().and_then(|md5| BASE64_STANDARD.decode(md5).ok()?.try_into().ok());
+        stored.map_or_else(|| self.content.guid(), Guid)
+    }
+}
+
+/// The key and the value of a record. A tombstone has no value.
+pub type Raw = (Vec<u8>, Option<Vec<u8>>);
+
+/// A record as it was read from the topic.
+pub struct Entry {
+    pub record: Record,
+    /// The key, if another registry has spelled it differently than `Record::key` does.
+    pub foreign_key: Option<Vec<u8>>,
+    pub is_tombstone: bool,
+}
+
+impl Entry {
+    pub fn read(key: &[u8], value: Option<&[u8]>, timestamp: i64) -> Result<Entry, String> {
+        let record = Record::read(key, value, timestamp)?;
+        let foreign_key = (record.key() != key).then(|| key.to_vec());
+        Ok(Entry { record, foreign_key, is_tombstone: value.is_none() })
+    }
 }
 
 /// The subject of the global config and mode is empty. `None` is a tombstone.
@@ -41,7 +70,7 @@ pub enum Record {
 }
 
 #[derive(Deserialize)]
-struct Key {
+struct ReadKey {
     keytype: String,
     #[serde(default, deserialize_with = "or_default")]
     subject: String,
@@ -49,6 +78,20 @@ struct Key {
     version: i32,
     #[serde(default, deserialize_with = "or_default")]
     context: String,
+}
+
+#[derive(Default, Serialize)]
+struct WrittenKey<'a> {
+    keytype: &'a str,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    tenant: &'a str,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    context: &'a str,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    subject: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    version: Option<i32>,
+    magic: u8,
 }
 
 #[derive(Deserialize)]
@@ -77,7 +120,7 @@ struct WrittenSchema<'a> {
 }
 
 impl Record {
-    pub fn read(key: &[u8], value: Option<&[u8]>, timestamp: i64) -> Result<Record, String> {
+    fn read(key: &[u8], value: Option<&[u8]>, timestamp: i64) -> Result<Record, String> {
         fn parse<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, String> {
             serde_json::from_slice(bytes)
                 .map_err(|error| format!("invalid JSON at column {}", error.column()))
@@ -86,7 +129,7 @@ impl Record {
             T::deserialize(&parse::<Value>(bytes)?[name])
                 .map_err(|_| format!("the value has no valid {name}"))
         }
-        let Key { keytype, subject, version, context } = parse(key)?;
+        let ReadKey { keytype, subject, version, context } = parse(key)?;
         Ok(match (keytype.as_str(), value) {
             ("SCHEMA", Some(value)) => {
                 let ReadSchema { id, md5, schema_type, references, metadata, rule_set, mut schema, deleted } =
@@ -125,24 +168,21 @@ impl Record {
     }
 
     pub fn key(&self) -> Vec<u8> {
-        let of_subject = |keytype: &str, subject: &str| match subject {
-            "" => json!({"keytype": keytype, "magic": 0}),
-            _ => json!({"keytype": keytype, "subject": subject, "magic": 0}),
-        };
+        let of_subject = |keytype, subject| WrittenKey { keytype, subject, ..WrittenKey::default() };
         let key = match self {
             Record::Schema(Version { subject, number, .. }) | Record::SchemaTombstone(subject, number) => {
-                json!({"keytype": "SCHEMA", "subject": **subject, "version": number, "magic": 1})
+                WrittenKey { version: Some(*number), magic: 1, ..of_subject("SCHEMA", &**subject) }
             }
             Record::Config(subject, _) => of_subject("CONFIG", subject),
             Record::Mode(subject, _) => of_subject("MODE", subject),
             Record::DeleteSubject(subject, _) => of_subject("DELETE_SUBJECT", subject),
             Record::ClearSubject(subject) => of_subject("CLEAR_SUBJECT", subject),
             Record::Context { name, .. } => {
-                json!({"keytype": "CONTEXT", "tenant": "default", "context": name, "magic": 0})
+                WrittenKey { tenant: "default", context: name, ..of_subject("CONTEXT", "") }
             }
             Record::Noop => of_subject("NOOP", ""),
         };
-        key.to_string().into_bytes()
+        serde_json::to_vec(&key).expect("texts and numbers are always JSON")
     }
 
     pub fn value(&self) -> Option<Vec<u8>> {

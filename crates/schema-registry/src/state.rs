@@ -9,7 +9,7 @@ use schemas::wire::Guid;
 
 use crate::config::{Config, Mode};
 use crate::content::Content;
-use crate::record::{Record, Version};
+use crate::record::{Entry, Raw, Record, Version};
 use crate::subject::{self, DEFAULT_CONTEXT, GLOBAL};
 
 /// A subject and the number of a version.
@@ -25,6 +25,8 @@ pub struct State {
     references: BTreeSet<(Place, Place)>,
     pub configs: BTreeMap<String, Config>,
     pub modes: BTreeMap<String, Mode>,
+    /// Pairs of our key and another spelling of it that still has a value in the topic.
+    foreign_keys: BTreeSet<(Vec<u8>, Vec<u8>)>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -72,7 +74,12 @@ impl State {
     }
 
     /// Refuses a record that would give an id a second schema.
-    pub fn apply(&mut self, record: Record) -> Result<(), String> {
+    pub fn apply(&mut self, Entry { record, foreign_key, is_tombstone }: Entry) -> Result<(), String> {
+        match foreign_key.map(|foreign| (record.key(), foreign)) {
+            Some(pair) if is_tombstone => _ = self.foreign_keys.remove(&pair),
+            Some(pair) => _ = self.foreign_keys.insert(pair),
+            None => {}
+        }
         match record {
             Record::Schema(version) => return self.put(version),
             Record::SchemaTombstone(subject, number) => self.remove(&(subject, number)),
@@ -96,21 +103,37 @@ impl State {
         Ok(())
     }
 
+    /// The bytes to write for the records. A tombstone is written with each spelling of its key. Otherwise compaction would
+    /// keep the record of the older spelling, and what was deleted would return.
+    pub fn encode(&self, records: &[Record]) -> Vec<Raw> {
+        let mut encoded = Vec::new();
+        for record in records {
+            let (key, value) = (record.key(), record.value());
+            if value.is_none() {
+                let spellings = self.foreign_keys.range((key.clone(), Vec::new())..);
+                encoded.extend(spellings.take_while(|pair| pair.0 == key).map(|pair| (pair.1.clone(), None)));
+            }
+            encoded.push((key, value));
+        }
+        encoded
+    }
+
     fn put(&mut self, mut version: Version) -> Result<(), String> {
         let (place, id) = (version.place(), version.id);
         let context = subject::context(&place.0);
         let known = self.context(context).and_then(|context| context.schemas.get(&id));
         if let Some(known) = known {
-            if known.content.schema != version.content.schema {
+            let has_same_text = known.content.schema == version.content.schema;
+            if !has_same_text && !known.content.is_respelled_as(&version.content.schema) {
                 return Err(format!("the id {id} belongs to another schema"));
-            } else if known.content == version.content {
+            } else if !has_same_text || known.content == version.content {
                 version.content = known.content.clone();
             }
         }
         self.remove(&place);
         let context = self.contexts.entry(context.to_owned()).or_default();
         let registered = context.schemas.entry(id).or_insert_with(|| Registered {
-            guid: version.content.guid(),
+            guid: version.guid(),
             content: version.content.clone(),
             places: BTreeSet::new(),
         });
@@ -194,18 +217,17 @@ impl State {
     pub fn guid(&self, version: &Version) -> Guid {
         let registered =
             self.context(subject::context(&version.subject)).and_then(|each| each.schemas.get(&version.id));
-        registered.map_or_else(|| version.content.guid(), |registered| registered.guid)
+        registered.map_or_else(|| version.guid(), |registered| registered.guid)
     }
 
     /// A name without a context that the default context lacks means the subject of the first context that has it.
-    pub fn anywhere(&self, name: String) -> String {
-        if subject::context(&name) != DEFAULT_CONTEXT
-            || self.contexts.len() < 2 && self.context(DEFAULT_CONTEXT).is_some()
-        {
-            return name;
+    pub fn in_other_context(&self, name: &str) -> Option<String> {
+        let has_others = self.contexts.keys().any(|context| context != DEFAULT_CONTEXT);
+        if !has_others || subject::context(name) != DEFAULT_CONTEXT {
+            return None;
         }
-        let candidates = self.contexts.keys().map(|context| subject::join(context, &name));
-        candidates.into_iter().find(|candidate| self.versions(candidate).next().is_some()).unwrap_or(name)
+        let mut candidates = self.contexts.keys().map(|context| subject::join(context, name));
+        candidates.find(|candidate| self.versions(candidate).next().is_some()).filter(|found| found != name)
     }
 
     /// The config that applies: that of the subject, else of its context, else the one above all contexts.

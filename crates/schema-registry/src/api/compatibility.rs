@@ -6,8 +6,8 @@ use gateway::ApiError;
 use serde_json::json;
 
 use super::errors::{invalid_schema, version_not_found};
+use super::matching::Candidate;
 use super::reading::version_number;
-use super::registration::Candidate;
 use super::{Answer, Call, parsing, reply};
 use crate::config::Config;
 use crate::content::Content;

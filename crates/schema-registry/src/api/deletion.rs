@@ -107,9 +107,7 @@ impl Call<'_> {
             ));
         }
         let is_listed = self.state.context(&name).is_some_and(|context| context.is_listed);
-        Ok(Outcome {
-            body: Vec::new(),
-            records: is_listed.then_some(Record::Context { name, exists: false }).into_iter().collect(),
-        })
+        let records = is_listed.then_some(Record::Context { name, exists: false }).into_iter().collect();
+        Ok(Outcome { records, ..Outcome::default() })
     }
 }

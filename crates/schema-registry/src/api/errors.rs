@@ -20,6 +20,11 @@ pub fn invalid_schema(reason: impl Display) -> ApiError {
     ApiError::new(42201, format!("Invalid schema: {reason}"))
 }
 
+pub fn no_schema_tags(field: &str) -> ApiError {
+    let advice = "Write the tags into the text of the schema, or into metadata.tags";
+    ApiError::new(42201, format!("This registry does not support {field}. {advice}."))
+}
+
 pub fn not_permitted(reason: impl Into<String>) -> ApiError {
     ApiError::new(42205, reason)
 }

@@ -4,12 +4,15 @@ mod compatibility;
 mod configs;
 mod deletion;
 mod errors;
+mod matching;
 mod modes;
 mod parsing;
 mod reading;
 mod registration;
 mod request;
 mod views;
+
+use std::cell::Cell;
 
 use axum::http::Method;
 use gateway::ApiError;
@@ -27,6 +30,8 @@ pub struct Outcome {
     /// Empty for the status 204.
     pub body: Vec<u8>,
     pub records: Vec<Record>,
+    /// Another context has answered, because the default one lacks the id or the subject. It may lack it only on this node.
+    pub is_from_other_context: bool,
 }
 
 pub type Answer = Result<Outcome, ApiError>;
@@ -37,7 +42,7 @@ fn reply(body: impl Serialize) -> Answer {
 
 fn write(records: Vec<Record>, body: impl Serialize) -> Answer {
     let body = serde_json::to_vec(&body).map_err(|error| ApiError::new(500, error.to_string()))?;
-    Ok(Outcome { body, records })
+    Ok(Outcome { body, records, ..Outcome::default() })
 }
 
 /// A request and the state that answers it.
@@ -45,20 +50,27 @@ fn write(records: Vec<Record>, body: impl Serialize) -> Answer {
 struct Call<'a> {
     state: &'a State,
     request: &'a Request,
+    used_other_context: &'a Cell<bool>,
 }
 
 /// The answer that any node can give to a request for a change: a schema that is registered again needs no record.
 pub fn answer_without_change(state: &State, request: &Request) -> Option<Outcome> {
     match (&request.method, request.path().as_slice()) {
         (&Method::POST, ["subjects", subject, "versions"]) => {
-            Call { state, request }.registered_before(subject)
+            Call { state, request, used_other_context: &Cell::default() }.registered_before(subject)
         }
         _ => None,
     }
 }
 
 pub fn answer(state: &State, request: &Request) -> Answer {
-    let call = Call { state, request };
+    let used_other_context = Cell::default();
+    let outcome = route(Call { state, request, used_other_context: &used_other_context })?;
+    Ok(Outcome { is_from_other_context: used_other_context.get(), ..outcome })
+}
+
+fn route(call: Call) -> Answer {
+    let request = call.request;
     let method = if request.method == Method::HEAD { "GET" } else { request.method.as_str() };
     match (method, request.path().as_slice()) {
         ("GET", ["schemas", "ids", id]) => call.by_id(id),
@@ -101,6 +113,10 @@ pub fn answer(state: &State, request: &Request) -> Answer {
             reply(json!({"version": env!("CARGO_PKG_VERSION"), "commitId": ""}))
         }
         ("GET", ["v1", "metadata", "deployment"]) => reply(json!({"attributes": []})),
+        // Clients that ask for an association take the status 404 as "none", and use the topic's name.
+        (_, [first, ..]) if first.starts_with("associations") => Err(ApiError::not_found(
+            "This registry has no associations. Name the subject after its topic, such as orders-value.",
+        )),
         (
             _,
             ["schemas" | "subjects" | "config" | "mode" | "contexts"] | ["subjects" | "config" | "mode", _],
@@ -136,6 +152,7 @@ impl Call<'_> {
     /// The subject that answers a read.
     fn readable(&self, name: &str) -> String {
         let subject = self.aliased(name);
-        if name.starts_with(":.") { subject } else { self.state.anywhere(subject) }
+        let elsewhere = if name.starts_with(":.") { None } else { self.state.in_other_context(&subject) };
+        elsewhere.inspect(|_| self.used_other_context.set(true)).unwrap_or(subject)
     }
 }

@@ -23,6 +23,10 @@ pub fn parse(state: &State, context: &str, content: &Content) -> Result<Schema, 
     Schema::parse(format(&content.schema_type)?, &content.schema, &imports.found).map_err(invalid_schema)
 }
 
+pub fn stored_text(schema: &Schema, is_normalized: bool) -> String {
+    if is_normalized { schema.normalized() } else { schema.canonical() }
+}
+
 /// The version that a reference names. The version -1 is the latest.
 pub fn target<'a>(state: &'a State, context: &str, reference: &Reference) -> Result<&'a Version, ApiError> {
     let (subject, number) = (subject::resolve(context, &reference.subject), reference.version);

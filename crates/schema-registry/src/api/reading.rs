@@ -29,7 +29,7 @@ pub fn version_number(text: &str) -> Result<Option<i32>, ApiError> {
 }
 
 fn text(view: View) -> Answer {
-    Ok(Outcome { body: view.content.into_owned().schema.into_bytes(), records: Vec::new() })
+    Ok(Outcome { body: view.content.into_owned().schema.into_bytes(), ..Outcome::default() })
 }
 
 impl<'a> Call<'a> {
@@ -72,6 +72,7 @@ impl<'a> Call<'a> {
         let in_hinted =
             self.state.context(subject::context(&hint)).and_then(|context| context.schemas.get(&number));
         let elsewhere = || {
+            self.used_other_context.set(true);
             self.state.contexts().filter(|_| !is_fixed).find_map(|(_, context)| context.schemas.get(&number))
         };
         in_hinted.or_else(elsewhere).ok_or_else(|| schema_not_found(id))

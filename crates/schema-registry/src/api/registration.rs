@@ -1,18 +1,17 @@
 //! Registers a schema, and looks one up. Within a context, equal content has one id.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use gateway::ApiError;
-use schemas::Schema;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::errors::{invalid_rules, invalid_schema, invalid_subject, not_permitted};
+use super::errors::{invalid_rules, invalid_schema, invalid_subject, no_schema_tags, not_permitted};
+use super::matching::Candidate;
 use super::views::View;
 use super::{Answer, Call, Outcome, parsing, reply, write};
 use crate::config::{Config, Mode};
-use crate::content::{self, Content, Forms, Metadata, Reference, RuleSet, or_default};
+use crate::content::{self, Content, Metadata, Reference, RuleSet, VERSION_PROPERTY, or_default};
 use crate::record::{Record, Version};
 use crate::subject::{self, DEFAULT_CONTEXT};
 
@@ -35,16 +34,11 @@ pub struct Proposal {
     schema_tags_to_add: Vec<Value>,
     #[serde(alias = "tagsToRemove", deserialize_with = "or_default")]
     schema_tags_to_remove: Vec<Value>,
+    #[serde(deserialize_with = "or_default")]
+    propagate_schema_tags: bool,
     rules_to_merge: Option<RuleSet>,
     #[serde(deserialize_with = "or_default")]
     rules_to_remove: Vec<String>,
-}
-
-/// A proposed schema in the form in which it would be stored.
-pub struct Candidate {
-    pub content: Content,
-    pub parsed: Schema,
-    is_normalized: bool,
 }
 
 impl Proposal {
@@ -55,7 +49,7 @@ impl Proposal {
                 (self.schema, self.references) = (latest.schema.clone(), latest.references.clone());
                 self.schema_type = Some(latest.schema_type.clone());
             }
-            self.metadata = self.metadata.or_else(|| latest.metadata.clone());
+            self.metadata = self.metadata.or_else(|| Metadata::unnumbered(latest.metadata.as_deref()));
             self.rule_set = self.rule_set.or_else(|| latest.rule_set.clone());
         }
         let (metadata, rules) = (self.metadata.as_deref(), self.rule_set.as_deref());
@@ -73,9 +67,9 @@ impl<'a> Call<'a> {
         if schema.trim().is_empty() {
             return Err(invalid_schema("the field \"schema\" is empty"));
         } else if !proposal.schema_tags_to_add.is_empty() || !proposal.schema_tags_to_remove.is_empty() {
-            return Err(invalid_schema(
-                "this registry does not edit tags in a schema: write them into its text, or into metadata.tags",
-            ));
+            return Err(no_schema_tags("schemaTagsToAdd and schemaTagsToRemove"));
+        } else if proposal.propagate_schema_tags {
+            return Err(no_schema_tags("propagateSchemaTags"));
         }
         let context = subject::context(subject);
         for reference in &mut references {
@@ -91,7 +85,7 @@ impl<'a> Call<'a> {
         let mut content =
             Content { schema_type, references, metadata, rule_set, schema, ..Content::default() };
         let parsed = parsing::parse(self.state, context, &content)?;
-        content.schema = if is_normalized { parsed.normalized() } else { parsed.canonical() };
+        content.schema = parsing::stored_text(&parsed, is_normalized);
         Ok(Candidate { content, parsed, is_normalized })
     }
 
@@ -104,33 +98,6 @@ impl<'a> Call<'a> {
     ) -> Result<Candidate, ApiError> {
         let latest = self.state.live(subject).next_back().map(|version| &*version.content);
         self.candidate(subject, proposal.inheriting(latest, config))
-    }
-
-    /// The newest of the versions that is the candidate. Another registry, or another `normalize`, may have stored it with
-    /// another text.
-    pub fn find(
-        self,
-        candidate: &Candidate,
-        versions: impl DoubleEndedIterator<Item = &'a Version> + Clone,
-    ) -> Option<&'a Version> {
-        let (wanted, is_normalized) = (&candidate.content, candidate.is_normalized);
-        let (hash, references) = (Forms::hash(&wanted.schema), BTreeSet::from_iter(&wanted.references));
-        let is_equivalent = |version: &&Version| {
-            let stored = &*version.content;
-            let text = || {
-                let parsed = parsing::parse(self.state, subject::context(&version.subject), stored).ok()?;
-                Some(if is_normalized { parsed.normalized() } else { parsed.canonical() })
-            };
-            stored.schema_type == wanted.schema_type
-                && (&stored.metadata, &stored.rule_set) == (&wanted.metadata, &wanted.rule_set)
-                && BTreeSet::from_iter(&stored.references) == references
-                && stored.forms.get(is_normalized, text) == Some(hash)
-        };
-        versions
-            .clone()
-            .rev()
-            .find(|version| *version.content == *wanted)
-            .or_else(|| versions.rev().find(is_equivalent))
     }
 
     pub fn look_up(self, name: &str) -> Answer {
@@ -208,11 +175,12 @@ impl<'a> Call<'a> {
         if !is_import {
             self.check_new(subject, &candidate, &config)?;
         }
-        let (number, id) = (
-            self.number(subject, proposal.version, is_import)?,
-            self.id(subject, &candidate.content, given_id)?,
-        );
-        let content = Arc::new(candidate.content);
+        let (number, mut content) = (self.number(subject, proposal.version, is_import)?, candidate.content);
+        if !is_import && self.notes_number(subject, &proposal, &content) {
+            let metadata = content.metadata.get_or_insert_default();
+            metadata.properties.insert(VERSION_PROPERTY.to_owned(), number.to_string());
+        }
+        let (id, content) = (self.id(subject, &content, given_id)?, Arc::new(content));
         let version = Version {
             subject: subject.into(),
             number,
@@ -223,6 +191,13 @@ impl<'a> Call<'a> {
             timestamp: 0,
         };
         self.registered_as(&version, self.records(&version))
+    }
+
+    /// Whether a new version gets its number into its metadata: if the request names a version, or the metadata has a number.
+    fn notes_number(self, subject: &str, proposal: &Proposal, content: &Content) -> bool {
+        let inherited = self.state.live(subject).next_back().filter(|_| proposal.metadata.is_none());
+        let mut sources = inherited.map(|latest| &*latest.content).into_iter().chain([content]);
+        proposal.version != 0 || sources.any(|source| source.property(VERSION_PROPERTY).is_some())
     }
 
     fn is_import(self, subject: &str, given_id: Option<i32>) -> Result<bool, ApiError> {

@@ -55,6 +55,11 @@ impl Request {
         }
     }
 
+    /// Whether a change is harmless twice. A second deletion of the latest version would take another one.
+    pub fn may_repeat(&self) -> bool {
+        self.method != Method::DELETE
+    }
+
     /// Whether the answer needs neither a parser nor a long list.
     pub fn is_quick(&self) -> bool {
         let is_one_thing = matches!(self.segments.as_slice(), [_, _, _, ..] | []) && self.segments.len() < 6;

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use gateway::ApiError;
 use serde::Serialize;
 
-use super::errors::invalid_schema;
+use super::errors::{invalid_schema, no_schema_tags};
 use super::{Call, parsing};
 use crate::content::Content;
 use crate::record::Version;
@@ -36,6 +36,9 @@ pub struct View<'a> {
 impl<'a> Call<'a> {
     /// The version in the `format` and the `referenceFormat` that the request asks for.
     pub fn view<'b>(&self, version: &'b Version) -> Result<View<'b>, ApiError> {
+        if self.request.text("findTags").is_some() {
+            return Err(no_schema_tags("findTags"));
+        }
         let context = subject::context(&version.subject);
         let mut content = Cow::Borrowed(&*version.content);
         if let Some(style) = self.request.text("format") {

@@ -1,5 +1,5 @@
 //! With `authentication.method=BASIC`, the cluster checks each caller's password or token, and its ACLs decide about changes.
-//! Every user may read. Who may write to a topic may register its key and value. All else needs the right to write to `_schemas`.
+//! Every user may read. A user with the right to write to a topic may register its key and value. All else needs the right to write to `_schemas`.
 
 use std::sync::Arc;
 
@@ -32,7 +32,7 @@ impl Logins {
 impl Node {
     pub async fn authorize(&self, access: &Access, request: &Request) -> Result<(), ApiError> {
         let is_alias =
-            |name: &String| self.state().configs.get(name).is_some_and(|config| config.alias.is_some());
+            |name: &String| self.state.read().configs.get(name).is_some_and(|config| config.alias.is_some());
         let subject = request
             .registers_in()
             .filter(|name| subject::context(name) == subject::DEFAULT_CONTEXT && !is_alias(name));

@@ -4,11 +4,12 @@ mod election;
 mod logins;
 mod reader;
 mod serving;
+mod shared_state;
 mod topic;
 mod writer;
 
 use std::net::TcpListener;
-use std::sync::{Arc, Mutex, PoisonError, mpsc};
+use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -19,6 +20,7 @@ use crate::Settings;
 use crate::settings::Listener;
 use crate::state::State;
 use election::{Identity, Leader};
+use shared_state::SharedState;
 
 /// The number of requests whose schemas are parsed at the same time.
 const WORKERS: usize = 4;
@@ -37,8 +39,7 @@ struct Node {
     cluster: Cluster,
     partition: TopicPartition,
     own: Identity,
-    /// A slow request keeps the state that it began with. The reader then changes a copy.
-    state: Mutex<Arc<State>>,
+    state: SharedState,
     /// The offset after the last record in `state`.
     applied: watch::Sender<i64>,
     leader: watch::Sender<Leader>,
@@ -47,12 +48,6 @@ struct Node {
     workers: Arc<Semaphore>,
     logins: Option<logins::Logins>,
     cluster_id: std::sync::OnceLock<String>,
-}
-
-impl Node {
-    fn state(&self) -> Arc<State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner).clone()
-    }
 }
 
 impl Registry {
@@ -67,7 +62,7 @@ impl Registry {
             cluster: Cluster::with_options(options),
             partition: TopicPartition { topic: settings.topic.as_str().into(), partition: 0 },
             own: Identity::of(&settings, &bound)?,
-            state: Mutex::new(Arc::new(State::new(settings.level))),
+            state: SharedState::new(State::new(settings.level)),
             applied: watch::Sender::new(0),
             leader: watch::Sender::new(Leader::Unknown),
             epoch: tokio::sync::Mutex::default(),

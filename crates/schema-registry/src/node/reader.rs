@@ -1,15 +1,15 @@
 //! Follows the topic, and applies its records to the state.
 
-use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use client::{Admin, Consumer, ConsumerConfig, ConsumerRecord, Error, LATEST, OffsetReset};
 
 use super::{Node, RETRY_PAUSE};
-use crate::record::Record;
+use crate::record::{Entry, Record};
 use crate::state::State;
 
 const FETCH_BYTES: i32 = 4 << 20;
+const CATCH_UP_TIME: Duration = Duration::from_secs(5);
 
 impl Node {
     /// Returns only if the topic cannot be read at the start. Later, it waits for the cause to be mended.
@@ -45,25 +45,34 @@ impl Node {
     fn apply(&self, records: &[ConsumerRecord], position: Option<i64>) {
         let Some(position) = position else { return };
         let has_gone_back = records.first().map_or(position, |first| first.offset) < *self.applied.borrow();
-        let read = |record: &ConsumerRecord| {
-            Record::read(record.key.as_deref().unwrap_or_default(), record.value.as_deref(), record.timestamp)
-        };
-        let parsed: Vec<_> = records.iter().map(|record| (record.offset, read(record))).collect();
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         if has_gone_back {
+            let topic = &self.settings.topic;
             tracing::warn!(
-                "schema registry: {} was truncated or created again, so it is read from its start",
+                "schema registry: {topic} was truncated or created again, so it is read from its start"
+            );
+            self.applied.send_replace(0);
+            self.state.change(|state| *state = State::new(self.settings.level));
+        }
+        let entries = records.iter().filter_map(|record| {
+            let key = record.key.as_deref().unwrap_or_default();
+            match Entry::read(key, record.value.as_deref(), record.timestamp) {
+                Ok(Entry { record: Record::Noop, .. }) => None,
+                entry => Some((record.offset, entry)),
+            }
+        });
+        let (entries, mut skipped): (Vec<_>, _) = (entries.collect(), Vec::new());
+        if !entries.is_empty() {
+            self.state.change(|state| {
+                for (offset, entry) in entries {
+                    skipped.extend(entry.and_then(|entry| state.apply(entry)).err().map(|why| (offset, why)));
+                }
+            });
+        }
+        for (offset, why) in skipped {
+            tracing::warn!(
+                "schema registry: the record at offset {offset} of {} is skipped: {why}",
                 self.settings.topic
             );
-            *state = Arc::new(State::new(self.settings.level));
-        }
-        for (offset, record) in parsed.into_iter().filter(|(_, record)| *record != Ok(Record::Noop)) {
-            if let Err(reason) = record.and_then(|record| Arc::make_mut(&mut state).apply(record)) {
-                tracing::warn!(
-                    "schema registry: the record at offset {offset} of {} is skipped: {reason}",
-                    self.settings.topic
-                );
-            }
         }
         self.applied.send_replace(position);
     }
@@ -80,8 +89,15 @@ impl Node {
         Ok(())
     }
 
-    /// Like `catch_up`, but a cluster that does not answer only delays the caller.
-    pub async fn try_to_catch_up(&self, time: Duration) {
-        let _ = tokio::time::timeout(time, self.catch_up()).await;
+    /// Whether the topic had records after the offset `applied`. They are in the state now. A cluster that does not answer
+    /// only delays the caller.
+    pub async fn has_news_after(&self, applied: i64) -> bool {
+        self.try_to_catch_up().await;
+        *self.applied.borrow() != applied
+    }
+
+    /// Like `catch_up`, but it gives up after a while.
+    pub async fn try_to_catch_up(&self) {
+        let _ = tokio::time::timeout(CATCH_UP_TIME, self.catch_up()).await;
     }
 }

@@ -27,7 +27,6 @@ const MEDIA_TYPES: [&str; 3] =
     ["application/vnd.schemaregistry.v1+json", "application/vnd.schemaregistry+json", "application/json"];
 /// Marks a request that another node has passed on. It is not passed on again.
 const FORWARDED: &str = "x-forward";
-const CATCH_UP_TIME: Duration = Duration::from_secs(5);
 
 pub fn security(settings: &Settings, listener: &Listener) -> Result<Option<Security>, String> {
     let certificates = listener
@@ -113,10 +112,11 @@ impl Node {
             gateway::read_body(body, schemas::TEXT_BYTES_MAX).await?
         };
         let request = Arc::new(Request::new(head.method.clone(), &head.uri, body));
-        if !request.may_change() {
+        if request.method == Method::GET && request.path() == ["v1", "metadata", "id"] {
+            return Ok(self.identity());
+        } else if !request.may_change() {
             return self.read(&request).await.map(response);
-        }
-        if let Some(outcome) = self.work(&request, api::answer_without_change).await? {
+        } else if let Some(outcome) = self.registered_before(&request).await? {
             return Ok(response(outcome));
         }
         if let Some(access) = &access {
@@ -134,30 +134,40 @@ impl Node {
         })
     }
 
+    fn identity(&self) -> Response {
+        let clusters =
+            json!({"kafka-cluster": self.cluster_id.get(), "schema-registry-cluster": self.settings.group});
+        Response::new(json!({"scope": {"path": [], "clusters": clusters}, "id": ""}).to_string().into())
+    }
+
     /// What another node has just registered is found here too: a miss is answered only from the end of the topic.
     async fn read(self: &Arc<Node>, request: &Arc<Request>) -> Answer {
         let applied = *self.applied.borrow();
-        match self.read_now(request).await {
-            Err(error) if (40401..40500).contains(&error.code) => {
-                self.try_to_catch_up(CATCH_UP_TIME).await;
-                if *self.applied.borrow() == applied { Err(error) } else { self.read_now(request).await }
+        let answer = self.read_now(request).await;
+        let is_miss = match &answer {
+            Ok(outcome) => outcome.is_from_other_context,
+            Err(error) => (40401..40500).contains(&error.code),
+        };
+        if is_miss && self.has_news_after(applied).await { self.read_now(request).await } else { answer }
+    }
+
+    /// Another node may just have deleted the version that a request repeats, so this too is answered from the end of the topic.
+    async fn registered_before(
+        self: &Arc<Node>,
+        request: &Arc<Request>,
+    ) -> Result<Option<Outcome>, ApiError> {
+        let applied = *self.applied.borrow();
+        match self.work(request, api::answer_without_change).await? {
+            Some(_) if self.has_news_after(applied).await => {
+                self.work(request, api::answer_without_change).await
             }
-            Err(error)
-                if error.code == 404
-                    && request.method == Method::GET
-                    && request.path() == ["v1", "metadata", "id"] =>
-            {
-                let clusters = json!({"kafka-cluster": self.cluster_id.get(), "schema-registry-cluster": self.settings.group});
-                let body = json!({"scope": {"path": [], "clusters": clusters}, "id": ""});
-                Ok(Outcome { body: body.to_string().into_bytes(), records: Vec::new() })
-            }
-            answer => answer,
+            outcome => Ok(outcome),
         }
     }
 
     async fn read_now(self: &Arc<Node>, request: &Arc<Request>) -> Answer {
         if request.is_quick() {
-            api::answer(&self.state(), request)
+            api::answer(&self.state.read(), request)
         } else {
             self.work(request, api::answer).await?
         }
@@ -171,7 +181,10 @@ impl Node {
     ) -> Result<T, ApiError> {
         let (permit, node, request) =
             (Arc::clone(&self.workers).acquire_owned().await, Arc::clone(self), Arc::clone(request));
-        let done = tokio::task::spawn_blocking(move || (work(&node.state(), &request), drop(permit)).0);
+        let done = tokio::task::spawn_blocking(move || {
+            let _permit = permit;
+            work(&node.state.snapshot(), &request)
+        });
         done.await.map_err(|error| ApiError::new(500, error.to_string()))
     }
 
@@ -190,8 +203,7 @@ impl Node {
                 Leader::Other(url) if !head.headers.contains_key(FORWARDED) => url,
                 _ => return Err(ApiError::new(50004, "This node is not the leader.")),
             };
-            // A request that is harmless twice follows a new leader. Deleting the latest version twice is not.
-            let may_repeat = request.method != Method::DELETE;
+            let may_repeat = request.may_repeat();
             let forwarded = tokio::select! {
                 forwarded = self.forward(&url, head, request) => forwarded,
                 _ = changes.changed(), if may_repeat => continue,
@@ -222,7 +234,7 @@ impl Node {
             .await
             .map_err(|error| failed(error.message))?;
         if status.is_success() {
-            self.try_to_catch_up(CATCH_UP_TIME).await;
+            self.try_to_catch_up().await;
         }
         Ok((status, body).into_response())
     }

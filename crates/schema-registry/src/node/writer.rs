@@ -1,7 +1,7 @@
-//! Writes changes to the topic, so that no decision rests on an old state, whoever believes to be the leader.
+//! Writes changes to the topic, so that no decision rests on an old state, even if two nodes believe that they lead.
 //!
 //! A node takes a new epoch of one producer id that all nodes share, writes a NOOP with it, and reads up to that record.
-//! From then on the partition refuses every older epoch, so the node has read all that anybody has written or will write before
+//! From then on the partition refuses every older epoch, so the node has read all that other nodes have written or will write before
 //! its next record. A transactional id only hands out the epochs: the records are in no transaction, and any consumer reads them.
 
 use std::sync::Arc;
@@ -17,7 +17,8 @@ use types::{ProducerEpoch, ProducerId};
 use super::Node;
 use super::election::Leader;
 use crate::api::{self, Answer, Request};
-use crate::record::Record;
+use crate::record::{Raw, Record};
+use crate::state::State;
 
 /// An older epoch is replaced, long before the cluster forgets the producer id.
 const EPOCH_TIME: Duration = Duration::from_secs(3600);
@@ -35,6 +36,38 @@ pub struct Epoch {
     taken: SystemTime,
 }
 
+/// Why a change or a batch has failed.
+struct Failure {
+    error: Error,
+    /// An earlier try has had no clear answer, so the batch may be in the topic.
+    may_be_written: bool,
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Failure {
+        Failure { error, may_be_written: false }
+    }
+}
+
+fn decide(state: &State, request: &Request) -> (Answer, Vec<Raw>) {
+    let answer = api::answer(state, request);
+    let records = answer.as_ref().map(|outcome| state.encode(&outcome.records)).unwrap_or_default();
+    (answer, records)
+}
+
+/// Repeats `send`, which gets the number of earlier tries, until the partition takes or refuses the batch.
+async fn until_decided<Sent: Future<Output = Result<i64, Error>>>(
+    send: impl Fn(u32) -> Sent,
+) -> Result<i64, Failure> {
+    let mut tries = 0;
+    loop {
+        match send(tries).await {
+            Err(error) if error.is_retriable() && !is_fenced(&error) => tries += 1,
+            result => return result.map_err(|error| Failure { error, may_be_written: tries > 0 }),
+        }
+    }
+}
+
 impl Node {
     /// Decides a change and writes it, or gives `None` if the generation ends first. If the future is dropped, the epoch is
     /// lost, and the next change takes a new one.
@@ -45,31 +78,43 @@ impl Node {
             let is_usable = |epoch: &Epoch| {
                 epoch.generation == generation && epoch.taken.elapsed().is_ok_and(|age| age < EPOCH_TIME)
             };
-            let attempt = async {
-                let mut epoch = match slot.take().filter(is_usable) {
-                    Some(epoch) => epoch,
-                    None => self.take_epoch(generation).await?,
-                };
-                let answer = self.work(request, api::answer).await.and_then(|answer| answer);
-                for batch in answer.iter().flat_map(|outcome| outcome.records.chunks(BATCH_RECORDS_MAX)) {
-                    self.append(&mut epoch, batch).await?;
-                }
-                Ok::<_, Error>((epoch, answer))
-            };
-            match attempt.await {
+            match self.attempt(request, slot.take().filter(is_usable), generation).await {
                 Ok((epoch, answer)) => {
                     *slot = Some(epoch);
                     return Some(answer);
                 }
-                Err(error) if is_fenced(&error) || error.is_retriable() => {
-                    tracing::debug!("schema registry: {error}")
+                Err(Failure { error, .. }) if !is_fenced(&error) && !error.is_retriable() => {
+                    return Some(Err(self.store_error(&error)));
                 }
-                Err(error) => return Some(Err(self.store_error(&error))),
+                Err(Failure { may_be_written: true, .. }) if !request.may_repeat() => {
+                    let text = "The leader changed during the deletion. Look whether it has taken effect.";
+                    return Some(Err(ApiError::new(50002, text)));
+                }
+                Err(Failure { error, .. }) => tracing::debug!("schema registry: {error}"),
             }
             tokio::time::sleep(self.cluster.config().backoff(tries)).await;
             tries += 1;
         }
         None
+    }
+
+    async fn attempt(
+        self: &Arc<Node>,
+        request: &Arc<Request>,
+        epoch: Option<Epoch>,
+        generation: i32,
+    ) -> Result<(Epoch, Answer), Failure> {
+        let mut epoch = match epoch {
+            // An answer without records is not fenced, so an epoch that another node has replaced must not hide its changes.
+            Some(epoch) => self.catch_up().await.map(|()| epoch)?,
+            None => self.take_epoch(generation).await?,
+        };
+        let (answer, records) =
+            self.work(request, decide).await.unwrap_or_else(|error| (Err(error), Vec::new()));
+        for batch in records.chunks(BATCH_RECORDS_MAX) {
+            self.append(&mut epoch, batch).await?;
+        }
+        Ok((epoch, answer))
     }
 
     fn store_error(&self, error: &Error) -> ApiError {
@@ -114,12 +159,12 @@ impl Node {
             generation,
             taken,
         };
-        self.append(&mut epoch, &[Record::Noop]).await?;
+        self.append(&mut epoch, &[(Record::Noop.key(), None)]).await.map_err(|failure| failure.error)?;
         Ok(epoch)
     }
 
     /// Returns when the records are in the state. A batch that is sent again has the same sequence, and is not doubled.
-    async fn append(&self, epoch: &mut Epoch, records: &[Record]) -> Result<(), Error> {
+    async fn append(&self, epoch: &mut Epoch, records: &[Raw]) -> Result<(), Failure> {
         let data = PartitionProduceData { index: 0, records: Some(batch(epoch, records)?) };
         let topic = TopicProduceData {
             name: self.settings.topic.as_str().into(),
@@ -128,24 +173,17 @@ impl Node {
         };
         let request =
             ProduceRequest { acks: -1, timeout_ms: 10_000, topic_data: vec![topic], ..Default::default() };
-        for tries in 0.. {
-            match self.produce(&request).await {
-                Ok(base_offset) => {
-                    epoch.sequence += records.len() as i32;
-                    self.reach(base_offset + records.len() as i64).await;
-                    break;
-                }
-                Err(error) if error.is_retriable() && !is_fenced(&error) => {
-                    self.cluster.forget(&self.settings.topic)
-                }
-                Err(error) => return Err(error),
-            }
-            tokio::time::sleep(self.cluster.config().backoff(tries)).await;
-        }
+        let base_offset = until_decided(|tries| self.produce(&request, tries)).await?;
+        epoch.sequence += records.len() as i32;
+        self.reach(base_offset + records.len() as i64).await;
         Ok(())
     }
 
-    async fn produce(&self, request: &ProduceRequest) -> Result<i64, Error> {
+    async fn produce(&self, request: &ProduceRequest, tries: u32) -> Result<i64, Error> {
+        if let Some(earlier) = tries.checked_sub(1) {
+            self.cluster.forget(&self.settings.topic);
+            tokio::time::sleep(self.cluster.config().backoff(earlier)).await;
+        }
         let leader = self.cluster.node(self.cluster.leader(&self.settings.topic, 0).await?).await?;
         let response = leader.call_at_most(request, PRODUCE_VERSION_MAX).await?;
         let partition = response.responses.first().and_then(|topic| topic.partition_responses.first());
@@ -155,7 +193,7 @@ impl Node {
     }
 }
 
-fn batch(epoch: &Epoch, records: &[Record]) -> Result<Bytes, Error> {
+fn batch(epoch: &Epoch, records: &[Raw]) -> Result<Bytes, Error> {
     let (producer_id, producer_epoch) = (ProducerId(epoch.producer_id), ProducerEpoch(epoch.number));
     let mut builder = BatchBuilder::new(BatchOptions {
         producer_id,
@@ -164,9 +202,8 @@ fn batch(epoch: &Epoch, records: &[Record]) -> Result<Bytes, Error> {
         ..BatchOptions::default()
     });
     let now = UNIX_EPOCH.elapsed().map_or(0, |since| since.as_millis() as i64);
-    let appended = records
-        .iter()
-        .try_for_each(|record| builder.append(now, Some(&record.key()), record.value().as_deref(), &[]));
+    let appended =
+        records.iter().try_for_each(|(key, value)| builder.append(now, Some(key), value.as_deref(), &[]));
     appended.and_then(|()| builder.build()).map_err(|error| Error::Unwritable(error.to_string()))
 }
 
@@ -182,4 +219,20 @@ fn is_fenced(error: &Error) -> bool {
                 | ConcurrentTransactions
         )
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_batch_that_is_fenced_after_an_unclear_answer_may_be_written() {
+        let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+        let may_be_written = |answers: &[ErrorCode]| {
+            let send = |tries| std::future::ready(Err(Error::Broker(answers[tries as usize], None)));
+            runtime.block_on(until_decided(send)).unwrap_err().may_be_written
+        };
+        assert!(!may_be_written(&[ErrorCode::InvalidProducerEpoch]));
+        assert!(may_be_written(&[ErrorCode::RequestTimedOut, ErrorCode::InvalidProducerEpoch]));
+    }
 }

@@ -7,11 +7,9 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use crate::api::{self, Request};
-use crate::record::Record;
+use crate::record::{Entry, Raw};
 use crate::state::State;
 use crate::{Settings, content};
-
-type Raw = (Vec<u8>, Option<Vec<u8>>);
 
 #[derive(Default)]
 struct Memory {
@@ -21,9 +19,9 @@ struct Memory {
 
 impl Memory {
     fn append(&mut self, (key, value): Raw) -> Result<(), String> {
-        let record = Record::read(&key, value.as_deref(), 7);
+        let entry = Entry::read(&key, value.as_deref(), 7);
         self.topic.push((key, value));
-        self.state.apply(record?)
+        self.state.apply(entry?)
     }
 
     fn send(&mut self, method: &str, path: &str, body: &[u8]) -> Value {
@@ -33,7 +31,7 @@ impl Memory {
             Err(error) => return json!(error),
         };
         assert!(outcome.records.is_empty() || request.may_change());
-        outcome.records.iter().for_each(|record| self.append((record.key(), record.value())).unwrap());
+        self.state.encode(&outcome.records).into_iter().for_each(|raw| self.append(raw).unwrap());
         serde_json::from_slice(&outcome.body)
             .unwrap_or_else(|_| String::from_utf8(outcome.body).unwrap().into())
     }
@@ -64,6 +62,7 @@ fn expand(line: &str) -> String {
         ("$TWO", record(r#"{"name":"a","type":"int"},{"name":"b","type":"int","default":0}"#)),
         ("$BREAKING", record(r#"{"name":"c","type":"int"}"#)),
         ("$USER", r#"["null","R"]"#.to_owned()),
+        ("$INLINED", format!(r#"["null",{}]"#, record(r#"{"name":"a","type":"int"}"#))),
         ("$INT", r#""int""#.to_owned()),
         ("$STRING", r#""string""#.to_owned()),
     ];
@@ -101,6 +100,7 @@ fn the_scenarios_give_their_answers() {
         match line.split_once(' ').unwrap() {
             ("#", _) => {}
             ("##", _) => memory = Memory::default(),
+            ("compact", _) => memory = memory.compacted(),
             ("read", record) => memory.append(raw(record)).unwrap(),
             ("skip", record) => _ = memory.append(raw(record)).unwrap_err(),
             ("wrote", record) => wrong.extend((!memory.topic.contains(&raw(record))).then_some(line.clone())),
@@ -119,6 +119,27 @@ fn the_scenarios_give_their_answers() {
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn an_answer_from_another_context_is_marked() {
+    let mut memory = Memory::default();
+    for (subject, schema) in [("a", "\"int\""), (":.x:b", "\"int\""), (":.x:c", "\"long\"")] {
+        memory.send(
+            "POST",
+            &format!("/subjects/{subject}/versions"),
+            json!({"schema": schema}).to_string().as_bytes(),
+        );
+    }
+    let is_marked = |path: &str| {
+        let request = Request::new("GET".parse().unwrap(), &path.parse().unwrap(), Vec::new().into());
+        api::answer(&memory.state, &request).unwrap().is_from_other_context
+    };
+    assert_eq!(["/schemas/ids/2", "/subjects/b/versions"].map(is_marked), [true; 2]);
+    assert_eq!(
+        ["/schemas/ids/1", "/schemas/ids/2?subject=:.x:c", "/subjects/a/versions"].map(is_marked),
+        [false; 3]
+    );
 }
 
 /// The expected value is the MD5 of these bytes, from `md5sum`: `"int"ns\0\0\0\2\1ptkvx\1rCONDITIONWRITECEL1\1`.

@@ -29,9 +29,14 @@ fn start(node: &TestNode, more: &[(&str, &str)]) -> Registry {
 
 /// Sends a POST if there is a body, and otherwise a GET.
 fn send_as(user: Option<&str>, registry: &Registry, path: &str, body: Option<Value>) -> Value {
+    send(if body.is_some() { "POST" } else { "GET" }, user, registry, path, body)
+}
+
+fn send(method: &str, user: Option<&str>, registry: &Registry, path: &str, body: Option<Value>) -> Value {
     let config = ureq::Agent::config_builder().http_status_as_error(false).proxy(None);
     let agent = config.timeout_global(Some(Duration::from_secs(120))).build().new_agent();
-    let mut request = ureq::http::Request::builder().uri(format!("{}{path}", registry.urls()[0]));
+    let mut request =
+        ureq::http::Request::builder().method(method).uri(format!("{}{path}", registry.urls()[0]));
     if let Some(user) = user {
         request = request.header(
             "authorization",
@@ -39,7 +44,7 @@ fn send_as(user: Option<&str>, registry: &Registry, path: &str, body: Option<Val
         );
     }
     let response = match body {
-        Some(body) => agent.run(request.method("POST").body(body.to_string()).unwrap()),
+        Some(body) => agent.run(request.body(body.to_string()).unwrap()),
         None => agent.run(request.body(()).unwrap()),
     };
     let mut response = response.unwrap();
@@ -108,6 +113,18 @@ fn two_leaders_never_give_a_schema_two_ids_or_an_id_two_schemas() {
         assert!(
             leaders.iter().all(|leader| get(leader, &format!("/schemas/ids/{id}"))["schema"] == schema(size))
         );
+    }
+}
+
+/// The deletion is acknowledged by one node while the other may not have read it yet.
+#[test]
+fn a_schema_that_another_node_has_just_deleted_is_registered_again() {
+    let node = TestNode::start_with(&QUICK_GROUPS);
+    let nodes = [start(&node, &[]), start(&node, &[("leader.eligibility", "false")])];
+    register(&nodes[0], "s", 1);
+    for version in 1..=30 {
+        assert_eq!(send("DELETE", None, &nodes[0], "/subjects/s", None), json!([version]));
+        register(&nodes[1], "s", 1);
     }
 }
 

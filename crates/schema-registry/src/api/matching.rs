@@ -1,0 +1,63 @@
+//! Finds the stored version that a proposed schema repeats, also if the two are written differently.
+
+use std::collections::BTreeSet;
+
+use schemas::{Format, Schema};
+
+use super::{Call, parsing};
+use crate::content::{Content, Form, Forms, Metadata, VERSION_PROPERTY};
+use crate::record::Version;
+use crate::subject;
+
+/// A proposed schema in the form in which it would be stored.
+pub struct Candidate {
+    pub content: Content,
+    pub parsed: Schema,
+    pub is_normalized: bool,
+}
+
+impl<'a> Call<'a> {
+    /// The newest of the versions that is the candidate. Another registry, or another `normalize`, may have stored it with
+    /// another text. The classes that Avro generates have a schema without references, which finds the version with them.
+    pub fn find(
+        self,
+        candidate: &Candidate,
+        versions: impl DoubleEndedIterator<Item = &'a Version> + Clone,
+    ) -> Option<&'a Version> {
+        let wanted = &candidate.content;
+        let (hash, references) = (Forms::hash(&wanted.schema), BTreeSet::from_iter(&wanted.references));
+        let may_be_inlined = references.is_empty() && candidate.parsed.format() == Format::Avro;
+        let is_equivalent = |version: &&Version| {
+            let stored = &*version.content;
+            let is_inlined = may_be_inlined && !stored.references.is_empty();
+            let form = Form { is_normalized: candidate.is_normalized, is_inlined };
+            (&stored.schema_type, &stored.rule_set) == (&wanted.schema_type, &wanted.rule_set)
+                && has_metadata_of(version, wanted)
+                && (is_inlined || BTreeSet::from_iter(&stored.references) == references)
+                && stored.forms.get(form, || self.text_in(form, version)) == Some(hash)
+        };
+        let is_equal = |version: &&Version| *version.content == *wanted;
+        versions.clone().rfind(is_equal).or_else(|| versions.rev().find(is_equivalent))
+    }
+
+    fn text_in(self, form: Form, version: &Version) -> Option<String> {
+        let mut parsed =
+            parsing::parse(self.state, subject::context(&version.subject), &version.content).ok()?;
+        if form.is_inlined {
+            parsed = Schema::parse(Format::Avro, &parsed.formatted("resolved").ok()??, &[]).ok()?;
+        }
+        Some(parsing::stored_text(&parsed, form.is_normalized))
+    }
+}
+
+/// The number of the version counts only if the wanted metadata has one.
+fn has_metadata_of(version: &Version, wanted: &Content) -> bool {
+    let stored = &*version.content;
+    let is_its_number = |number: &str| match stored.property(VERSION_PROPERTY) {
+        Some(noted) => noted == number,
+        None => number.parse() == Ok(version.number),
+    };
+    wanted.property(VERSION_PROPERTY).is_none_or(is_its_number)
+        && Metadata::unnumbered(stored.metadata.as_deref())
+            == Metadata::unnumbered(wanted.metadata.as_deref())
+}
