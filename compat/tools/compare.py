@@ -35,6 +35,7 @@ CLASSES = {
     'reassign-partitions': 'org.apache.kafka.tools.reassign.ReassignPartitionsCommand',
     'replica-verification': 'org.apache.kafka.tools.ReplicaVerificationTool',
     'storage': 'kafka.tools.StorageTool',
+    'streams-application-reset': 'org.apache.kafka.tools.StreamsResetter',
     'streams-groups': 'org.apache.kafka.tools.streams.StreamsGroupCommand',
     'topics': 'org.apache.kafka.tools.TopicCommand',
     'transactions': 'org.apache.kafka.tools.TransactionsCommand',

@@ -13,10 +13,6 @@ const MISSING: &[(&str, &str)] = &[
     ("kafka-jmx", "Barnabas has no JMX. It serves Prometheus metrics at barnabas.metrics.listener"),
     ("kafka-share-consumer-perf-test", SHARE_GROUPS),
     ("kafka-share-groups", SHARE_GROUPS),
-    (
-        "kafka-streams-application-reset",
-        "Barnabas cannot reset a Streams application yet. Run Apache Kafka's script against this cluster",
-    ),
     ("kafka-verifiable-share-consumer", SHARE_GROUPS),
 ];
 

@@ -47,6 +47,7 @@ mod secrets;
 mod short_forms;
 pub mod spelling;
 mod streams_groups;
+mod streams_reset;
 mod subcommands;
 mod throttle;
 mod tool_exit;
@@ -124,6 +125,7 @@ const TOOLS: &[(&str, Main, ToolArguments)] = &[
         replica_verification::main,
         ToolArguments::Options(&replica_verification::COMMAND_LINE),
     ),
+    ("streams-application-reset", streams_reset::main, ToolArguments::Options(&streams_reset::COMMAND_LINE)),
     ("streams-groups", streams_groups::main, ToolArguments::Options(&streams_groups::COMMAND_LINE)),
     ("topics", topics::main, ToolArguments::Options(&topics::COMMAND_LINE)),
     ("transactions", transactions::main, ToolArguments::Subcommands(transactions::COMMANDS)),

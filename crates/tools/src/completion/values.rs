@@ -39,8 +39,11 @@ const FIXED: &[(&str, &str)] = &[
 /// value.
 pub fn of_flag(tool: &str, flag: &str, words: &[String], typed: &str) -> Vec<String> {
     match (flag, entity(words)) {
-        ("--topic" | "--topic-list", _) => cluster_names(Scope::Topic, words),
-        ("--group" | "--group-id", _) => cluster_names(Scope::Group, words),
+        (
+            "--topic" | "--topic-list" | "--input-topics" | "--intermediate-topics" | "--internal-topics",
+            _,
+        ) => cluster_names(Scope::Topic, words),
+        ("--group" | "--group-id" | "--application-id", _) => cluster_names(Scope::Group, words),
         ("--broker" | "--broker-id" | "--broker-logger", _) => cluster_names(Scope::Broker, words),
         ("--entity-name", Some(scope)) => cluster_names(scope, words),
         ("--override", _) => configs(Scope::Broker, typed),

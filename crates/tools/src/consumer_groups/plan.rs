@@ -36,18 +36,28 @@ pub async fn scenario(
     if parsed.has("to-latest") {
         return offsets_at(admin, &topic_partitions, LATEST).await;
     }
-    if let Some(text) = parsed.value("to-datetime")? {
-        let timestamp = time::datetime(text).map_err(ToolExit::error)?;
-        return at_time(admin, topic_partitions, timestamp).await;
-    }
-    if let Some(text) = parsed.value("by-duration")? {
-        let duration = time::duration(text).map_err(ToolExit::error)?;
-        return at_time(admin, topic_partitions, crate::dates::now_ms().saturating_sub(duration)).await;
+    if let Some(timestamp) = chosen_time(parsed)? {
+        let (plan, without_record) = at_time_or_end(admin, &topic_partitions, timestamp).await?;
+        for (topic, partition) in without_record {
+            say!(
+                "\nWarn: Partition {partition} from topic {topic} is empty. Falling back to latest known offset."
+            );
+        }
+        return Ok(plan);
     }
     if let Some(count) = parsed.number::<i64>("shift-by")? {
         return shifted(admin, topic_partitions, committed, count).await;
     }
     current(admin, topic_partitions, committed).await
+}
+
+/// The timestamp that --to-datetime or --by-duration names.
+pub fn chosen_time(parsed: &Parsed) -> Result<Option<i64>, ToolExit> {
+    if let Some(text) = parsed.value("to-datetime")? {
+        return time::datetime(text).map(Some).map_err(ToolExit::error);
+    }
+    let duration = parsed.value("by-duration")?.map(time::duration).transpose().map_err(ToolExit::error)?;
+    Ok(duration.map(|duration| crate::dates::now_ms().saturating_sub(duration)))
 }
 
 pub async fn offsets_at(
@@ -104,22 +114,18 @@ pub async fn limit_to_log(admin: &Admin, wanted: Plan) -> Result<Plan, ToolExit>
     Ok(wanted.into_iter().map(clamp).collect())
 }
 
-async fn at_time(
+/// The first offsets at or after a time. The partitions without such a record get their end, and are also returned.
+pub async fn at_time_or_end(
     admin: &Admin,
-    topic_partitions: Vec<TopicAndPartition>,
+    topic_partitions: &[TopicAndPartition],
     timestamp: i64,
-) -> Result<Plan, ToolExit> {
-    let mut plan = offsets_at(admin, &topic_partitions, timestamp).await?;
+) -> Result<(Plan, Vec<TopicAndPartition>), ToolExit> {
+    let mut plan = offsets_at(admin, topic_partitions, timestamp).await?;
     let without_record: Vec<TopicAndPartition> = plan
         .iter()
         .filter(|(_, offset)| *offset < 0)
         .map(|(topic_partition, _)| topic_partition.clone())
         .collect();
-    for (topic, partition) in &without_record {
-        say!(
-            "\nWarn: Partition {partition} from topic {topic} is empty. Falling back to latest known offset."
-        );
-    }
     let mut latest: BTreeMap<TopicAndPartition, i64> =
         offsets_at(admin, &without_record, LATEST).await?.into_iter().collect();
     for (topic_partition, offset) in &mut plan {
@@ -127,7 +133,7 @@ async fn at_time(
             *offset = end;
         }
     }
-    Ok(plan)
+    Ok((plan, without_record))
 }
 
 async fn shifted(

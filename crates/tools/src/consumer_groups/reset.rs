@@ -18,7 +18,7 @@ type Plan = Vec<(TopicAndPartition, i64)>;
 
 pub async fn run(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
     let mut plans: BTreeMap<String, Plan> = BTreeMap::new();
-    let file = parsed.value("from-file")?.map(|path| read_file(path, parsed)).transpose()?;
+    let file = parsed.value("from-file")?.map(|path| read_file(path, &parsed.values("group"))).transpose()?;
     for group in selected_groups(admin, parsed).await? {
         let state = match view::group(admin, &group).await {
             Ok(found) => found.state,
@@ -105,10 +105,9 @@ pub async fn check_existence(admin: &Admin, topic_partitions: &[TopicAndPartitio
 }
 
 /// Reads lines of `topic,partition,offset` if there is one group, or else of `group,topic,partition,offset`.
-pub fn read_file(path: &str, parsed: &Parsed) -> Result<BTreeMap<String, Plan>, ToolExit> {
+pub fn read_file(path: &str, groups: &[&str]) -> Result<BTreeMap<String, Plan>, ToolExit> {
     let text = crate::json_input::file(path)
         .map_err(|words| ToolExit::error(format!("java.io.IOException: {words}")))?;
-    let groups = parsed.values("group");
     read_rows(&text, groups.first().copied().filter(|_| groups.len() == 1)).map_err(|line| {
         ToolExit::error(format!("the line '{line}' of {path} is not [group,]topic,partition,offset"))
     })

@@ -103,7 +103,8 @@ pub fn deletable_topics(group: &DescribedGroup) -> Vec<String> {
     deletable
 }
 
-fn has_generated_name(topic: &str, application_id: &str) -> bool {
+/// Whether Kafka Streams gives this name to an internal topic of the application.
+pub fn has_generated_name(topic: &str, application_id: &str) -> bool {
     let endings = "-(changelog|repartition|subscription-(registration|response)-topic\
                    |KTABLE-FK-JOIN-SUBSCRIPTION-(REGISTRATION|RESPONSE)-[0-9]+-topic)$";
     topic.starts_with(&format!("{application_id}-"))

@@ -59,7 +59,7 @@ async fn reset_group(admin: &Admin, parsed: &Parsed, name: &str) -> Result<Plan,
 /// that group.
 async fn plan_group(admin: &Admin, parsed: &Parsed, name: &str) -> Result<Option<Plan>, ToolExit> {
     if let Some(path) = parsed.value("from-file")? {
-        let Some(wanted) = read_file(path, parsed)?.remove(name) else {
+        let Some(wanted) = read_file(path, &parsed.values("group"))?.remove(name) else {
             print_error(&format!("No reset plan for group {name} found"));
             return Ok(None);
         };
