@@ -26,6 +26,7 @@ mod schema_registry;
 mod secure;
 mod stop;
 mod storage;
+mod streams_demo;
 mod zookeeper;
 
 #[cfg(not(debug_assertions))]
@@ -95,6 +96,7 @@ fn run(name: &str, mut arguments: Vec<OsString>) -> ExitCode {
         "secure" => secure::run(arguments),
         "server-stop" => stop::run(arguments),
         "storage" => storage::run(arguments.get(1..).unwrap_or_default()),
+        "streams-demo" => streams_demo::run(arguments),
         "completion" => completion::run(arguments.get(1..).unwrap_or_default()),
         "cluster"
             if name == "cluster" && cluster::is_cluster_command(arguments.get(1..).unwrap_or_default()) =>

@@ -26,6 +26,9 @@ Try a cluster of several nodes on this machine:
   cluster start|status|stop                 for example: barnabas cluster start --nodes 3
                                             status --watch shows leaders, lag and in-sync replicas every second
 
+Try Kafka Streams for Rust:
+  streams-demo word-count                   counts the words in streams-plaintext-input, as Kafka's own demo does
+
 Short forms for topics and groups:
   topics list|create|describe|alter|delete  for example: barnabas topics create orders --partitions 3
   groups list|describe|reset|delete
@@ -50,7 +53,7 @@ Kafka's tools, with the same options (the prefix kafka- is optional):
   kafka-metadata-shell  kafka-replica-verification  kafka-transactions  kafka-streams-groups
   kafka-acls  kafka-broker-api-versions  kafka-client-metrics  kafka-delegation-tokens  kafka-producer-perf-test
   kafka-consumer-perf-test  kafka-e2e-latency  kafka-verifiable-producer  kafka-verifiable-consumer
-  kafka-run-class
+  kafka-streams-application-reset  kafka-run-class
 
 Set up your shell:
   links DIR                                 creates kafka-topics.sh and Kafka's other script names in DIR

@@ -62,6 +62,7 @@ const CLASSES: &[(&str, &str)] = &[
     ("VerifiableConsumer", "kafka-verifiable-consumer"),
     ("VerifiableProducer", "kafka-verifiable-producer"),
     ("VerifiableShareConsumer", "kafka-verifiable-share-consumer"),
+    ("WordCountDemo", "streams-demo word-count"),
 ];
 
 /// Runs the command. `arguments` do not include its name.
@@ -104,7 +105,7 @@ fn tool_line(arguments: &[OsString]) -> Result<Vec<OsString>, String> {
     if daemon.is_some() && !tool.ends_with("-server-start") {
         return Err("only the class kafka.Kafka can run with -daemon".to_owned());
     }
-    Ok([tool.into()].into_iter().chain(daemon).chain(rest).collect())
+    Ok(tool.split(' ').map(OsString::from).chain(daemon).chain(rest).collect())
 }
 
 fn tool_of(class: &str) -> Result<&'static str, String> {
@@ -137,6 +138,10 @@ mod tests {
         for (line, expected) in [
             ("-daemon -name kafkaServer -loggc kafka.Kafka f", Some("kafka-server-start -daemon f")),
             ("-Xmx1g kafka.admin.TopicCommand -name x", Some("kafka-topics -name x")),
+            (
+                "org.apache.kafka.streams.examples.wordcount.WordCountDemo f",
+                Some("streams-demo word-count f"),
+            ),
             ("-daemon kafka.admin.TopicCommand", None),
             ("com.example.TopicCommand", None),
             ("-name", None),

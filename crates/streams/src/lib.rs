@@ -14,6 +14,8 @@ mod instance;
 mod lookups;
 mod member;
 mod metrics;
+#[cfg(feature = "http")]
+mod queries;
 pub mod rules;
 mod signal;
 mod streams;
@@ -23,9 +25,12 @@ mod warnings;
 pub use config::Config;
 pub use error::RunError;
 pub use events::{Reaction, RestoreProgress, RestoreStep, Status};
+pub use instance::Location;
 pub use metrics::{Metrics, TaskRole, TaskStatus, ThreadMetrics};
+#[cfg(feature = "http")]
+pub use queries::{Answer, QueryError, QueryOptions, QueryServer, RemoteQuery, ServedStore};
 pub use rules::handover::{Host, Hosts};
-pub use streams::{Location, Streams, run};
+pub use streams::{Streams, run};
 pub use streams_dsl::*;
 pub use streams_topology::*;
 
@@ -33,3 +38,8 @@ pub use streams_topology::*;
 #[cfg(doctest)]
 #[doc = include_str!("../../../docs/STREAMS-PROCESSORS.md")]
 struct ProcessorsManual;
+
+/// Tests the example in the manual of queries.
+#[cfg(all(doctest, feature = "http"))]
+#[doc = include_str!("../../../docs/STREAMS-OPERATING.md")]
+struct OperatingManual;

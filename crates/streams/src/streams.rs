@@ -1,16 +1,15 @@
 //! The handle of a running instance.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::TopicPartition;
 use streams_state::State;
 use streams_topology::{Queries, Query, Topology};
 use tokio::signal::unix::{SignalKind, signal};
 
+use crate::config::Settings;
 use crate::instance::Shared;
-use crate::{Config, Host, Hosts, Metrics, RunError, Status, warnings};
+use crate::{Config, Host, Hosts, Location, Metrics, RunError, Status, warnings};
 
 /// Runs a topology until Ctrl-C or SIGTERM, then commits and leaves the group. A second signal gives that up. Returns
 /// the error if the application fails. The program needs no async runtime.
@@ -23,26 +22,24 @@ pub fn run(topology: Topology, config: Config) -> Result<(), RunError> {
 /// One instance of an application. It runs on threads of its own, and any thread may use this handle. Dropping the
 /// handle stops the instance and waits for it.
 pub struct Streams {
-    shared: Arc<Shared>,
-}
-
-/// The instances that have one partition of a store.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Location {
-    /// The partition of the store.
-    pub partition: i32,
-    /// The instance that runs the task. `None` while the task moves, or if that instance has no `application.server`.
-    pub active: Option<Host>,
-    /// The instances with a copy, which may lag.
-    pub standbys: Vec<Host>,
+    pub(crate) shared: Arc<Shared>,
 }
 
 impl Streams {
     /// Checks the settings, locks the state folder and starts the threads. It does not wait for the cluster.
     pub fn start(topology: &Topology, config: &Config) -> Result<Streams, RunError> {
         let _printing = warnings::print_by_default();
-        Shared::start(topology, config).map(|shared| Streams { shared })
+        let open =
+            |settings: &Settings| State::open(&settings.state_dir, &settings.application_id, settings.state);
+        Shared::start(topology, config, open).map(|shared| Streams { shared })
+    }
+
+    /// Like `start`, without a state folder: all stores are in memory, and each start restores them from their
+    /// changelogs. A program that starts only in this way does not link the storage engine.
+    pub fn start_in_memory(topology: &Topology, config: &Config) -> Result<Streams, RunError> {
+        let _printing = warnings::print_by_default();
+        let open = |settings: &Settings| Ok(State::in_memory(settings.state));
+        Shared::start(topology, config, open).map(|shared| Streams { shared })
     }
 
     /// Removes the local state of an application that does not run. The next start restores it from the changelogs.
@@ -158,31 +155,12 @@ impl Streams {
 
     /// The number of partitions of a store.
     pub fn partition_count(&self, store: &str) -> Option<i32> {
-        self.shared.task_count(self.shared.plan.subtopology_of_store(store)?.id)
+        self.shared.partition_count(store)
     }
 
     /// Like `locate`, for programs whose topics have a partitioner of their own.
     pub fn locate_partition(&self, store: &str, partition: i32) -> Option<Location> {
-        let subtopology = self.shared.plan.subtopology_of_store(store)?.id;
-        self.shared.task_count(subtopology).filter(|count| (0..*count).contains(&partition))?;
-        let is_input = |input: &TopicPartition| {
-            input.partition == partition
-                && self
-                    .shared
-                    .plan
-                    .subtopology_of_topic(&input.topic)
-                    .is_some_and(|one| one.id == subtopology)
-        };
-        let holders = |hosts: &BTreeMap<Host, BTreeSet<TopicPartition>>| -> Vec<Host> {
-            hosts
-                .iter()
-                .filter(|(_, inputs)| inputs.iter().any(is_input))
-                .map(|(host, _)| host.clone())
-                .collect()
-        };
-        let (mut active, standbys) =
-            self.shared.with_hosts(|hosts| (holders(&hosts.active), holders(&hosts.standby)));
-        Some(Location { partition, active: active.pop(), standbys })
+        self.shared.locate(store, partition)
     }
 }
 

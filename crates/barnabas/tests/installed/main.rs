@@ -6,4 +6,5 @@ mod outage;
 mod secrets;
 mod secured;
 mod starts;
+mod streams;
 mod user;

@@ -255,6 +255,11 @@ macro_rules! definition {
                 &self.0.spec
             }
 
+            /// The serdes of the keys and of the values.
+            pub fn serdes(&self) -> (&SerdeOf<K>, &SerdeOf<V>) {
+                (&self.0.keys, &self.0.values)
+            }
+
             /// The name.
             pub fn name(&self) -> &str {
                 &self.0.spec.name

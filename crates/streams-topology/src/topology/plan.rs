@@ -111,6 +111,12 @@ impl Plan {
         self.topology.stores.iter().map(|store| &store.spec).find(|spec| spec.name == name)
     }
 
+    /// The topic that a store's serdes get, and whether a standby can copy the store from that topic.
+    pub fn topic_of_store(&self, name: &str) -> Option<(String, bool)> {
+        let store = self.topology.stores.iter().find(|store| store.spec.name == name)?;
+        Some((self.changelog_of(store), store.spec.is_logged || store.source_topic.is_some()))
+    }
+
     fn all(&self) -> impl Iterator<Item = &Subtopology> {
         self.subtopologies.iter().chain(&self.global_subtopologies)
     }

@@ -15,6 +15,8 @@ const CLEANUP_INTERVAL_MIN_MS: i64 = 1000;
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Use {
     Open,
+    /// The task does not run, but its stores have reached the end of their changelogs since they were opened.
+    CaughtUp,
     Running,
     ClosedAt(i64),
 }
@@ -30,7 +32,16 @@ pub struct Claim {
 
 impl Claim {
     pub fn set_running(&self, is_running: bool) {
-        lock(&self.claims.0).insert(self.task, if is_running { Use::Running } else { Use::Open });
+        lock(&self.claims.0).entry(self.task).and_modify(|now| match *now {
+            _ if is_running => *now = Use::Running,
+            Use::Running => *now = Use::CaughtUp,
+            _ => {}
+        });
+    }
+
+    /// For a standby whose stores have reached the end of their changelogs.
+    pub fn set_caught_up(&self) {
+        lock(&self.claims.0).insert(self.task, Use::CaughtUp);
     }
 }
 
@@ -44,11 +55,17 @@ impl Shared {
     /// `None` while another thread has the task.
     pub fn claim(&self, task: TaskId) -> Option<Claim> {
         let mut uses = lock(&self.claims.0);
-        if matches!(uses.get(&task), Some(Use::Open | Use::Running)) {
+        if matches!(uses.get(&task), Some(Use::Open | Use::CaughtUp | Use::Running)) {
             return None;
         }
         uses.insert(task, Use::Open);
         Some(Claim { claims: Arc::clone(&self.claims), task })
+    }
+
+    /// Whether the task is open and its stores are complete, though perhaps old.
+    #[cfg(feature = "http")]
+    pub fn has_caught_up(&self, task: TaskId) -> bool {
+        matches!(lock(&self.claims.0).get(&task), Some(Use::CaughtUp | Use::Running))
     }
 
     /// For the assignor: how much of each task's changelogs this instance has.

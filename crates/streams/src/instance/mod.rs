@@ -2,6 +2,7 @@
 
 mod claims;
 mod lifecycle;
+mod locations;
 mod topics;
 
 use std::collections::BTreeMap;
@@ -17,6 +18,7 @@ pub use self::claims::Claim;
 use self::claims::Claims;
 use self::lifecycle::Life;
 pub use self::lifecycle::{catching_panics, on_own_runtime};
+pub use self::locations::Location;
 use crate::config::{Config, Listeners, Protocol, Settings};
 use crate::rules::handover::{Hosts, Profile};
 use crate::rules::layout::{Counts, Topics};
@@ -48,8 +50,12 @@ pub struct Shared {
 }
 
 impl Shared {
-    /// Checks the topology and the settings, locks the state folder, and starts the threads.
-    pub fn start(topology: &Topology, config: &Config) -> Result<Arc<Shared>, RunError> {
+    /// Checks the topology and the settings, opens the state, and starts the threads.
+    pub fn start(
+        topology: &Topology,
+        config: &Config,
+        open_state: fn(&Settings) -> Result<State, streams_state::Error>,
+    ) -> Result<Arc<Shared>, RunError> {
         let settings = config.settings()?;
         settings.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
         let plan = topology.plan(&settings.application_id)?;
@@ -59,7 +65,7 @@ impl Shared {
                 "A streams group cannot read topics by pattern. Set group.protocol=classic.".to_owned(),
             ));
         }
-        let state = State::open(&settings.state_dir, &settings.application_id, settings.state)?;
+        let state = open_state(&settings)?;
         let profile = profile(&settings, state.process_id());
         let client_id = match settings.admin_cluster.config.client_id.as_str() {
             "" => format!("{}-{}", settings.application_id, profile.process_name()),

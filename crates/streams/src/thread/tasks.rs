@@ -177,10 +177,11 @@ impl Thread {
             self.begin_restoring(id, slot, &logs)?;
         } else if slot.phase == Phase::Asking && slot.question.is_none() {
             self.ask(slot);
-        } else if slot.phase == Phase::Restoring
-            && !slot.is_standby()
-            && slot.changelogs.iter().all(Changelog::is_done)
-        {
+        } else if slot.phase == Phase::Restoring && slot.changelogs.iter().all(Changelog::is_done) {
+            if slot.is_standby() {
+                slot.open.iter().for_each(|(_, claim)| claim.set_caught_up());
+                return Ok(false);
+            }
             self.start(slot)?;
         } else {
             return Ok(false);

@@ -2,6 +2,7 @@
 
 mod failures;
 mod groups;
+mod queries;
 mod setup;
 mod sources;
 mod word_count;
