@@ -23,7 +23,8 @@ const DEFAULTS: [(&str, &str); 3] = [
 const EXAMPLES: &str = "Examples:
   barnabas topics create streams-plaintext-input
   barnabas streams-demo word-count
-  barnabas streams-demo word-count --bootstrap-server kafka-1:9093 --command-config client.properties";
+  barnabas streams-demo word-count --bootstrap-server kafka-1:9092
+  barnabas streams-demo word-count --command-config client.properties";
 
 /// Runs a demo of Kafka Streams for Rust against Barnabas or Apache Kafka, until Ctrl-C.
 #[derive(Parser)]

@@ -14,7 +14,7 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
             topics, and deletes the internal topics. Output topics and local state stay, so clear the state.dir of each \
             instance too. A reset cannot be undone: try it with --dry-run first.",
     options: &[
-        text("application-id", "id", "The application.id. Required.").required(),
+        text("application-id", "id", "The application.id.").required(),
         text("bootstrap-server", "host:port,…", "The brokers to connect to. The default is localhost:9092."),
         text("command-config", "file", "Properties of the client."),
         text("config-file", "file", "Deprecated: use --command-config."),
