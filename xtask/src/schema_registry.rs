@@ -59,7 +59,10 @@ impl SchemaRegistry {
                 Part::Referee => referee()?,
                 Part::Clients => run("clients.py", &other_clients()?)?,
                 Part::Failover => run("failover.py", &[])?,
-                Part::Bench => run("bench.py", &[self.schemas.to_string()])?,
+                Part::Bench => {
+                    install::debian("wrk")?;
+                    run("bench.py", &[self.schemas.to_string()])?;
+                }
             }
         }
         broker.stop()

@@ -2,8 +2,8 @@
 
 import json
 import os
-import random
-import socket
+import re
+import subprocess
 import sys
 import time
 
@@ -11,7 +11,11 @@ from confluent_kafka import Producer
 
 from registry import BOOTSTRAP, Registry
 
-TOPIC, SCHEMAS, CONNECTIONS = "_bench", int(sys.argv[3]), 16
+TOPIC, SCHEMAS, CONNECTIONS, SECONDS = "_bench", int(sys.argv[3]), 16, 4
+
+
+def compact(value):
+    return json.dumps(value, separators=(",", ":"))
 
 
 def fill():
@@ -19,10 +23,10 @@ def fill():
     producer = Producer({"bootstrap.servers": BOOTSTRAP})
     for id in range(1, SCHEMAS + 1):
         fields = [{"name": f"field_{number}", "type": ["null", "string"], "default": None} for number in range(15)]
-        schema = json.dumps({"type": "record", "name": f"Event{id}", "fields": fields}, separators=(",", ":"))
+        schema = compact({"type": "record", "name": f"Event{id}", "fields": fields})
         place = {"subject": f"topic-{id // 5}-value", "version": id % 5 + 1}
         value = {**place, "id": id, "schema": schema, "deleted": False}
-        producer.produce(TOPIC, json.dumps(value), json.dumps({"keytype": "SCHEMA", **place, "magic": 1}))
+        producer.produce(TOPIC, compact(value), compact({"keytype": "SCHEMA", **place, "magic": 1}))
     assert producer.flush(120) == 0
 
 
@@ -31,20 +35,16 @@ def cpu_seconds(process):
         return sum(map(int, stat.read().rsplit(")", 1)[1].split()[11:13])) / os.sysconf("SC_CLK_TCK")
 
 
-def look_ups(registry):
-    """Each round sends one request on each connection, and then reads the answers."""
-    connections = [socket.create_connection(("127.0.0.1", registry.port)) for _ in range(CONNECTIONS)]
-    times, before = [], cpu_seconds(registry.process)
-    for _ in range(8 * SCHEMAS // CONNECTIONS):
-        sent = []
-        for connection in connections:
-            sent.append(time.perf_counter())
-            connection.sendall(b"GET /schemas/ids/%d HTTP/1.1\r\nHost: localhost\r\n\r\n" % random.randint(1, SCHEMAS))
-        for connection, start in zip(connections, sent):
-            answer = connection.recv(65536)
-            times.append(time.perf_counter() - start)
-            assert answer.startswith(b"HTTP/1.1 200") and answer.endswith(b"}"), answer
-    return len(times) / (cpu_seconds(registry.process) - before), sorted(times)[len(times) * 99 // 100]
+def look_ups(registry, path):
+    """wrk asks for random ids. Each of its connections waits for an answer before it sends the next request."""
+    script = os.path.join(os.path.dirname(__file__), "look_ups.lua")
+    command = ["wrk", "-t1", f"-c{CONNECTIONS}", f"-d{SECONDS}", "-s", script, registry.url, "--", str(SCHEMAS), path]
+    before = cpu_seconds(registry.process)
+    report = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout
+    requests, errors, p99 = map(int, re.search(r"result (\d+) (\d+) (\d+)", report).groups())
+    assert errors == 0, report
+    rate = requests / (cpu_seconds(registry.process) - before)
+    return f"{path}: {rate:.0f} look-ups a CPU-second (bar 60000), p99 {p99 / 1000:.2f} ms (bar 2)"
 
 
 with Registry(TOPIC, "leader.eligibility=false"):
@@ -53,8 +53,8 @@ start = time.perf_counter()
 with Registry(TOPIC) as registry:
     assert "schema" in registry.send("GET", f"/schemas/ids/{SCHEMAS}")
     served = time.perf_counter() - start
-    rate, p99 = look_ups(registry)
+    results = [look_ups(registry, path) for path in ("/schemas/ids/ID", "/schemas/ids/ID?subject=SUBJECT")]
     with open(f"/proc/{registry.process.pid}/status") as status:
         peak = next(int(line.split()[1]) for line in status if line.startswith("VmHWM")) / 1024
 print(f"{SCHEMAS} schemas: served after {served * 1000:.0f} ms (bar 500), at most {peak:.0f} MiB (bar 150)")
-print(f"{rate:.0f} look-ups a CPU-second (bar 60000), p99 {p99 * 1000:.2f} ms (bar 2)")
+print(*results, sep="\n")

@@ -26,6 +26,8 @@ pub struct Content {
     pub metadata: Option<Box<Metadata>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rule_set: Option<Box<RuleSet>>,
+    /// The text is most of a record or an answer, and each of them writes it in its own way.
+    #[serde(skip)]
     pub schema: String,
     #[serde(skip)]
     pub forms: Forms,

@@ -18,18 +18,11 @@ pub struct Version {
     pub id: i32,
     /// Confluent's fingerprint of the clear text, if it has encrypted parts of the metadata.
     pub md5: Option<String>,
+    pub guid: Guid,
     pub content: Arc<Content>,
     pub is_deleted: bool,
     /// The time of the record. It is not in the value.
     pub timestamp: i64,
-}
-
-impl Version {
-    /// The GUID that Confluent's registry has given to the content.
-    pub fn guid(&self) -> Guid {
-        let stored = self.md5.as_ref().and_then(|md5| BASE64_STANDARD.decode(md5).ok()?.try_into().ok());
-        stored.map_or_else(|| self.content.guid(), Guid)
-    }
 }
 
 /// The key and the value of a record. A tombstone has no value.
@@ -116,6 +109,7 @@ struct WrittenSchema<'a> {
     md5: Option<&'a str>,
     #[serde(flatten)]
     content: &'a Content,
+    schema: &'a str,
     deleted: bool,
 }
 
@@ -146,11 +140,13 @@ impl Record {
                     ..Content::default()
                 });
                 let is_deleted = deleted.unwrap_or(false);
+                let stored = md5.as_ref().and_then(|md5| BASE64_STANDARD.decode(md5).ok()?.try_into().ok());
                 Record::Schema(Version {
                     subject: subject.into(),
                     number: version,
                     id,
                     md5,
+                    guid: stored.map_or_else(|| content.guid(), Guid),
                     content,
                     is_deleted,
                     timestamp,
@@ -200,6 +196,7 @@ impl Record {
                     id: *id,
                     md5: md5.as_deref(),
                     content,
+                    schema: &content.schema,
                     deleted: *is_deleted
                 })
             }

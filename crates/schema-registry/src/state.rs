@@ -1,6 +1,6 @@
 //! What the records of the topic add up to. Every node applies the same records in the same order. No schema is parsed here.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -34,15 +34,17 @@ pub struct Context {
     pub is_listed: bool,
     /// The highest id that a record has had, also if it is deleted.
     pub id_max: i32,
-    pub schemas: BTreeMap<i32, Registered>,
+    pub schemas: HashMap<i32, Registered>,
     by_guid: BTreeSet<(Guid, i32)>,
 }
 
 /// The schema of an id, as long as a version has it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Registered {
-    pub guid: Guid,
     pub content: Arc<Content>,
+    /// A copy of the version that had the id first, which spares most look-ups a second search. It is current as long as
+    /// `places` has it.
+    pub origin: Version,
     pub places: BTreeSet<Place>,
 }
 
@@ -57,6 +59,10 @@ impl Context {
 impl Version {
     pub fn place(&self) -> Place {
         (self.subject.clone(), self.number)
+    }
+
+    pub fn is_at(&self, place: &Place) -> bool {
+        self.number == place.1 && self.subject == place.0
     }
 
     fn targets(&self) -> impl Iterator<Item = Place> {
@@ -88,9 +94,10 @@ impl State {
             Record::Mode(subject, Some(mode)) => _ = self.modes.insert(subject, mode),
             Record::Mode(subject, None) => _ = self.modes.remove(&subject),
             Record::DeleteSubject(subject, last) => {
-                let subject: Arc<str> = subject.into();
-                let deleted = self.versions.range_mut((subject.clone(), i32::MIN)..=(subject, last));
-                deleted.for_each(|(_, version)| version.is_deleted = true);
+                let deleted = self.live(&subject).take_while(|version| version.number <= last);
+                let deleted: Vec<Version> =
+                    deleted.map(|each| Version { is_deleted: true, ..each.clone() }).collect();
+                return deleted.into_iter().try_for_each(|version| self.put(version));
             }
             Record::ClearSubject(scope) => {
                 let deleted: Vec<Place> =
@@ -122,23 +129,27 @@ impl State {
         let (place, id) = (version.place(), version.id);
         let context = subject::context(&place.0);
         let known = self.context(context).and_then(|context| context.schemas.get(&id));
-        if let Some(known) = known {
+        if let Some(Registered { origin: known, .. }) = known {
             let has_same_text = known.content.schema == version.content.schema;
             if !has_same_text && !known.content.is_respelled_as(&version.content.schema) {
                 return Err(format!("the id {id} belongs to another schema"));
             } else if !has_same_text || known.content == version.content {
                 version.content = known.content.clone();
             }
+            version.guid = known.guid;
         }
         self.remove(&place);
         let context = self.contexts.entry(context.to_owned()).or_default();
         let registered = context.schemas.entry(id).or_insert_with(|| Registered {
-            guid: version.guid(),
             content: version.content.clone(),
+            origin: version.clone(),
             places: BTreeSet::new(),
         });
+        if registered.origin.is_at(&place) {
+            registered.origin = version.clone();
+        }
         registered.places.insert(place.clone());
-        context.by_guid.insert((registered.guid, id));
+        context.by_guid.insert((version.guid, id));
         context.id_max = context.id_max.max(id);
         self.references.extend(version.targets().map(|target| (target, place.clone())));
         self.versions.insert(place, version);
@@ -154,7 +165,7 @@ impl State {
         let Some(registered) = context.schemas.get_mut(&version.id) else { return };
         registered.places.remove(place);
         if registered.places.is_empty() {
-            context.by_guid.remove(&(registered.guid, version.id));
+            context.by_guid.remove(&(version.guid, version.id));
             context.schemas.remove(&version.id);
         }
     }
@@ -212,12 +223,6 @@ impl State {
     /// The default context comes first.
     pub fn contexts(&self) -> impl Iterator<Item = (&str, &Context)> {
         self.contexts.iter().map(|(name, context)| (name.as_str(), context))
-    }
-
-    pub fn guid(&self, version: &Version) -> Guid {
-        let registered =
-            self.context(subject::context(&version.subject)).and_then(|each| each.schemas.get(&version.id));
-        registered.map_or_else(|| version.guid(), |registered| registered.guid)
     }
 
     /// A name without a context that the default context lacks means the subject of the first context that has it.

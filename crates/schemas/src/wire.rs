@@ -22,8 +22,12 @@ pub struct Guid(pub [u8; 16]);
 
 impl fmt::Display for Guid {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let hex = format!("{:032x}", u128::from_be_bytes(self.0));
-        write!(formatter, "{}-{}-{}-{}-{}", &hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..])
+        let mut text = [b'-'; 36];
+        let places = text.iter_mut().enumerate().filter(|(position, _)| ![8, 13, 18, 23].contains(position));
+        for ((_, place), digit) in places.zip(self.0.iter().flat_map(|byte| [byte >> 4, byte & 15])) {
+            *place = b"0123456789abcdef"[usize::from(digit)];
+        }
+        formatter.write_str(str::from_utf8(&text).map_err(|_| fmt::Error)?)
     }
 }
 

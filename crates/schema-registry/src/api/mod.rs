@@ -40,9 +40,14 @@ fn reply(body: impl Serialize) -> Answer {
     write(Vec::new(), body)
 }
 
-fn write(records: Vec<Record>, body: impl Serialize) -> Answer {
-    let body = serde_json::to_vec(&body).map_err(|error| ApiError::new(500, error.to_string()))?;
+fn write(records: Vec<Record>, value: impl Serialize) -> Answer {
+    let mut body = Vec::new();
+    write_json(value, &mut body)?;
     Ok(Outcome { body, records, ..Outcome::default() })
+}
+
+fn write_json(value: impl Serialize, body: &mut Vec<u8>) -> Result<(), ApiError> {
+    serde_json::to_writer(body, &value).map_err(|error| ApiError::new(500, error.to_string()))
 }
 
 /// A request and the state that answers it.

@@ -83,15 +83,14 @@ impl<'a> Call<'a> {
     }
 
     /// The view of a schema without its id. It has a subject and a version if the request names a subject that uses it.
-    fn view_of(self, registered: &'a Registered, name: &str) -> Result<View<'a>, ApiError> {
+    fn view_of(self, registered: &'a Registered) -> Result<View<'a>, ApiError> {
         let hinted = self.request.text("subject").and_then(|name| {
             let subject: std::sync::Arc<str> = self.readable(name).into();
-            self.state.version(
-                registered.places.range((subject.clone(), i32::MIN)..=(subject, i32::MAX)).next_back()?,
-            )
+            let place =
+                registered.places.range((subject.clone(), i32::MIN)..=(subject, i32::MAX)).next_back()?;
+            if registered.origin.is_at(place) { Some(&registered.origin) } else { self.state.version(place) }
         });
-        let version =
-            hinted.or_else(|| self.uses(registered).next()).ok_or_else(|| schema_not_found(name))?;
+        let version = hinted.unwrap_or(&registered.origin);
         let context =
             self.request.flag("fetchMaxId").then(|| self.state.context(subject::context(&version.subject)));
         let view =
@@ -100,11 +99,11 @@ impl<'a> Call<'a> {
     }
 
     pub fn by_id(self, id: &str) -> Answer {
-        reply(self.view_of(self.registered(id)?, id)?)
+        self.view_of(self.registered(id)?)?.reply()
     }
 
     pub fn text_by_id(self, id: &str) -> Answer {
-        text(self.view_of(self.registered(id)?, id)?)
+        text(self.view_of(self.registered(id)?)?)
     }
 
     pub fn subjects_of_id(self, id: &str) -> Answer {
@@ -130,7 +129,7 @@ impl<'a> Call<'a> {
     }
 
     pub fn by_guid(self, guid: &str) -> Answer {
-        reply(self.view_of(self.with_guid(guid)?[0].2, guid)?)
+        self.view_of(self.with_guid(guid)?[0].2)?.reply()
     }
 
     pub fn ids_of_guid(self, guid: &str) -> Answer {
@@ -191,13 +190,14 @@ impl<'a> Call<'a> {
         {
             aliases.entry(self.aliased(name)).or_default().push(name);
         }
-        let views = self.request.page(versions, SCHEMAS_MAX)?.into_iter().map(|version| {
-            Ok(View {
-                aliases: aliases.get(&*version.subject).cloned().unwrap_or_default(),
-                ..self.view(version)?
-            })
-        });
-        reply(views.collect::<Result<Vec<_>, ApiError>>()?)
+        let mut body = vec![b'['];
+        for version in self.request.page(versions, SCHEMAS_MAX)? {
+            body.extend((body.len() > 1).then_some(b','));
+            let aliases = aliases.get(&*version.subject).cloned().unwrap_or_default();
+            View { aliases, ..self.view(version)? }.write(&mut body)?;
+        }
+        body.push(b']');
+        Ok(Outcome { body, ..Outcome::default() })
     }
 
     pub fn version_numbers(self, name: &str) -> Answer {
@@ -208,7 +208,7 @@ impl<'a> Call<'a> {
     }
 
     pub fn by_version(self, name: &str, number: &str) -> Answer {
-        reply(self.view(self.version(&self.readable(name), number)?)?)
+        self.view(self.version(&self.readable(name), number)?)?.reply()
     }
 
     pub fn text_by_version(self, name: &str, number: &str) -> Answer {
@@ -226,7 +226,7 @@ impl<'a> Call<'a> {
         let has_all =
             |version: &&Version| pairs().all(|(key, value)| version.content.property(key) == Some(value));
         let found = self.visible(&self.readable(name))?.rev().find(has_all);
-        reply(self.view(found.ok_or_else(|| ApiError::new(40403, "Schema not found"))?)?)
+        self.view(found.ok_or_else(|| ApiError::new(40403, "Schema not found"))?)?.reply()
     }
 
     pub fn contexts(self) -> Answer {

@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::errors::{invalid_rules, invalid_schema, invalid_subject, no_schema_tags, not_permitted};
 use super::matching::Candidate;
 use super::views::View;
-use super::{Answer, Call, Outcome, parsing, reply, write};
+use super::{Answer, Call, Outcome, parsing};
 use crate::config::{Config, Mode};
 use crate::content::{self, Content, Metadata, Reference, RuleSet, VERSION_PROPERTY, or_default};
 use crate::record::{Record, Version};
@@ -104,7 +104,7 @@ impl<'a> Call<'a> {
         let (subject, proposal) = (self.readable(name), self.request.json()?);
         let versions = self.visible(&subject)?;
         let found = self.find(&self.candidate(&subject, proposal)?, versions);
-        reply(self.view(found.ok_or_else(|| ApiError::new(40403, "Schema not found"))?)?)
+        self.view(found.ok_or_else(|| ApiError::new(40403, "Schema not found"))?)?.reply()
     }
 
     /// The version that a proposal repeats.
@@ -129,7 +129,7 @@ impl<'a> Call<'a> {
 
     fn registered_as(self, version: &Version, records: Vec<Record>) -> Answer {
         let ts = Some(version.timestamp).filter(|_| records.is_empty());
-        write(records, View { subject: None, deleted: None, ts, ..self.view(version)? })
+        Ok(Outcome { records, ..View { subject: None, deleted: None, ts, ..self.view(version)? }.reply()? })
     }
 
     pub fn register(self, name: &str) -> Answer {
@@ -186,6 +186,7 @@ impl<'a> Call<'a> {
             number,
             id,
             md5: None,
+            guid: content.guid(),
             content,
             is_deleted: false,
             timestamp: 0,
@@ -236,10 +237,10 @@ impl<'a> Call<'a> {
         };
         let known = context
             .with_guid(content.guid())
-            .find(|(_, registered)| *registered.content == *content)
+            .find(|(_, registered)| *registered.origin.content == *content)
             .map(|(id, _)| id);
         match (given, given.and_then(|id| context.schemas.get(&id))) {
-            (Some(id), Some(taken)) if *taken.content != *content => {
+            (Some(id), Some(taken)) if *taken.origin.content != *content => {
                 Err(not_permitted(format!("The id {id} belongs to another schema")))
             }
             // An import repeats the ids of another registry, which may have several for one schema.

@@ -6,11 +6,15 @@ use gateway::ApiError;
 use serde::Serialize;
 
 use super::errors::{invalid_schema, no_schema_tags};
-use super::{Call, parsing};
+use super::{Answer, Call, Outcome, parsing, write_json};
 use crate::content::Content;
 use crate::record::Version;
 use crate::subject;
 
+/// Room for the members of an answer beside the text.
+const HEAD_BYTES: usize = 256;
+
+/// Its `Serialize` lacks the text of the schema, so answers use `View::write`.
 #[derive(Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct View<'a> {
@@ -31,6 +35,43 @@ pub struct View<'a> {
     pub deleted: Option<bool>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub aliases: Vec<&'a str>,
+}
+
+impl View<'_> {
+    pub fn reply(&self) -> Answer {
+        let mut body = Vec::with_capacity(HEAD_BYTES + 2 * self.content.schema.len());
+        self.write(&mut body)?;
+        Ok(Outcome { body, ..Outcome::default() })
+    }
+
+    pub fn write(&self, body: &mut Vec<u8>) -> Result<(), ApiError> {
+        write_json(self, body)?;
+        body.pop();
+        body.extend(br#","schema":"#);
+        write_text(&self.content.schema, body)?;
+        body.push(b'}');
+        Ok(())
+    }
+}
+
+/// Writes a JSON string. Every fifth byte of a schema is a quote, and serde_json stops and copies at each one, which was the
+/// largest part of a look-up. This loop has no branch for them.
+fn write_text(text: &str, body: &mut Vec<u8>) -> Result<(), ApiError> {
+    if text.bytes().min().is_some_and(|lowest| lowest < b' ') {
+        return write_json(text, body);
+    }
+    body.push(b'"');
+    let mut end = body.len();
+    body.resize(end + 2 * text.len(), b'\\');
+    let room = body.as_mut_slice();
+    for byte in text.bytes() {
+        end += usize::from((byte == b'"') | (byte == b'\\'));
+        room[end] = byte;
+        end += 1;
+    }
+    body.truncate(end);
+    body.push(b'"');
+    Ok(())
 }
 
 impl<'a> Call<'a> {
@@ -56,11 +97,28 @@ impl<'a> Call<'a> {
             subject: Some(&version.subject),
             version: Some(version.number),
             id: Some(version.id),
-            guid: self.state.guid(version).to_string(),
+            guid: version.guid.to_string(),
             content,
             ts: Some(version.timestamp),
             deleted: Some(version.is_deleted),
             ..View::default()
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fuzzing::{each_seed, pick};
+
+    #[test]
+    fn a_text_is_written_as_the_library_writes_it() {
+        each_seed(200, |random| {
+            let text: String =
+                (0..random.below(6)).map(|_| *pick(&['"', '\\', 'a', 'é', '\n', ' '], random)).collect();
+            let mut body = vec![b' '];
+            write_text(&text, &mut body).unwrap();
+            assert_eq!(body[1..], serde_json::to_vec(&text).unwrap());
+        });
     }
 }

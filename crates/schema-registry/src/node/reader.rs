@@ -1,8 +1,10 @@
-//! Follows the topic, and applies its records to the state.
+//! Follows the topic, and applies its records to the state. Other threads parse the batches meanwhile, which shortens the start.
 
 use std::time::Duration;
 
 use client::{Admin, Consumer, ConsumerConfig, ConsumerRecord, Error, LATEST, OffsetReset};
+use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
 
 use super::{Node, RETRY_PAUSE};
 use crate::record::{Entry, Record};
@@ -11,24 +13,71 @@ use crate::state::State;
 const FETCH_BYTES: i32 = 4 << 20;
 const CATCH_UP_TIME: Duration = Duration::from_secs(5);
 
+/// The number of batches that are parsed while an earlier one is applied.
+const BATCHES_AHEAD: usize = 2;
+
+/// The records of one poll, without the NOOPs.
+struct Batch {
+    start: i64,
+    /// The end of a compacted topic may have no record, so this is the consumer's position.
+    end: i64,
+    entries: Vec<(i64, Result<Entry, String>)>,
+}
+
+impl Batch {
+    fn parse(records: &[ConsumerRecord], end: i64) -> Batch {
+        let entries = records.iter().filter_map(|record| {
+            let key = record.key.as_deref().unwrap_or_default();
+            match Entry::read(key, record.value.as_deref(), record.timestamp) {
+                Ok(Entry { record: Record::Noop, .. }) => None,
+                entry => Some((record.offset, entry)),
+            }
+        });
+        Batch { start: records.first().map_or(end, |first| first.offset), end, entries: entries.collect() }
+    }
+}
+
 impl Node {
     /// Returns only if the topic cannot be read at the start. Later, it waits for the cause to be mended.
     pub async fn follow(&self) -> Error {
+        let (parsing, mut parsed) = mpsc::channel::<JoinHandle<Batch>>(BATCHES_AHEAD);
+        let apply_in_order = async {
+            while let Some(batch) = parsed.recv().await {
+                // A task fails only when the runtime ends.
+                let Ok(batch) = batch.await else { break };
+                self.apply(batch);
+            }
+            std::future::pending().await
+        };
+        tokio::select! {
+            error = self.fetch(parsing) => error,
+            never = apply_in_order => never,
+        }
+    }
+
+    async fn fetch(&self, parsing: mpsc::Sender<JoinHandle<Batch>>) -> Error {
         let config = ConsumerConfig {
             auto_commit: false,
             offset_reset: OffsetReset::Earliest,
-            max_poll_records: 2000,
+            max_poll_records: 1000,
             max_partition_fetch_bytes: FETCH_BYTES,
             allow_auto_create_topics: false,
             ..ConsumerConfig::default()
         };
         let mut consumer = Consumer::new(self.cluster.with_own_connections(), config);
         consumer.assign([self.partition.clone()]);
-        let mut has_read = false;
+        let (mut has_read, mut last_end) = (false, 0);
         loop {
-            // The end of a compacted topic may have no record, so the position counts and not the last offset.
             match consumer.poll(RETRY_PAUSE).await {
-                Ok(records) => self.apply(&records, consumer.position(&self.partition)),
+                Ok(records) => {
+                    let position = consumer.position(&self.partition);
+                    if let Some(end) = position.filter(|end| *end != last_end || !records.is_empty()) {
+                        last_end = end;
+                        let _ = parsing
+                            .send(tokio::task::spawn_blocking(move || Batch::parse(&records, end)))
+                            .await;
+                    }
+                }
                 Err(error) if !has_read && !error.is_retriable() => {
                     return error;
                 }
@@ -42,10 +91,8 @@ impl Node {
         }
     }
 
-    fn apply(&self, records: &[ConsumerRecord], position: Option<i64>) {
-        let Some(position) = position else { return };
-        let has_gone_back = records.first().map_or(position, |first| first.offset) < *self.applied.borrow();
-        if has_gone_back {
+    fn apply(&self, Batch { start, end, entries }: Batch) {
+        if start < *self.applied.borrow() {
             let topic = &self.settings.topic;
             tracing::warn!(
                 "schema registry: {topic} was truncated or created again, so it is read from its start"
@@ -53,14 +100,7 @@ impl Node {
             self.applied.send_replace(0);
             self.state.change(|state| *state = State::new(self.settings.level));
         }
-        let entries = records.iter().filter_map(|record| {
-            let key = record.key.as_deref().unwrap_or_default();
-            match Entry::read(key, record.value.as_deref(), record.timestamp) {
-                Ok(Entry { record: Record::Noop, .. }) => None,
-                entry => Some((record.offset, entry)),
-            }
-        });
-        let (entries, mut skipped): (Vec<_>, _) = (entries.collect(), Vec::new());
+        let mut skipped = Vec::new();
         if !entries.is_empty() {
             self.state.change(|state| {
                 for (offset, entry) in entries {
@@ -74,7 +114,7 @@ impl Node {
                 self.settings.topic
             );
         }
-        self.applied.send_replace(position);
+        self.applied.send_replace(end);
     }
 
     /// Waits until the state has the records before this offset.
@@ -92,7 +132,7 @@ impl Node {
     /// Whether the topic had records after the offset `applied`. They are in the state now. A cluster that does not answer
     /// only delays the caller.
     pub async fn has_news_after(&self, applied: i64) -> bool {
-        self.try_to_catch_up().await;
+        Box::pin(self.try_to_catch_up()).await;
         *self.applied.borrow() != applied
     }
 

@@ -12,7 +12,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use barnabas_http::{Accounts, Attempt, Certificates, KeepAlive, Limits, Security, Service};
-use gateway::ApiError;
+use gateway::{Access, ApiError};
 use serde_json::json;
 use tokio::time::timeout;
 
@@ -103,7 +103,7 @@ impl Node {
         }
         let mut access = None;
         if let Some(logins) = &self.logins {
-            access = Some(logins.check(&head.headers).await?);
+            access = Some(Box::pin(logins.check(&head.headers)).await?);
             head.extensions.get::<KeepAlive>().inspect(|connection| connection.grant());
         }
         let body = if head.method.is_safe() {
@@ -112,26 +112,38 @@ impl Node {
             gateway::read_body(body, schemas::TEXT_BYTES_MAX).await?
         };
         let request = Arc::new(Request::new(head.method.clone(), &head.uri, body));
-        if request.method == Method::GET && request.path() == ["v1", "metadata", "id"] {
-            return Ok(self.identity());
-        } else if !request.may_change() {
-            return self.read(&request).await.map(response);
-        } else if let Some(outcome) = self.registered_before(&request).await? {
+        if request.may_change() {
+            // The future of a change is large, and each look-up would copy it.
+            Box::pin(self.handle_change(head, access, &request)).await
+        } else if request.method == Method::GET && request.path() == ["v1", "metadata", "id"] {
+            Ok(self.identity())
+        } else {
+            self.read(&request).await.map(response)
+        }
+    }
+
+    async fn handle_change(
+        self: &Arc<Node>,
+        head: &Parts,
+        access: Option<Access>,
+        request: &Arc<Request>,
+    ) -> Result<Response, ApiError> {
+        if let Some(outcome) = self.registered_before(request).await? {
             return Ok(response(outcome));
         }
         if let Some(access) = &access {
-            self.authorize(access, &request).await?;
+            self.authorize(access, request).await?;
         }
         if !self.settings.modes_may_change && request.path().first() == Some(&"mode") {
             return Err(ApiError::new(42205, "Modes cannot change, because of mode.mutability=false"));
         }
-        timeout(self.settings.write_time, self.at_leader(head, &request)).await.unwrap_or_else(|_| {
-            match &*self.leader.borrow() {
+        timeout(self.settings.write_time, self.at_leader(head, request)).await.unwrap_or_else(
+            |_| match &*self.leader.borrow() {
                 Leader::Unknown => Err(ApiError::new(50004, "No leader was elected in time.")),
                 Leader::Missing(reason) => Err(ApiError::new(50004, format!("There is no leader: {reason}"))),
                 _ => Err(ApiError::new(50002, "The change has timed out. It may still take effect.")),
-            }
-        })
+            },
+        )
     }
 
     fn identity(&self) -> Response {

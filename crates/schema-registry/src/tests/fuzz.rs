@@ -37,7 +37,7 @@ fn a_schema_has_one_id_and_compaction_changes_no_answer() {
             random_request(&mut memory, random);
             for (_, context) in memory.state.contexts() {
                 assert_eq!(
-                    context.schemas.values().map(|each| each.guid).collect::<BTreeSet<_>>().len(),
+                    context.schemas.values().map(|each| each.origin.guid).collect::<BTreeSet<_>>().len(),
                     context.schemas.len()
                 );
             }
