@@ -96,7 +96,19 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("schemas", &[]),
     ("schema-client", &["tls", "sasl", "schemas"]),
     ("gateway", &["text", "settings", "tls", "sasl", "barnabas-http", "client", "barnabas-schema-client"]),
-    ("rest", &["text", "records", "protocol", "tls", "barnabas-http", "client", "gateway", "barnabas-schema-client"]),
+    (
+        "rest",
+        &[
+            "text",
+            "records",
+            "protocol",
+            "tls",
+            "barnabas-http",
+            "client",
+            "gateway",
+            "barnabas-schema-client",
+        ],
+    ),
     (
         "console",
         &[
@@ -121,6 +133,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         "schema-registry",
         &["types", "text", "records", "sasl", "barnabas-http", "client", "gateway", "schemas"],
     ),
+    ("serdes", &["client", "schemas", "barnabas-schema-client", "streams-topology"]),
     ("streams-state", &["client"]),
     ("streams-topology", &["client", "streams-state"]),
     ("streams-dsl", &["client", "streams-state", "streams-topology"]),

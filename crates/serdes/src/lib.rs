@@ -1,0 +1,26 @@
+//! Serializers for Avro, Protobuf and JSON Schema that write and read what Confluent's do.
+//!
+//! A [`Serializer`] finds or registers its schema in a [`Registry`], and names it in each record. A [`Deserializer`]
+//! fetches the schema that a record names. Values are types of `serde`, `serde_json::Value`, or [`Prost`] messages.
+//! `docs/SCHEMA-CLIENTS.md` in the repository is the manual.
+#![deny(missing_docs)]
+
+mod deserializer;
+mod options;
+mod serializer;
+#[cfg(feature = "streams")]
+mod streams;
+mod values;
+
+pub use barnabas_schema_client::{Definition, Error, Format, Reference, Registry, Strategy};
+pub use deserializer::Deserializer;
+pub use options::{Choice, Options, Part};
+pub use serializer::Serializer;
+#[cfg(feature = "streams")]
+pub use streams::{stream_serde, stream_serde_with_headers};
+pub use values::{Decode, Encode, Prost, Written, avro_bytes};
+
+/// Tests the examples in the manual.
+#[cfg(all(doctest, feature = "streams"))]
+#[doc = include_str!("../../../docs/SCHEMA-CLIENTS.md")]
+struct Manual;

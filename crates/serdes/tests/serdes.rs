@@ -1,0 +1,220 @@
+//! Serializers and deserializers with a real registry.
+
+use std::sync::LazyLock;
+
+use barnabas_serdes::*;
+use client::{ConsumerRecord, Header, ProducerRecord, Properties, TimestampType};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use test_node::TestNode;
+
+static SERVER: LazyLock<(schema_registry::Registry, TestNode)> = LazyLock::new(|| {
+    let node = TestNode::start_with(&[("group.initial.rebalance.delay.ms", "0")]);
+    (
+        schema_registry::Registry::start(
+            schema_registry::Settings::from_properties(&node.registry_properties(&[])).unwrap(),
+        )
+        .unwrap(),
+        node,
+    )
+});
+
+fn properties(pairs: &[(&str, &str)]) -> Properties {
+    pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
+}
+
+/// A client with empty caches.
+fn registry() -> Registry {
+    let url = ("schema.registry.url", SERVER.0.urls()[0].as_str());
+    Registry::from_properties(&properties(&[url, ("latest.cache.ttl.sec", "0")])).unwrap()
+}
+
+fn options(pairs: &[(&str, &str)]) -> Options {
+    Options::from_properties(&properties(pairs), Part::Value).unwrap()
+}
+
+fn consumed(ProducerRecord { topic, key, value, headers, .. }: ProducerRecord) -> ConsumerRecord {
+    let timestamp_type = TimestampType::CreateTime;
+    ConsumerRecord {
+        topic,
+        partition: 0,
+        offset: 0,
+        timestamp: 0,
+        timestamp_type,
+        leader_epoch: None,
+        key,
+        value,
+        headers,
+    }
+}
+
+fn write(serializer: &Serializer, topic: &str, value: &impl Encode) -> Result<ConsumerRecord, Error> {
+    let mut record = ProducerRecord { topic: topic.into(), ..Default::default() };
+    serializer.set_blocking(&mut record, Part::Value, value).map(|()| consumed(record))
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct Sale {
+    total_cents: i64,
+    note: Option<String>,
+}
+
+const AVRO: &str = r#"{"type":"record","name":"shop.Sale","fields":[
+    {"name":"total_cents","type":"long"},{"name":"note","type":["null","string"]}]}"#;
+const PROTOBUF: &str = "syntax = 'proto3'; package till; message Other {}
+    message Sale { int64 total_cents = 1; optional string note = 2; }";
+const JSON: &str = r#"{"title":"Sale","properties":{"total_cents":{"type":"integer"}}}"#;
+const IN_HEADER: (&str, &str) = ("value.schema.id.serializer", "io.confluent.HeaderSchemaIdSerializer");
+
+fn avro(text: &str) -> Definition {
+    Definition::new(Format::Avro, text)
+}
+
+#[tokio::test]
+async fn each_format_comes_back_from_both_places_of_the_id() {
+    let sale = Sale { total_cents: i64::MAX, note: Some("绿茶".to_owned()) };
+    for (format, text, name) in [
+        (Format::Avro, AVRO, "shop.Sale"),
+        (Format::Protobuf, PROTOBUF, "till.Sale"),
+        (Format::Json, JSON, "Sale"),
+    ] {
+        let topic = format.name();
+        for (keys, subject) in [
+            (&[IN_HEADER][..], format!("{topic}-value")),
+            (&[("subject.name.strategy", "RecordNameStrategy")], name.to_owned()),
+            (&[("value.subject.name.strategy", "TopicRecordNameStrategy")], format!("{topic}-{name}")),
+        ] {
+            let options =
+                Options { message: (format == Format::Protobuf).then(|| name.to_owned()), ..options(keys) };
+            let serializer = Serializer::new(&registry(), Definition::new(format, text), options.clone());
+            let stale = Header { key: "__value_schema_id".to_owned(), value: Some(vec![0; 5].into()) };
+            let mut record =
+                ProducerRecord { topic: topic.into(), headers: vec![stale], ..Default::default() };
+            serializer.set(&mut record, Part::Value, &sale).await.unwrap();
+            let id = registry().version(&subject, None).unwrap().id.to_be_bytes();
+            assert_eq!(record.headers.len(), usize::from(options.id_in_header));
+            assert_eq!(record.value.as_ref().unwrap()[1..5] == id, !options.id_in_header);
+            let (record, deserializer) = (consumed(record), Deserializer::new(&registry()));
+            assert_eq!(deserializer.value(&record).await, Ok(Some(sale.clone())), "{subject}");
+            assert_eq!(deserializer.get::<Value>(&record, Part::Key).await, Ok(None));
+            assert!(matches!(
+                serializer.record(topic, &json!({"total_cents": "many"})).await,
+                Err(Error::Value(_))
+            ));
+        }
+    }
+}
+
+#[test]
+fn the_options_choose_the_schema() {
+    let (int, long) = (avro(r#""int""#), avro(r#""long""#));
+    let id = |schema: &Definition, keys: &[(&str, &str)]| {
+        let record = write(&Serializer::new(&registry(), schema.clone(), options(keys)), "choice", &1)?;
+        Ok::<_, Error>(i32::from_be_bytes(record.value.unwrap()[1..5].try_into().unwrap()))
+    };
+    let (look_up, latest) = ([("auto.register.schemas", "false")], [("use.latest.version", "true")]);
+    assert!(id(&int, &look_up).unwrap_err().is_not_found());
+    let first = id(&int, &[]).unwrap();
+    let follower = Serializer::without_schema(&registry(), options(&latest)).unwrap();
+    assert!(write(&follower, "choice", &i64::MAX).is_err());
+    let second = id(&long, &[]).unwrap();
+    assert!(write(&follower, "choice", &i64::MAX).is_ok());
+    let by_id = ("use.schema.id", &*first.to_string());
+    assert_eq!(
+        [id(&int, &look_up), id(&int, &latest), id(&int, &[by_id])],
+        [Ok(first), Ok(second), Ok(first)]
+    );
+    assert!(id(&long, &[by_id]).unwrap_err().to_string().contains("cannot read"));
+    assert_eq!(id(&long, &[by_id, ("id.compatibility.strict", "false")]), Ok(first));
+    assert!(matches!(id(&avro(r#""string""#), &[]), Err(Error::Refused { status: 409, .. })));
+    assert!(Options::from_properties(&properties(&[by_id, latest[0]]), Part::Key).is_err());
+}
+
+#[test]
+fn a_normalized_schema_keeps_its_id() {
+    let written = [r#"{"type":"integer","title":"N"}"#, r#"{"title":"N","type":"integer"}"#].map(|text| {
+        let options = options(&[("normalize.schemas", "true")]);
+        write(&Serializer::new(&registry(), Definition::new(Format::Json, text), options), "normal", &1)
+            .unwrap()
+            .value
+    });
+    assert_eq!(written[0], written[1]);
+}
+
+#[test]
+fn a_reader_schema_resolves_the_writers_data() {
+    let record = |fields: Value| avro(&json!({"type": "record", "name": "R", "fields": fields}).to_string());
+    let color = |symbols: &[&str]| json!({"type": "enum", "name": "C", "symbols": symbols, "default": "RED"});
+    let writer = record(json!([{"name": "old", "type": "int"}, {"name": "dropped", "type": "string"},
+        {"name": "color", "type": ["null", color(&["RED", "BLUE"])]},
+        {"name": "texts", "type": {"type": "map", "values": {"type": "array", "items": "string"}}}]));
+    let value = json!({"old": 1, "dropped": "x", "color": "BLUE", "texts": {"a": ["é"]}});
+    let written =
+        write(&Serializer::new(&registry(), writer, Options::default()), "evolving", &value).unwrap();
+    let read = |fields| {
+        Deserializer::with_reader_schema(&registry(), record(fields))
+            .get_blocking::<Value>(&written, Part::Value)
+    };
+    let fields = json!([{"name": "new", "aliases": ["old"], "type": ["null", "double"]},
+        {"name": "added", "type": "int", "default": 7}, {"name": "color", "type": color(&["RED"])},
+        {"name": "texts", "type": {"type": "map", "values": {"type": "array", "items": "bytes"}}}]);
+    assert_eq!(
+        read(fields),
+        Ok(Some(json!({"new": 1.0, "added": 7, "color": "RED", "texts": {"a": ["\u{c3}\u{a9}"]}})))
+    );
+    for (field, why) in [("added", "has no default"), ("dropped", "int cannot read the string")] {
+        assert!(read(json!([{"name": field, "type": "int"}])).unwrap_err().to_string().contains(why));
+    }
+}
+
+#[test]
+fn prost_messages_and_avro_bytes_come_back() {
+    // A `String` is the message `StringValue` of prost.
+    let file = |field: &str| {
+        Definition::new(Format::Protobuf, format!("syntax = 'proto3'; message M {{ {field} }}"))
+    };
+    let serializer = Serializer::new(&registry(), file("string value = 1;"), Options::default());
+    let record = write(&serializer, "prost", &Prost("tea".to_owned())).unwrap();
+    assert_eq!(
+        Deserializer::new(&registry()).get_blocking(&record, Part::Value),
+        Ok(Some(Prost("tea".to_owned())))
+    );
+    let newer = Deserializer::with_reader_schema(&registry(), file("string name = 1; int32 n = 2;"));
+    assert_eq!(newer.get_blocking(&record, Part::Value), Ok(Some(json!({"name": "tea", "n": 0}))));
+
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    struct Hash(#[serde(with = "avro_bytes")] Vec<u8>);
+    let serializer =
+        Serializer::new(&registry(), avro(r#"{"type":"fixed","name":"H","size":2}"#), Options::default());
+    let record = write(&serializer, "bytes", &Hash(vec![0, 255])).unwrap();
+    assert_eq!(record.value.as_ref().unwrap()[5..], [0, 255]);
+    assert_eq!(
+        Deserializer::new(&registry()).get_blocking(&record, Part::Value),
+        Ok(Some(Hash(vec![0, 255])))
+    );
+    assert!(Deserializer::new(&registry()).get_blocking::<Prost<String>>(&record, Part::Value).is_err());
+}
+
+#[cfg(feature = "streams")]
+impl streams_topology::Data for Sale {
+    fn serde() -> streams_topology::SerdeOf<Sale> {
+        let serializer = Serializer::new(&registry(), avro(AVRO), Options::default());
+        stream_serde_with_headers(serializer, Deserializer::new(&registry()), &["sales", "sums"])
+    }
+}
+
+#[cfg(feature = "streams")]
+#[test]
+fn a_topology_keeps_values_in_a_store_although_the_id_is_in_a_header() {
+    let builder = streams_dsl::StreamsBuilder::new();
+    let sales = builder.stream::<String, Sale>("sales").group_by(|_, _| "all".to_owned());
+    sales
+        .reduce(|sum, sale| Sale { total_cents: sum.total_cents + sale.total_cents, note: None })
+        .to_stream()
+        .to("sums");
+    let driver = streams_topology::TestDriver::new(&builder.build().unwrap()).unwrap();
+    let input = driver.input_topic::<String, Sale>("sales");
+    [1, 2].into_iter().for_each(|total_cents| input.pipe("k", Sale { total_cents, note: None }).unwrap());
+    let last = driver.read_raw("sums").pop().unwrap();
+    assert_eq!((last.value.as_deref(), last.headers.len()), (Some(&[6, 0][..]), 1));
+}
