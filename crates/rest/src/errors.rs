@@ -22,19 +22,24 @@ pub const GONE: i32 = 410;
 pub const TOO_LARGE: i32 = 413;
 pub const UNKNOWN_MEDIA_TYPE: i32 = 415;
 pub const UNPROCESSABLE: i32 = 422;
+pub const NO_KEY_SCHEMA: i32 = 42201;
+pub const NO_VALUE_SCHEMA: i32 = 42202;
+pub const BAD_DATA: i32 = 42203;
 pub const BAD_CONSUMER_CONFIG: i32 = 42204;
 pub const BAD_SCHEMA: i32 = 42205;
 pub const BAD_PAYLOAD: i32 = 42206;
+pub const NOT_SERIALIZED: i32 = 42207;
 pub const BAD_BATCH: i32 = 42208;
 pub const TOO_MANY: i32 = 429;
 pub const KAFKA_ERROR: i32 = 50002;
 pub const RETRIABLE_KAFKA_ERROR: i32 = 50003;
 pub const NO_BROKER: i32 = 50302;
 
-/// Gives a missing topic or partition the code that it has in v3.
+/// Gives a missing topic or partition, and data that does not fit its schema, the code that it has in v3.
 pub fn in_v3(error: ApiError) -> ApiError {
     match error.code {
         NO_TOPIC | NO_PARTITION => ApiError { code: NO_TOPIC_OR_PARTITION, ..error },
+        BAD_DATA => ApiError::new(BAD_REQUEST, error.message),
         _ => error,
     }
 }

@@ -1,8 +1,9 @@
-//! The conversion between JSON and the bytes of keys and values. No other module knows what a format means, so a
-//! format with a schema needs changes only here.
+//! The conversion between JSON and the bytes of keys and values. `with_schema` does it for the formats with a schema.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
+use barnabas_schema_client::{self as registry, SchemaId, Strategy};
 use base64::Engine;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use bytes::Bytes;
@@ -12,7 +13,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
-use crate::errors::{BAD_REQUEST, BAD_SCHEMA};
+use crate::errors::BAD_REQUEST;
+use crate::with_schema::{Decoded, Wanted};
 
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &base64::alphabet::STANDARD,
@@ -20,7 +22,7 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 );
 
 /// How JSON stands for the bytes of a key or a value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, ToSchema)]
 #[serde(rename_all = "UPPERCASE")]
 #[schema(as = RecordFormat)]
 pub enum Format {
@@ -30,18 +32,44 @@ pub enum Format {
     Json,
     /// A string. The bytes are its UTF-8.
     String,
+    /// The JSON encoding of Avro. The bytes of this format and of the next two name their schema.
+    Avro,
+    /// The JSON mapping of Protobuf.
+    Protobuf,
+    /// JSON that fits a JSON Schema.
+    JsonSchema,
+}
+
+impl From<registry::Format> for Format {
+    fn from(format: registry::Format) -> Format {
+        match format {
+            registry::Format::Avro => Format::Avro,
+            registry::Format::Protobuf => Format::Protobuf,
+            registry::Format::Json => Format::JsonSchema,
+        }
+    }
 }
 
 impl Format {
+    pub const WITH_SCHEMA: [Format; 3] = [Format::Avro, Format::Protobuf, Format::JsonSchema];
+
     /// The format with this name, in any case.
     pub fn named(name: &str) -> Result<Format, ApiError> {
-        let is_name = |known: &str| known.eq_ignore_ascii_case(name);
-        match [Format::Json, Format::Binary, Format::String].into_iter().find(|one| is_name(one.name())) {
-            Some(format) => Ok(format),
-            None if ["avro", "protobuf", "jsonschema"].into_iter().any(is_name) => Err(needs_registry()),
-            None => {
-                Err(ApiError::new(BAD_REQUEST, format!("{name:?} is no format. Use BINARY, JSON or STRING.")))
-            }
+        let mut all = [Format::Json, Format::Binary, Format::String].into_iter().chain(Format::WITH_SCHEMA);
+        all.find(|one| one.name().eq_ignore_ascii_case(name)).ok_or_else(|| {
+            let text =
+                format!("{name:?} is no format. Use BINARY, JSON, STRING, AVRO, PROTOBUF or JSONSCHEMA.");
+            ApiError::new(BAD_REQUEST, text)
+        })
+    }
+
+    /// The language of this format's schemas, if it has any.
+    pub fn of_schema(self) -> Option<registry::Format> {
+        match self {
+            Format::Binary | Format::Json | Format::String => None,
+            Format::Avro => Some(registry::Format::Avro),
+            Format::Protobuf => Some(registry::Format::Protobuf),
+            Format::JsonSchema => Some(registry::Format::Json),
         }
     }
 
@@ -50,16 +78,20 @@ impl Format {
             Format::Binary => "BINARY",
             Format::Json => "JSON",
             Format::String => "STRING",
+            Format::Avro => "AVRO",
+            Format::Protobuf => "PROTOBUF",
+            Format::JsonSchema => "JSONSCHEMA",
         }
     }
 
     /// The bytes that `data` stands for. `data` must have been parsed from `source`, whose memory the result shares
-    /// where it can.
+    /// where it can. For a format with a schema the result is still JSON.
     pub fn to_bytes(self, data: &RawValue, source: &Bytes) -> Result<Bytes, ApiError> {
         let bytes = match self {
             Format::Binary => return from_base64(&string(data, self)?),
             Format::Json => compact(data.get()),
             Format::String => string(data, self)?,
+            Format::Avro | Format::Protobuf | Format::JsonSchema => data.get().into(),
         };
         Ok(match bytes {
             Cow::Borrowed(text) => source.slice_ref(text.as_bytes()),
@@ -80,7 +112,8 @@ impl Format {
         match self {
             Format::Json if serde_json::from_str::<IgnoredAny>(text).is_err() => return false,
             Format::Json => out.extend_from_slice(compact(text).as_bytes()),
-            _ => write_json(text, out),
+            Format::String => write_json(text, out),
+            _ => return false,
         }
         true
     }
@@ -91,57 +124,92 @@ impl Format {
 #[serde(deny_unknown_fields, expecting = r#"an object such as {"type": "STRING", "data": "hello"}"#)]
 #[schema(as = RecordData)]
 pub struct Data<'a> {
-    /// BINARY (the default), JSON or STRING.
+    /// BINARY (the default), JSON, STRING, AVRO, PROTOBUF or JSONSCHEMA.
     #[serde(rename = "type", borrow)]
     #[schema(value_type = Option<String>)]
     format: Option<Name<'a>>,
     #[serde(borrow)]
     #[schema(value_type = Option<Value>)]
     data: Option<&'a RawValue>,
-    #[schema(ignore, value_type = Option<Value>)]
-    subject: Option<IgnoredAny>,
-    #[schema(ignore, value_type = Option<Value>)]
-    subject_name_strategy: Option<IgnoredAny>,
-    #[schema(ignore, value_type = Option<Value>)]
-    schema_id: Option<IgnoredAny>,
-    #[schema(ignore, value_type = Option<Value>)]
-    schema_version: Option<IgnoredAny>,
-    #[schema(ignore, value_type = Option<Value>)]
-    schema: Option<IgnoredAny>,
+    subject: Option<String>,
+    /// TOPIC_NAME (the default), RECORD_NAME or TOPIC_RECORD_NAME.
+    subject_name_strategy: Option<String>,
+    schema_id: Option<i32>,
+    /// Without `schema`, `schema_id` and this, the subject's latest version is used.
+    schema_version: Option<i32>,
+    /// The text of a schema, which is registered if it is new.
+    schema: Option<String>,
+    /// The full name of a Protobuf message. The default is the first one.
+    message: Option<String>,
 }
 
 /// serde copies the text of an `Option<Cow>`, but borrows it through this struct.
 #[derive(Deserialize)]
 struct Name<'a>(#[serde(borrow)] Cow<'a, str>);
 
+/// The bytes of a key or a value.
+pub enum Part {
+    Final(Format, Bytes),
+    /// JSON that must be encoded with this schema.
+    Pending(Arc<Wanted>, Bytes),
+}
+
 impl Data<'_> {
-    /// The format and the bytes, or None for null. See `Format::to_bytes` for `source`.
-    pub fn to_bytes(&self, source: &Bytes) -> Result<Option<(Format, Bytes)>, ApiError> {
-        let Data { subject, subject_name_strategy, schema_id, schema_version, schema, .. } = self;
-        refuse_schemas(&[*subject, *subject_name_strategy, *schema_id, *schema_version, *schema])?;
-        let format = self.format.as_ref().map_or(Ok(Format::Binary), |name| Format::named(&name.0))?;
-        self.data.map(|data| Ok((format, format.to_bytes(data, source)?))).transpose()
+    /// None for null. See `Format::to_bytes` for `source`.
+    pub fn into_part(self, is_key: bool, source: &Bytes) -> Result<Option<Part>, ApiError> {
+        let Data {
+            subject,
+            subject_name_strategy,
+            schema_id: id,
+            schema_version: version,
+            schema: text,
+            message,
+            ..
+        } = self;
+        let format = self.format.map(|name| Format::named(&name.0)).transpose()?;
+        let unknown = || {
+            ApiError::new(
+                BAD_REQUEST,
+                "subject_name_strategy must be TOPIC_NAME, RECORD_NAME or TOPIC_RECORD_NAME.",
+            )
+        };
+        let strategy =
+            subject_name_strategy.map(|name| Strategy::named(&name).ok_or_else(unknown)).transpose()?;
+        let wanted = Wanted { is_key, format, text, id, version, subject, strategy, message };
+        if format.and_then(Format::of_schema).is_none()
+            && wanted == (Wanted { is_key, format, ..Wanted::default() })
+        {
+            let format = format.unwrap_or(Format::Binary);
+            return self.data.map(|data| Ok(Part::Final(format, format.to_bytes(data, source)?))).transpose();
+        }
+        wanted.check()?;
+        Ok(self.data.map(|data| Part::Pending(Arc::new(wanted), source.slice_ref(data.get().as_bytes()))))
     }
 }
 
-/// Appends a key or a value as v3 takes it, in the first of `formats` that fits, or else in base64.
-pub fn write_data(bytes: Option<&[u8]>, formats: &[Format], out: &mut Vec<u8>) {
+/// Appends a key or a value as v3 takes it, in the first of `formats` that fits, or else in base64. `decoded` is what
+/// its schema gives.
+pub fn write_data(bytes: Option<&[u8]>, decoded: Option<&Decoded>, formats: &[Format], out: &mut Vec<u8>) {
     let Some(bytes) = bytes else { return out.extend_from_slice(b"null") };
     out.extend_from_slice(br#"{"data":"#);
-    let format = formats.iter().chain(&[Format::Binary]).find(|format| format.write(bytes, out));
+    let format = formats
+        .iter()
+        .chain(&[Format::Binary])
+        .find(|format| decoded.is_some_and(|it| it.format == **format) || format.write(bytes, out));
+    if let Some(Decoded { json, id, message, .. }) = decoded.filter(|it| Some(&it.format) == format) {
+        out.extend_from_slice(json);
+        if let SchemaId::Id(id) = id {
+            out.extend_from_slice(br#","schema_id":"#);
+            write_json(id, out);
+        }
+        if let Some(message) = message {
+            out.extend_from_slice(br#","message":"#);
+            write_json(message, out);
+        }
+    }
     out.extend_from_slice(br#","type":"#);
     write_json(&format, out);
     out.push(b'}');
-}
-
-/// Fails if the request has any of these fields, which name a schema.
-pub fn refuse_schemas(fields: &[Option<IgnoredAny>]) -> Result<(), ApiError> {
-    if fields.iter().any(Option::is_some) { Err(needs_registry()) } else { Ok(()) }
-}
-
-fn needs_registry() -> ApiError {
-    let text = "Avro, Protobuf and JSON Schema are not supported. Send JSON, or serialize the record and send it as binary.";
-    ApiError::new(BAD_SCHEMA, text)
 }
 
 pub fn from_base64(text: &str) -> Result<Bytes, ApiError> {
@@ -227,12 +295,19 @@ mod tests {
             (r#"{"type":"STRING","data":1}"#, Err(BAD_REQUEST)),
             (r#"{"data":"not base64"}"#, Err(BAD_REQUEST)),
             (r#"{"type":"XML","data":""}"#, Err(BAD_REQUEST)),
-            (r#"{"type":"AVRO","data":1}"#, Err(BAD_SCHEMA)),
-            (r#"{"schema_id":1,"data":"aGk="}"#, Err(BAD_SCHEMA)),
+            (r#"{"type":"AVRO","data":1}"#, Ok(Some("1"))),
+            (r#"{"type":"BINARY","schema_id":1,"data":"aGk="}"#, Err(BAD_REQUEST)),
+            (r#"{"schema_id":1,"schema_version":1,"data":1}"#, Err(BAD_REQUEST)),
+            (r#"{"schema":"1","data":1}"#, Err(BAD_REQUEST)),
+            (r#"{"subject":"a","subject_name_strategy":"TOPIC_NAME","data":1}"#, Err(BAD_REQUEST)),
+            (r#"{"subject_name_strategy":"RECORD_NAME","data":1}"#, Err(BAD_REQUEST)),
+            (r#"{"subject_name_strategy":"OTHER","data":1}"#, Err(BAD_REQUEST)),
         ] {
             let source = Bytes::from(json);
-            let found = serde_json::from_slice::<Data<'_>>(&source).unwrap().to_bytes(&source);
-            let found = found.map(|data| data.map(|(_, bytes)| bytes)).map_err(|error| error.code);
+            let found = serde_json::from_slice::<Data<'_>>(&source).unwrap().into_part(false, &source);
+            let found = found
+                .map(|data| data.map(|(Part::Final(_, bytes) | Part::Pending(_, bytes))| bytes))
+                .map_err(|error| error.code);
             assert_eq!(found, expected.map(|text| text.map(Bytes::from)), "{json}");
         }
     }

@@ -5,7 +5,7 @@ use platform::Random;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
-use crate::formats::{Format, write_data};
+use crate::formats::{Format, Part, write_data};
 use crate::fuzzing::{each_seed, mutate, pick, random_bytes};
 use crate::stream::position::Position;
 use crate::v3::objects::Objects;
@@ -78,11 +78,13 @@ fn any_bytes_become_one_line_of_json() {
         };
         for formats in [&[Format::Json, Format::String][..], &[Format::String], &[]] {
             let mut line = Vec::new();
-            write_data(Some(&bytes), formats, &mut line);
+            write_data(Some(&bytes), None, formats, &mut line);
             assert!(!line.contains(&b'\n') && !line.contains(&b'\r'));
             let line = Bytes::from(line);
             let data: crate::formats::Data<'_> = serde_json::from_slice(&line).unwrap();
-            if let Some((Format::String | Format::Binary, back)) = data.to_bytes(&line).unwrap() {
+            if let Some(Part::Final(Format::String | Format::Binary, back)) =
+                data.into_part(false, &line).unwrap()
+            {
                 assert_eq!(back, bytes);
             }
         }

@@ -2,7 +2,7 @@
 //! login.
 //!
 //! `v3` administers and produces, `v2` produces and consumes in groups, and `stream` sends a topic as one long response.
-//! Only `formats` converts between JSON and the bytes of records.
+//! Only `formats` and `with_schema` convert between JSON and the bytes of records.
 
 mod document;
 mod errors;
@@ -20,6 +20,7 @@ mod request;
 mod stream;
 mod v2;
 mod v3;
+mod with_schema;
 
 use axum::{Extension, Router};
 use gateway::Routes;

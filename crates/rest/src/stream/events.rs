@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use barnabas_schema_client::Lookups;
 use client::{
     Cluster, Consumer, ConsumerConfig, ConsumerRecord, IsolationLevel, OffsetReset, TopicPartition, Uuid,
 };
@@ -18,6 +19,7 @@ use crate::formats::{Format, write_data, write_json};
 use crate::limits::limit_memory;
 use crate::lookup;
 use crate::v3::format_time;
+use crate::with_schema::{self, Parts};
 
 const PIECE_BYTES: usize = 64 << 10;
 /// How often the topic is looked up, and a silent stream writes something. Only a write notices that the caller is gone.
@@ -36,6 +38,9 @@ pub struct Plan {
     pub records_left: u64,
     pub isolation: IsolationLevel,
     pub formats: Vec<Format>,
+    pub lookups: Option<Arc<Lookups>>,
+    /// Whether a failure of the registry ends the stream. Otherwise the records come without their schema.
+    pub needs_registry: bool,
     /// Whether the response has server-sent events instead of lines.
     pub has_events: bool,
 }
@@ -45,6 +50,8 @@ pub struct Events {
     cluster: Cluster,
     consumer: Consumer,
     polled: VecDeque<ConsumerRecord>,
+    /// What their schemas make of the first polled records.
+    decoded: VecDeque<Parts>,
     checked: Instant,
     has_started: bool,
     has_ended: bool,
@@ -63,9 +70,17 @@ impl Events {
         let mut options = config.into();
         limit_memory(&mut options);
         let consumer = Consumer::with_options(cluster.clone(), options);
-        let (polled, checked) = (VecDeque::new(), Instant::now());
-        let mut events =
-            Events { plan, cluster, consumer, polled, checked, has_started: false, has_ended: false };
+        let (polled, decoded, checked) = (VecDeque::new(), VecDeque::new(), Instant::now());
+        let mut events = Events {
+            plan,
+            cluster,
+            consumer,
+            polled,
+            decoded,
+            checked,
+            has_started: false,
+            has_ended: false,
+        };
         events.assign();
         events
     }
@@ -108,11 +123,36 @@ impl Events {
             }
         }
         while out.len() < PIECE_BYTES && self.plan.records_left > 0 {
+            if self.plan.lookups.is_some() && self.decoded.is_empty() {
+                self.decode().await?;
+            }
             let Some(record) = self.polled.pop_front() else { break };
+            let parts = self.decoded.pop_front().unwrap_or_default();
             if self.end_of(record.partition).is_none_or(|end| record.offset < end) {
-                self.write_record(&record, out);
+                let mut errors = parts.iter().flatten().filter_map(|part| part.as_ref().err());
+                if let Some(error) =
+                    errors.find(|error| self.plan.needs_registry && with_schema::is_of_registry(error))
+                {
+                    return Err(error.clone().into());
+                }
+                self.write_record(&record, &parts, out);
             }
         }
+        Ok(())
+    }
+
+    /// Fills `decoded` for at least one polled record.
+    async fn decode(&mut self) -> Result<(), ApiError> {
+        let Some(lookups) = &self.plan.lookups else { return Ok(()) };
+        let mut decoded = None;
+        if self.polled.iter().any(with_schema::names_schema) {
+            match with_schema::decode(lookups, self.polled.iter().cloned().collect()).await {
+                Err(error) if self.plan.needs_registry => return Err(error),
+                outcome => decoded = outcome.ok(),
+            }
+        }
+        self.decoded =
+            decoded.unwrap_or_else(|| self.polled.iter().map(|_| Parts::default()).collect()).into();
         Ok(())
     }
 
@@ -172,7 +212,7 @@ impl Events {
         Ok(())
     }
 
-    fn write_record(&mut self, record: &ConsumerRecord, out: &mut Vec<u8>) {
+    fn write_record(&mut self, record: &ConsumerRecord, parts: &Parts, out: &mut Vec<u8>) {
         self.plan.position.0.insert(record.partition, record.offset.saturating_add(1));
         self.plan.records_left -= 1;
         let position = self.plan.position.to_string();
@@ -185,9 +225,10 @@ impl Events {
         write_json(&record.offset, out);
         out.extend_from_slice(br#","timestamp":"#);
         write_json(&format_time(record.timestamp), out);
-        for (field, data) in [(&br#","key":"#[..], &record.key), (br#","value":"#, &record.value)] {
+        let fields = [(&br#","key":"#[..], &record.key), (br#","value":"#, &record.value)];
+        for ((field, data), part) in fields.into_iter().zip(parts) {
             out.extend_from_slice(field);
-            write_data(data.as_deref(), &self.plan.formats, out);
+            write_data(data.as_deref(), part.iter().flatten().next(), &self.plan.formats, out);
         }
         out.extend_from_slice(br#","headers":["#);
         for (index, header) in record.headers.iter().enumerate() {

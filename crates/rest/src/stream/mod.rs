@@ -4,11 +4,15 @@
 mod events;
 pub mod position;
 
+use std::sync::Arc;
+use std::time::Duration;
+
 use axum::Extension;
 use axum::body::Body;
 use axum::http::HeaderMap;
 use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
+use barnabas_schema_client::Lookups;
 use client::messages::metadata_response::MetadataResponseTopic;
 use client::{AclOperation, Cluster, EARLIEST, ErrorCode, IsolationLevel, LATEST};
 use futures_util::stream;
@@ -21,12 +25,14 @@ use crate::errors::{BAD_REQUEST, TOO_MANY};
 use crate::formats::Format;
 use crate::request::Names;
 use crate::v3::parse_time;
-use crate::{Limits, lookup};
+use crate::{Limits, lookup, with_schema};
 use events::{Events, Plan};
 use position::Position;
 
 /// Every record repeats the offsets of all partitions, and a request header must hold them.
 const PARTITIONS_MAX: usize = 1000;
+/// How long a stream waits for a schema.
+const LOOKUP_TIME: Duration = Duration::from_secs(5);
 const EVENT_STREAM: &str = "text/event-stream";
 
 pub fn routes() -> Routes {
@@ -46,7 +52,8 @@ struct Wanted {
     follow: Option<bool>,
     /// The response ends after this many records.
     limit: Option<u64>,
-    /// `json`, `string` or `binary`. The default is the first that fits each key and value.
+    /// A list of `avro`, `protobuf`, `jsonschema`, `json`, `string` and `binary`. Each key and value gets the first that
+    /// fits. The default is all.
     format: Option<String>,
     /// `read_uncommitted` (the default) or `read_committed`.
     isolation_level: Option<String>,
@@ -72,7 +79,7 @@ async fn read_records(
     if !lookup::operations(&topic).any(|operation| operation == AclOperation::Read) {
         return Err(lookup::topic_error(lookup::name(&topic), ErrorCode::TopicAuthorizationFailed));
     }
-    let plan = plan(&cluster, &topic, wanted, &headers).await?;
+    let plan = plan(&access, &cluster, &topic, wanted, &headers).await?;
     let content_type = if plan.has_events { EVENT_STREAM } else { "application/x-ndjson" };
     let start = plan.position.to_string();
     let state = Some((Events::new(cluster, plan), Box::pin(access.revoked()), seat));
@@ -90,6 +97,7 @@ async fn read_records(
 }
 
 async fn plan(
+    access: &Access,
     cluster: &Cluster,
     topic: &MetadataResponseTopic,
     wanted: Wanted,
@@ -105,10 +113,7 @@ async fn plan(
             ));
         }
     };
-    let formats = match wanted.format {
-        Some(name) => vec![Format::named(&name)?],
-        None => vec![Format::Json, Format::String],
-    };
+    let (formats, lookups) = formats(access, wanted.format.as_deref())?;
     let partitions = partitions(topic, wanted.partitions.as_deref())?;
     let offsets = async |time| {
         let rows: Vec<_> = partitions.iter().map(|partition| (*partition, time)).collect();
@@ -133,8 +138,24 @@ async fn plan(
         records_left: wanted.limit.unwrap_or(u64::MAX),
         isolation,
         formats,
+        lookups,
+        needs_registry: wanted.format.is_some(),
         has_events: header(ACCEPT.as_str()).is_some_and(|accepted| accepted.contains(EVENT_STREAM)),
     })
+}
+
+/// The formats to try, and the schemas if one of them needs any.
+fn formats(access: &Access, list: Option<&str>) -> Result<(Vec<Format>, Option<Arc<Lookups>>), ApiError> {
+    let (formats, registry) = match list {
+        None => ([&Format::WITH_SCHEMA[..], &[Format::Json, Format::String]].concat(), access.registry()),
+        Some(list) => {
+            let formats: Vec<Format> =
+                list.split(',').map(|name| Format::named(name.trim())).collect::<Result<_, _>>()?;
+            let has_schema = formats.iter().any(|format| format.of_schema().is_some());
+            (formats, has_schema.then(|| with_schema::registry(access)).transpose()?)
+        }
+    };
+    Ok((formats, registry.map(|registry| Arc::new(Lookups::new(registry.with_time(LOOKUP_TIME))))))
 }
 
 fn partitions(topic: &MetadataResponseTopic, list: Option<&str>) -> Result<Vec<i32>, ApiError> {

@@ -24,6 +24,7 @@ use crate::formats::Format;
 use crate::limits::{READ_BYTES_MAX, limit_memory};
 use crate::request::{Few, Names, origin, parse, read_body};
 use crate::v3::ConfigValue;
+use crate::with_schema;
 use crate::{Limits, groups, lookup};
 
 const PATTERN_TEXT_MAX: usize = 1000;
@@ -48,7 +49,7 @@ struct Settings {
     /// The older field for `name`.
     id: Option<String>,
     name: Option<String>,
-    /// `binary` (the default), `json` or `string`.
+    /// `binary` (the default), `json`, `string`, `avro`, `protobuf` or `jsonschema`.
     format: Option<String>,
     /// `latest` (the default), `earliest` or `none`.
     #[serde(rename = "auto.offset.reset")]
@@ -114,12 +115,13 @@ async fn create_instance(
     let key = peers::key(names.text("group_name"), &given_name.clone().unwrap_or_else(random_name))?;
     let (format, wait_max, mut options) =
         settings.read(&key.0).map_err(|why| ApiError::new(BAD_CONSUMER_CONFIG, why))?;
+    let registry = format.of_schema().map(|_| with_schema::registry(&access).cloned()).transpose()?;
     let cluster = access.own_cluster().await?;
     options.group_protocol = protocol(&cluster, &key.0).await?;
     if given_name.is_some() && peers::holder(&gateway, &access, &key, &head.headers).await.is_some() {
         return Err(name_is_taken());
     }
-    let instance = Instance::new(access, format, wait_max, Reader::new(cluster, options));
+    let instance = Instance::new(access, format, wait_max, Reader::new(cluster, options, registry));
     gateway.shared::<Instances>().add(key.clone(), instance, &limits)?;
     let base_uri = origin(&head.headers, &gateway) + &peers::path(&key);
     Ok(Json(Created { instance_id: key.1, base_uri }))

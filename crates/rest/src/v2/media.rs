@@ -6,7 +6,7 @@ use axum::middleware::Next;
 use axum::response::Response;
 use gateway::ApiError;
 
-use crate::errors::{BAD_SCHEMA, UNKNOWN_MEDIA_TYPE};
+use crate::errors::UNKNOWN_MEDIA_TYPE;
 use crate::formats::Format;
 
 pub const JSON: &str = "application/json";
@@ -30,6 +30,9 @@ pub fn of_records(format: Format) -> &'static str {
         Format::Binary => "application/vnd.kafka.binary.v2+json",
         Format::Json => "application/vnd.kafka.json.v2+json",
         Format::String => "application/vnd.kafka.string.v2+json",
+        Format::Avro => "application/vnd.kafka.avro.v2+json",
+        Format::Protobuf => "application/vnd.kafka.protobuf.v2+json",
+        Format::JsonSchema => "application/vnd.kafka.jsonschema.v2+json",
     }
 }
 
@@ -43,10 +46,10 @@ pub fn format_of_body(headers: &HeaderMap) -> Result<Format, ApiError> {
     }
     match embedded(given).map(Format::named) {
         Some(Ok(format)) => Ok(format),
-        Some(Err(error)) if error.code == BAD_SCHEMA => Err(error),
         _ => {
-            let (json, binary) = (of_records(Format::Json), of_records(Format::Binary));
-            Err(ApiError::new(UNKNOWN_MEDIA_TYPE, format!("Set Content-Type to {json} or {binary}.")))
+            let text = "Set Content-Type to application/vnd.kafka.json.v2+json, or put binary, string, avro, protobuf \
+                        or jsonschema in the place of its first json.";
+            Err(ApiError::new(UNKNOWN_MEDIA_TYPE, text))
         }
     }
 }

@@ -5,8 +5,10 @@
 //! them.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
+use barnabas_schema_client::{Error, Lookups, Registry};
 use client::{Cluster, Committed, Consumer, ConsumerOptions, ConsumerRecord, Pattern, TopicPartition};
 use gateway::ApiError;
 use tokio::time::Instant;
@@ -14,6 +16,7 @@ use tokio::time::Instant;
 use crate::errors::{ILLEGAL_STATE, UNREADABLE_RECORD};
 use crate::formats::{Format, write_json};
 use crate::lookup;
+use crate::with_schema::{self, Parts};
 
 /// Unsent records are fetched again after this time, because a member must poll to give up partitions.
 const UNSENT_TIME_MAX: Duration = Duration::from_secs(3);
@@ -34,10 +37,12 @@ pub struct Reader {
     source: Source,
     unsent: VecDeque<ConsumerRecord>,
     polled: Instant,
+    /// Set if the instance has a format with a schema.
+    registry: Option<Registry>,
 }
 
 impl Reader {
-    pub fn new(cluster: Cluster, options: ConsumerOptions) -> Reader {
+    pub fn new(cluster: Cluster, options: ConsumerOptions, registry: Option<Registry>) -> Reader {
         let consumer = Consumer::with_options(cluster.clone(), options.clone());
         Reader {
             cluster,
@@ -46,6 +51,7 @@ impl Reader {
             source: Source::Nothing,
             unsent: VecDeque::new(),
             polled: Instant::now(),
+            registry,
         }
     }
 
@@ -135,7 +141,8 @@ impl Reader {
 
     /// Commits if the instance does that by itself, and leaves the group. The reader is then like a new one.
     pub async fn unsubscribe(&mut self) {
-        let mut old = std::mem::replace(self, Reader::new(self.cluster.clone(), self.options.clone()));
+        let new = Reader::new(self.cluster.clone(), self.options.clone(), self.registry.clone());
+        let mut old = std::mem::replace(self, new);
         old.consumer();
         // The task goes on if the request is dropped.
         let _ = tokio::spawn(old.consumer.close()).await;
@@ -159,16 +166,33 @@ impl Reader {
             self.unsent = self.consumer().poll(wait).await?.into();
             self.polled = Instant::now();
         }
-        let (mut out, mut bytes) = (b"[".to_vec(), 0);
-        while let Some(record) = self.unsent.front() {
-            let (start, is_first) = (out.len(), out.len() == 1);
+        let mut bytes = 0;
+        let fitting = self.unsent.iter().enumerate().take_while(|(index, record)| {
             bytes += [&record.key, &record.value].into_iter().flatten().map(|data| data.len()).sum::<usize>();
-            if !is_first {
+            *index == 0 || bytes <= bytes_max
+        });
+        let mut count = fitting.count();
+        let mut decoded = Vec::new();
+        if let Some(registry) = self.registry.as_ref().filter(|_| count > 0) {
+            let records = self.unsent.iter().take(count).cloned().collect();
+            decoded = with_schema::decode(&Arc::new(Lookups::new(registry.clone())), records).await?;
+            count = decoded.len();
+        }
+        self.take(count, format, &decoded)
+    }
+
+    /// Writes up to `count` unsent records. An unreadable one ends the array, and fails the next read.
+    fn take(&mut self, count: usize, format: Format, decoded: &[Parts]) -> Result<Vec<u8>, ApiError> {
+        let mut out = b"[".to_vec();
+        for index in 0..count {
+            let Some(record) = self.unsent.front() else { break };
+            let start = out.len();
+            if index > 0 {
                 out.push(b',');
             }
-            if (bytes > bytes_max && !is_first) || !write_record(record, format, &mut out) {
-                if is_first {
-                    return Err(unreadable(record, format));
+            if let Err(cause) = write_record(record, decoded.get(index), format, &mut out) {
+                if index == 0 {
+                    return Err(unreadable(record, format, cause));
                 }
                 out.truncate(start);
                 break;
@@ -180,17 +204,23 @@ impl Reader {
     }
 }
 
-/// Returns false if the key or the value does not have the format.
-fn write_record(record: &ConsumerRecord, format: Format, out: &mut Vec<u8>) -> bool {
+/// Fails if the key or the value does not have the format, with the cause if its schema gives one.
+fn write_record<'a>(
+    record: &ConsumerRecord,
+    decoded: Option<&'a Parts>,
+    format: Format,
+    out: &mut Vec<u8>,
+) -> Result<(), Option<&'a Error>> {
     out.extend_from_slice(br#"{"topic":"#);
     write_json(&*record.topic, out);
-    for (field, data) in [(&br#","key":"#[..], &record.key), (br#","value":"#, &record.value)] {
+    let parts = [(&br#","key":"#[..], &record.key), (br#","value":"#, &record.value)];
+    for (side, (field, data)) in parts.into_iter().enumerate() {
         out.extend_from_slice(field);
-        match data {
-            Some(bytes) if !bytes.is_empty() || format != Format::Json => {
-                if !format.write(bytes, out) {
-                    return false;
-                }
+        match (data, decoded.and_then(|parts| parts[side].as_ref())) {
+            (_, Some(Ok(part))) if part.format == format => out.extend_from_slice(&part.json),
+            (_, Some(outcome)) => return Err(outcome.as_ref().err()),
+            (Some(bytes), None) if !bytes.is_empty() || format != Format::Json => {
+                format.write(bytes, out).then_some(()).ok_or(None)?;
             }
             // Confluent's proxy reads no bytes as null in JSON.
             _ => out.extend_from_slice(b"null"),
@@ -201,13 +231,18 @@ fn write_record(record: &ConsumerRecord, format: Format, out: &mut Vec<u8>) -> b
     out.extend_from_slice(br#","offset":"#);
     write_json(&record.offset, out);
     out.push(b'}');
-    true
+    Ok(())
 }
 
-fn unreadable(ConsumerRecord { topic, partition, offset, .. }: &ConsumerRecord, format: Format) -> ApiError {
+fn unreadable(record: &ConsumerRecord, format: Format, cause: Option<&Error>) -> ApiError {
+    if let Some(error) = cause.filter(|error| with_schema::is_of_registry(error)) {
+        return error.clone().into();
+    }
+    let ConsumerRecord { topic, partition, offset, .. } = record;
+    let cause = cause.map(|error| format!(" ({error})")).unwrap_or_default();
     let text = format!(
-        "The key or the value at offset {offset} of {topic}-{partition} does not have the format {}. Move the position \
-         past it, or read with an instance of the format binary.",
+        "The key or the value at offset {offset} of {topic}-{partition} does not have the format {}{cause}. Move the \
+         position past it, or read with an instance of the format binary.",
         format.name()
     );
     ApiError::new(UNREADABLE_RECORD, text)

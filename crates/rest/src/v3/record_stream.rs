@@ -181,10 +181,14 @@ impl Answers {
 }
 
 fn write_size(start: &[u8], size: Option<Size>, out: &mut Vec<u8>) {
-    let Some(Size { r#type, size }) = size else { return };
+    let Some(Size { r#type, size, schema, .. }) = size else { return };
     out.extend_from_slice(start);
     out.extend_from_slice(r#type.name().as_bytes());
     out.extend_from_slice(br#"","size":"#);
     write_json(&size, out);
-    out.push(b'}');
+    let Some(schema) = schema else { return out.push(b'}') };
+    // The schema's object continues this one, and closes it.
+    let opening = out.len();
+    write_json(&schema, out);
+    out[opening] = b',';
 }

@@ -19,9 +19,10 @@ use utoipa_axum::routes;
 
 use super::record_stream;
 use crate::errors::{BAD_BATCH, BAD_REQUEST, NO_PARTITION, in_v3};
-use crate::formats::{Data, Format, from_base64};
+use crate::formats::{Data, Format, Part, from_base64};
 use crate::producing::{Deliveries, LoginProducer};
 use crate::request::{Few, Names, parse, read_body};
+use crate::with_schema::{self, Used, Wanted};
 
 const BATCH_ENTRIES_MAX: usize = 1000;
 const ID_CHARACTERS_MAX: usize = 80;
@@ -84,11 +85,16 @@ struct Written {
     value: Option<Size>,
 }
 
-#[derive(Clone, Copy, Serialize, ToSchema)]
+#[derive(Serialize, ToSchema)]
 #[schema(as = ProduceResponseData)]
 pub struct Size {
     pub r#type: Format,
     pub size: usize,
+    #[serde(flatten)]
+    pub schema: Option<Box<Used>>,
+    /// Set while the record still has the JSON that this schema must encode.
+    #[serde(skip)]
+    pending: Option<Arc<Wanted>>,
 }
 
 #[derive(Default, Serialize, ToSchema)]
@@ -179,10 +185,10 @@ impl Record<'_> {
         if self.id.is_some() {
             return Err(ApiError::new(BAD_REQUEST, "Only the entries of records:batch have an id."));
         }
-        let bytes = |data: Option<Data<'_>>| data.map_or(Ok(None), |data| data.to_bytes(source));
-        let (key, value) = (bytes(self.key)?, bytes(self.value)?);
-        let sizes = [&key, &value]
-            .map(|data| data.as_ref().map(|(format, bytes)| Size { r#type: *format, size: bytes.len() }));
+        let part =
+            |data: Option<Data<'_>>, is_key| data.map_or(Ok(None), |data| data.into_part(is_key, source));
+        let parts = [part(self.key, true)?, part(self.value, false)?];
+        let [(key, key_size), (value, value_size)] = parts.map(|part| part.map(measure).unzip());
         let header = |header: RecordHeader| {
             let value = header.value.as_deref().map(from_base64).transpose();
             let value =
@@ -193,8 +199,8 @@ impl Record<'_> {
             topic: Arc::clone(topic),
             partition: self.partition_id,
             timestamp: self.timestamp.as_deref().map(parse_time).transpose()?,
-            key: key.map(|(_, bytes)| bytes),
-            value: value.map(|(_, bytes)| bytes),
+            key,
+            value,
             headers: self
                 .headers
                 .into_iter()
@@ -202,14 +208,24 @@ impl Record<'_> {
                 .map(header)
                 .collect::<Result<_, ApiError>>()?,
         };
-        Ok((record, sizes))
+        Ok((record, [key_size, value_size]))
     }
+}
+
+fn measure(part: Part) -> (Bytes, Size) {
+    let (format, pending, bytes) = match part {
+        Part::Final(format, bytes) => (format, None, bytes),
+        Part::Pending(wanted, json) => (Format::Json, Some(wanted), json),
+    };
+    let size = Size { r#type: format, size: bytes.len(), schema: None, pending };
+    (bytes, size)
 }
 
 /// The topic of a request, and the producer of its login.
 pub struct Destination {
     pub topic: Arc<str>,
     producer: Arc<LoginProducer>,
+    access: Access,
 }
 
 /// Records that are on their way, and between them those that were refused.
@@ -220,10 +236,42 @@ pub struct Sent {
 
 impl Destination {
     async fn of(access: &Access, names: &Names) -> Result<Destination, ApiError> {
-        Ok(Destination { topic: names.text("topic_name").into(), producer: LoginProducer::of(access).await? })
+        let (topic, producer) = (names.text("topic_name").into(), LoginProducer::of(access).await?);
+        Ok(Destination { topic, producer, access: access.clone() })
     }
 
-    pub async fn send(&self, converted: Vec<Converted>) -> Sent {
+    /// Encodes the keys and values that have a schema. A record fails if one of its parts does.
+    async fn encode(&self, converted: &mut [Converted]) {
+        let (mut places, mut parts) = (Vec::new(), Vec::new());
+        for (index, one) in converted.iter_mut().enumerate() {
+            let Ok((record, sizes)) = one else { continue };
+            for (side, (size, json)) in sizes.iter_mut().zip([&record.key, &record.value]).enumerate() {
+                if let Some(wanted) = size.as_mut().and_then(|size| size.pending.take()) {
+                    places.push((index, side));
+                    parts.push((wanted, json.clone().unwrap_or_default()));
+                }
+            }
+        }
+        if parts.is_empty() {
+            return;
+        }
+        let outcomes = with_schema::encode(&self.access, &self.topic, parts).await;
+        let outcomes = outcomes.unwrap_or_else(|error| places.iter().map(|_| Err(error.clone())).collect());
+        for ((index, side), outcome) in places.into_iter().zip(outcomes) {
+            match (&mut converted[index], outcome) {
+                (Ok((record, sizes)), Ok(encoded)) => {
+                    let (size, schema) = (encoded.bytes.len(), Some(Box::new(encoded.used)));
+                    sizes[side] = Some(Size { r#type: encoded.format, size, schema, pending: None });
+                    *(if side == 0 { &mut record.key } else { &mut record.value }) = Some(encoded.bytes);
+                }
+                (one @ Ok(_), Err(error)) => *one = Err(in_v3(error)),
+                (Err(_), _) => {}
+            }
+        }
+    }
+
+    pub async fn send(&self, mut converted: Vec<Converted>) -> Sent {
+        self.encode(&mut converted).await;
         let highest = converted.iter().flatten().filter_map(|(record, _)| record.partition).max();
         // A request without a valid record must not create the topic.
         let checked = match converted.iter().any(Result::is_ok) {

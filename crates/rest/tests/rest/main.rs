@@ -4,6 +4,7 @@ mod consuming;
 mod producing;
 mod streaming;
 mod table;
+mod with_schema;
 
 use std::io::{BufRead, BufReader, Read};
 use std::sync::LazyLock;

@@ -1,0 +1,174 @@
+//! Avro, Protobuf and JSON Schema in v2, v3 and streams, with a real registry.
+
+use gateway::{Options, TargetRegistry};
+use schema_registry::{Registry, Settings};
+use serde_json::{Value, json};
+use test_node::{TestNode, Web};
+
+use super::{NODE, create_topic, eventually, lines, root};
+
+const AVRO: &str =
+    r#"{"type":"record","name":"shop.Sale","fields":[{"name":"note","type":["null","string"]}]}"#;
+const PROTOBUF: &str =
+    "syntax = 'proto3'; message First { string note = 1; } message Second { int32 n = 1; }";
+const JSON: &str = r#"{"title":"Sale","properties":{"note":{"type":"string"}}}"#;
+
+fn serve(node: &TestNode, registry: &str, more: &[(&str, &str)]) -> Web {
+    let keys = [&[("schema.registry.url", registry)], more].concat();
+    let mut keys = keys.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
+    let mut target = node.target();
+    target.registry = TargetRegistry::take(&mut keys).unwrap();
+    Web::serve_with(rest::routes(), vec![target], Options::default())
+}
+
+fn start_registry(node: &TestNode, more: &[(&str, &str)]) -> Registry {
+    Registry::start(Settings::from_properties(&node.registry_properties(more)).unwrap()).unwrap()
+}
+
+fn send(web: &Web, topic: &str, values: &[Value]) -> Vec<Value> {
+    let body: String = values.iter().map(|value| json!({"value": value}).to_string()).collect();
+    lines(&web.send("POST", &format!("{}/topics/{topic}/records", root(web)), body.as_bytes()).text)
+}
+
+fn stream(web: &Web, topic: &str, query: &str) -> Vec<Value> {
+    let path = root(web).replace("/v3", "/api")
+        + &format!("/topics/{topic}/records?from=earliest&follow=false{query}");
+    lines(&web.get(&path).text)
+}
+
+/// The first answer of a new instance that is not an empty list.
+fn consume(web: &Web, topic: &str, format: &str) -> Value {
+    let created = web.post(
+        "/consumers/with-schema",
+        &json!({"format": format, "auto.offset.reset": "earliest", "auto.commit.enable": false}),
+    );
+    let base = created.json["base_uri"].as_str().unwrap().strip_prefix(&web.url).unwrap().to_owned();
+    web.post(&format!("{base}/assignments"), &json!({"partitions": [{"topic": topic, "partition": 0}]}));
+    let (web, mut read) =
+        (web.header("accept", &format!("application/vnd.kafka.{format}.v2+json")), Value::Null);
+    eventually(|| {
+        read = web.get(&format!("{base}/records")).json;
+        read != json!([])
+    });
+    read
+}
+
+fn v2_takes_and_gives_each_format(web: &Web) {
+    for (format, schema, value) in [
+        ("avro", AVRO, json!({"note": {"string": "tea"}})),
+        ("protobuf", PROTOBUF, json!({"note": "tea"})),
+        ("jsonschema", JSON, json!({"note": "tea"})),
+    ] {
+        create_topic(web, format, 1);
+        let typed = web.header("content-type", &format!("application/vnd.kafka.{format}.v2+json"));
+        let post = |body: Value| typed.post(&format!("/topics/{format}"), &body).json;
+        let id = post(json!({"value_schema": schema, "records": [{"value": value}, {}]}))["value_schema_id"]
+            .clone();
+        let again = post(json!({"key_schema_id": id, "records": [{"key": value}]}));
+        assert_eq!((&again["key_schema_id"], &again["offsets"][0]["offset"]), (&id, &json!(2)), "{again}");
+        for (body, code) in [
+            (json!({"records": [{"key": value}]}), 42201),
+            (json!({"records": [{"value": value}]}), 42202),
+            (json!({"value_schema_id": id, "records": [{"value": value}, {"value": {"note": 1}}]}), 42203),
+            (json!({"value_schema": "{", "records": [{"value": value}]}), 42205),
+            (json!({"value_schema_id": 999, "records": [{"value": value}]}), 42207),
+        ] {
+            assert_eq!(post(body.clone())["error_code"], code, "{body}");
+        }
+        let read = consume(web, format, format);
+        let pairs: Vec<Value> =
+            read.as_array().unwrap().iter().map(|it| json!([it["key"], it["value"]])).collect();
+        assert_eq!(json!(pairs), json!([[null, value], [null, null], [value, null]]));
+        let streamed = &stream(web, format, "")[0]["value"];
+        assert_eq!((&streamed["data"], &streamed["schema_id"]), (&value, &id));
+        assert_eq!(
+            send(web, format, std::slice::from_ref(streamed))[0]["value"]["type"],
+            format.to_uppercase()
+        );
+    }
+    assert_eq!(consume(web, "avro", "protobuf")["error_code"], 40801);
+}
+
+fn v3_finds_the_schema(web: &Web) {
+    create_topic(web, "sales", 1);
+    let data = json!({"note": null});
+    let first = &send(web, "sales", &[json!({"type": "AVRO", "schema": AVRO, "data": data})])[0]["value"];
+    let id = &first["schema_id"];
+    assert_eq!(
+        *first,
+        json!({"type": "AVRO", "size": 6, "subject": "sales-value", "schema_id": id, "schema_version": 1})
+    );
+    let (values, expected): (Vec<Value>, Vec<Value>) = [
+        (json!({"schema_id": id}), json!("sales-value")),
+        (json!({"schema_version": 1}), json!("sales-value")),
+        (json!({"subject": "avro-value"}), json!("avro-value")),
+        (json!({"subject_name_strategy": "TOPIC_NAME"}), json!("sales-value")),
+        (json!({"type": "AVRO", "schema": AVRO, "subject_name_strategy": "RECORD_NAME"}), json!("shop.Sale")),
+        (json!({"schema_id": id, "subject_name_strategy": "RECORD_NAME"}), json!("shop.Sale")),
+        (
+            json!({"type": "AVRO", "schema": AVRO, "subject_name_strategy": "TOPIC_RECORD_NAME"}),
+            json!("sales-shop.Sale"),
+        ),
+        (
+            json!({"subject": "protobuf-value", "message": "Second", "data": {"n": 1}}),
+            json!("protobuf-value"),
+        ),
+        (json!({"schema_id": id, "data": 1}), json!(400)),
+        (json!({"schema_id": id, "type": "PROTOBUF"}), json!(42205)),
+        (json!({"schema_id": id, "subject": "protobuf-value"}), json!(42207)),
+        (json!({"schema_version": 2}), json!(42207)),
+        (json!({"type": "AVRO", "schema": "\"int\"", "data": 1}), json!(42207)),
+        (json!({"type": "STRING", "data": "plain"}), json!(200)),
+    ]
+    .into_iter()
+    .map(|(mut value, expected)| {
+        value.as_object_mut().unwrap().entry("data").or_insert(data.clone());
+        (value, expected)
+    })
+    .unzip();
+    let answers = send(web, "sales", &values);
+    let found = answers.iter().map(|it| it["value"].get("subject").unwrap_or(&it["error_code"]).clone());
+    assert_eq!(found.collect::<Vec<_>>(), expected, "{answers:?}");
+    let read = stream(web, "sales", "&format=protobuf,string");
+    assert_eq!(
+        (&read[8]["value"]["message"], &read[8]["value"]["data"]),
+        (&json!("Second"), &json!({"n": 1}))
+    );
+    assert_eq!((read.len(), &read[9]["value"]["data"]), (10, &json!("plain")));
+    let entries = json!({"entries": [{"id": "a", "value": values[0]}]});
+    assert_eq!(
+        web.post(&format!("{}/topics/sales/records:batch", root(web)), &entries).json["successes"][0]["value"],
+        *first
+    );
+}
+
+#[test]
+fn records_with_schemas_go_in_and_out() {
+    let registry = start_registry(&NODE, &[]);
+    let web = serve(&NODE, &registry.urls()[0], &[]);
+    v2_takes_and_gives_each_format(&web);
+    v3_finds_the_schema(&web);
+    // A socket that is never served stands for a registry that hangs.
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let web =
+        serve(&NODE, &format!("http://{}", silent.local_addr().unwrap()), &[("http.read.timeout.ms", "20")]);
+    assert_eq!(stream(&web, "avro", "")[0]["value"]["type"], "STRING");
+    assert_eq!(stream(&web, "avro", "&format=avro")[0]["error_code"], 50303);
+    assert_eq!(consume(&web, "avro", "avro")["error_code"], 50303);
+    let answers = send(&web, "avro", &[json!({"schema_version": 1, "data": 1}), json!({"data": ""})]);
+    assert_eq!([&answers[0]["error_code"], &answers[1]["error_code"]], [50303, 200]);
+}
+
+#[test]
+fn a_callers_login_goes_only_to_a_registry_that_is_named_for_it() {
+    let node = TestNode::secured(&[("group.initial.rebalance.delay.ms", "0")]);
+    let registry = start_registry(&node, &[("authentication.method", "BASIC")]);
+    let value = [json!({"type": "AVRO", "schema": "\"int\"", "data": 1})];
+    let answer = |user, keys: &[(&str, &str)]| {
+        send(&serve(&node, &registry.urls()[0], keys).user(user), "t", &value).remove(0)
+    };
+    let named = [("schema.registry.caller.login", "true")];
+    assert!(answer("admin", &[])["message"].as_str().unwrap().contains("does not accept the login"));
+    assert!(answer("bob", &named)["message"].as_str().unwrap().contains("User:bob needs the right"));
+    assert_eq!(answer("admin", &named)["error_code"], 200);
+}
