@@ -2,15 +2,18 @@
 //! `Decoder::decode`, so a further format needs only a variant of `Format` and an arm there.
 
 use std::borrow::Cow;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
+use barnabas_schema_client::wire::{KEY_HEADER, VALUE_HEADER};
 use internal_records::CoordinatorDecoder;
+use records::Record;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::ToSchema;
 
 use super::message_pack;
+use super::with_schema::{MessageSchema, Reading, Schemas};
 
 /// How bytes are read. Numbers are big-endian, as Kafka's serializers write them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, ToSchema)]
@@ -31,20 +34,43 @@ pub enum Format {
     Float64,
     /// The records of `__consumer_offsets`, `__transaction_state` and `__share_group_state`.
     Internal,
+    /// This format and the next two need the schema that the record names.
+    Avro,
+    Protobuf,
+    JsonSchema,
 }
 
 /// The place of some bytes in their record.
 #[derive(Clone, Copy)]
 pub enum Place<'a> {
-    Key,
+    /// `id` is the header with the schema id.
+    Key {
+        id: Option<&'a [u8]>,
+    },
     /// The key of an internal record says how its value is read.
     Value {
         key: &'a [u8],
+        id: Option<&'a [u8]>,
     },
     Header,
 }
 
-/// Bytes as text. The formats `json`, `msgpack` and `internal` give JSON.
+impl<'a> Place<'a> {
+    /// The places of a record's key and value.
+    pub fn of(record: &Record<'a>) -> [Place<'a>; 2] {
+        let (mut of_key, mut of_value) = (None, None);
+        for header in record.headers.iter() {
+            if header.key == KEY_HEADER.as_bytes() {
+                of_key = header.value;
+            } else if header.key == VALUE_HEADER.as_bytes() {
+                of_value = header.value;
+            }
+        }
+        [Place::Key { id: of_key }, Place::Value { key: record.key.unwrap_or_default(), id: of_value }]
+    }
+}
+
+/// Bytes as text. The formats `json`, `msgpack`, `internal` and those with a schema give JSON.
 #[derive(Debug)]
 pub struct Decoded<'a> {
     pub format: Format,
@@ -52,14 +78,15 @@ pub struct Decoded<'a> {
     pub text: Cow<'a, str>,
     /// Whether the bytes do not have the format that the caller has chosen, so that `format` is another one.
     pub is_fallback: bool,
+    pub schema: Option<MessageSchema>,
 }
 
 /// The decoder of one topic.
-#[derive(Clone, Copy)]
 pub struct Decoder {
     key_format: Format,
     value_format: Format,
     internal: Option<&'static CoordinatorDecoder>,
+    schemas: Arc<Schemas>,
 }
 
 static GROUPS: LazyLock<CoordinatorDecoder> = LazyLock::new(CoordinatorDecoder::groups);
@@ -67,21 +94,27 @@ static TRANSACTIONS: LazyLock<CoordinatorDecoder> = LazyLock::new(CoordinatorDec
 static SHARES: LazyLock<CoordinatorDecoder> = LazyLock::new(CoordinatorDecoder::shares);
 
 impl Decoder {
-    pub fn new(topic: &str, key_format: Format, value_format: Format) -> Decoder {
+    pub fn new(topic: &str, key_format: Format, value_format: Format, schemas: Arc<Schemas>) -> Decoder {
         let internal = match topic {
             "__consumer_offsets" => Some(&*GROUPS),
             "__transaction_state" => Some(&*TRANSACTIONS),
             "__share_group_state" => Some(&*SHARES),
             _ => None,
         };
-        Decoder { key_format, value_format, internal }
+        Decoder { key_format, value_format, internal, schemas }
     }
 
     /// Decodes the bytes in the chosen format, or else in the first one that fits.
     pub fn decode<'a>(&self, bytes: &'a [u8], place: Place<'_>, text_max: usize) -> Decoded<'a> {
         let chosen = self.chosen(place);
         if let Some(text) = self.decode_as(chosen, bytes, place, text_max) {
-            return Decoded { format: chosen, text, is_fallback: false };
+            return Decoded { format: chosen, text, is_fallback: false, schema: None };
+        }
+        let reading = self.read_with_schema(bytes, place);
+        let schema = reading.as_ref().map(|it| self.schemas.describe(it, matches!(place, Place::Key { .. })));
+        if let Some(Ok((format, text, _))) = reading.map(|reading| reading.outcome) {
+            let is_fallback = chosen != Format::Auto && chosen != format;
+            return Decoded { format, text: text.into(), is_fallback, schema };
         }
         let (format, text) =
             self.detect(bytes, place, text_max).unwrap_or_else(|| (Format::Hex, hex(bytes, text_max)));
@@ -90,6 +123,17 @@ impl Decoder {
             format: if is_json { Format::Json } else { format },
             text,
             is_fallback: chosen != Format::Auto,
+            // Many numbers begin like a schema id.
+            schema: schema.filter(|_| !matches!(format, Format::Int64 | Format::Float64)),
+        }
+    }
+
+    fn read_with_schema(&self, bytes: &[u8], place: Place<'_>) -> Option<Reading> {
+        match place {
+            Place::Key { id } | Place::Value { id, .. } if self.internal.is_none() => {
+                self.schemas.read(id, bytes)
+            }
+            _ => None,
         }
     }
 
@@ -97,8 +141,12 @@ impl Decoder {
     /// strings inside unknown binary formats.
     pub fn searchable<'a>(&self, bytes: &'a [u8], place: Place<'_>, text_max: usize) -> Cow<'a, [u8]> {
         let text = match self.chosen(place) {
-            Format::Text | Format::Json => None,
+            Format::Text => None,
+            Format::Json => {
+                self.read_with_schema(bytes, place).and_then(|it| Some(it.outcome.ok()?.1.into()))
+            }
             chosen => (self.decode_as(chosen, bytes, place, text_max))
+                .or_else(|| Some(self.read_with_schema(bytes, place)?.outcome.ok()?.1.into()))
                 .or_else(|| Some(self.detect(bytes, place, text_max)?.1)),
         };
         match text {
@@ -109,7 +157,7 @@ impl Decoder {
 
     fn chosen(&self, place: Place<'_>) -> Format {
         match place {
-            Place::Key => self.key_format,
+            Place::Key { .. } => self.key_format,
             Place::Value { .. } => self.value_format,
             Place::Header => Format::Auto,
         }
@@ -136,7 +184,7 @@ impl Decoder {
         text_max: usize,
     ) -> Option<Cow<'a, str>> {
         Some(match format {
-            Format::Auto => return None,
+            Format::Auto | Format::Avro | Format::Protobuf | Format::JsonSchema => return None,
             Format::Text => String::from_utf8_lossy(bytes),
             Format::Json => str::from_utf8(bytes).ok().filter(|text| is_json(text))?.into(),
             Format::Hex => hex(bytes, text_max),
@@ -153,11 +201,11 @@ impl Decoder {
 
 fn internal(decoder: &CoordinatorDecoder, bytes: &[u8], place: Place<'_>) -> Option<String> {
     let json = match place {
-        Place::Key => {
+        Place::Key { .. } => {
             let key = decoder.key(bytes)?;
             json!({ "type": key.name.trim_end_matches("Key"), "data": key.data })
         }
-        Place::Value { key } => {
+        Place::Value { key, .. } => {
             let value = decoder.value(key, bytes)?;
             json!({ "version": value.version, "data": value.data })
         }
@@ -200,7 +248,8 @@ mod tests {
     use super::*;
 
     fn decode(bytes: &[u8], chosen: Format) -> (Format, String, bool) {
-        let decoded = Decoder::new("t", chosen, Format::Auto).decode(bytes, Place::Key, usize::MAX);
+        let decoder = Decoder::new("t", chosen, Format::Auto, Arc::default());
+        let decoded = decoder.decode(bytes, Place::Key { id: None }, usize::MAX);
         (decoded.format, decoded.text.into_owned(), decoded.is_fallback)
     }
 

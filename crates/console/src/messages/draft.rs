@@ -8,10 +8,12 @@ use gateway::ApiError;
 use serde::Deserialize;
 use utoipa::ToSchema;
 
+use super::with_schema::DraftSchema;
+
 const LINES_MAX: usize = 100_000;
 const HEADERS_MAX: usize = 100;
 /// All records of a request together. Each line repeats the key and the headers.
-const BYTES_MAX: usize = 32 << 20;
+pub const BYTES_MAX: usize = 32 << 20;
 
 /// How a text stands for bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, ToSchema)]
@@ -47,6 +49,10 @@ pub struct Draft {
     each_line: bool,
     /// With `each_line`: each line starts with its key, which ends at this text.
     key_separator: Option<String>,
+    /// The key is JSON, and is encoded with this schema.
+    pub key_schema: Option<DraftSchema>,
+    /// The value, or each of its lines, is JSON, and is encoded with this schema.
+    pub value_schema: Option<DraftSchema>,
 }
 
 #[derive(Debug, Deserialize, ToSchema)]

@@ -66,9 +66,9 @@ impl Filter {
     }
 
     pub fn selects(&self, record: &Record<'_>, decoder: &Decoder) -> bool {
-        let of_value = Place::Value { key: record.key.unwrap_or_default() };
+        let [of_key, of_value] = Place::of(record);
         let text = |bytes, place| decoder.searchable(bytes, place, TEXT_BYTES_MAX);
-        let in_key = |pattern| record.key.is_some_and(|key| finds(pattern, &text(key, Place::Key)));
+        let in_key = |pattern| record.key.is_some_and(|key| finds(pattern, &text(key, of_key)));
         let in_value = |pattern| record.value.is_some_and(|value| finds(pattern, &text(value, of_value)));
         let in_headers = |pattern| record.headers.iter().any(|header| in_header(pattern, header, decoder));
         let in_field = |path: &FieldPath| {

@@ -14,9 +14,12 @@ use super::scan::{Keep, Scan, Selection};
 use super::walk::{Entry, Fetched, Walk};
 use crate::fuzzing::{STRANGE, each_seed, mutate, peak_of, pick, random_bytes};
 
-const FORMATS: [Format; 11] = {
+const FORMATS: [Format; 14] = {
     use Format::*;
-    [Auto, Text, Json, Hex, Msgpack, Int16, Int32, Int64, Float32, Float64, Internal]
+    [
+        Auto, Text, Json, Hex, Msgpack, Int16, Int32, Int64, Float32, Float64, Internal, Avro, Protobuf,
+        JsonSchema,
+    ]
 };
 const TOPICS: [&str; 4] = ["t", "__consumer_offsets", "__transaction_state", "__share_group_state"];
 const SAMPLES: [&[u8]; 6] = [
@@ -48,7 +51,7 @@ fn fetched(bytes: Vec<u8>) -> Fetched {
 }
 
 fn selection(topic: &str, conditions: &Conditions<'_>) -> Option<Selection> {
-    let decoder = Decoder::new(topic, Format::Auto, Format::Auto);
+    let decoder = Decoder::new(topic, Format::Auto, Format::Auto, Default::default());
     Some(Selection { filter: Filter::new(conditions).ok()?, decoder, output: Output::Events })
 }
 
@@ -56,9 +59,14 @@ fn selection(topic: &str, conditions: &Conditions<'_>) -> Option<Selection> {
 fn any_bytes_decode_and_a_cut_text_is_the_start_of_the_whole() {
     each_seed(2000, |random| {
         let (key, bytes) = (sample(random), sample(random));
-        let decoder =
-            Decoder::new(pick::<&str>(&TOPICS, random), *pick(&FORMATS, random), *pick(&FORMATS, random));
-        let place = *pick(&[Place::Key, Place::Value { key: &key }, Place::Header], random);
+        let decoder = Decoder::new(
+            pick::<&str>(&TOPICS, random),
+            *pick(&FORMATS, random),
+            *pick(&FORMATS, random),
+            Default::default(),
+        );
+        let id = random.one_in(4).then_some(&key[..]);
+        let place = *pick(&[Place::Key { id }, Place::Value { key: &key, id }, Place::Header], random);
         let (whole, peak) = peak_of(|| decoder.decode(&bytes, place, usize::MAX));
         assert!(peak < 64 << 10, "{peak}");
         if matches!(whole.format, Format::Json | Format::Msgpack | Format::Internal) {

@@ -8,6 +8,7 @@ use utoipa::ToSchema;
 
 use super::decode::{Decoder, Format, Place};
 use super::walk::{Entry, Found};
+use super::with_schema::MessageSchema;
 
 /// How much of a record is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,6 +72,9 @@ pub struct Content {
     /// The exact bytes of a whole message, unless `text` has exactly these bytes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub base64: Option<String>,
+    /// The schema that the bytes or a header name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub schema: Option<MessageSchema>,
 }
 
 impl Message {
@@ -105,9 +109,9 @@ impl Message {
             is_cut |= content.is_cut;
             Some(content)
         };
-        self.key = content(record.key, Place::Key, extent.key_bytes);
-        self.value =
-            content(record.value, Place::Value { key: record.key.unwrap_or_default() }, extent.value_bytes);
+        let [of_key, of_value] = Place::of(record);
+        self.key = content(record.key, of_key, extent.key_bytes);
+        self.value = content(record.value, of_value, extent.value_bytes);
         let mut has_cut_name = false;
         for header in record.headers.iter().take(extent.headers) {
             has_cut_name |= header.key.len() > extent.header_bytes;
@@ -145,6 +149,7 @@ impl Content {
             is_cut: text.len() < decoded.text.len(),
             is_fallback: decoded.is_fallback,
             base64: needs_bytes.then(|| BASE64_STANDARD.encode(bytes)),
+            schema: decoded.schema,
         }
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! `read` takes a request and starts a reader, `browse` or `live`. A reader gets batches from `source`. `scan` walks
 //! through them on a worker thread (`walk`), selects records (`filter`) and turns them into text (`decode`, `message`).
-//! `events` writes the response.
+//! `events` writes the response. `with_schema` asks the schema registry.
 
 mod browse;
 mod decode;
@@ -21,6 +21,7 @@ mod scan;
 mod single;
 mod source;
 mod walk;
+mod with_schema;
 
 use gateway::Routes;
 use utoipa_axum::routes;

@@ -33,10 +33,21 @@ pub struct Sent {
 pub async fn produce_messages(
     access: Access,
     Path(path): Path<(String, String)>,
-    Body(draft): Body<Draft>,
+    Body(mut draft): Body<Draft>,
 ) -> Result<Json<Sent>, ApiError> {
     let ((_, topic), partition) = (path, draft.partition);
-    let records = on_worker(move || draft.records()).await??;
+    let mut encoders = Vec::new();
+    for (schema, is_key) in [(draft.key_schema.take(), true), (draft.value_schema.take(), false)] {
+        if let Some(schema) = schema {
+            encoders.push(schema.find(&access, &topic, is_key).await?);
+        }
+    }
+    let records = on_worker(move || {
+        let mut records = draft.records()?;
+        encoders.into_iter().try_for_each(|encoder| encoder.encode(&mut records))?;
+        Ok::<_, ApiError>(records)
+    });
+    let records = records.await??;
     send(&access, &topic, partition, records).await.map(Json)
 }
 

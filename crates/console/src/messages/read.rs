@@ -19,6 +19,7 @@ use super::filter::{Conditions, Filter, Matching};
 use super::live::Live;
 use super::scan::Selection;
 use super::source::{Source, check_partition};
+use super::with_schema::Schemas;
 
 const LIMIT: usize = 50;
 const READERS_MAX: usize = 64;
@@ -98,13 +99,13 @@ impl ReadQuery {
         }
     }
 
-    fn selection(&self, topic: &str) -> Result<Selection, ApiError> {
+    fn selection(&self, access: &Access, topic: &str) -> Result<Selection, ApiError> {
         let ReadQuery { search, key, value, header, field, matching, .. } = self;
         let filter =
             Filter::new(&Conditions { anywhere: search, key, value, header, field, matching: *matching })?;
         Ok(Selection {
             filter,
-            decoder: Decoder::new(topic, self.key_format, self.value_format),
+            decoder: Decoder::new(topic, self.key_format, self.value_format, Schemas::new(access, topic)),
             output: self.format,
         })
     }
@@ -186,7 +187,7 @@ pub async fn read_messages(
     let (_, name) = path;
     let busy = || ApiError::new(429, "Too many lists of messages are open. Close a live view or a search.");
     let seat = access.seat::<Reader>(READERS_MAX).ok_or_else(busy)?;
-    let (start, selection) = (query.start()?, query.selection(&name)?);
+    let (start, selection) = (query.start()?, query.selection(&access, &name)?);
     let cursor = query.cursor.as_deref().filter(|text| !text.is_empty()).map(str::parse).transpose()?;
     let source = Source::open(&access, &name, query.committed).await?;
     let topic = source.describe().await?;

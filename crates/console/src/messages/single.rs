@@ -19,6 +19,7 @@ use super::produce::{Sent, send};
 use super::scan::{WHOLE_RECORD_BYTES_MAX, on_worker};
 use super::source::{Source, check_partition};
 use super::walk::{Entry, Found, Walk};
+use super::with_schema::Schemas;
 
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Path)]
@@ -126,7 +127,7 @@ pub async fn get_message(
     let address = Address::new(path)?;
     let Address { ref topic, partition, offset } = address;
     let Some(part) = query.bytes else {
-        let decoder = Decoder::new(topic, query.key_format, query.value_format);
+        let decoder = Decoder::new(topic, query.key_format, query.value_format, Schemas::new(&access, topic));
         let json = move |found: &Found<'_>| {
             Ok(Json(Message::new(partition, found, &decoder, Extent::WHOLE)).into_response())
         };

@@ -5,6 +5,7 @@ mod live;
 mod produce;
 mod read;
 mod tree;
+mod with_schema;
 
 use std::time::{Duration, Instant};
 

@@ -1,0 +1,97 @@
+//! Messages with a schema, and a real registry.
+
+use std::net::TcpListener;
+
+use barnabas_schema_client::{Definition, Format, Registry, SchemaId};
+use client::{Codec, Header};
+use gateway::{Options, TargetRegistry};
+use serde_json::{Value, json};
+use test_node::{TestNode, Web};
+
+use super::{Site, record};
+
+fn with_registry(site: Site, url: &str, timeout_ms: &str) -> Site {
+    let keys = [("schema.registry.url", url), ("http.read.timeout.ms", timeout_ms)];
+    let mut target = site._node.target();
+    target.registry =
+        TargetRegistry::take(&mut keys.map(|(key, it)| (key.to_owned(), it.to_owned())).into()).unwrap();
+    Site { web: Web::serve_with(console::routes(), vec![target], Options::default()), ..site }
+}
+
+#[test]
+fn messages_are_encoded_decoded_and_searched_and_stay_visible_without_the_registry() {
+    let node = TestNode::start_with(&[("group.initial.rebalance.delay.ms", "0")]);
+    let server = schema_registry::Registry::start(
+        schema_registry::Settings::from_properties(&node.registry_properties(&[])).unwrap(),
+    )
+    .unwrap();
+    let (site, registry) = (
+        with_registry(Site::on(node), &server.urls()[0], "60000"),
+        Registry::new(&server.urls()[0]).unwrap(),
+    );
+    site.create("t", 1);
+    let avro = r#"{"type":"record","name":"Sale","fields":[{"name":"cents","type":["null","long"]}]}"#;
+    let registered = [
+        ("t-value", Format::Avro, avro),
+        ("p", Format::Protobuf, "syntax = 'proto3'; message A {} message B { int64 cents = 1; }"),
+        ("j", Format::Json, r#"{"required":["cents"]}"#),
+    ]
+    .map(|(subject, format, text)| {
+        registry.register(subject, &Definition::new(format, text), false).unwrap()
+    });
+    let send = |value: &str, schema: Value| {
+        site.send(
+            "POST",
+            "/topics/t/messages",
+            json!({"value": value, "value_schema": schema, "each_line": true}),
+        )
+    };
+    assert_eq!(send("{\"cents\":1000}\r\n{\"cents\":2000}", json!({})).json["count"], 2);
+    assert_eq!(send(r#"{"cents":3000}"#, json!({"subject": "p", "message": "B"})).status, 200);
+    assert_eq!(send(r#"{"cents":4000}"#, json!({"subject": "j", "version": 1})).status, 200);
+    assert!(
+        send("{\"cents\":1}\n{\"cents\":\"x\"}", json!({})).text.contains("message 2 does not fit t-value")
+    );
+    assert_eq!(send("{}", json!({"subject": "missing"})).json["error_code"], 40401);
+    let (mut in_header, mut id) = (record("t", 0, [2, 10]), Vec::new());
+    SchemaId::Guid(registered[0].guid.unwrap()).write(&mut id);
+    in_header.headers.push(Header { key: "__value_schema_id".to_owned(), value: Some(id.into()) });
+    site.produce(
+        Codec::None,
+        [in_header, record("t", 0, [0, 0, 0, 0, 99, 1]), record("t", 0, 7i64.to_be_bytes())],
+    );
+
+    let (messages, _) = site.read("t", "from=beginning");
+    let shown: Vec<Value> = messages
+        .iter()
+        .map(|it| &it["value"])
+        .map(|it| json!([it["format"], it["text"], it["schema"]["subject"]]))
+        .collect();
+    let expected = json!([
+        ["avro", r#"{"cents":1000}"#, "t-value"],
+        ["avro", r#"{"cents":2000}"#, "t-value"],
+        ["protobuf", r#"{"cents":3000}"#, "p"],
+        ["json_schema", r#"{"cents":4000}"#, "j"],
+        ["avro", r#"{"cents":5}"#, "t-value"],
+        ["hex", "000000006301", null],
+        ["int64", "7", null]
+    ]);
+    assert_eq!(json!(shown), expected);
+    assert!(messages[5]["value"]["schema"]["problem"].as_str().unwrap().contains("40403"));
+    assert_eq!(site.values("t", "search=2000"), [r#"{"cents":2000}"#]);
+    assert_eq!(site.values("t", "field=cents&value=5&match=equals"), [r#"{"cents":5}"#]);
+    assert_eq!(site.values("t", "offset=4&limit=1&value_format=hex"), ["020a"]);
+    let whole = site.get("/topics/t/partitions/0/messages/4").json;
+    let guid = registered[0].guid.unwrap().to_string();
+    let schema = json!({"id": 1, "guid": guid, "subject": "t-value", "version": 1, "name": "Sale", "is_in_header": true});
+    assert_eq!((&whole["value"]["schema"], &whole["value"]["base64"]), (&schema, &json!("Ago=")));
+
+    drop(server);
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let site = with_registry(site, &format!("http://{}", silent.local_addr().unwrap()), "20");
+    let (messages, _) = site.read("t", "from=beginning");
+    assert!(
+        messages.len() == 7
+            && messages[2]["value"]["schema"]["problem"].as_str().unwrap().contains("in time")
+    );
+}
