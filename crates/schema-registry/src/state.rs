@@ -225,7 +225,7 @@ impl State {
         self.contexts.iter().map(|(name, context)| (name.as_str(), context))
     }
 
-    /// A name without a context that the default context lacks means the subject of the first context that has it.
+    /// The subject of this name in the first context that has one, if the name has no context and the default one lacks it.
     pub fn in_other_context(&self, name: &str) -> Option<String> {
         let has_others = self.contexts.keys().any(|context| context != DEFAULT_CONTEXT);
         if !has_others || subject::context(name) != DEFAULT_CONTEXT {

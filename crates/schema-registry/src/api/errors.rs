@@ -16,6 +16,10 @@ pub fn schema_not_found(id: impl Display) -> ApiError {
     ApiError::new(40403, format!("Schema {id} not found"))
 }
 
+pub fn no_matching_schema() -> ApiError {
+    ApiError::new(40403, "Schema not found")
+}
+
 pub fn invalid_schema(reason: impl Display) -> ApiError {
     ApiError::new(42201, format!("Invalid schema: {reason}"))
 }

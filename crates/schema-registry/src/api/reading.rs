@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use gateway::ApiError;
 use serde_json::json;
 
-use super::errors::{schema_not_found, subject_not_found, version_not_found};
+use super::errors::{no_matching_schema, schema_not_found, subject_not_found, version_not_found};
 use super::views::View;
 use super::{Answer, Call, Outcome, reply};
 use crate::record::Version;
@@ -226,7 +226,7 @@ impl<'a> Call<'a> {
         let has_all =
             |version: &&Version| pairs().all(|(key, value)| version.content.property(key) == Some(value));
         let found = self.visible(&self.readable(name))?.rev().find(has_all);
-        self.view(found.ok_or_else(|| ApiError::new(40403, "Schema not found"))?)?.reply()
+        self.view(found.ok_or_else(no_matching_schema)?)?.reply()
     }
 
     pub fn contexts(self) -> Answer {

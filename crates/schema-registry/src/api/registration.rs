@@ -6,7 +6,10 @@ use gateway::ApiError;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::errors::{invalid_rules, invalid_schema, invalid_subject, no_schema_tags, not_permitted};
+use super::deletion::tombstone;
+use super::errors::{
+    invalid_rules, invalid_schema, invalid_subject, no_matching_schema, no_schema_tags, not_permitted,
+};
 use super::matching::Candidate;
 use super::views::View;
 use super::{Answer, Call, Outcome, parsing};
@@ -104,7 +107,7 @@ impl<'a> Call<'a> {
         let (subject, proposal) = (self.readable(name), self.request.json()?);
         let versions = self.visible(&subject)?;
         let found = self.find(&self.candidate(&subject, proposal)?, versions);
-        self.view(found.ok_or_else(|| ApiError::new(40403, "Schema not found"))?)?.reply()
+        self.view(found.ok_or_else(no_matching_schema)?)?.reply()
     }
 
     /// The version that a proposal repeats.
@@ -262,11 +265,7 @@ impl<'a> Call<'a> {
                 && old.number < new.number
                 && self.state.referrers(old).next().is_none()
         };
-        let twins = self
-            .state
-            .versions(&new.subject)
-            .filter(is_twin)
-            .map(|old| Record::SchemaTombstone(old.subject.clone(), old.number));
+        let twins = self.state.versions(&new.subject).filter(is_twin).map(tombstone);
         let listing = is_new_context.then(|| Record::Context { name: context.to_owned(), exists: true });
         listing.into_iter().chain([Record::Schema(new.clone())]).chain(twins).collect()
     }
