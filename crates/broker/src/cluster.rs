@@ -173,6 +173,11 @@ impl Cluster {
         self.image.topics.iter().map(|topic| Topic(topic))
     }
 
+    /// The names of the topics that do not sort before `first`, in order.
+    pub fn topic_names_from<'a>(&'a self, first: &str) -> impl Iterator<Item = &'a Str> + use<'a> {
+        self.image.topics.names_from(first)
+    }
+
     /// The shard that owns this node's replica of the partition.
     pub fn owner(&self, id: &TopicIdPartition) -> Result<ShardId, ErrorCode> {
         let topic = self.topic_by_id(id.topic_id).ok_or(ErrorCode::UnknownTopicId)?;

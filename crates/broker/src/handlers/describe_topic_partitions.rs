@@ -24,21 +24,16 @@ pub(crate) fn handle(shard: &Shard, call: &Call, request: DescribeTopicPartition
     let mut remaining = limit as usize;
     let wanted: BTreeSet<Str> = request.topics.into_iter().map(|topic| topic.name).collect();
     let wants_all = wanted.is_empty();
-    let names: Vec<Str> = match wants_all {
-        true => shard.cluster.topics().map(|topic| topic.name().clone()).collect(),
-        false => wanted.into_iter().collect(),
+    let (first_name, first_index) = match &request.cursor {
+        Some(cursor) => (&*cursor.topic_name, cursor.partition_index),
+        None => ("", 0),
     };
+    let all = wants_all.then(|| shard.cluster.topic_names_from(first_name)).into_iter().flatten().cloned();
+    let names = all.chain(wanted.into_iter().filter(|name| **name >= *first_name));
     let mut response = DescribeTopicPartitionsResponse::default();
     let mut unauthorized = Vec::new();
     for name in names {
-        let mut first = 0;
-        if let Some(cursor) = &request.cursor {
-            match name.cmp(&cursor.topic_name) {
-                std::cmp::Ordering::Less => continue,
-                std::cmp::Ordering::Equal => first = cursor.partition_index,
-                std::cmp::Ordering::Greater => {}
-            }
-        }
+        let first = if *name == *first_name { first_index } else { 0 };
         // A request for all topics must not reveal a topic that the client may not describe.
         if wants_all && !shard.is_authorized(call, Operation::Describe, Resource::Topic(&name)) {
             continue;

@@ -2,6 +2,7 @@
 //! a modified topic still shares its unchanged partitions.
 
 use std::collections::BTreeMap;
+use std::ops::Bound;
 use std::sync::Arc;
 
 use protocol::Str;
@@ -50,6 +51,11 @@ impl Topics {
     /// All topics, sorted by name.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<Topic>> {
         self.by_name.values().filter_map(|id| self.by_id.get(id))
+    }
+
+    /// The names of the topics that do not sort before `first`, in order.
+    pub fn names_from<'a>(&'a self, first: &str) -> impl Iterator<Item = &'a Str> + use<'a> {
+        self.by_name.range::<str, _>((Bound::Included(first), Bound::Unbounded)).map(|(name, _)| name)
     }
 
     /// All partitions, sorted by topic id.
