@@ -11,7 +11,7 @@ use barnabas_schema_client::Registry;
 use client::messages::DescribeClusterRequest;
 use client::{AclOperation, Admin, Cluster};
 
-use crate::logins::{Login, TRUST_TIME};
+use crate::logins::Login;
 use crate::{ApiError, Gateway, Target};
 
 /// A caller's login at the cluster that the path's `{cluster_id}` names, or else at the first cluster.
@@ -67,7 +67,7 @@ impl Access {
     /// keeps the connections of a deleted user open.
     pub async fn revoked(self) -> ApiError {
         loop {
-            tokio::time::sleep(TRUST_TIME / 4).await;
+            tokio::time::sleep(self.target().trust_time / 4).await;
             match self.login.confirm().await {
                 Err(error) if error.status == StatusCode::UNAUTHORIZED => return error,
                 _ => {}

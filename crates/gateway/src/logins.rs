@@ -19,8 +19,6 @@ use crate::{ApiError, Target, lock};
 
 /// A login that nobody uses is dropped after this time, with its connections and caches.
 const IDLE_TIME: Duration = Duration::from_secs(300);
-/// A broker keeps the connections of a deleted user open, so the credentials are tried again after this time.
-pub const TRUST_TIME: Duration = Duration::from_secs(45);
 const LOGINS_MAX: usize = 1000;
 /// The number of logins that are tried at the same time.
 const ATTEMPTS_MAX: usize = 8;
@@ -44,7 +42,7 @@ impl Login {
     /// Notes that the login is in use. Tries its credentials again if the cluster has not accepted them lately.
     pub async fn confirm(&self) -> Result<(), ApiError> {
         let now = Instant::now();
-        if self.target.needs_login() && now >= *lock(&self.accepted) + TRUST_TIME {
+        if self.target.needs_login() && now >= *lock(&self.accepted) + self.target.trust_time {
             self.own_connections().any().await.map_err(failure)?;
             *lock(&self.accepted) = now;
         }

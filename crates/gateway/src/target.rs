@@ -28,6 +28,8 @@ pub struct Target {
     pub own_login: Option<OwnLogin>,
     /// The cluster's schema registry.
     pub registry: Option<TargetRegistry>,
+    /// A broker keeps the connections of a deleted user open, so credentials are tried again after this time.
+    pub trust_time: Duration,
     /// The properties of the callers' connections.
     pub(crate) properties: Properties,
     /// The mechanisms with which a caller logs in. With none, all callers connect as the properties say.
@@ -59,6 +61,7 @@ impl Target {
             metrics: None,
             own_login: None,
             registry,
+            trust_time: Duration::from_secs(45),
             properties,
             mechanisms,
             cluster_id,

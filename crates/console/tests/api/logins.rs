@@ -2,14 +2,19 @@
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::time::{Duration, Instant};
 
 use base64::Engine;
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD};
+use client::Admin;
+use client::messages::MetadataRequest;
+use client::messages::metadata_request::MetadataRequestTopic;
 use gateway::Options;
 use serde_json::{Value, json};
 use test_node::{Answer, TestNode, Web};
 
 const TOPICS: &str = "/api/clusters/test/topics";
+const PATIENCE: Duration = Duration::from_secs(60);
 
 fn log_in(web: &Web, body: Value) -> Web {
     let answer = web.post("/api/login", &body);
@@ -137,4 +142,58 @@ fn every_documented_path_is_routed_and_keeps_to_logins_and_read_only() {
             "the document lacks the schema {name}"
         );
     }
+}
+
+/// Opens a live view, and returns its connection and the start of its status line.
+fn watch(web: &Web, user: &str) -> (TcpStream, String) {
+    let host = web.url.trim_start_matches("http://");
+    let login = BASE64_STANDARD.encode(format!("{user}:{user}-secret"));
+    let mut stream = TcpStream::connect(host).unwrap();
+    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    let head = format!("Host: {host}\r\nAuthorization: Basic {login}\r\nConnection: close");
+    write!(stream, "GET {TOPICS}/watched/messages?from=live HTTP/1.1\r\n{head}\r\n\r\n").unwrap();
+    let mut status = [0; 12];
+    stream.read_exact(&mut status).unwrap();
+    (stream, String::from_utf8_lossy(&status[9..]).into_owned())
+}
+
+#[test]
+fn one_login_gets_half_of_the_live_views_and_loses_them_when_its_user_is_deleted() {
+    let jaas = "org.apache.kafka.common.security.scram.ScramLoginModule required;";
+    let node = TestNode::secured(&[
+        ("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-512"),
+        ("listener.name.plaintext.scram-sha-512.sasl.jaas.config", jaas),
+        ("allow.everyone.if.no.acl.found", "true"),
+    ]);
+    let mut target = node.target();
+    target.trust_time = Duration::from_millis(500);
+    let web = Web::serve_with(console::routes(), vec![target], Options::default());
+    let (admin, users) = (web.user("admin"), "/api/clusters/test/users");
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let request = MetadataRequest {
+        topics: Some(vec![MetadataRequestTopic { name: Some("watched".into()), ..Default::default() }]),
+        allow_auto_topic_creation: true,
+        ..Default::default()
+    };
+    runtime.block_on(async { Admin::new(node.cluster().await).call(&request).await }).unwrap();
+    assert_eq!(admin.post(users, &json!({"name": "eve", "password": "eve-secret"})).status, 201);
+    let deadline = Instant::now() + PATIENCE;
+    while web.user("eve").get(&format!("{TOPICS}/watched/messages")).status != 200 {
+        assert!(Instant::now() < deadline, "the user or the topic has not arrived");
+    }
+
+    let views = (0..).map(|_| watch(&web, "eve"));
+    let views: Vec<_> = views.take_while(|(_, status)| status == "200").take(64).collect();
+    // The request that waited for the topic may not have freed its seat yet.
+    assert!(matches!(views.len(), 31 | 32), "{} views", views.len());
+    assert_eq!(watch(&web, "ann").1, "200");
+
+    assert_eq!(admin.send("DELETE", &format!("{users}?name=eve"), b"").status, 204);
+    let deadline = Instant::now() + PATIENCE;
+    for (mut view, _) in views {
+        while view.read(&mut [0; 4096]).unwrap() > 0 {
+            assert!(Instant::now() < deadline, "the view of a deleted user goes on");
+        }
+    }
+    assert_eq!(watch(&web, "eve").1, "401");
 }
