@@ -4,22 +4,26 @@
 use std::net::{Ipv4Addr, Ipv6Addr};
 
 use axum::http::Method;
-use axum::http::header::{self, HeaderMap, HeaderValue};
+use axum::http::header::{self, HeaderMap, HeaderName, HeaderValue};
 
 /// The headers of every response, unless the handler has set them. `Strict-Transport-Security` is not among them,
 /// because it would apply to all other ports of the host too.
-const SECURITY_HEADERS: [(&str, &str); 6] = [
-    ("cache-control", "no-store"),
-    ("content-security-policy", "default-src 'none'; frame-ancestors 'none'"),
-    ("cross-origin-resource-policy", "same-origin"),
-    ("referrer-policy", "same-origin"),
-    ("x-content-type-options", "nosniff"),
-    ("x-frame-options", "DENY"),
+static SECURITY_HEADERS: [(HeaderName, HeaderValue); 6] = [
+    constant("cache-control", "no-store"),
+    constant("content-security-policy", "default-src 'none'; frame-ancestors 'none'"),
+    constant("cross-origin-resource-policy", "same-origin"),
+    constant("referrer-policy", "same-origin"),
+    constant("x-content-type-options", "nosniff"),
+    constant("x-frame-options", "DENY"),
 ];
 
+const fn constant(name: &'static str, value: &'static str) -> (HeaderName, HeaderValue) {
+    (HeaderName::from_static(name), HeaderValue::from_static(value))
+}
+
 pub fn add_security_headers(headers: &mut HeaderMap) {
-    for (name, value) in SECURITY_HEADERS {
-        headers.entry(name).or_insert(HeaderValue::from_static(value));
+    for (name, value) in &SECURITY_HEADERS {
+        headers.entry(name).or_insert_with(|| value.clone());
     }
 }
 
