@@ -148,6 +148,13 @@ impl Bench {
         Bench::run_load(command, address, load, options)
     }
 
+    /// Like `load`, but only in the time that another load generator leaves on the client's processor.
+    pub fn load_when_idle(&self, address: &str, load: &str, options: &[(&str, String)]) -> Result<Seen> {
+        let mut command = Command::new("chrt");
+        command.args(["--idle", "0", "taskset", "-c", &client_processor()]).arg(&self.load_client);
+        Bench::run_load(command, address, load, options)
+    }
+
     /// Runs the load generator with the workload `load`, without pinning it to a processor.
     pub fn load_anywhere(&self, address: &str, load: &str, options: &[(&str, String)]) -> Result<Seen> {
         Bench::run_load(Command::new(&self.load_client), address, load, options)

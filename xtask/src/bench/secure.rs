@@ -154,7 +154,8 @@ pub fn slow_handshakes(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figur
     let before = p99_ms()?;
     let options = [("connections", bench.sizes.members.to_string()), ("seconds", (seconds + 8).to_string())];
     let (beside, slow) = thread::scope(|scope| {
-        let slow = scope.spawn(|| bench.load(&broker.address, "slow", &options));
+        // Otherwise the slow clients' own cryptography delays the client that measures.
+        let slow = scope.spawn(|| bench.load_when_idle(&broker.address, "slow", &options));
         thread::sleep(Duration::from_secs(5));
         (p99_ms(), slow.join())
     });
