@@ -30,6 +30,7 @@ mod quorum_nodes;
 mod quorum_referee;
 mod quotas;
 mod schema_registry;
+mod services_bench;
 mod shell;
 mod sim;
 mod storage_referee;
@@ -72,6 +73,8 @@ enum Command {
     Compat(compat::Compat),
     /// Measure the console's lists and memory with 10,000 topics, 100,000 partitions and 1,000 groups
     ConsoleBench(console_bench::ConsoleBench),
+    /// Measure the console's search, live view and history, and the REST API
+    ServicesBench(services_bench::ServicesBench),
     /// Run the tests of the console's API against Apache Kafka
     ConsoleReferee,
     /// Test GSSAPI with a real KDC: clients of Kafka and Barnabas log in, and nodes log in to each other
@@ -127,6 +130,7 @@ fn main() -> Result<()> {
         Command::Fuzz(fuzz) => fuzz.run(),
         Command::Compat(compat) => compat.run(),
         Command::ConsoleBench(bench) => bench.run(),
+        Command::ServicesBench(bench) => bench.run(),
         Command::ConsoleReferee => console_referee::run(),
         Command::Kerberos => kerberos::run(),
         Command::Library(library) => library.run(),
