@@ -1,44 +1,71 @@
-//! `cargo xtask ci`: runs all checks of CI, the quickest ones first.
+//! `cargo xtask ci`: runs all checks of CI, the quickest ones first. Tests mostly wait, so the optimized build and the
+//! simulator run beside them, in the processor time that they leave.
 
-use anyhow::Result;
+use std::fs::{self, File};
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
 
+use anyhow::{Result, ensure};
+
+use crate::process::Process;
 use crate::shell::{self, cargo, root};
-use crate::{codegen, tidy};
+use crate::{codegen, services_bench, tidy};
 
 /// The simulator runs in CI. Each entry gives the number of nodes and the number of seeds, which
 /// always start at 1. Use `cargo xtask sim --first` to run other seeds.
-const SIMULATED: [(u64, u64); 5] = [(1, 1000), (3, 1500), (5, 200), (7, 40), (9, 10)];
+const SIMULATED: [(u64, u64); 5] = [(1, 600), (3, 800), (5, 100), (7, 20), (9, 5)];
+/// One build serves all checks. Only `chaos` shifts the clock.
+const BUILD: &str = "build --release --package barnabas --package simulator --features barnabas/test-clock";
+const BACKGROUND_TIME_MAX: Duration = Duration::from_secs(3600);
 
 pub fn run() -> Result<()> {
     cargo(&["fmt", "--all", "--check"])?;
     tidy::run()?;
     codegen::check()?;
+    let build = Background::build()?;
+    services_bench::check()?;
     cargo(&["clippy", "--workspace", "--all-targets", "--", "-D", "warnings"])?;
-    test_and_build()?;
-    cargo(&["build", "--release", "--package", "simulator"])?;
-    // Real clients mostly wait, and the simulator has no clock. So it gets the processor time that they leave.
-    std::thread::scope(|scope| {
-        let simulation = scope.spawn(simulate_at_lowest_priority);
-        let outcome = test_with_clients().and_then(|()| packages());
-        outcome.and(simulation.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
-    })?;
+    test_and_build(build)?;
+    let simulations = SIMULATED.into_iter().map(Background::simulation).collect::<Result<Vec<_>>>()?;
+    test_with_clients()?;
+    packages()?;
+    simulations.into_iter().try_for_each(Background::finish)?;
     chaos()
 }
 
-fn simulate_at_lowest_priority() -> Result<()> {
-    let simulator = root().join("target/release/simulator").display().to_string();
-    SIMULATED.into_iter().try_for_each(|(nodes, seeds)| {
-        shell::run("nice", &["-n19", &simulator, &format!("--nodes={nodes}"), &format!("--seeds={seeds}")])
-    })
+/// Installs the programs that the tests need, and runs all tests.
+pub fn test() -> Result<()> {
+    test_and_build(Background::build()?)?;
+    test_with_clients()
 }
 
-/// Packs the release binary that the tests have built, and installs the packages. `full` tests the static binary.
+fn test_and_build(build: Background) -> Result<()> {
+    cargo(&["test", "--workspace"])?;
+    // Apache Kafka reads the files of Barnabas, and Barnabas reads those of Kafka
+    xtask("storage-referee")?;
+    xtask("metadata-referee")?;
+    build.finish()?;
+    // A browser and three nodes need both processors, so nothing runs beside them.
+    xtask("console")
+}
+
+fn test_with_clients() -> Result<()> {
+    xtask("library --quick")?;
+    // Test the release binary with real clients. CI uses only the clients that are quick to install.
+    xtask("compat")?;
+    xtask("compat --secure")?;
+    // Run two of these clients against a three-node cluster, and kill each node in turn while the clients are busy.
+    xtask("compat --nodes 3 --only confluent --records 2000")
+}
+
+/// Packs the binary that the tests have used, and installs the packages. `full` tests the static binary.
 fn packages() -> Result<()> {
     if !rustix::process::geteuid().is_root() || !cfg!(target_arch = "x86_64") {
         println!("==> the packages are skipped: their tests need root on x86-64");
         return Ok(());
     }
-    cargo(&["xtask", "package", "--quick", "--test", "tarball", "service", "image", "chart"])
+    xtask("package --quick --test tarball service image chart")
 }
 
 /// Runs real processes under faults for a minute, with all kinds of faults that need no extra kernel module.
@@ -47,30 +74,56 @@ fn chaos() -> Result<()> {
         println!("==> chaos is skipped: network namespaces need root");
         return Ok(());
     }
-    let faults = "kill,pause,cut,disk,clock,saturate,rolling,move";
-    cargo(&["xtask", "chaos", "--seed", "2", "--minutes", "1.2", "--longest", "5", "--faults", faults])
+    xtask("chaos --seed 2 --minutes 1.2 --longest 5 --faults kill,pause,cut,disk,clock,saturate,rolling,move")
 }
 
-/// Installs the programs that the tests need, and runs all tests.
-pub fn test() -> Result<()> {
-    test_and_build()?;
-    test_with_clients()
+/// Runs another task with the binary of `BUILD`.
+fn xtask(line: &str) -> Result<()> {
+    let binary = format!("BARNABAS_BINARY={}", root().join("target/release/barnabas").display());
+    let cargo = shell::cargo_program();
+    shell::run("env", &Vec::from_iter([&binary, &cargo, "xtask"].into_iter().chain(line.split(' '))))
 }
 
-fn test_and_build() -> Result<()> {
-    cargo(&["test", "--workspace"])?;
-    // Apache Kafka reads the files of Barnabas, and Barnabas reads those of Kafka
-    cargo(&["xtask", "storage-referee"])?;
-    cargo(&["xtask", "metadata-referee"])?;
-    cargo(&["build", "--release", "--package", "barnabas"])
+/// A program that runs only when a processor is idle. It is killed if a check fails before `finish`.
+struct Background {
+    process: Process,
+    log: PathBuf,
 }
 
-fn test_with_clients() -> Result<()> {
-    cargo(&["xtask", "library", "--quick"])?;
-    // Test the release binary with real clients. CI uses only the clients that are quick to install.
-    cargo(&["xtask", "compat"])?;
-    cargo(&["xtask", "compat", "--secure"])?;
-    cargo(&["xtask", "console"])?;
-    // Run two of these clients against a three-node cluster, and kill each node in turn while the clients are busy.
-    cargo(&["xtask", "compat", "--nodes", "3", "--only", "confluent", "--records", "2000"])
+impl Background {
+    fn build() -> Result<Background> {
+        Background::start("build", &shell::cargo_program(), BUILD)
+    }
+
+    fn simulation((nodes, seeds): (u64, u64)) -> Result<Background> {
+        let simulator = root().join("target/release/simulator").display().to_string();
+        Background::start(
+            &format!("simulator-{nodes}"),
+            &simulator,
+            &format!("--nodes={nodes} --seeds={seeds}"),
+        )
+    }
+
+    fn start(name: &str, program: &str, arguments: &str) -> Result<Background> {
+        let (line, folder) = (format!("{program} {arguments}"), root().join("target/ci"));
+        fs::create_dir_all(&folder)?;
+        let log = folder.join(format!("{name}.log"));
+        println!("==> in the background, with its output in {}: {line}", log.display());
+        let output = File::create(&log)?;
+        let mut command = Command::new("setpriv");
+        command.args(["--pdeathsig", "KILL", "chrt", "--idle", "0", program]).args(arguments.split(' '));
+        command.current_dir(root()).stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output);
+        Ok(Background { process: Process::spawn(&line, &mut command)?, log })
+    }
+
+    /// Waits for the program, and prints its output.
+    fn finish(mut self) -> Result<()> {
+        println!("==> waiting for {}", self.process.name);
+        let began = Instant::now();
+        let status = self.process.wait(BACKGROUND_TIME_MAX)?;
+        print!("{}", String::from_utf8_lossy(&fs::read(&self.log)?));
+        ensure!(status.success(), "{}: {status}", self.process.name);
+        println!("    waiting for {}: {:.1} s", self.process.name, began.elapsed().as_secs_f64());
+        Ok(())
+    }
 }

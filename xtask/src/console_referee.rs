@@ -34,7 +34,7 @@ pub fn run() -> Result<()> {
     nodes.add_broker(&folder.join("2"))?;
     let servers = nodes.bootstrap(None);
     nodes.until("two brokers", |nodes| Ok((nodes.brokers(&servers)? == 2).then_some(())))?;
-    let mut tests = Command::new(std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned()));
+    let mut tests = Command::new(crate::shell::cargo_program());
     tests.args(TESTS).args(["cluster::"]).env("CONSOLE_TEST_BOOTSTRAP", &servers);
     ensure!(tests.current_dir(root()).status()?.success(), "the console's API fails on Apache Kafka");
     println!("console-referee: the console's API works on Apache Kafka");

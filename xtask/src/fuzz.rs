@@ -98,7 +98,7 @@ impl Fuzz {
 }
 
 fn cargo_test(package: &str, tests: &[&str]) -> Command {
-    let mut command = Command::new(std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned()));
+    let mut command = Command::new(crate::shell::cargo_program());
     command.args(["test", "--quiet", "--release", "-p", package]).args(tests).current_dir(root());
     command
 }

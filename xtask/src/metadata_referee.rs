@@ -10,7 +10,7 @@ use anyhow::{Context, Result, bail};
 use clap::Args;
 
 use crate::install;
-use crate::shell::root;
+use crate::shell::{BUILD_AS_TESTS, cargo_program, root};
 use crate::subject::{Kind, Settings};
 
 #[derive(Args)]
@@ -91,10 +91,10 @@ fn kafka_then_ours(folder: &Path) -> Result<()> {
 /// Runs the metadata part of a node, without its server.
 fn node(data: &Path, arguments: &[&str]) -> Result<String> {
     let [command, topics @ ..] = arguments else { bail!("no command") };
-    let mut cargo = Command::new("cargo");
-    cargo.current_dir(root()).args(["run", "--quiet", "-p", "quorum", "--example", "metadata_node", "--"]);
-    cargo.arg(command).arg(data).args(topics);
-    output(&mut cargo)
+    output(Command::new(cargo_program()).args(BUILD_AS_TESTS).current_dir(root()))?;
+    output(
+        Command::new(root().join("target/debug/examples/metadata_node")).arg(command).arg(data).args(topics),
+    )
 }
 
 fn java(class: &str) -> Result<Command> {

@@ -6,6 +6,10 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, bail};
 
+/// Builds the example `metadata_node`. With these options Cargo chooses the features that `cargo test --workspace` has, so
+/// it builds no dependency a second time.
+pub const BUILD_AS_TESTS: [&str; 4] = ["build", "--workspace", "--example", "metadata_node"];
+
 /// The folder with the workspace's `Cargo.toml`.
 pub fn root() -> PathBuf {
     let here = PathBuf::from(env!("CARGO_MANIFEST_DIR"));
@@ -29,6 +33,10 @@ pub fn run(program: &str, arguments: &[&str]) -> Result<()> {
     Ok(())
 }
 
+pub fn cargo_program() -> String {
+    std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned())
+}
+
 pub fn cargo(arguments: &[&str]) -> Result<()> {
-    run(&std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned()), arguments)
+    run(&cargo_program(), arguments)
 }

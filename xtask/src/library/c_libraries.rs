@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 use serde_json::Value;
 
 use crate::install::quietly;
-use crate::shell::root;
+use crate::shell::{BUILD_AS_TESTS, cargo_program, root};
 
 /// The fields of a build script's results in Cargo's messages, and their keys in its configuration.
 const KEYS: [(&str, &str); 3] =
@@ -47,14 +47,11 @@ fn library_names() -> Result<BTreeMap<String, String>> {
 
 /// Builds the binary, which is usually up to date. Cargo repeats the results of the build scripts in that case too.
 fn build_messages() -> Result<Vec<Value>> {
-    // `BARNABAS_BINARY` is the way to avoid a release build.
-    let profile = if std::env::var_os("BARNABAS_BINARY").is_some() { "dev" } else { "release" };
-    let format = "--message-format=json-render-diagnostics";
-    let messages = output(&["build", "--package=barnabas", "--profile", profile, format])?;
+    let more = ["--bin=barnabas", "--message-format=json-render-diagnostics"];
+    let messages = output(&[&BUILD_AS_TESTS[..], &more].concat())?;
     Ok(messages.lines().map(serde_json::from_str).collect::<Result<_, _>>()?)
 }
 
 fn output(arguments: &[&str]) -> Result<String> {
-    let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    quietly(Command::new(cargo).args(arguments).current_dir(root()))
+    quietly(Command::new(cargo_program()).args(arguments).current_dir(root()))
 }
