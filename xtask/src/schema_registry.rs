@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 use clap::{Args, ValueEnum};
 
 use crate::install;
-use crate::shell::root;
+use crate::shell::{cargo, root};
 use crate::subject::{self, Kind, Settings};
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -17,6 +17,8 @@ enum Part {
     Referee,
     /// Confluent's clients and serializers
     Clients,
+    /// Barnabas' serializers and Confluent's read each other's records
+    Serdes,
     /// Three nodes, which are paused and killed under load
     Failover,
     /// The start, the memory and the look-ups
@@ -25,7 +27,7 @@ enum Part {
 
 #[derive(Args)]
 pub struct SchemaRegistry {
-    #[arg(default_values = ["referee", "clients", "failover"])]
+    #[arg(default_values = ["referee", "clients", "serdes", "failover"])]
     parts: Vec<Part>,
     /// The broker that keeps the topic
     #[arg(long, default_value = "barnabas")]
@@ -56,6 +58,7 @@ impl SchemaRegistry {
         };
         for part in self.parts {
             match part {
+                Part::Serdes => run("serdes.py", &[serdes_example()?])?,
                 Part::Referee => referee()?,
                 Part::Clients => run("clients.py", &other_clients()?)?,
                 Part::Failover => run("failover.py", &[])?,
@@ -73,6 +76,11 @@ fn other_clients() -> Result<Vec<String>> {
     let quoted = |path: &Path| format!("'{}'", path.display());
     let javascript = install::javascript_in("compat/schemas/javascript")?.join("client.js");
     Ok(vec![format!("node {}", quoted(&javascript)), quoted(&install::go("compat/schemas/go", "client")?)])
+}
+
+fn serdes_example() -> Result<String> {
+    cargo(&["build", "--quiet", "--package", "barnabas-serdes", "--example", "exchange"])?;
+    Ok(root().join("target/debug/examples/exchange").display().to_string())
 }
 
 fn referee() -> Result<()> {

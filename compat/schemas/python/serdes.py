@@ -21,7 +21,7 @@ AVRO = {"type": "record", "name": "shop.Sale", "fields": [
 JSON_ITEM = {"type": "object", "properties": {"name": {"type": "string"}}}
 JSON = {"title": "JsonSale", "type": "object", "properties": {"item": {"$ref": "item.json"}}}
 PROTO = """syntax = "proto3"; package till; message Item { string name = 1; } message Day {
-    message Sale { Item item = 1; int64 total_cents = 2; string note = 3; repeated double weights = 4; } }"""
+    message Sale { .till.Item item = 1; int64 total_cents = 2; string note = 3; repeated double weights = 4; } }"""
 DESCRIPTOR = """name: "day.proto" package: "till" syntax: "proto3"
     message_type { name: "Item" field { name: "name" number: 1 type: TYPE_STRING } }
     message_type { name: "Day" nested_type { name: "Sale"
@@ -50,11 +50,13 @@ def formats(client):
     pool = descriptor_pool.Default()
     pool.AddSerializedFile(text_format.Parse(DESCRIPTOR, descriptor_pb2.FileDescriptorProto()).SerializeToString())
     sale = message_factory.GetMessageClass(pool.FindMessageTypeByName("till.Day.Sale"))
+    # With use.latest.version, Python's serializer does not find a nested message.
+    without_latest = lambda conf: {**conf, "use.latest.version": False}
     return [(avro_job, lambda client, conf: AvroSerializer(client, avro, conf=conf), AvroDeserializer, SALE),
             (json_job, lambda client, conf: JSONSerializer(schema, client, conf=conf),
              lambda client: JSONDeserializer(None, schema_registry_client=client), SALE),
             ({"format": "PROTOBUF", "schema": PROTO, "references": [], "message": "till.Day.Sale"},
-             lambda client, conf: ProtobufSerializer(sale, client, conf),
+             lambda client, conf: ProtobufSerializer(sale, client, without_latest(conf)),
              lambda client: ProtobufDeserializer(sale, {}, client), sale(**SALE))]
 
 

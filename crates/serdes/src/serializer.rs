@@ -2,7 +2,7 @@
 //! version may have changed.
 
 use std::collections::HashMap;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 use std::time::Instant;
 
 use barnabas_schema_client::{Registered, SchemaId, Stored};
@@ -22,6 +22,8 @@ pub struct Serializer(Arc<Inner>);
 struct Inner {
     registry: Registry,
     own: Option<Definition>,
+    /// Parsing may have to fetch references, so it happens at the first record.
+    parsed: OnceLock<Arc<Stored>>,
     options: Options,
     /// For each topic, by part.
     targets: RwLock<HashMap<String, [Option<Arc<Target>>; 2]>>,
@@ -50,7 +52,8 @@ impl Serializer {
     }
 
     fn of(registry: &Registry, own: Option<Definition>, options: Options) -> Serializer {
-        Serializer(Arc::new(Inner { registry: registry.clone(), own, options, targets: RwLock::default() }))
+        let (parsed, targets) = Default::default();
+        Serializer(Arc::new(Inner { registry: registry.clone(), own, parsed, options, targets }))
     }
 
     /// A record for the topic with this value.
@@ -118,9 +121,17 @@ impl Serializer {
             .then_some(target)
     }
 
+    fn parsed(&self, registry: &Registry) -> Result<Option<Arc<Stored>>, Error> {
+        if let (Some(own), None) = (&self.0.own, self.0.parsed.get()) {
+            let parsed = registry.parse("", own.clone())?;
+            self.0.parsed.get_or_init(|| parsed);
+        }
+        Ok(self.0.parsed.get().cloned())
+    }
+
     fn find(&self, registry: &Registry, topic: &str, part: Part) -> Result<Arc<Target>, Error> {
         let Options { choice, strategy, normalize, ref message, .. } = self.0.options;
-        let own = self.0.own.clone().map(|own| registry.parse("", own)).transpose()?;
+        let own = self.parsed(registry)?;
         let named = match (&own, choice) {
             (None, Choice::Id(id)) => Some(registry.schema(SchemaId::Id(id), "")?),
             _ => own.clone(),

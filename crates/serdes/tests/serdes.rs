@@ -131,6 +131,32 @@ fn the_options_choose_the_schema() {
 }
 
 #[test]
+fn a_registry_with_https_must_be_trusted() {
+    let authority = tls::Authority::new("CN=test").unwrap();
+    let keys = authority.issue("CN=registry", &["127.0.0.1"], tls::Validity::days(1)).unwrap().properties();
+    let own = [
+        ("listeners", "https://127.0.0.1:0"),
+        ("kafkastore.topic", "_tls"),
+        ("schema.registry.group.id", "tls"),
+    ];
+    let mut settings = SERVER.1.registry_properties(&own);
+    settings.extend(keys);
+    let server =
+        schema_registry::Registry::start(schema_registry::Settings::from_properties(&settings).unwrap())
+            .unwrap();
+    let register = |trusted: &tls::Authority| {
+        let mut keys = properties(&[("schema.registry.url", &server.urls()[0]), ("max.retries", "0")]);
+        keys.extend(
+            trusted.properties().into_iter().map(|(key, value)| (format!("schema.registry.{key}"), value)),
+        );
+        Registry::from_properties(&keys).unwrap().register("a", &avro(AVRO), false).map(|found| found.id)
+    };
+    assert_eq!(register(&authority), Ok(1));
+    let error = register(&tls::Authority::new("CN=other").unwrap()).unwrap_err();
+    assert!(error.to_string().contains("fails the TLS handshake"), "{error}");
+}
+
+#[test]
 fn a_normalized_schema_keeps_its_id() {
     let written = [r#"{"type":"integer","title":"N"}"#, r#"{"title":"N","type":"integer"}"#].map(|text| {
         let options = options(&[("normalize.schemas", "true")]);

@@ -184,6 +184,7 @@ fn avro_that_backward_allows_is_read_by_the_library() {
         let bytes = old.encode(&value, &[]).unwrap();
         assert_eq!(old.decode_plain(&bytes, &[]).unwrap(), value);
         _ = old.decode(&mutate(&bytes, random), &[]);
+        _ = old.decode_as(&new, &mutate(&bytes, random), &[]);
         if Level::Backward.check(Policy::Strict, &new, &[&old]).is_ok() {
             let [writer, reader] =
                 [&old_text, &new_text].map(|text| apache_avro::Schema::parse_str(text).unwrap());
@@ -191,9 +192,11 @@ fn avro_that_backward_allows_is_read_by_the_library() {
                 .reader_schema(&reader)
                 .build()
                 .unwrap();
-            library
+            let resolved = library
                 .read_value(&mut bytes.as_slice())
                 .unwrap_or_else(|error| panic!("{old_text} -> {new_text}: {error}"));
+            let ours = old.decode_as(&new, &bytes, &[]).unwrap();
+            assert_eq!(ours, Value::try_from(resolved).unwrap(), "{old_text} -> {new_text}");
             read += 1;
         }
     });

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::{Site, record, value};
 
 /// The events of a live reader. HTTP/1.0 has no chunks, so each line of the body is an event.
-fn follow(site: &Site, query: &str) -> impl Iterator<Item = Value> + use<> {
+pub fn follow(site: &Site, query: &str) -> impl Iterator<Item = Value> + use<> {
     let mut socket = TcpStream::connect(site.web.url.trim_start_matches("http://")).unwrap();
     socket.set_read_timeout(Some(Duration::from_secs(120))).unwrap();
     let path = site.url(&format!("/topics/t/messages?from=live&{query}"));

@@ -81,6 +81,8 @@ fn messages_are_encoded_decoded_and_searched_and_stay_visible_without_the_regist
     assert_eq!(site.values("t", "search=2000"), [r#"{"cents":2000}"#]);
     assert_eq!(site.values("t", "field=cents&value=5&match=equals"), [r#"{"cents":5}"#]);
     assert_eq!(site.values("t", "offset=4&limit=1&value_format=hex"), ["020a"]);
+    let mut live = super::live::follow(&site, "cursor=0:0&search=3000");
+    assert_eq!(live.find(|event| event["type"] == "message").unwrap()["value"]["format"], "protobuf");
     let whole = site.get("/topics/t/partitions/0/messages/4").json;
     let guid = registered[0].guid.unwrap().to_string();
     let schema = json!({"id": 1, "guid": guid, "subject": "t-value", "version": 1, "name": "Sale", "is_in_header": true});
