@@ -124,6 +124,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "tls",
             "barnabas-http",
             "client",
+            "barnabas-streams",
             "gateway",
             "rest",
             "barnabas-schema-client",

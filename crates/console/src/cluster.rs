@@ -1,4 +1,4 @@
-//! The API of the overview, brokers, topics, groups, transactions, the search and reassignments.
+//! The API of the overview, brokers, topics, groups, Streams, transactions, the search and reassignments.
 //!
 //! Lists of the whole cluster come from a `snapshot`, which `watch` keeps for each login. A single topic or group is
 //! read when it is asked for. `read` has the requests for both.
@@ -19,6 +19,7 @@ mod reset;
 mod sample;
 mod search;
 mod snapshot;
+mod streams;
 mod topic;
 mod topic_changes;
 mod topics;
@@ -59,4 +60,5 @@ pub fn routes() -> Routes {
         .routes(routes!(hanging::hanging_rows))
         .routes(routes!(hanging::abort_hanging))
         .merge(reassignment::routes())
+        .merge(streams::routes())
 }

@@ -12,6 +12,7 @@ mod history;
 mod messages;
 mod pages;
 mod rights;
+mod schemas;
 mod tree;
 mod watch;
 
@@ -31,6 +32,7 @@ pub fn routes() -> Routes {
         cluster::routes(),
         messages::routes(),
         access::routes(),
+        schemas::routes(),
         tree::routes(),
     ];
     areas.into_iter().fold(Routes::new(), Routes::merge)

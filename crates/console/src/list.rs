@@ -113,6 +113,16 @@ impl ListQuery {
         Ok(Answer { list, more: Map::new(), file_name: self.is_export().then_some(name) })
     }
 
+    /// For a list whose other columns are filled only for the rows of the answer.
+    pub fn sorts_only_by(&self, column: &str) -> Result<(), ApiError> {
+        match self.sort.as_deref().map(|order| order.trim_start_matches('-')) {
+            Some(other) if !other.is_empty() && other != column => {
+                Err(ApiError::bad_request(format!("sort must be {column} or -{column}.")))
+            }
+            _ => Ok(()),
+        }
+    }
+
     fn checked_page(&self) -> Result<(usize, usize), ApiError> {
         if !self.is_export() && self.format.as_deref().is_some_and(|name| !name.eq_ignore_ascii_case("json"))
         {
@@ -166,6 +176,11 @@ fn sort<R: Row>(rows: &mut Vec<R>, order: &str) -> Result<(), ApiError> {
 }
 
 impl<R> Answer<R> {
+    /// The rows of the page, or all rows of a CSV file.
+    pub fn rows_mut(&mut self) -> &mut [R] {
+        &mut self.list.items
+    }
+
     /// Tells the caller that figures are still loading.
     pub fn loading(mut self, loading: bool) -> Answer<R> {
         self.list.loading = loading;

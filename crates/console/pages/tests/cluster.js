@@ -21,7 +21,9 @@ const SETTINGS = {
   "controller.listener.names": "CONTROLLER",
   "inter.broker.listener.name": "OPEN",
   "listener.security.protocol.map": "OPEN:PLAINTEXT,LOGIN:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
-  "sasl.enabled.mechanisms": "PLAIN",
+  "sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER",
+  "listener.name.login.oauthbearer.sasl.jaas.config":
+    'org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub="admin";',
   "listener.name.login.plain.sasl.jaas.config":
     'org.apache.kafka.common.security.plain.PlainLoginModule required user_admin="admin-secret" user_ann="ann-secret";',
   "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -31,6 +33,12 @@ const SETTINGS = {
   "offsets.topic.num.partitions": 3,
   "transaction.state.log.num.partitions": 3,
   "group.initial.rebalance.delay.ms": 0,
+  "group.streams.initial.rebalance.delay.ms": 0,
+  "group.streams.heartbeat.interval.ms": 200,
+  "group.streams.min.heartbeat.interval.ms": 200,
+  "group.streams.num.standby.replicas": 1,
+  // Only then can a producer leave a hanging transaction.
+  "transaction.partition.verification.enable": false,
 };
 
 export class Cluster {
@@ -121,6 +129,20 @@ export class Cluster {
     const [address] = await addresses(1);
     start([BINARY, "console", "--listen", address, ...options], join(this.folder, `console-${name}.log`));
     return answering(`http://${address}`);
+  }
+
+  /** Starts `barnabas schema-registry`, and gives its URL. */
+  async schemaRegistry() {
+    const url = `http://${(await addresses(1))[0]}`;
+    start(this.#command("schema-registry", ["--override", `listeners=${url}`]), join(this.folder, "registry.log"));
+    await until("the schema registry", async () => (await fetch(`${url}/subjects`)).ok);
+    return url;
+  }
+
+  /** Starts an instance of the word count with a properties file. */
+  startStreamsDemo(file) {
+    const command = [BINARY, "streams-demo", "word-count", "--bootstrap-server", this.bootstrap, file];
+    return start(command, `${file}.log`);
   }
 
   /** Writes a properties file, and gives its path. */

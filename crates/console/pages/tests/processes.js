@@ -36,11 +36,12 @@ export function start(command, log) {
   const output = openSync(log, "a");
   const child = spawn("setpriv", ["--pdeathsig", "KILL", ...command], { env, stdio: ["ignore", output, output] });
   running.add(child);
-  child.on("exit", (status) => {
+  child.on("exit", (status, signal) => {
     running.delete(child);
     if (child.killed) return;
-    console.log(
-      `FAILED: ${command.join(" ")} ended by itself with ${status}\n${readFileSync(log, "utf8").slice(-2000)}`,
+    const end = readFileSync(log, "utf8").slice(-2000);
+    process.on("exit", () =>
+      console.log(`FAILED: ${command.join(" ")} ended by itself with ${status ?? signal}\n${end}`),
     );
     process.exit(1);
   });

@@ -9,7 +9,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
+import { inspect, parseArgs } from "node:util";
 import { gunzipSync } from "node:zlib";
 import { chromium } from "playwright-core";
 import { bundle, root } from "../scripts/bundle.js";
@@ -26,6 +26,13 @@ const { values: flags, positionals: words } = parseArgs({
 const folder = join(root, "../../../target/console");
 const screenshots = flags.screenshots && join(folder, "screenshots");
 const assets = flags.source && (await bundle({ isMinified: false }));
+
+/** The failures come again at the very end, where a log that is cut short still has them. */
+const reports = [];
+process.on("exit", () => {
+  if (reports.length > 0)
+    console.log(`\nThe logs and a picture of each failure are in ${folder}\n\n${reports.join("\n\n")}`);
+});
 
 async function checkEmbeddedBundle(url) {
   for (const name of ["app.js", "app.css"]) {
@@ -51,7 +58,10 @@ async function play(name, scenario, browser, cluster) {
   console.log(
     `${failures.length > 0 ? "FAILED" : "ok"} ${name} (${((performance.now() - began) / 1000).toFixed(1)} s)`,
   );
-  for (const failure of failures) console.log(failure);
+  for (const failure of failures) {
+    console.log(failure);
+    reports.push(`FAILED ${name}: ${typeof failure === "string" ? failure : inspect(failure)}`);
+  }
   for (const [index, { page }] of visitors.entries()) {
     if (failures.length > 0)
       await page.screenshot({ path: join(folder, `failed-${name}-${index}.png`), caret: "initial" });
@@ -85,8 +95,10 @@ try {
   await cluster.start();
   if (!assets) await checkEmbeddedBundle(cluster.url);
   await playAll(chosen, browser, cluster);
+} catch (error) {
+  reports.push(`FAILED: ${inspect(error)}`);
+  process.exitCode = 1;
 } finally {
   await Promise.all([browser.close(), stopAll()]);
 }
-if (process.exitCode) console.log(`The logs and a picture of each failure are in ${folder}`);
-else for (const { id } of cluster.nodes) rmSync(join(folder, `node-${id}`), { recursive: true });
+if (!process.exitCode) for (const { id } of cluster.nodes) rmSync(join(folder, `node-${id}`), { recursive: true });

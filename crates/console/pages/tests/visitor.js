@@ -51,7 +51,13 @@ export class Visitor {
     });
     page.on("response", (response) => {
       const status = response.status();
-      if (status >= 400 && !this.#expectedStatuses.has(status)) this.problems.push(`${status} from ${response.url()}`);
+      if (status < 400 || this.#expectedStatuses.has(status)) return;
+      const problem = `${status} from ${response.request().method()} ${response.url()}`;
+      const at = this.problems.push(problem) - 1;
+      response.text().then(
+        (body) => this.problems.splice(at, 1, `${problem}: ${body}`),
+        () => {},
+      );
     });
   }
 
@@ -62,6 +68,11 @@ export class Visitor {
 
   go(path) {
     return this.page.goto(`/ui${path}`);
+  }
+
+  /** Waits until the page that `action` leads to has loaded. Until then, the old page would take the next step. */
+  async reloading(action) {
+    await Promise.all([this.page.waitForEvent("load"), action()]);
   }
 
   /** Waits until a text is visible. A string matches a part of a text. */
@@ -151,6 +162,12 @@ export class Visitor {
     return text(await file.createReadStream());
   }
 
+  /** The browser lays the page out some time after it has got the new size. */
+  async #resize(size) {
+    await this.page.setViewportSize(size);
+    await this.page.waitForFunction((width) => innerWidth === width, size.width);
+  }
+
   /** Checks that the page fits a phone. With `--screenshots` it saves the page light, dark and narrow. */
   async look(name) {
     const { page } = this;
@@ -161,10 +178,10 @@ export class Visitor {
     await page.emulateMedia({ colorScheme: "dark" });
     await save("dark");
     await page.emulateMedia({ colorScheme: "light" });
-    await page.setViewportSize(NARROW);
+    await this.#resize(NARROW);
     const width = await page.evaluate(() => document.documentElement.scrollWidth);
     await save("narrow");
-    await page.setViewportSize(WIDE);
+    await this.#resize(WIDE);
     if (width > NARROW.width) this.problems.push(`${name} is ${width} pixels wide on a phone`);
   }
 }

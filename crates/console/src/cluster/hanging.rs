@@ -12,7 +12,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::changes::no_partition;
 use super::read::brokers::Brokers;
-use super::read::{BATCH_PARTITIONS, allows, ask, grouped, now_ms, topics, transactions};
+use super::read::{BATCH_PARTITIONS, allows, ask, grouped, now_ms, settled, topics, transactions};
 use super::snapshot::TRANSACTION_SECONDS_MAX;
 use super::topic_changes::chosen;
 use crate::list::{Answer, List, ListQuery};
@@ -57,18 +57,27 @@ pub async fn hanging_rows(
     Params(filter): Params<HangingFilter>,
 ) -> Result<Answer<HangingRow>, ApiError> {
     let names = filter.topic.filter(|name| !name.is_empty()).map(|name| vec![name]);
-    let mut topics = chosen(&access.cluster, names.as_deref()).await?;
+    let seconds_min = filter.older_than_seconds.map_or(TRANSACTION_SECONDS_MAX, i64::from);
+    let rows = settled(|| search(&access.cluster, names.as_deref(), seconds_min)).await?;
+    query.answer("hanging-transactions", rows)
+}
+
+async fn search(
+    cluster: &Cluster,
+    names: Option<&[String]>,
+    seconds_min: i64,
+) -> Result<Vec<HangingRow>, Error> {
+    let mut topics = chosen(cluster, names).await?;
     topics.retain(|topic| names.is_some() || allows(topic.operations, AclOperation::Read));
     let by_leader = grouped(topics.iter().flat_map(|topic| {
         topic.partitions().filter_map(|one| Some((one.leader?, (topic.name.clone(), one.index))))
     }));
-    let seconds_min = filter.older_than_seconds.map_or(TRANSACTION_SECONDS_MAX, i64::from);
     let mut rows = Vec::new();
     for (leader, partitions) in by_leader {
-        rows.extend(hanging(&access.cluster, leader, &partitions, seconds_min).await?);
+        rows.extend(hanging(cluster, leader, &partitions, seconds_min).await?);
     }
     rows.sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
-    query.answer("hanging-transactions", rows)
+    Ok(rows)
 }
 
 /// Writes the abort marker of a hanging transaction. A transaction that its coordinator still knows is refused, because
@@ -152,7 +161,9 @@ async fn open_in(
         let topics =
             topics.map(|(name, partition_indexes)| TopicRequest { name, partition_indexes }).collect();
         for topic in ask(cluster, leader, &DescribeProducersRequest { topics }).await?.topics {
-            for partition in topic.partitions {
+            // A topic that has just been deleted, or that its leader has not heard of yet, holds no transaction.
+            let is_known = |code: i16| ErrorCode::from(code) != ErrorCode::UnknownTopicOrPartition;
+            for partition in topic.partitions.into_iter().filter(|one| is_known(one.error_code)) {
                 Error::check(partition.error_code, partition.error_message.as_ref())?;
                 let open = partition.active_producers.iter().filter(|one| one.current_txn_start_offset >= 0);
                 rows.extend(open.map(|one| HangingRow {

@@ -1,14 +1,14 @@
 //! The lag of all groups. Offsets are read for a few groups at a time, and only their sums by topic are kept.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use client::{Cluster, Str};
 use futures_util::future::join_all;
 
 use super::read::ages::Ages;
 use super::read::committed::{self, Committed};
-use super::read::groups::{self, GroupKind, Listed};
+use super::read::groups::{self, GroupKind, Listed, STREAMS_ASSIGNOR};
 use super::read::offsets::Offsets;
 use super::read::topics::{self, Topic};
 use super::read::{BATCH_PARTITIONS, grouped, sum};
@@ -25,6 +25,8 @@ pub struct Lags {
     pub groups: HashMap<Str, GroupLag>,
     pub members: HashMap<Str, usize>,
     pub topics: HashMap<Str, Readers>,
+    /// The classic groups with the assignor of Kafka Streams.
+    pub classic_applications: HashSet<Str>,
 }
 
 #[derive(Default)]
@@ -82,7 +84,7 @@ impl Lags {
             topics::find(&layout.topics, name).and_then(|topic| Some((topic, &traffic.of(topic)?.ends)))
         };
         let mut lags = Lags { groups: of_groups(cluster, &layout.groups, &ends).await, ..Default::default() };
-        lags.members = members(cluster, &layout.groups).await;
+        (lags.members, lags.classic_applications) = members(cluster, &layout.groups).await;
         for (topic, lag) in lags.groups.values().flat_map(|group| &group.topics) {
             let readers = lags.topics.entry(topic.clone()).or_default();
             *readers = Readers { groups: readers.groups + 1, largest_lag: readers.largest_lag.max(*lag) };
@@ -150,18 +152,23 @@ async fn of_coordinator(
     lags
 }
 
-/// How many members each group has.
-async fn members(cluster: &Cluster, groups: &[Listed]) -> HashMap<Str, usize> {
+/// How many members each group has, and the groups with the assignor of Kafka Streams.
+async fn members(cluster: &Cluster, groups: &[Listed]) -> (HashMap<Str, usize>, HashSet<Str>) {
+    let mut applications = HashSet::new();
     let (empty, others): (Vec<_>, Vec<_>) = groups.iter().partition(|group| group.state == "Empty");
     let mut members: HashMap<_, _> = empty.into_iter().map(|group| (group.id.clone(), 0)).collect();
     for ((broker, kind), ids) in by_coordinator(others.into_iter()) {
         for batch in ids.chunks(BATCH_GROUPS_MAX) {
             let Ok(described) = groups::describe(cluster, broker, kind, batch.to_vec()).await else { break };
-            members
-                .extend(described.into_iter().flatten().map(|group| (group.listed.id, group.members.len())));
+            for group in described.into_iter().flatten() {
+                if group.assignor.as_deref() == Some(STREAMS_ASSIGNOR) {
+                    applications.insert(group.listed.id.clone());
+                }
+                members.insert(group.listed.id, group.members.len());
+            }
         }
     }
-    members
+    (members, applications)
 }
 
 fn by_coordinator<'a>(groups: impl Iterator<Item = &'a Listed>) -> BTreeMap<(i32, GroupKind), Vec<Str>> {

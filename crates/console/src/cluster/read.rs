@@ -17,13 +17,14 @@ pub mod transactions;
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
-use client::{AclOperation, ApiRequest, Cluster, Connection, Error, NodeId};
-use tokio::time::timeout;
+use client::{AclOperation, ApiRequest, Cluster, Connection, Error, ErrorCode, NodeId};
+use tokio::time::{Instant, sleep, timeout};
 
 /// The most partitions in one request. A broker answers such a request in about a millisecond.
 pub const BATCH_PARTITIONS: usize = 2000;
 /// A broker that takes longer counts as unreachable.
 const PATIENCE: Duration = Duration::from_secs(10);
+const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 /// Asks one broker.
 pub async fn ask<R: ApiRequest>(cluster: &Cluster, broker: i32, request: &R) -> Result<R::Response, Error> {
@@ -45,6 +46,21 @@ pub async fn ask_any<R: ApiRequest>(cluster: &Cluster, request: &R) -> Result<R:
     match call(&cluster.any().await?, request, i16::MAX, PATIENCE).await {
         Err(error) if error.is_retriable() => call(&cluster.any().await?, request, i16::MAX, PATIENCE).await,
         outcome => outcome,
+    }
+}
+
+/// Tries again while a leader or a coordinator moves or loads. A broker that is down fails at once.
+pub async fn settled<T, F: Future<Output = Result<T, Error>>>(attempt: impl Fn() -> F) -> Result<T, Error> {
+    let deadline = Instant::now() + PATIENCE;
+    loop {
+        match attempt().await {
+            Err(Error::Broker(code, _))
+                if code.is_retriable()
+                    && code != ErrorCode::UnknownTopicOrPartition
+                    && Instant::now() < deadline => {}
+            outcome => return outcome,
+        }
+        sleep(RETRY_PAUSE).await;
     }
 }
 

@@ -1,11 +1,12 @@
-//! The search through the names of topics, groups, brokers, transactional ids and users. It asks the cluster nothing, so
-//! that it can follow each key.
+//! The search through the names of topics, groups, Streams applications, subjects, brokers, transactional ids and users.
+//! It takes the names from memory, so that it can follow each key.
 
 use axum::Json;
 use gateway::{Access, ApiError, Params};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use super::streams::names::{self, InternalTopics};
 use super::watch::{self, Look};
 use crate::list::{self, List};
 
@@ -21,7 +22,7 @@ pub struct SearchQuery {
 
 #[derive(Serialize, ToSchema)]
 pub struct SearchHit {
-    /// `topic`, `group`, `broker`, `transaction` or `user`.
+    /// `topic`, `group`, `application`, `subject`, `broker`, `transaction` or `user`.
     kind: &'static str,
     name: String,
     /// The address of a broker, or the kind of a group.
@@ -45,13 +46,18 @@ pub async fn search_everything(
     Params(query): Params<SearchQuery>,
 ) -> Result<Json<List<SearchHit>>, ApiError> {
     let mut search = Search { words: list::words(&query.q)?, hits: Vec::new(), total: 0 };
-    let Look { snapshot, is_loading } = watch::look(&access, false).await?;
+    let (look, subjects) =
+        tokio::join!(watch::look(&access, false), crate::schemas::recent_subjects(&access));
+    let Look { snapshot, is_loading } = look?;
     let (layout, control) = (&snapshot.layout, &snapshot.control);
     let brokers =
         layout.brokers.all.iter().map(|one| (one.id.to_string(), format!("{}:{}", one.host, one.port)));
     let brokers = Vec::from_iter(brokers);
     search.add("topic", layout.topics.iter().map(|topic| (topic.name.as_str(), None)));
     search.add("group", layout.groups.iter().map(|group| (group.id.as_str(), Some(group.kind.name()))));
+    let internal = InternalTopics::of(layout);
+    search.add("application", names::applications(&snapshot, &internal).map(|one| (one.id.as_str(), None)));
+    search.add("subject", subjects.iter().map(|name| (name.as_str(), None)));
     search.add("broker", brokers.iter().map(|(id, address)| (id.as_str(), Some(address.as_str()))));
     search.add("transaction", control.transactional_ids.iter().map(|id| (id.as_str(), None)));
     search.add("user", control.users.iter().map(|name| (name.as_str(), None)));

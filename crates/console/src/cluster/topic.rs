@@ -21,6 +21,14 @@ pub struct TopicPath {
     pub topic: String,
 }
 
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct TopicQuery {
+    /// The topic has just been created. The answer waits until each broker knows it, for at most 10 s.
+    #[serde(default)]
+    new: bool,
+}
+
 #[derive(Serialize, ToSchema)]
 pub struct TopicDetail {
     #[serde(flatten)]
@@ -63,11 +71,15 @@ crate::columns!(AccessRow: principal, host, operation, permission, pattern_type,
 
 /// One topic.
 #[utoipa::path(get, path = "/api/clusters/{cluster_id}/topics/{topic}", tag = "console",
-    params(("cluster_id" = String, Path), TopicPath), responses((status = 200, body = TopicDetail)))]
+    params(("cluster_id" = String, Path), TopicPath, TopicQuery), responses((status = 200, body = TopicDetail)))]
 pub async fn topic_detail(
     access: Access,
     Path(path): Path<TopicPath>,
+    Params(query): Params<TopicQuery>,
 ) -> Result<Json<TopicDetail>, ApiError> {
+    if query.new {
+        topics::await_spreading(&access.cluster, &path.topic).await?;
+    }
     let topic = topics::one(&access.cluster, &path.topic).await?;
     let partitions = partitions(&access.cluster, &topic).await?;
     let configs = match allows(topic.operations, AclOperation::DescribeConfigs) {

@@ -1,7 +1,5 @@
 //! The changes to topics for which REST v3 has no call: clone, empty, and the election of preferred leaders.
 
-use std::time::Duration;
-
 use axum::Json;
 use axum::extract::Path;
 use axum::http::StatusCode;
@@ -22,9 +20,6 @@ use super::topic::TopicPath;
 use super::watch;
 
 const TIMEOUT_MS: i32 = 20_000;
-/// The broker that the console asks learns of a new topic a little after the controller has answered.
-const VISIBILITY_TRIES: u32 = 40;
-const VISIBILITY_PAUSE: Duration = Duration::from_millis(25);
 
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -100,14 +95,7 @@ pub async fn clone_topic(
             .collect(),
     };
     access.admin().create_topics(vec![topic]).await?.into_iter().try_for_each(|(_, outcome)| outcome)?;
-    for _ in 0..VISIBILITY_TRIES {
-        match topics::one(&access.cluster, &request.name).await {
-            Err(Error::Broker(ErrorCode::UnknownTopicOrPartition, _)) => {
-                tokio::time::sleep(VISIBILITY_PAUSE).await
-            }
-            _ => break,
-        }
-    }
+    topics::await_spreading(&access.cluster, &request.name).await?;
     watch::changed(&access);
     Ok((StatusCode::CREATED, Json(Cloned { name: request.name })))
 }

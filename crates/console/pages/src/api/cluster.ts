@@ -402,7 +402,11 @@ export interface HangingRow {
 /** GET /search?q=: at most 8 hits of each kind, exact matches and prefixes first. */
 export interface SearchResult {
   /** `name` is the topic's name, or the id of the group, broker or transaction. `detail` is a broker's address or a group's kind. */
-  items: { kind: "topic" | "group" | "broker" | "transaction" | "user"; name: string; detail: string | null }[];
+  items: {
+    kind: "topic" | "group" | "application" | "subject" | "broker" | "transaction" | "user";
+    name: string;
+    detail: string | null;
+  }[];
   total: number;
   loading?: boolean;
 }

@@ -83,7 +83,7 @@ export function Configs(owner: Owner) {
     { title: "", isNumber: true, cell: (config) => !config.read_only && edit(config) },
   ];
   const url = api`/${`${owner.kind}s`}/${owner.name}/configs`;
-  return <List url={url} columns={columns} rowKey={(config) => config.name} refreshMs={0} />;
+  return <List url={url} columns={columns} rowKey={(config) => config.name} />;
 }
 
 function ChangeConfig({ owner, config }: { owner: Owner; config: ConfigRow }) {

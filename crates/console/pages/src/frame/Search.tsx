@@ -1,4 +1,4 @@
-// The search through pages, topics, groups, brokers, transactions and users. The key `/` opens it.
+// The search through pages, topics, groups, Streams applications, subjects, brokers, transactions and users. The key `/` opens it.
 
 import { useLayoutEffect, useState } from "preact/hooks";
 import type { SearchResult } from "../api/cluster";
@@ -33,6 +33,8 @@ function hitOf({ kind, name, detail }: SearchResult["items"][number]): Hit {
   const places: Record<typeof kind, [IconName, string]> = {
     topic: ["topics", ui`/topics/${name}`],
     group: ["groups", ui`/groups/${name}`],
+    application: ["streams", ui`/streams/${name}`],
+    subject: ["schemas", ui`/schemas/${name}`],
     broker: ["brokers", ui`/brokers/${name}`],
     transaction: ["transactions", withQuery(ui`/transactions/all`, { search: name })],
     user: ["access", withQuery(ui`/access`, { search: name })],
@@ -73,7 +75,7 @@ function Search() {
   // Enter before the answer has come opens the first hit of that answer, not of the one before.
   const [isEntered, setEntered] = useState(false);
   const words = text.trim();
-  const load = useLoad<SearchResult>(words === "" ? null : withQuery(api`/search`, { q: words }), { refreshMs: 0 });
+  const load = useLoad<SearchResult>(words === "" ? null : withQuery(api`/search`, { q: words }), { refreshMs: 3000 });
   const hits = [...(load.data?.items.map(hitOf) ?? []), ...pagesNamed(words)];
   const current = Math.min(chosen, hits.length - 1);
   const href = hits[current]?.href;

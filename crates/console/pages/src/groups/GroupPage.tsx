@@ -12,6 +12,7 @@ import {
   formatNumber,
   formatRate,
   formatSeconds,
+  LinkButton,
   Loaded,
   Menu,
   Notice,
@@ -99,6 +100,11 @@ function Actions({ group }: { group: Group }) {
   const items = hasOffsets ? [deleteOffsets, deleteGroup] : [deleteGroup];
   return (
     <>
+      {(group.kind === "streams" || group.assignor === "stream") && (
+        <LinkButton icon="streams" href={ui`/streams/${group.id}`}>
+          {t.toApplication}
+        </LinkButton>
+      )}
       <Button writes disabled={!hasOffsets} onClick={() => showDialog(<ResetOffsets group={group} />)}>
         {t.reset}
       </Button>

@@ -42,6 +42,7 @@ export const t = defineTexts(
     assignment: "Assignment",
     noMembers: "No consumer is running",
     noOffsets: "The group has no offsets",
+    toApplication: "Topology and tasks",
     reset: "Reset offsets",
     resetTo: "Move to",
     targets: {
@@ -138,6 +139,7 @@ export const t = defineTexts(
     assignment: "分配的分区",
     noMembers: "没有正在运行的消费者",
     noOffsets: "此消费组没有偏移量",
+    toApplication: "拓扑与任务",
     reset: "重置偏移量",
     resetTo: "移动到",
     targets: { earliest: "最早位置", latest: "最新位置", time: "指定时间", offset: "指定偏移量", shift: "按条数移动" },

@@ -6,6 +6,8 @@ const PATHS = {
   brokers: "M4 4h16v6H4zM4 14h16v6H4zM8 7h.01M8 17h.01",
   topics: "M4 6h12M4 12h16M4 18h9",
   groups: "M6 8a3 3 0 1 0 6 0a3 3 0 1 0-6 0M3 20a6 6 0 0 1 12 0M16 5a3 3 0 0 1 0 6M18 15a6 6 0 0 1 3 5",
+  streams: "M3 4h6v5H3zM3 15h6v5H3zM15 9.5h6v5h-6zM9 6.5h3v11H9M12 12h3",
+  schemas: "M9 4H8a2 2 0 0 0-2 2v4l-2 2 2 2v4a2 2 0 0 0 2 2h1M15 4h1a2 2 0 0 1 2 2v4l2 2-2 2v4a2 2 0 0 1-2 2h-1",
   transactions: "M4 8h15l-4-4M20 16H5l4 4",
   charts: "M4 4v16h16M8 15l4-5 3 3 5-6",
   alerts: "M4 17h16l-2-3v-4a6 6 0 0 0-12 0v4zM10 21h4",

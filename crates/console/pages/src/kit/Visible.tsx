@@ -1,6 +1,7 @@
 // Text that users chose. Control characters, and characters that hide or reorder text, appear as escapes.
 
 import { type ComponentChildren, Fragment } from "preact";
+import { withQuery } from "./http";
 import { ui } from "./router";
 import { common } from "./texts";
 
@@ -46,6 +47,19 @@ export function GroupLink({ group }: { group: string }) {
       <Visible text={group} />
     </a>
   );
+}
+
+/** Without a version, it leads to the latest one. Without children, it shows the subject. */
+export function SchemaLink({
+  subject,
+  version,
+  children,
+}: {
+  subject: string;
+  version?: number | null;
+  children?: ComponentChildren;
+}) {
+  return <a href={withQuery(ui`/schemas/${subject}`, { version })}>{children ?? <Visible text={subject} />}</a>;
 }
 
 /** Items with commas between them. */

@@ -1,7 +1,7 @@
 // Forms and their inputs. Each input takes `value` and `onChange`; other attributes go to the element.
 
 import type { ComponentChildren } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Button } from "./controls";
 import { Icon } from "./Icon";
 import { ErrorNotice, refreshAll } from "./load";
@@ -113,7 +113,8 @@ export function SearchBox({ value, onChange, placeholder = common.search }: Inpu
   const [draft, setDraft] = useState<string>();
   const latest = useRef(onChange);
   latest.current = onChange;
-  useEffect(() => {
+  // An ordinary effect ends too late: its timer would put the search into the address of the next page.
+  useLayoutEffect(() => {
     if (draft === undefined) return;
     const timer = setTimeout(() => {
       latest.current(draft);

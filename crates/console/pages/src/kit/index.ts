@@ -17,4 +17,4 @@ export { currentCluster, isReadOnly } from "./session";
 export { type Column, Table } from "./Table";
 export { common } from "./texts";
 export { toast } from "./toasts";
-export { BrokerLink, GroupLink, Joined, TopicLink, Visible, visibleText } from "./Visible";
+export { BrokerLink, GroupLink, Joined, SchemaLink, TopicLink, Visible, visibleText } from "./Visible";

@@ -67,8 +67,10 @@ addEventListener("popstate", () => address.set(new URL(location.href)));
 addEventListener("click", (event) => {
   const link = event.target instanceof Element ? event.target.closest("a") : null;
   const isModified = event.ctrlKey || event.metaKey || event.shiftKey || event.altKey;
-  if (!link || isModified || event.defaultPrevented || link.target || link.hasAttribute("download")) return;
-  if (link.origin !== location.origin || !link.pathname.startsWith("/ui/")) return;
+  if (!link || isModified || event.defaultPrevented || link.matches("[target], [download]")) return;
+  // A link in a drawing has no parsed address.
+  const url = new URL(link.getAttribute("href") ?? "", location.href);
+  if (url.origin !== location.origin || !url.pathname.startsWith("/ui/")) return;
   event.preventDefault();
-  navigate(link.href);
+  navigate(url.href);
 });

@@ -25,14 +25,16 @@ import {
   ui,
   useLoad,
   Visible,
+  visibleText,
   withQuery,
 } from "../kit";
 import { type Content, type Message, messageUrl, type ReadQuery, type Sent } from "./api";
 import { JsonTree } from "./JsonTree";
 import { parseJson } from "./json";
+import { SchemaOf } from "./schemas";
 import { t } from "./texts";
 
-const JSON_FORMATS = ["json", "msgpack", "internal"];
+const JSON_FORMATS = ["json", "msgpack", "internal", "avro", "protobuf", "json_schema"];
 const TEXT_LENGTH = 20_000;
 
 export interface MessageProps {
@@ -144,6 +146,7 @@ function Part({ title, content, url, missing }: PartProps) {
           <span class="muted">{missing}</span>
         )}
       </div>
+      {content?.schema && <SchemaOf schema={content.schema} />}
       {json && view === "tree" ? (
         <JsonTree json={json} />
       ) : (
@@ -158,8 +161,10 @@ function Part({ title, content, url, missing }: PartProps) {
 }
 
 export function FormatBadge({ content }: { content: Content }) {
+  const { subject, version, problem = content.is_fallback ? t.fallback : undefined } = content.schema ?? {};
+  const title = problem ?? (subject && (version == null ? subject : t.schemaVersion(subject, version)));
   return (
-    <Badge tone={content.is_fallback ? "warn" : "neutral"} title={content.is_fallback ? t.fallback : undefined}>
+    <Badge tone={problem ? "warn" : "neutral"} title={title && visibleText(title)}>
       {content.format}
     </Badge>
   );

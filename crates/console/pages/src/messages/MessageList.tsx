@@ -110,7 +110,7 @@ function Preview({ content }: { content: Content }) {
   const isCut = content.is_cut || text.length > PREVIEW_LENGTH;
   return (
     <span class="preview">
-      {(content.is_fallback || !["text", "json", "internal"].includes(content.format)) && (
+      {(content.is_fallback || content.schema || !["text", "json", "internal"].includes(content.format)) && (
         <FormatBadge content={content} />
       )}
       <span class="mono">

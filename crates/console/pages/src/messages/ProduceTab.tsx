@@ -19,10 +19,13 @@ import {
   TextArea,
   TextInput,
   toast,
+  useLoad,
 } from "../kit";
-import type { Sent } from "./api";
+import type { Registry } from "../schemas/api";
+import type { SchemaChoice, Sent } from "./api";
 import { MessageList } from "./MessageList";
 import { useReader } from "./reader";
+import { SchemaFields } from "./schemas";
 import { t } from "./texts";
 
 /** As base64, such a file fits into the largest body that the server takes. */
@@ -39,6 +42,8 @@ const EMPTY = {
   keyEncoding: "text",
   value: "",
   valueEncoding: "text",
+  keySchema: { subject: "" } as SchemaChoice,
+  valueSchema: { subject: "" } as SchemaChoice,
   isTombstone: false,
   separator: "",
   file: undefined as File | undefined,
@@ -49,7 +54,14 @@ type Draft = typeof EMPTY;
 
 export function ProduceTab({ topic }: { topic: string }) {
   const reader = useReader(topic, { from: "live" });
-  const [draft, setDraft] = useState(EMPTY);
+  const [draft, setDraft] = useState<Draft>({
+    ...EMPTY,
+    keySchema: { subject: `${topic}-key` },
+    valueSchema: { subject: `${topic}-value` },
+  });
+  const registry = useLoad<Registry>(api`/schema-registry`, { refreshMs: 0 });
+  // Only a registry that exists can fail. Sending then says what is wrong.
+  const hasRegistry = registry.data?.is_configured ?? registry.error !== undefined;
   const bound = <Name extends keyof Draft>(name: Name) => ({
     value: draft[name],
     onChange: (value: Draft[Name]) => setDraft((old) => ({ ...old, [name]: value })),
@@ -58,8 +70,9 @@ export function ProduceTab({ topic }: { topic: string }) {
     toast(t.sent(await send<Sent>("POST", api`/topics/${topic}/messages`, await bodyOf(draft))));
     if (!reader.isRunning) reader.run();
   };
-  const encodings = [["text", t.text] as const, ["hex", "hex"] as const, ["base64", "base64"] as const];
   const isOne = draft.kind === "one";
+  const texts = [["text", t.text] as const, ...(hasRegistry ? [["schema", t.withSchema] as const] : [])];
+  const encodings = [...texts, ["hex", "hex"] as const, ["base64", "base64"] as const];
   const lastPartition = reader.start && reader.start.partition_count - 1;
   const form = (
     <Form submit={t.send} onSubmit={produce}>
@@ -99,16 +112,23 @@ export function ProduceTab({ topic }: { topic: string }) {
         <Field label={t.keyEncoding}>
           <Select options={encodings} {...bound("keyEncoding")} />
         </Field>
-        {isOne ? (
+        {(isOne || hasRegistry) && (
           <Field label={t.valueEncoding}>
-            <Select options={encodings} {...bound("valueEncoding")} />
+            <Select
+              options={isOne ? encodings : texts}
+              {...bound("valueEncoding")}
+              value={isOne || draft.valueEncoding === "schema" ? draft.valueEncoding : "text"}
+            />
           </Field>
-        ) : (
+        )}
+        {!isOne && (
           <Field label={t.separator} hint={t.separatorHint}>
             <TextInput placeholder={t.optional} {...bound("separator")} />
           </Field>
         )}
       </div>
+      {draft.keyEncoding === "schema" && <SchemaFields part="key" {...bound("keySchema")} />}
+      {draft.valueEncoding === "schema" && <SchemaFields part="value" {...bound("valueSchema")} />}
       <HeaderRows {...bound("headers")} />
     </Form>
   );
@@ -153,15 +173,18 @@ function HeaderRows({ value: headers, onChange }: { value: Header[]; onChange: (
 }
 
 async function bodyOf(draft: Draft) {
+  const encoding = (chosen: string) => (chosen === "schema" ? "text" : chosen);
   const shared = {
     key: draft.key || null,
-    key_encoding: draft.keyEncoding,
+    key_encoding: encoding(draft.keyEncoding),
+    key_schema: draft.keyEncoding === "schema" ? draft.keySchema : undefined,
+    value_schema: draft.valueEncoding === "schema" ? draft.valueSchema : undefined,
     partition: draft.partition,
     headers: draft.headers,
   };
   if (draft.kind === "one") {
     if (draft.isTombstone && !draft.key) throw new Error(t.tombstoneNeedsKey);
-    return { ...shared, value: draft.isTombstone ? null : draft.value, value_encoding: draft.valueEncoding };
+    return { ...shared, value: draft.isTombstone ? null : draft.value, value_encoding: encoding(draft.valueEncoding) };
   }
   const keys = draft.separator ? { key: null, key_separator: draft.separator.replaceAll("\\t", "\t") } : {};
   const lines = { ...shared, ...keys, each_line: true };

@@ -8,6 +8,27 @@ export interface Content {
   size: number;
   is_cut: boolean;
   is_fallback: boolean;
+  schema?: SchemaOfContent;
+}
+
+/** The schema that a key or a value names. With a `problem`, the content is shown without it. */
+export interface SchemaOfContent {
+  id?: number;
+  guid?: string;
+  subject?: string;
+  version?: number;
+  /** The name of the record or the message. */
+  name?: string;
+  is_in_header: boolean;
+  problem?: string;
+}
+
+/** The schema with which a new key or value is written. */
+export interface SchemaChoice {
+  subject: string;
+  /** Without it, the latest. */
+  version?: number;
+  message?: string;
 }
 
 export interface Message {

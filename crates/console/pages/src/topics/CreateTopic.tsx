@@ -50,14 +50,8 @@ function parseConfigs(text: string): { name: string; value: string }[] {
 
 /** Opens a new topic. The brokers learn of it a moment after the controller has answered. */
 async function openCreated(name: string) {
-  const isKnown = () =>
-    get(api`/topics/${name}`).then(
-      () => true,
-      () => false,
-    );
-  for (let tries = 0; tries < 10 && !(await isKnown()); tries++) {
-    await new Promise((resolve) => setTimeout(resolve, 200));
-  }
+  // The topic exists whatever this answer is, and its page will show a failure.
+  await get(api`/topics/${name}?new=true`).catch(() => {});
   toast(t.created(name));
   navigate(ui`/topics/${name}`);
 }

@@ -13,8 +13,7 @@ export default async function ({ cluster, visit }) {
   await user.see(cluster.nodes[0].open);
   await user.look("overview-empty");
 
-  // The brokers learn of a new topic one after the other, so the first request for it may get 404.
-  user.expectStatus(400, 404);
+  user.expectStatus(400);
   await user.press("Create topic");
   await user.fill("Name", "my greetings");
   await user.press("Create");

@@ -21,6 +21,8 @@ export default async function ({ cluster, visit }) {
 
   await user.tab("Settings");
   await user.fill("Search", "retention.ms");
+  await user.row("retention.ms").waitFor();
+  await user.row("cleanup.policy").waitFor({ state: "detached" });
   await user.press("Edit", user.row("retention.ms"));
   await user.fill("Value", "soon");
   user.expectStatus(400);
@@ -43,8 +45,6 @@ export default async function ({ cluster, visit }) {
   await user.submit("Add partitions");
   await user.figure("Partitions", "5");
 
-  // Brokers learn of a new or deleted topic one after the other.
-  user.expectStatus(404);
   await act("Clone");
   await user.submit("Clone");
   await user.page.getByRole("heading", { name: "invoices-copy" }).waitFor();
@@ -55,6 +55,8 @@ export default async function ({ cluster, visit }) {
   await user.submit("Save");
   await user.figure("Retention", "7 days");
 
+  // The page may ask for the topic once more before it closes.
+  user.expectStatus(404);
   await act("Delete");
   await user.look("topic-delete");
   await user.confirm("invoices-copy", "Delete topic");

@@ -1,14 +1,18 @@
 // The charts show samples, and the test button of a receiver reaches its webhook.
 
 import assert from "node:assert/strict";
+import { until } from "../processes.js";
 
 export default async function ({ cluster, visit }) {
   const user = await visit();
   await user.go("/charts");
   const brokers = user.main.getByRole("figure").filter({ hasText: "Online brokers" });
   await brokers.getByRole("listitem").getByText("3", { exact: true }).waitFor();
-  await brokers.getByRole("img").hover();
-  await user.see(/\d{4}-\d\d-\d\d \d\d:\d\d/, brokers);
+  // A chart that moves while the page loads leaves the pointer behind.
+  await until("the time under the pointer", async () => {
+    await brokers.getByRole("img").hover();
+    return /\d{4}-\d\d-\d\d \d\d:\d\d/.test(await brokers.innerText());
+  });
   await user.look("charts");
   await user.press("7 days");
   await user.page.waitForURL(/range=7d/);

@@ -10,15 +10,30 @@ async function logIn(user, name, password) {
   await user.press("Log in");
 }
 
+async function logInByToken(user, name) {
+  const now = Math.floor(Date.now() / 1000);
+  const parts = [{ alg: "none" }, { sub: name, iat: now - 60, exp: now + 3600 }];
+  await user.press("Token");
+  await user.fill("Token", "not.a.token");
+  await user.press("Log in");
+  await user.page.getByRole("alert").waitFor();
+  await user.fill(
+    "Token",
+    `${parts.map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".")}.`,
+  );
+  await user.reloading(() => user.press("Log in"));
+}
+
 async function switchClusters(user) {
-  await user.choose("Cluster", "open");
+  const choose = (name) => user.reloading(() => user.choose("Cluster", name));
+  await choose("open");
   await user.open("Topics");
   await user.row("salaries").waitFor();
   assert.match(user.page.url(), /cluster=open/);
-  await user.choose("Cluster", "broken ⚠");
+  await choose("broken ⚠");
   await user.see("The cluster broken does not answer");
   await user.look("cluster-down");
-  await user.choose("Cluster", "secured");
+  await choose("secured");
 }
 
 export default async function ({ cluster, visit }) {
@@ -31,7 +46,6 @@ export default async function ({ cluster, visit }) {
     "history.dir": "",
     "secured.bootstrap.servers": cluster.nodes[0].login,
     "secured.security.protocol": "SASL_PLAINTEXT",
-    "secured.sasl.mechanism": "PLAIN",
     "open.bootstrap.servers": cluster.bootstrap,
     "broken.bootstrap.servers": `127.0.0.1:${broken.address().port}`,
   };
@@ -43,7 +57,7 @@ export default async function ({ cluster, visit }) {
   await logIn(ann, "ann", "wrong");
   await ann.page.getByRole("alert").waitFor();
   await ann.look("login");
-  await logIn(ann, "ann", "ann-secret");
+  await ann.reloading(() => logIn(ann, "ann", "ann-secret"));
   await ann.see("There are no topics yet");
   await ann.press("Create topic");
   await ann.fill("Name", "mine");
@@ -66,9 +80,9 @@ export default async function ({ cluster, visit }) {
   await ann.see("You lack the right to do this", ann.dialog);
   await ann.press("Cancel");
   await switchClusters(ann);
-  await ann.press("Log out");
+  await ann.reloading(() => ann.press("Log out"));
 
-  await logIn(ann, "admin", "admin-secret");
+  await logInByToken(ann, "admin");
   await ann.open("Topics");
   await ann.follow("salaries");
   await ann.see("4200");

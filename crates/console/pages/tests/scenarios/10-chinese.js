@@ -23,7 +23,7 @@ export default async function ({ cluster, visit }) {
   const background = () => user.page.evaluate(() => getComputedStyle(document.body).backgroundColor);
   const light = await background();
   await user.press("切换浅色和深色");
-  await user.press("English");
+  await user.reloading(() => user.press("English"));
   await user.figure("Records", "1");
   assert.notEqual(await background(), light);
 }

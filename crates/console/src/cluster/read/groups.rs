@@ -13,7 +13,10 @@ use protocol::{Message, Reader};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::ask;
+use super::{ask, settled};
+
+/// The assignor with which Kafka Streams joins a classic group.
+pub const STREAMS_ASSIGNOR: &str = "stream";
 
 /// The protocol of a group. `classic` and `consumer` are consumer groups of the old and of the new protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
@@ -100,6 +103,10 @@ pub async fn list(cluster: &Cluster, brokers: &[i32]) -> (Vec<Listed>, Vec<i32>)
 
 /// Describes one group, whose kind is not known yet. The error names the group.
 pub async fn one(cluster: &Cluster, id: &str) -> Result<Described, Error> {
+    settled(|| of_any_kind(cluster, id)).await
+}
+
+async fn of_any_kind(cluster: &Cluster, id: &str) -> Result<Described, Error> {
     let coordinator = coordinator(cluster, id).await?;
     for kind in [GroupKind::Consumer, GroupKind::Classic, GroupKind::Streams, GroupKind::Share] {
         let found = describe(cluster, coordinator, kind, vec![id.into()]).await;

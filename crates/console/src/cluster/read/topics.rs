@@ -1,16 +1,23 @@
 //! Topics with the leaders and replicas of their partitions. A partition takes 8 bytes, and a replica 8 more.
 
+use std::time::Duration;
+
 use client::messages::describe_topic_partitions_response::DescribeTopicPartitionsResponseTopic;
 use client::messages::metadata_request::MetadataRequestTopic;
 use client::messages::metadata_response::MetadataResponseTopic;
 use client::messages::{DescribeTopicPartitionsRequest, MetadataRequest, describe_topic_partitions_request};
 use client::{Cluster, Error, ErrorCode, Str, Uuid};
+use futures_util::future::join_all;
+use tokio::time::{sleep, timeout};
 
+use super::brokers::Brokers;
 use super::controller::Moves;
-use super::{BATCH_PARTITIONS, ask_any, known};
+use super::{BATCH_PARTITIONS, RETRY_PAUSE, ask, ask_any, known};
 
 /// The most topics that one request names.
 const BATCH_TOPICS: usize = 200;
+/// How long the brokers may take to learn of a new topic.
+const SPREADING_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug)]
 pub struct Replica {
@@ -200,6 +207,20 @@ pub async fn one(cluster: &Cluster, name: &str) -> Result<Topic, Error> {
     checked(found.ok_or(Error::Broker(ErrorCode::UnknownServerError, None))?)
 }
 
+/// Waits until each broker knows a new topic. They learn of it one after the other, after the controller has answered.
+pub async fn await_spreading(cluster: &Cluster, name: &str) -> Result<(), Error> {
+    let request = &metadata_request(Some(&[name.into()]));
+    let lacks =
+        |one: &MetadataResponseTopic| ErrorCode::from(one.error_code) == ErrorCode::UnknownTopicOrPartition;
+    let waits = Brokers::read(cluster).await?.online().into_iter().map(|broker| async move {
+        while ask(cluster, broker, request).await.is_ok_and(|response| response.topics.iter().any(lacks)) {
+            sleep(RETRY_PAUSE).await;
+        }
+    });
+    drop(timeout(SPREADING_MAX, join_all(waits)).await);
+    Ok(())
+}
+
 /// These topics, sorted by name. Fails if one is missing or hidden from the user.
 pub async fn named(cluster: &Cluster, names: &[String]) -> Result<Vec<Topic>, Error> {
     batched(cluster, names.iter().map(Str::from).collect()).await?.into_iter().collect()
@@ -238,14 +259,17 @@ fn checked(one: MetadataResponseTopic) -> Result<Topic, Error> {
 }
 
 async fn metadata(cluster: &Cluster, names: Option<&[Str]>) -> Result<Vec<MetadataResponseTopic>, Error> {
+    Ok(ask_any(cluster, &metadata_request(names)).await?.topics)
+}
+
+fn metadata_request(names: Option<&[Str]>) -> MetadataRequest {
     let topic = |name: &Str| MetadataRequestTopic { name: Some(name.clone()), ..Default::default() };
-    let request = MetadataRequest {
+    MetadataRequest {
         topics: names.map(|names| names.iter().map(topic).collect()),
         allow_auto_topic_creation: false,
         include_topic_authorized_operations: true,
         ..Default::default()
-    };
-    Ok(ask_any(cluster, &request).await?.topics)
+    }
 }
 
 #[cfg(test)]

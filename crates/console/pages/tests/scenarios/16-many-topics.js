@@ -1,35 +1,12 @@
 // With 10,000 topics, the list still asks for one page at a time, and search, order and export cover all topics.
 
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { connect } from "node:net";
 import { until } from "../processes.js";
+import { createTopics } from "../wire.js";
 
 const COUNT = 10_000;
 const BATCH = 1000;
 const nameOf = (index) => `bulk-${String(index).padStart(5, "0")}`;
-
-/** Sends one CreateTopics request of version 2, because the tools create only one topic a call. */
-async function createTopics(address, names) {
-  const int16 = (value) => Buffer.from(new Int16Array([value]).buffer).reverse();
-  const int32 = (value) => Buffer.from(new Int32Array([value]).buffer).reverse();
-  const header = [int16(19), int16(2), int32(1), int16(-1)];
-  // One partition, one replica, no assignments, no configs.
-  const topics = names.flatMap((name) => [
-    int16(name.length),
-    Buffer.from(name),
-    int32(1),
-    int16(1),
-    int32(0),
-    int32(0),
-  ]);
-  const request = Buffer.concat([...header, int32(names.length), ...topics, int32(120_000), Buffer.of(0)]);
-  const [host, port] = address.split(":");
-  const socket = connect(Number(port), host);
-  socket.write(Buffer.concat([int32(request.length), request]));
-  await once(socket, "data");
-  socket.destroy();
-}
 
 export const isAlone = true;
 

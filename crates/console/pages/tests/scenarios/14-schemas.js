@@ -1,0 +1,112 @@
+// A schema is registered, refused with reasons, changed and compared. A message is written and read with it.
+
+import assert from "node:assert/strict";
+
+const MARKUP = '<img id="planted" src="x" onerror="alert(1)">/%?#';
+const ADDRESS = { type: "record", name: "Address", doc: MARKUP, fields: [{ name: "city", type: "string" }] };
+const FIELDS = [
+  { name: "id", type: "long" },
+  { name: "to", type: "Address" },
+];
+const parcel = (...more) => JSON.stringify({ type: "record", name: "Parcel", fields: [...FIELDS, ...more] });
+
+async function registerFirstVersions(user) {
+  await user.press("Register a schema");
+  await user.fill("Subject", MARKUP);
+  await user.fill("Schema", JSON.stringify(ADDRESS));
+  await user.submit("Register");
+  await user.see(MARKUP, user.page.getByRole("heading", { level: 1 }));
+  await user.see("planted", user.main.getByRole("figure"));
+  await user.open("Schemas");
+  await user.press("Register a schema");
+  await user.fill("Subject", "parcels-value");
+  await user.fill("Schema", parcel());
+  await user.press("Add reference");
+  await user.fill("Name in the schema", "Address");
+  await user.fill("Its subject", MARKUP);
+  await user.submit("Register");
+  await user.row("Address", MARKUP, "1").waitFor();
+  assert.equal(await user.page.locator("#planted").count(), 0);
+}
+
+async function sendAndRead(user) {
+  await user.go("/topics/parcels/produce");
+  await user.choose("The value is written as", "JSON with a schema");
+  await user.fill("Value", '{"id": 7, "to": {"city": "Lübeck"}}');
+  await user.see("Show the schema");
+  await user.press("Send");
+  await user.see("Lübeck", user.page.getByRole("table"));
+  await user.look("schema-produce");
+  await user.page.getByTitle("Open the message").click();
+  await user.see("fragile", user.dialog);
+  await user.look("schema-message");
+  await user.follow("parcels-value, version 2", user.dialog);
+  await user.see('"name": "fragile"');
+}
+
+export default async function ({ cluster, visit }) {
+  const [registry] = await Promise.all([cluster.schemaRegistry(), cluster.createTopic("parcels", "--partitions 1")]);
+  const asked = async (path) => (await fetch(registry + path)).json();
+  const options = ["--bootstrap-server", cluster.bootstrap, "--schema-registry-url", registry, "--history-dir="];
+  const user = await visit({ url: await cluster.console("schemas", options) });
+  await user.go("/schemas");
+  await user.see("The registry has no schemas yet");
+  await registerFirstVersions(user);
+
+  await user.press("New version");
+  await user.fill("Schema", parcel({ name: "fragile", type: "boolean" }));
+  await user.press("Register");
+  await user.see(/not compatible with version 1.*fragile/, user.dialog.getByRole("alert"));
+  await user.look("schema-refused");
+  await user.fill("Schema", parcel({ name: "fragile", type: "boolean", default: false }));
+  await user.press("Check compatibility");
+  await user.see("The schema is compatible");
+  assert.deepEqual(await asked("/subjects/parcels-value/versions"), [1]);
+  await user.submit("Register");
+  await user.figure("Latest version", "2");
+  await user.look("schema");
+  await user.tab("Versions");
+  await user.row("Version 1").waitFor();
+  await user.look("schema-versions");
+  await user.follow("Changes");
+  await user.see("fragile", user.main.getByRole("insertion"));
+  await user.see("0 lines removed");
+  await user.look("schema-differences");
+  await sendAndRead(user);
+
+  await user.press("Actions");
+  await user.press("Change compatibility");
+  await user.choose("Compatibility", "FULL");
+  await user.submit("Save");
+  await user.figure("Compatibility", "FULL");
+  await user.open("Schemas");
+  await user.row("parcels-value", "Avro", "FULL").waitFor();
+  await user.look("schemas");
+  assert.match(await user.download(() => user.follow("Export CSV")), /^parcels-value,AVRO,2,\d+,FULL/m);
+
+  const reader = await visit({ url: await cluster.console("schemas-read-only", [...options, "--read-only"]) });
+  await reader.go("/schemas/parcels-value/versions");
+  await reader.row("Version 2").waitFor();
+  assert.equal(await reader.page.getByRole("button", { name: /New version|Actions|Delete/ }).count(), 0);
+  await reader.press("Check compatibility");
+  await reader.press("Check compatibility", reader.dialog);
+  await reader.see("The schema is compatible");
+  await reader.go("/topics");
+
+  await user.page.keyboard.press("/");
+  await user.page.keyboard.type("planted");
+  await user.dialog.getByRole("option", { name: /Schema$/ }).click();
+  await user.follow("parcels-value", user.row("parcels-value", "2"));
+  await user.figure("Latest version", "2");
+  user.expectStatus(404);
+  await user.press("Actions");
+  await user.press("Delete subject");
+  await user.dialog.getByLabel("Delete permanently").check();
+  await user.confirm("parcels-value", "Delete subject");
+  assert.deepEqual(await asked("/subjects?deleted=true"), [MARKUP]);
+
+  const other = await visit();
+  await other.go("/schemas");
+  await other.see("This cluster has no schema registry yet");
+  await other.look("schemas-none");
+}

@@ -1,0 +1,94 @@
+//! The subjects of the cluster's schema registry. The console asks through Confluent's REST API, so any registry with
+//! that API works, and the registry decides what a caller may do.
+
+mod compatibility;
+mod names;
+mod subjects;
+mod versions;
+
+use barnabas_schema_client::{Error, Registry, escape};
+use gateway::{Access, ApiError, Routes};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use utoipa::IntoParams;
+use utoipa_axum::routes;
+
+pub use names::recent_subjects;
+
+/// The rows of a list about which the registry is asked at the same time.
+const ROWS_AT_ONCE: usize = 4;
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Path)]
+struct SubjectPath {
+    subject: String,
+}
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+struct Deletion {
+    /// Also removes the schemas' ids, so that messages with them cannot be read any more.
+    #[serde(default)]
+    permanent: bool,
+}
+
+pub fn routes() -> Routes {
+    Routes::new()
+        .routes(routes!(subjects::registry_detail))
+        .routes(routes!(subjects::subject_rows))
+        .routes(routes!(subjects::subject_detail, subjects::delete_subject))
+        .routes(routes!(versions::version_rows, versions::register_version))
+        .routes(routes!(versions::version_detail, versions::delete_version))
+        .routes(routes!(versions::versions_of_id))
+        .routes(routes!(compatibility::check_schema))
+        .routes(routes!(compatibility::set_default_level))
+        .routes(routes!(compatibility::set_subject_level))
+}
+
+fn registry(access: &Access) -> Result<&Registry, ApiError> {
+    let none = "This cluster has no schema registry. The console's page Schemas says how to add one.";
+    access.registry().ok_or_else(|| ApiError::not_found(none))
+}
+
+fn subject_path(subject: &str) -> String {
+    format!("/subjects/{}", escape(subject))
+}
+
+async fn call(
+    registry: &Registry,
+    method: &'static str,
+    path: String,
+    body: Option<Value>,
+) -> Result<Value, Error> {
+    registry.run(move |registry| registry.call(method, &path, body.as_ref())).await
+}
+
+async fn get<T: DeserializeOwned>(registry: &Registry, path: String) -> Result<T, Error> {
+    parse(call(registry, "GET", path, None).await?)
+}
+
+/// None if the registry says that it lacks what the path names.
+async fn find<T: DeserializeOwned>(registry: &Registry, path: String) -> Result<Option<T>, Error> {
+    match get(registry, path).await {
+        Err(Error::Refused { status: 404, .. }) => Ok(None),
+        outcome => outcome.map(Some),
+    }
+}
+
+fn parse<T: DeserializeOwned>(answer: Value) -> Result<T, Error> {
+    let unusable = |error| Error::Unavailable(format!("The schema registry's answer is unusable: {error}"));
+    serde_json::from_value(answer).map_err(unusable)
+}
+
+/// A registry deletes permanently only what it has deleted softly before.
+async fn delete(registry: &Registry, path: String, Deletion { permanent }: Deletion) -> Result<(), Error> {
+    match call(registry, "DELETE", path.clone(), None).await {
+        Err(Error::Refused { code: 40404 | 40406, .. }) if permanent => {}
+        outcome => drop(outcome?),
+    }
+    if permanent {
+        call(registry, "DELETE", format!("{path}?permanent=true"), None).await?;
+    }
+    Ok(())
+}
