@@ -4,6 +4,8 @@
 mod brokers;
 mod groups;
 mod rights;
+mod schemas;
+mod streams;
 mod topics;
 mod transactions;
 
