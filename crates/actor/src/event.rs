@@ -19,6 +19,7 @@ use crate::config::Listener;
 use crate::loggers::Levels;
 use crate::message::Message;
 use crate::metrics::Metrics;
+use crate::schemas::{SchemaAnswer, SchemaQuestion};
 use protocol::records::metadata::UserScramCredentialRecord;
 use protocol::{Chunk, Str};
 
@@ -168,6 +169,8 @@ pub enum Event {
     },
     /// An `Effect::Clean` is done.
     Cleaned(Box<Cleaning>),
+    /// The answer to an `Effect::CheckSchema`.
+    SchemaChecked(Box<(SchemaQuestion, SchemaAnswer)>),
     /// The time requested with `Effect::WakeAt` has been reached. Early or extra ticks are harmless.
     Tick,
     /// The server is about to open a new listener at runtime. Such a listener is not included in
@@ -262,6 +265,8 @@ pub enum Effect {
         cleaning: Box<Cleaning>,
         bytes: u64,
     },
+    /// Ask the schema registry, on another thread. Exactly one `Event::SchemaChecked` follows, unless the node stops.
+    CheckSchema(Box<SchemaQuestion>),
     /// Send `Event::Tick` at this monotonic time. This replaces the time of an earlier `WakeAt`.
     WakeAt {
         monotonic_us: u64,

@@ -17,5 +17,6 @@ pub mod metrics;
 pub mod peers;
 pub mod requests;
 pub mod response_error;
+pub mod schemas;
 pub mod served_apis;
 pub mod turn;

@@ -188,6 +188,8 @@ pub struct ProducePart {
     pub acks: i16,
     pub timeout_ms: i32,
     pub api_version: i16,
+    /// The client's connection, on the shard that sends the part.
+    pub connection: ConnectionId,
     /// The producer of the transactional batches, if the request has any.
     pub producer: Option<TransactionalProducer>,
     pub items: Vec<ProduceItem>,

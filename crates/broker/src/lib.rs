@@ -20,6 +20,7 @@ mod replica_sessions;
 mod routing;
 pub mod shard;
 mod transactions;
+mod validation;
 mod watch;
 
 pub use directories::{

@@ -139,7 +139,7 @@ impl ReplicaLog {
         }
     }
 
-    fn refused(&self, error: &AppendError, api_version: i16) -> AppendRefused {
+    pub fn refused(&self, error: &AppendError, api_version: i16) -> AppendRefused {
         let partition = self.stored.partition();
         let (message, records) = match error {
             AppendError::Refused(refusal) => {

@@ -5,11 +5,14 @@
 mod fuzzing;
 mod support;
 
+use actor::event::Event;
+use actor::schemas::{SchemaAnswer, SchemaId};
 use bytes::Bytes;
 use fuzzing::{each_seed, mutate, peak_of, pick, random_bytes};
 use platform::Random;
 use protocol::messages::*;
 use protocol::{ApiKey, Request, RequestHeader, Response, Writer};
+use records::{Batch, BatchBuilder, BatchOptions, Codec, Compression, Record, RecordHeader};
 use support::login_frames::{damaged_login, is_forbidden};
 use support::{Node, batch};
 use types::Uuid;
@@ -306,5 +309,62 @@ fn damaged_logins_never_reach_a_handler() {
             assert!(!replies.iter().any(|reply| is_forbidden(reply)), "{frames:?}");
         }
         node.log_in(0, "ann");
+    });
+}
+
+/// The batches have a valid checksum, so that the damage reaches the reader of schema ids.
+#[test]
+fn a_topic_with_schema_validation_accepts_only_damaged_batches_whose_ids_are_intact() {
+    const VALID: &[u8] = b"\0\0\0\0\x07value";
+    let mut node = Node::new(1);
+    node.create_topic(TOPIC, 1, &[("confluent.value.schema.validation", "true")]);
+    let connection = node.connect(0);
+    each_seed(500, |random| {
+        let compression = Compression::new(*pick(&Codec::ALL, random));
+        let mut builder = BatchBuilder::new(BatchOptions { compression, ..Default::default() });
+        for _ in 0..=random.below(3) {
+            let value = if random.one_in(4) { mutate(VALID, random) } else { VALID.to_vec() };
+            let header = [RecordHeader { key: b"__value_schema_id", value: Some(&value) }];
+            builder
+                .append(node.now.wall_ms, None, Some(&value), &header[..random.below(2) as usize])
+                .unwrap();
+        }
+        let mut bytes = builder.build().unwrap().to_vec();
+        let is_damaged = random.one_in(2);
+        if is_damaged {
+            let payload = mutate(&bytes.split_off(records::HEADER_SIZE), random);
+            bytes.extend(payload);
+            let (length, crc) = (bytes.len() as u32 - 12, records::crc32c(&bytes[21..]));
+            bytes[8..12].copy_from_slice(&length.to_be_bytes());
+            bytes[17..21].copy_from_slice(&crc.to_be_bytes());
+        }
+        let partition_data =
+            vec![produce_request::PartitionProduceData { index: 0, records: Some(bytes.clone().into()) }];
+        let topic_data = vec![produce_request::TopicProduceData {
+            name: TOPIC.into(),
+            partition_data,
+            ..Default::default()
+        }];
+        node.send(connection, 9, ProduceRequest { acks: 1, topic_data, ..Default::default() });
+        while let Some((shard, question)) = node.schema_questions.pop() {
+            let is_known = question.id == SchemaId::Number(7);
+            let answer =
+                if is_known { SchemaAnswer::Registered } else { SchemaAnswer::Refused(String::new()) };
+            node.step(shard, Event::SchemaChecked(Box::new((question, answer))));
+        }
+        let Some(Response::Produce(response)) = node.take_reply(connection) else { panic!("no answer") };
+        let is_accepted = response.responses[0].partition_responses[0].error_code == 0;
+        if is_accepted || !is_damaged {
+            let batch = Batch::exact(&bytes).unwrap();
+            let has_id = |record: Record<'_>| {
+                let header = record.headers.iter().find(|header| header.key == b"__value_schema_id");
+                let id = header.and_then(|header| header.value);
+                record.value.is_none_or(|value| id.unwrap_or(value).starts_with(&VALID[..5]))
+            };
+            assert_eq!(
+                batch.records(&batch.data(1 << 20).unwrap()).map(Result::unwrap).all(has_id),
+                is_accepted
+            );
+        }
     });
 }

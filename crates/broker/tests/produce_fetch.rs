@@ -1,6 +1,7 @@
 //! Produce, Fetch and ListOffsets as encoded frames, with one shard and with three.
 
 mod support;
+mod validation;
 
 use actor::event::ConnectionId;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};

@@ -106,3 +106,18 @@ fn changes_of_topics_must_follow_the_rules() {
         }
     }
 }
+
+#[test]
+fn schema_validation_needs_a_registry_if_the_controller_is_a_broker() {
+    const INVALID_CONFIG: i16 = 40;
+    let controller = [("process.roles", "controller"), ("listeners", "CONTROLLER://:9093")];
+    let registry = [("confluent.schema.registry.url", "http://registry")];
+    for (settings, code) in [(&[][..], INVALID_CONFIG), (&controller, 0), (&registry, 0)] {
+        let mut cluster = Harness::with(7, settings);
+        cluster.activate();
+        cluster.join(1);
+        let (found, message) =
+            create(&mut cluster, "t", (1, 1), "confluent.key.schema.validation=TRUE", false);
+        assert_eq!(found, code, "{message}");
+    }
+}

@@ -202,8 +202,8 @@ impl Quorum {
             Event::Sasl(update) => self.authenticator.update(update),
             // Nothing to do: listeners opened at runtime are client listeners, which the shards serve.
             Event::ListenerOpened { .. } => {}
-            // Log cleaner events do not apply here, because the metadata log is never compacted.
-            Event::Cleaned(_) => {}
+            // The metadata log is never compacted, and its records have no schema ids.
+            Event::Cleaned(_) | Event::SchemaChecked(_) => {}
             Event::ReadMetrics => self.report_metrics(turn),
             Event::Leave => self.begin_controlled_shutdown(turn),
             Event::Shutdown => self.begin_shutdown(turn),

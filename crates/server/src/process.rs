@@ -13,6 +13,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use actor::event::{ActorId, Effect, Event};
+use actor::schemas::SchemaQuestion;
 use metadata::configs::Properties;
 use platform::FileSystem;
 
@@ -27,7 +28,7 @@ use crate::mailboxes::Mailboxes;
 use crate::metrics::{Scrape, ScrapeCollector};
 use crate::reactor::{Actor, Mail, Notice, Reactor, ReactorOptions, Settings};
 use crate::sasl_listeners::Logins;
-use crate::services::NodeHandle;
+use crate::services::{NodeHandle, Stage};
 use crate::transport::Transport;
 
 /// A configured node that is not running yet. `S` is the type of its shards, `Q` that of its quorum.
@@ -313,6 +314,7 @@ impl Supervisor {
                     }
                 }
                 Notice::FetchKeys(url) => self.logins.fetch_keys(&url),
+                Notice::CheckSchema(shard, question) => self.check_schema(shard, *question),
                 Notice::ConnectionQuotas(rates, windows) => {
                     // Send the quotas to shard 0 only, because its thread accepts all client connections.
                     if let Some(first) = self.mailboxes.shards.first() {
@@ -364,7 +366,17 @@ impl Supervisor {
         }
         self.ready.store(true, std::sync::atomic::Ordering::Release);
         on_ready(&addresses);
+        self.handle.iter().for_each(|handle| handle.reach(Stage::Ready));
         Ok(())
+    }
+
+    fn check_schema(&self, shard: ActorId, question: SchemaQuestion) {
+        let (mailboxes, asked) = (self.mailboxes.clone(), question.clone());
+        let reply =
+            move |answer| mailboxes.post(shard, Mail::Event(Event::SchemaChecked(Box::new((asked, answer)))));
+        if let Some(handle) = &self.handle {
+            handle.check_schema(question, Box::new(reply));
+        }
     }
 
     /// Applies changes to the listeners and the connection limits. The first shard accepts the connections for all
@@ -396,6 +408,7 @@ impl Supervisor {
     fn stop(self, threads: Vec<JoinHandle<()>>) -> io::Result<ProcessEnd> {
         self.ready.store(false, std::sync::atomic::Ordering::Release);
         let shards: BTreeSet<ActorId> = self.mailboxes.actors().filter(|id| *id != ActorId::Quorum).collect();
+        self.handle.iter().for_each(|handle| handle.reach(Stage::Stopping));
         crate::audit::drain();
         self.mailboxes.post(ActorId::Quorum, Mail::Event(Event::Leave));
         if let Some(failure) = self.wait_for(Awaited::LeadershipTransfer) {

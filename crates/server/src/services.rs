@@ -4,8 +4,9 @@
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, mpsc};
 use std::time::Duration;
 
+pub use actor::schemas::{Field, SchemaAnswer, SchemaId, SchemaQuestion};
 use anyhow::Result;
-use metadata::configs::{Listener, Properties, StaticConfig};
+use metadata::configs::{Listener, NO_REGISTRY_ADVICE, Properties, StaticConfig};
 
 use crate::reactor::Notice;
 use crate::transport::ssl_properties;
@@ -17,6 +18,19 @@ pub(crate) const SCRAPE_TIME_MAX: Duration = Duration::from_secs(5);
 pub type StartServices<'a> = &'a dyn Fn(&Arc<NodeHandle>) -> Result<Vec<String>>;
 
 type Watcher = Box<dyn Fn(&NodeHandle) + Send>;
+type Action = Box<dyn FnOnce(&NodeHandle) + Send>;
+/// Takes the answer of the schema registry to the shard that has asked.
+pub type SchemaReply = Box<dyn FnOnce(SchemaAnswer) + Send>;
+type SchemaChecker = Box<dyn Fn(SchemaQuestion, SchemaReply) + Send + Sync>;
+
+/// A moment in the life of a node.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Stage {
+    /// The node has begun to serve clients.
+    Ready,
+    /// The node is about to hand its partitions over. It still serves clients.
+    Stopping,
+}
 
 pub struct NodeHandle {
     pub config: Arc<StaticConfig>,
@@ -25,6 +39,8 @@ pub struct NodeHandle {
     /// The configuration with its dynamic configs, once they are known.
     reconfigured: Mutex<Option<Arc<Properties>>>,
     watchers: Mutex<Vec<Watcher>>,
+    actions: Mutex<Vec<(Stage, Action)>>,
+    schema_checker: OnceLock<SchemaChecker>,
     notices: OnceLock<mpsc::Sender<Notice>>,
 }
 
@@ -35,8 +51,16 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 impl NodeHandle {
     /// A handle that belongs to no running node serves to check a configuration.
     pub fn new(config: Arc<StaticConfig>, ports: &[u16]) -> Arc<NodeHandle> {
-        let (reconfigured, watchers, notices) = Default::default();
-        Arc::new(NodeHandle { config, ports: ports.to_vec(), reconfigured, watchers, notices })
+        let (reconfigured, watchers, actions, schema_checker, notices) = Default::default();
+        Arc::new(NodeHandle {
+            config,
+            ports: ports.to_vec(),
+            reconfigured,
+            watchers,
+            actions,
+            schema_checker,
+            notices,
+        })
     }
 
     pub(crate) fn attach(&self, notices: mpsc::Sender<Notice>) {
@@ -51,6 +75,32 @@ impl NodeHandle {
     /// Calls `watcher` on the node's main thread after each change of the dynamic configs.
     pub fn watch(&self, watcher: impl Fn(&NodeHandle) + Send + 'static) {
         lock(&self.watchers).push(Box::new(watcher));
+    }
+
+    /// Calls `action` on the node's main thread at this stage. The node waits for it.
+    pub fn at(&self, stage: Stage, action: impl FnOnce(&NodeHandle) + Send + 'static) {
+        lock(&self.actions).push((stage, Box::new(action)));
+    }
+
+    pub(crate) fn reach(&self, stage: Stage) {
+        let due: Vec<_> = lock(&self.actions).extract_if(.., |(at, _)| *at == stage).collect();
+        due.into_iter().for_each(|(_, action)| action(self));
+    }
+
+    /// Sets what answers the questions of schema validation. `checker` must not block, and must reply to each question.
+    pub fn check_schemas_with(&self, checker: impl Fn(SchemaQuestion, SchemaReply) + Send + Sync + 'static) {
+        let _ = self.schema_checker.set(Box::new(checker));
+    }
+
+    pub(crate) fn check_schema(&self, question: SchemaQuestion, reply: SchemaReply) {
+        match self.schema_checker.get() {
+            Some(checker) => checker(question, reply),
+            None => {
+                let reason =
+                    format!("node {} has no schema registry. {NO_REGISTRY_ADVICE}", self.config.node_id);
+                reply(SchemaAnswer::Refused(reason));
+            }
+        }
     }
 
     /// The configuration with its dynamic configs.

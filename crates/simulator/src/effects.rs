@@ -48,6 +48,7 @@ impl World {
                 self.schedule_disk_job(machine, actor, Job::Write { token, directory, path, content });
             }
             Effect::Clean { cleaning, bytes } => self.schedule_cleaning(machine, actor, cleaning, bytes),
+            Effect::CheckSchema(question) => self.check_schema(machine, actor, *question),
             Effect::WakeAt { monotonic_us } => {
                 if let Some(node) = &mut self.machines[machine].node {
                     node.wake_at[actor] = monotonic_us;

@@ -37,6 +37,7 @@ mod replicas;
 mod restart;
 mod rolling_restart;
 mod scheduler;
+mod schema_registry;
 mod targeted_faults;
 mod trace;
 mod world;

@@ -34,6 +34,7 @@ use crate::invariants::quotas::Quotas;
 use crate::invariants::reassignments::Reassignments;
 use crate::invariants::replica_progress::ReplicaProgress;
 use crate::invariants::retention::CommittedEnds;
+use crate::invariants::schema_ids::SchemaIds;
 use crate::invariants::sessions::Sessions;
 use crate::invariants::survival::Survival;
 use crate::invariants::votes::Votes;
@@ -130,6 +131,7 @@ pub struct Model {
     pub logs: BTreeMap<TopicIdPartition, Log>,
     pub commits: Commits,
     pub compaction: compaction::History,
+    pub schema_ids: SchemaIds,
     pub deliveries: Deliveries,
     pub exactly_once: ExactlyOnce,
     pub ownership: Ownership,

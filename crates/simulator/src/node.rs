@@ -54,6 +54,7 @@ pub struct Cluster {
     /// How many bytes the metadata log grows between two snapshots. The log before a snapshot is deleted. If this is
     /// `None`, the log is never deleted.
     pub snapshot_bytes: Option<u64>,
+    pub has_schema_registry: bool,
     pub settings: Settings,
 }
 
@@ -386,6 +387,9 @@ fn properties(index: MachineIndex, paths: &[PathBuf], cluster: &Cluster) -> BTre
         ("broker.heartbeat.interval.ms", "400".into()),
     ];
     given.extend(crate::clients::application::broker_properties());
+    given.extend(
+        cluster.has_schema_registry.then(|| ("confluent.schema.registry.url", "http://registry".into())),
+    );
     if let Some(bytes) = cluster.snapshot_bytes {
         given.push(("metadata.log.max.record.bytes.between.snapshots", bytes.to_string()));
         given.push(("metadata.max.retention.bytes", bytes.to_string()));

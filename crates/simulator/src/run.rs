@@ -101,6 +101,7 @@ pub fn run(options: Options) -> Report {
         open_files: open_files(options.seed),
         snapshot_bytes: (adds_broker && added_broker_random.one_in(2))
             .then(|| 2000 + added_broker_random.below(20_000)),
+        has_schema_registry: crate::schema_registry::exists(options.seed),
         settings,
     });
     let machine = |(index, disk): (usize, u64)| {
@@ -154,6 +155,7 @@ pub fn run(options: Options) -> Report {
     crate::clients::copying::add_clients(&mut world, options.seed);
     crate::clients::application::add_clients(&mut world, options.seed);
     crate::clients::acls::add_clients(&mut world, options.seed);
+    crate::schema_registry::add_clients(&mut world, options.seed);
     world.run();
     Report {
         events: world.events,
@@ -373,6 +375,7 @@ impl World {
         }
         self.active_machines().into_iter().for_each(|machine| self.check_retention(machine));
         self.active_machines().into_iter().for_each(|machine| self.check_compacted_log(machine));
+        self.active_machines().into_iter().for_each(|machine| self.check_validated_log(machine));
         if self.is_cluster() {
             return self.compare();
         }

@@ -3,6 +3,7 @@
 
 use actor::event::{Address, ConnectionId, DiskFailure, DiskToken, Effect, Event};
 use actor::message::Message;
+use actor::schemas::{SchemaAnswer, SchemaQuestion};
 use platform::memory::MemoryFileSystem;
 use platform::{Random, Time};
 
@@ -110,6 +111,8 @@ pub enum NodeEvent {
     Disk(Job),
     /// A log cleaner worker runs one step of this pass, processing about this many bytes.
     Clean(Box<storage::Cleaning>, u64),
+    /// The schema registry answers.
+    SchemaChecked(Box<(SchemaQuestion, SchemaAnswer)>),
     Dialed(ConnectionId),
     DialFailed(ConnectionId),
     DiskDone {
@@ -364,6 +367,7 @@ impl World {
             }
             NodeEvent::Disk(job) => self.run_disk_job(machine, actor, job),
             NodeEvent::Clean(cleaning, bytes) => self.run_cleaning(machine, actor, cleaning, bytes),
+            NodeEvent::SchemaChecked(checked) => self.step(machine, actor, Event::SchemaChecked(checked)),
             NodeEvent::Dialed(connection) => self.step(machine, actor, Event::Dialed { connection }),
             NodeEvent::DialFailed(connection) => {
                 let reason = "connection refused".to_owned();

@@ -18,6 +18,13 @@ fn keeping_a_log_does_not_change_the_run() {
     assert_eq!(run(with_log).trace, run(options(5)).trace);
 }
 
+#[test]
+fn a_seed_with_schema_validation_passes() {
+    let report = run(options(1_000_002));
+    assert_eq!(report.violation, None);
+    assert!(report.coverage.kinds("schema registry") >= 4);
+}
+
 /// Seeds of a single node that once found a bug.
 #[test]
 fn seeds_that_once_found_a_bug_pass() {

@@ -1,7 +1,7 @@
 //! Produce: appends the batches of the request to the partitions that this broker leads. With acks=all the
 //! response waits until every in-sync replica has the records, and with `flush.messages=1` until they are on
 //! disk. With acks=0 there is no response; after an error the connection closes instead. The first batch of a
-//! transaction in a partition waits for `transactions::admission`.
+//! transaction in a partition waits for `transactions::admission`, and a batch with a new schema id for `validation`.
 
 use actor::authorizer::Operation;
 use actor::call::Call;
@@ -108,7 +108,7 @@ fn writable_topic(shard: &Shard, call: &Call, topic: &TopicProduceData) -> Resul
 
 impl ProduceState {
     /// Appends the batch if this shard owns its partition. Returns `None` if another shard has to append it, or if it
-    /// must first wait in `transactions::admission` for the transaction coordinator.
+    /// may have to wait for the transaction coordinator or the schema registry.
     fn append_or_pass_on(
         &mut self,
         shard: &mut Shard,
@@ -122,9 +122,8 @@ impl ProduceState {
             if partition.is_internal && !self.may_write_internal {
                 return Err(ErrorCode::InvalidTopicException);
             }
-            if let Some(producer) = &self.producer
-                && !shard.transactions.admission.continues_transaction(producer, partition)
-            {
+            let begins = |producer| !shard.transactions.admission.continues_transaction(producer, partition);
+            if shard.validation.applies_to(partition) || self.producer.as_ref().is_some_and(begins) {
                 push(&mut self.elsewhere, shard.id, item);
                 return Ok(None);
             }
@@ -158,6 +157,7 @@ impl ProduceState {
         // and would otherwise keep the whole request in memory.
         response.responses.iter_mut().for_each(|topic| topic.name = topic.name.detached());
         let parts = elsewhere.len() + usize::from(!pending.is_empty());
+        let connection = call.connection;
         let id = shard.begin_gather(call, Response::Produce(response), parts);
         if let Some(gather) = shard.requests.gathers.get_mut(id) {
             gather.acks = acks;
@@ -167,7 +167,7 @@ impl ProduceState {
                 transactional_id: producer.transactional_id.detached(),
                 ..*producer
             });
-            let part = ProducePart { acks, timeout_ms, api_version, producer, items };
+            let part = ProducePart { acks, timeout_ms, api_version, connection, producer, items };
             shard.send_part(turn, owner, id, Part::Produce(part));
         }
         if !pending.is_empty() {
@@ -234,7 +234,15 @@ fn push(parts: &mut Vec<(ShardId, Vec<ProduceItem>)>, owner: ShardId, item: Prod
 }
 
 /// Handles the batches that `handle` has passed on to this shard.
-pub(crate) fn run_part(shard: &mut Shard, turn: &mut Turn, origin: Origin, mut part: ProducePart) {
+pub(crate) fn run_part(shard: &mut Shard, turn: &mut Turn, origin: Origin, part: ProducePart) {
+    match shard.validation.is_used {
+        true => shard.validate(turn, origin, part),
+        false => write_part(shard, turn, origin, part),
+    }
+}
+
+/// Appends batches that need no schema validation, or have passed it.
+pub(crate) fn write_part(shard: &mut Shard, turn: &mut Turn, origin: Origin, mut part: ProducePart) {
     match part.producer.take() {
         Some(producer) => {
             shard.admit(turn, TransactionalWrite { origin, producer, content: Payload::Records(part) })
@@ -312,7 +320,7 @@ fn append(
 }
 
 /// Builds the error result for a batch that was rejected before it reached the log, and counts it in the metrics.
-fn refuse(shard: &mut Shard, index: i32, refusal: AppendRefused) -> PartitionProduceResponse {
+pub(crate) fn refuse(shard: &mut Shard, index: i32, refusal: AppendRefused) -> PartitionProduceResponse {
     let all = &mut shard.metrics.all_topics;
     all.produce_requests += 1;
     all.failed_produce_requests += 1;

@@ -72,6 +72,8 @@ impl Shard {
             Message::Image { image, changes, offset, kraft_version } => {
                 self.cluster.kraft_version = kraft_version;
                 self.on_image(turn, image, changes, offset);
+                // Batches that wait in a partition with a new leader are answered now.
+                self.advance_validation(turn);
                 for (from, message) in std::mem::take(&mut self.image.from_newer_images) {
                     self.receive_from_shard(turn, from, message);
                 }

@@ -72,6 +72,7 @@ pub struct Shard {
     pub(crate) coordinators: crate::coordinators::Coordinators,
     pub(crate) producer_ids: crate::handlers::init_producer_id::ProducerIds,
     pub(crate) transactions: crate::transactions::Transactions,
+    pub(crate) validation: crate::validation::Validation,
     cleaner: cleaner::Cleaner,
     quotas: quotas::Quotas,
     /// Receives and stores client telemetry. `None` on every shard except shard 0.
@@ -104,6 +105,7 @@ impl Shard {
             coordinators: crate::coordinators::Coordinators::new(&node),
             producer_ids: Default::default(),
             transactions: crate::transactions::Transactions::new(&node, &random),
+            validation: Default::default(),
             cleaner: Default::default(),
             quotas: quotas::Quotas::new(id, &node),
             telemetry: client_telemetry::receiver(id, &node),
@@ -140,6 +142,7 @@ impl Shard {
             Event::Message { from, message } => self.on_message(&mut turn, from, message),
             Event::DiskDone { token, result } => self.on_disk_done(&mut turn, token, result),
             Event::Cleaned(cleaning) => self.cleaner.on_step_done(cleaning),
+            Event::SchemaChecked(checked) => self.on_schema_answer(&mut turn, &checked.0, &checked.1),
             Event::Tick => self.on_tick(&mut turn),
             Event::ListenerOpened { id, listener } => {
                 drop(self.requests.later_listeners.insert(id, listener))

@@ -140,6 +140,7 @@ impl Shard {
 
     fn expire_producers(&mut self, turn: &Turn) {
         self.transactions.admission.expire_first_batches(turn.now.monotonic_us);
+        self.validation.expire_producers(turn.now.monotonic_us);
         for slot in self.partitions.all_slots() {
             if let Some(partition) = self.partitions.at_mut(slot) {
                 partition.log.stored.expire_producers(turn.now.wall_ms);

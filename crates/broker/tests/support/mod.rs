@@ -11,6 +11,7 @@ use actor::config::{Limits, Listener, LogDirectoryConfig, NodeConfig, Settings};
 use actor::event::{ActorId, ConnectionId, DiskToken, Effect, Event, ListenerId, ShardId};
 use actor::loggers::Levels;
 use actor::message::{Message, ProducerIdBlock};
+use actor::schemas::SchemaQuestion;
 use broker::{Directories, Shard, ShardLogs, ShardOptions};
 use bytes::Bytes;
 use metadata::configs::Properties;
@@ -51,6 +52,8 @@ pub struct Node {
     pub hold_disk: bool,
     pub held: Vec<(usize, Effect)>,
     pub flushes: usize,
+    /// The questions to the schema registry, each with its shard.
+    pub schema_questions: Vec<(usize, SchemaQuestion)>,
     /// If false, `Effect::Fatal` fails the test.
     pub fatal_allowed: bool,
     pub fatal: Vec<String>,
@@ -150,6 +153,7 @@ impl Node {
             hold_disk: false,
             held: Vec::new(),
             flushes: 0,
+            schema_questions: Vec::new(),
             fatal_allowed: false,
             fatal: Vec::new(),
             applied: Vec::new(),
@@ -458,6 +462,7 @@ impl Node {
                     self.disk_worked = true;
                     self.step(shard, Event::Cleaned(cleaning));
                 }
+                Effect::CheckSchema(question) => self.schema_questions.push((shard, *question)),
                 Effect::WakeAt { monotonic_us } => self.wake_at[shard] = monotonic_us,
                 Effect::Log { text, .. } | Effect::LogRefusal { text } => self.log.push(text),
                 Effect::Stopped => self.stopped += 1,

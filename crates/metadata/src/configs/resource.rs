@@ -6,6 +6,7 @@ use super::entry::Properties;
 use super::error::ConfigError;
 use super::group::{self, ClientMetricsError};
 use super::registry::Scope;
+use super::schema_validation;
 use super::static_config::StaticConfig;
 use super::topic;
 use super::topic_validation;
@@ -44,7 +45,8 @@ pub fn validate(
         Scope::Topic => {
             topic::validate_name(name).map_err(Refusal::InvalidTopic)?;
             let tiers = file.bool("remote.log.storage.system.enable");
-            topic_validation::validate(properties, tiers).map_err(Refusal::from)
+            topic_validation::validate(properties, tiers)?;
+            schema_validation::require_registry(properties, file).map_err(Refusal::from)
         }
         Scope::Broker => {
             parse_resource_name(name).map(drop).map_err(|why| Refusal::InvalidRequest(why.to_owned()))

@@ -3,6 +3,7 @@
 use super::definition::Definition;
 use super::entry::{ConfigLayers, Properties};
 use super::registry::{self, Scope};
+use super::schema_validation::SubjectStrategy;
 use super::value::Value;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -66,6 +67,9 @@ pub struct TopicConfig {
     pub segment_jitter_ms: i64,
     pub segment_ms: i64,
     pub unclean_leader_election_enable: bool,
+    /// Where the schema of a key or a value must be registered. `None` if it is not validated.
+    pub key_schema: Option<SubjectStrategy>,
+    pub value_schema: Option<SubjectStrategy>,
 }
 
 /// Reads effective values. A value that cannot be parsed counts as not set.
@@ -96,6 +100,10 @@ impl Reader<'_> {
 
     fn list(&self, name: &str) -> Vec<String> {
         self.value(name).and_then(|value| value.as_list().map(<[String]>::to_vec)).unwrap_or_default()
+    }
+
+    fn strategy(&self, switch: &str, name: &str) -> Option<SubjectStrategy> {
+        self.bool(switch).then(|| SubjectStrategy::named(&self.text(name)))
     }
 
     fn text(&self, name: &str) -> String {
@@ -150,7 +158,16 @@ impl TopicConfig {
             segment_jitter_ms: reader.i64("segment.jitter.ms"),
             segment_ms: reader.i64("segment.ms"),
             unclean_leader_election_enable: reader.bool("unclean.leader.election.enable"),
+            key_schema: reader
+                .strategy("confluent.key.schema.validation", "confluent.key.subject.name.strategy"),
+            value_schema: reader
+                .strategy("confluent.value.schema.validation", "confluent.value.subject.name.strategy"),
         }
+    }
+
+    /// Whether keys or values must carry the id of a registered schema.
+    pub fn validates_schemas(&self) -> bool {
+        self.key_schema.is_some() || self.value_schema.is_some()
     }
 }
 

@@ -69,6 +69,7 @@ impl<A: Actor> Reactor<A> {
                     self.notify(Notice::Fatal(format!("cannot start a thread for the log cleaner: {error}")));
                 }
             }
+            Effect::CheckSchema(question) => self.notify(Notice::CheckSchema(self.id, question)),
             Effect::WakeAt { monotonic_us } => self.wake_at_us = Some(monotonic_us),
             Effect::Metrics(metrics) => {
                 self.traffic.request_bytes = self.held.all() as i64;

@@ -103,6 +103,8 @@ pub enum Notice {
     FetchKeys(String),
     /// The SCRAM credentials or the ACLs are loaded or have changed.
     Permissions(Arc<actor::event::Permissions>),
+    /// A shard has a question for the schema registry.
+    CheckSchema(ActorId, Box<actor::schemas::SchemaQuestion>),
     /// An HTTP client wants to read all metrics.
     Scrape(std::sync::mpsc::Sender<Arc<Scrape>>),
 }

@@ -24,6 +24,7 @@ mod offsets;
 mod producer;
 mod quorum_admin;
 mod reassigner;
+mod schema_producer;
 mod standalone_consumer;
 pub mod stray_batches;
 
@@ -45,6 +46,7 @@ pub use observer::Observer;
 pub use producer::{Producer, over_quota};
 pub use quorum_admin::QuorumAdmin;
 pub use reassigner::Reassigner;
+pub use schema_producer::SchemaProducer;
 pub use standalone_consumer::StandaloneConsumer;
 pub use stray_batches::StrayBatchClient;
 

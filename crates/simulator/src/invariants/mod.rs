@@ -35,6 +35,7 @@ pub mod replies;
 pub mod request_memory;
 pub mod response_times;
 pub mod retention;
+pub mod schema_ids;
 pub mod sessions;
 pub mod survival;
 pub mod timestamps;

@@ -24,6 +24,7 @@ impl Shard {
             return configs.clone();
         }
         let config = Arc::new(self.cluster.topic_config(name));
+        self.validation.is_used |= config.validates_schemas();
         let for_log = storage_config(&config, self.cluster.producer_id_expiration_ms());
         let configs = TopicConfigs { config, for_log: Arc::new(for_log) };
         self.image.topic_configs = Some((topic_id, configs.clone()));

@@ -114,8 +114,11 @@ impl Shard {
         };
         let Some(gather) = self.requests.gathers.get_mut(id) else {
             // No `Gather` has this id, so the reply is not for a client request. It answers a part that this shard sent
-            // while handling a transaction.
-            return self.transactions.on_part_reply(id, reply);
+            // while validating schemas or handling a transaction.
+            if let Some(reply) = self.join_validated(turn, id, reply) {
+                self.transactions.on_part_reply(id, reply);
+            }
+            return;
         };
         handlers::fill(&mut gather.response, reply);
         gather.missing = gather.missing.saturating_sub(1);

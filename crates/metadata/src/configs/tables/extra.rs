@@ -53,6 +53,11 @@ pub(crate) static ROWS: &[Definition] = &[
         .doc("Whether the console and the REST API refuse all changes, whatever the ACLs allow."),
     boolean("barnabas.console.history", Text("true"))
         .doc("Whether a node with a console takes a sample each minute for the charts."),
+    string("barnabas.schema.registry.listener", Text(""))
+        .doc("Address of this node's schema registry, as host:port. auto means 127.0.0.1:8081 or the next free port; empty \
+              disables it."),
+    string("barnabas.schema.registry.file", Text(""))
+        .doc("File with further properties of this node's schema registry, as for Confluent's."),
     string("barnabas.alerts.file", Text(""))
         .doc("File with the rules and the receivers of alerts; empty disables them."),
     string("barnabas.audit.file", Text(""))

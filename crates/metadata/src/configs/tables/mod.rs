@@ -9,11 +9,12 @@ mod broker_security;
 mod client_metrics;
 mod extra;
 mod group;
+mod schemas;
 mod topic;
 
 use super::definition::Definition;
 
-pub(crate) static TOPIC: &[&[Definition]] = &[topic::ROWS];
+pub(crate) static TOPIC: &[&[Definition]] = &[topic::ROWS, schemas::TOPIC];
 pub(crate) static GROUP: &[&[Definition]] = &[group::ROWS];
 pub(crate) static CLIENT_METRICS: &[&[Definition]] = &[client_metrics::ROWS];
 pub(crate) static BROKER: &[&[Definition]] = &[
@@ -24,5 +25,6 @@ pub(crate) static BROKER: &[&[Definition]] = &[
     broker_security::ROWS,
     broker_remote::ROWS,
     extra::ROWS,
+    schemas::BROKER,
 ];
 pub(crate) static DYNAMIC_ONLY: &[Definition] = extra::QUOTAS;

@@ -1,0 +1,181 @@
+//! A producer for the topic that validates schemas, with several requests in flight. A valid one is idempotent, often
+//! registers a schema just before it uses it, and repeats each batch until it is acknowledged. An invalid one has an
+//! unknown id in each batch, beside the id that will be registered next.
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+use protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use protocol::messages::{CreateTopicsRequest, MetadataRequest, ProduceRequest};
+use protocol::{ApiKey, ErrorCode, Response, Str};
+use records::{BatchBuilder, BatchOptions, Codec, Compression};
+use types::{ProducerEpoch, ProducerId, TopicIdPartition};
+
+use super::Program;
+use crate::commands::{ClientContext, Reply};
+use crate::invariants::liveness::Progress;
+use crate::invariants::schema_ids::{TOPIC, value};
+use crate::model::Model;
+
+const IN_FLIGHT_MAX: usize = 4;
+
+#[derive(Default)]
+pub struct SchemaProducer {
+    /// `None` for the invalid producer.
+    id: Option<ProducerId>,
+    is_connected: bool,
+    is_created: bool,
+    /// The batches without a final answer, each with the sequence number after it.
+    unanswered: VecDeque<(Bytes, i32)>,
+    in_flight: usize,
+    next_sequence: i32,
+}
+
+impl SchemaProducer {
+    /// Its producer id is so high that no node assigns it during a run.
+    pub fn valid(number: i64) -> SchemaProducer {
+        SchemaProducer { id: Some(ProducerId((1 << 41) + number)), ..SchemaProducer::default() }
+    }
+
+    pub fn invalid() -> SchemaProducer {
+        SchemaProducer::default()
+    }
+
+    fn add_batch(&mut self, api: &mut ClientContext<'_>) {
+        let newest = &mut api.model.schema_ids.newest;
+        *newest += if self.id.is_some() && api.random.one_in(4) { 2 } else { 0 };
+        let known = [*newest, *newest, 0, 2 * api.random.below(*newest as u64 / 2 + 1) as i32];
+        let known = known[api.random.below(4) as usize];
+        let ids = if self.id.is_some() {
+            vec![known; 1 + api.random.below(3) as usize]
+        } else {
+            vec![known, *newest + 2, 1]
+        };
+        let compression = Compression::new(if api.random.one_in(4) { Codec::Lz4 } else { Codec::None });
+        let mut options = BatchOptions { compression, ..Default::default() };
+        if let Some(id) = self.id {
+            (options.producer_id, options.producer_epoch) = (id, ProducerEpoch(0));
+            options.base_sequence = self.next_sequence;
+        }
+        let mut batch = BatchBuilder::new(options);
+        for id in ids {
+            batch
+                .append(api.wall_ms, None, Some(&value(id, self.next_sequence)), &[])
+                .expect("a small record");
+            self.next_sequence += 1;
+        }
+        self.unanswered.push_back((batch.build().expect("a batch with records"), self.next_sequence));
+    }
+
+    fn send_batches(&mut self, api: &mut ClientContext<'_>) {
+        // A log accepts any sequence number from a new producer, so a change of the leader could reorder its first batches.
+        let is_new = self.id.is_some_and(|id| !api.model.schema_ids.acknowledged.contains_key(&id));
+        let in_flight_max = if is_new { 1 } else { IN_FLIGHT_MAX };
+        for _ in 0..=api.random.below(3) {
+            if self.unanswered.len() < in_flight_max && !api.model.producing_ended {
+                self.add_batch(api);
+            }
+        }
+        for (records, _) in self.unanswered.iter().skip(self.in_flight) {
+            let partition_data = vec![PartitionProduceData { index: 0, records: Some(records.clone()) }];
+            let topic =
+                TopicProduceData { name: Str::from_static(TOPIC), partition_data, ..Default::default() };
+            api.send(
+                9,
+                ProduceRequest { acks: -1, timeout_ms: 3000, topic_data: vec![topic], ..Default::default() },
+            );
+        }
+        self.in_flight = self.unanswered.len();
+    }
+
+    fn on_produced(&mut self, api: &mut ClientContext<'_>, code: i16) {
+        api.count_error(ApiKey::Produce, code);
+        let wrong = match (ErrorCode::from(code), self.id) {
+            (ErrorCode::None, Some(id)) => {
+                let end = self.unanswered.pop_front().map_or(0, |(_, end)| end);
+                api.model.schema_ids.acknowledged.insert(id, end);
+                return;
+            }
+            (ErrorCode::InvalidRecord, None) => return drop(self.unanswered.pop_front()),
+            (ErrorCode::None, None) => "has accepted an unknown schema id",
+            (ErrorCode::InvalidRecord, Some(_)) => "has refused a schema that was registered before",
+            (ErrorCode::OutOfOrderSequenceNumber, _) => "has let a batch overtake another of its connection",
+            _ => {
+                api.close();
+                return self.on_closed(api);
+            }
+        };
+        api.model.violation(format!("{TOPIC} {wrong}"));
+    }
+}
+
+fn create_topic(model: &Model) -> CreateTopicsRequest {
+    let mut configs = vec![("confluent.value.schema.validation", "true"), ("retention.ms", "-1")];
+    configs.extend((!model.is_lossless).then_some(("flush.messages", "1")));
+    let config =
+        |(name, value): (&str, &str)| CreatableTopicConfig { name: name.into(), value: Some(value.into()) };
+    let topic = CreatableTopic {
+        name: Str::from_static(TOPIC),
+        num_partitions: 1,
+        replication_factor: model.nodes.min(3) as i16,
+        configs: configs.into_iter().map(config).collect(),
+        ..Default::default()
+    };
+    CreateTopicsRequest { topics: vec![topic], timeout_ms: 5000, validate_only: false }
+}
+
+impl Program for SchemaProducer {
+    fn wake(&mut self, api: &mut ClientContext<'_>) {
+        let partition = api.model.schema_ids.partition;
+        if !std::mem::replace(&mut self.is_connected, true) {
+            api.connect_to_leader(partition.as_slice());
+        }
+        if partition.is_some() && self.is_created {
+            self.send_batches(api);
+        } else if std::mem::replace(&mut self.in_flight, 1) == 0 {
+            match self.is_created {
+                false => api.send(7, create_topic(api.model)),
+                true => api.send(12, MetadataRequest { topics: None, ..Default::default() }),
+            };
+        }
+    }
+
+    fn on_reply(&mut self, api: &mut ClientContext<'_>, reply: Reply) {
+        self.in_flight -= 1;
+        match &reply.response {
+            Response::CreateTopics(response) => {
+                let code = ErrorCode::from(response.topics[0].error_code);
+                self.is_created = matches!(code, ErrorCode::None | ErrorCode::TopicAlreadyExists);
+            }
+            Response::Metadata(response) => {
+                let topic = response.topics.iter().find(|topic| topic.name.as_deref() == Some(TOPIC));
+                let found = topic.map(|topic| TopicIdPartition { topic_id: topic.topic_id, partition: 0 });
+                api.model.schema_ids.partition = api.model.schema_ids.partition.or(found);
+            }
+            Response::Produce(response) => {
+                self.on_produced(api, response.responses[0].partition_responses[0].error_code)
+            }
+            _ => {}
+        }
+        api.wake_in_about(30_000);
+    }
+
+    fn on_closed(&mut self, api: &mut ClientContext<'_>) {
+        (self.is_connected, self.in_flight) = (false, 0);
+        api.wake_in_about(40_000);
+    }
+
+    fn progress(&self, _: &Model) -> Progress {
+        match (self.unanswered.len(), self.next_sequence) {
+            (0, 1..) => Progress::Good,
+            (left, sent) => {
+                Progress::Stuck(format!("it has sent {sent} records, and {left} batches have no answer"))
+            }
+        }
+    }
+
+    fn name(&self) -> &'static str {
+        "schema producer"
+    }
+}
