@@ -21,13 +21,15 @@ enum Part {
     Serdes,
     /// Three nodes, which are paused and killed under load
     Failover,
+    /// Confluent's producer against a node that validates schemas
+    Validation,
     /// The start, the memory and the look-ups
     Bench,
 }
 
 #[derive(Args)]
 pub struct SchemaRegistry {
-    #[arg(default_values = ["referee", "clients", "serdes", "failover"])]
+    #[arg(default_values = ["referee", "clients", "serdes", "failover", "validation"])]
     parts: Vec<Part>,
     /// The broker that keeps the topic
     #[arg(long, default_value = "barnabas")]
@@ -62,6 +64,7 @@ impl SchemaRegistry {
                 Part::Referee => referee()?,
                 Part::Clients => run("clients.py", &other_clients()?)?,
                 Part::Failover => run("failover.py", &[])?,
+                Part::Validation => run("validation.py", &[])?,
                 Part::Bench => {
                     install::debian("wrk")?;
                     run("bench.py", &[self.schemas.to_string()])?;

@@ -192,6 +192,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "gateway",
             "console",
             "schema-registry",
+            "barnabas-schema-client",
         ],
     ),
 ];

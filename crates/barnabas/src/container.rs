@@ -22,7 +22,7 @@ struct Arguments {}
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
     crate::arguments::parse::<Arguments>(arguments);
     crate::node::exit_code(
-        server::container::run(&|node| crate::console::NodeConsole::default().start(node))
+        server::container::run(&|node| crate::services::NodeServices::default().start(node))
             .and_then(crate::node::check_end),
     )
 }

@@ -14,7 +14,7 @@ use clap::Parser;
 #[command(
     bin_name = "barnabas links",
     after_help = "Kafka's tools also get a name without .sh.
-Even --force keeps kafka-run-class.sh and the scripts of tools that Barnabas lacks, such as Connect.
+Even --force keeps kafka-run-class.sh, Confluent's schema-registry-start, and the scripts of tools that Barnabas lacks, such as Connect.
 
 Examples:
   barnabas links ~/.cargo/bin
@@ -49,10 +49,11 @@ fn names() -> Vec<String> {
     tools.chain(zookeeper.map(String::from)).collect()
 }
 
-/// The names that never replace one of Kafka's scripts. Barnabas lacks these tools, and Kafka's scripts for them call
-/// `kafka-run-class.sh`.
+/// The names that never replace a script. Barnabas lacks these tools, and Kafka's scripts for them call
+/// `kafka-run-class.sh`. A script that starts Confluent's registry stays too, because that is a service of its own.
 fn optional_names() -> impl Iterator<Item = String> {
-    crate::missing_tools::names().chain(["kafka-run-class"]).map(|name| format!("{name}.sh"))
+    let tools = crate::missing_tools::names().chain(["kafka-run-class"]).map(|name| format!("{name}.sh"));
+    tools.chain(["schema-registry-start".to_owned()])
 }
 
 /// Creates the missing links. If an unrelated file already has one of the names, no links are created unless `force` is
@@ -104,6 +105,7 @@ mod tests {
         create(old, &folder, true).unwrap();
         assert!(!folder.join("kafka-run-class.sh").is_symlink());
         assert_eq!(script.read_link().unwrap(), old);
+        assert_eq!(folder.join("schema-registry-start").read_link().unwrap(), old);
         create(&folder.join("barnabas"), &folder, false).unwrap();
         assert_eq!(script.read_link().unwrap(), Path::new("barnabas"));
     }

@@ -24,6 +24,7 @@ mod resolver;
 mod run_class;
 mod schema_registry;
 mod secure;
+mod services;
 mod stop;
 mod storage;
 mod streams_demo;

@@ -20,7 +20,8 @@ Look at a cluster in a browser, or reach it with curl:
                                             Plain `barnabas` has them too, and prints their address
 
 Keep the schemas of Avro, Protobuf and JSON records:
-  schema-registry [FILE]                    a registry with Confluent's API and properties, on 127.0.0.1:8081
+  schema-registry [FILE]                    a registry with Confluent's API and properties, on 127.0.0.1:8081.
+                                            `barnabas --schema-registry` runs it inside the node
 
 Try a cluster of several nodes on this machine:
   cluster start|status|stop                 for example: barnabas cluster start --nodes 3

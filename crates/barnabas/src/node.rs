@@ -14,14 +14,15 @@ use server::configuration::{ConfigurationValues, environment_variables};
 use server::process::ProcessEnd;
 use server::start_check::{self, Startable};
 
-use crate::console::NodeConsole;
-use crate::{daemon, log_file};
+use crate::services::{AUTO, NodeServices};
+use crate::{daemon, log_file, schema_registry};
 
 /// Starts a node in the foreground. Ctrl-C, SIGTERM or SIGHUP shuts it down cleanly.
 #[derive(Parser)]
 #[command(after_help = "Examples:
   barnabas server
   barnabas server --port 19092 --data second
+  barnabas server --schema-registry
   barnabas server config/server.properties
   barnabas server config/server.properties --override log.dirs=/data --override num.partitions=3
 
@@ -50,6 +51,9 @@ struct Overrides {
     /// The directory for the node's data (log.dirs)
     #[arg(long, value_name = "DIR")]
     data: Option<String>,
+    /// Runs a schema registry too, on 127.0.0.1:8081 unless barnabas.schema.registry.listener is set
+    #[arg(long)]
+    schema_registry: bool,
     /// Overrides a value of the file; can be repeated
     #[arg(long = "override", value_name = "KEY=VALUE")]
     values: Vec<String>,
@@ -94,8 +98,8 @@ pub fn exit_code(outcome: anyhow::Result<()>) -> ExitCode {
 
 fn run(start: &Start) -> anyhow::Result<()> {
     let mut given = given(start.file.as_ref(), &start.overrides).map_err(anyhow::Error::msg)?;
-    let console = NodeConsole::reserve(&mut given)?;
-    check_end(server::node::run(&given, &|node| console.start(node), &|| {})?)
+    let services = NodeServices::reserve(&mut given)?;
+    check_end(server::node::run(&given, &|node| services.start(node), &|| {})?)
 }
 
 /// Returns `Ok` if the node stopped normally, or an error with the reason if it failed.
@@ -126,12 +130,14 @@ pub fn check_config(arguments: Vec<OsString>) -> ExitCode {
     }
     let name = file.display().to_string();
     let checked = given.check().map_err(|error| error.to_string()).and_then(|config| {
-        let with_console = |mut startable: Startable| {
-            startable.warnings.extend(NodeConsole::check(&config)?);
+        let with_services = |mut startable: Startable| {
+            let (warnings, lines) = NodeServices::check(&config)?;
+            startable.warnings.extend(warnings);
+            lines.iter().for_each(|line| println!("{line}"));
             Ok(startable)
         };
         start_check::check(&config, &name)
-            .and_then(with_console)
+            .and_then(with_services)
             .map_err(|error| format!("{name}: valid, but a node cannot start with this file: {error:#}"))
     });
     match checked {
@@ -165,6 +171,10 @@ fn given(file: Option<&PathBuf>, overrides: &Overrides) -> Result<ConfigurationV
     given.add_environment(environment_variables().map_err(|error| error.to_string())?);
     for text in &overrides.values {
         given.add_override(text).map_err(|error| error.to_string())?;
+    }
+    let key = schema_registry::LISTENER;
+    if overrides.schema_registry && given.values().get(key).is_none_or(String::is_empty) {
+        given.add_override(&format!("{key}={AUTO}")).map_err(|error| error.to_string())?;
     }
     if let Some(folder) = &overrides.data {
         given.set_data(folder).map_err(|error| error.to_string())?;

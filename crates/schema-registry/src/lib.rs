@@ -17,5 +17,5 @@ mod subject;
 #[cfg(test)]
 mod tests;
 
-pub use node::Registry;
+pub use node::{LookUp, Registry};
 pub use settings::Settings;

@@ -30,6 +30,8 @@ pub struct Settings {
     pub(crate) ssl: Properties,
     /// The registry's own login at the cluster.
     pub(crate) client: Properties,
+    /// Set inside a node: the properties with which callers log in at the cluster.
+    pub(crate) callers: Option<Properties>,
     pub(crate) needs_login: bool,
     pub(crate) topic: String,
     pub(crate) replication_factor: i16,
@@ -127,6 +129,26 @@ fn listener(url: &str) -> Option<Listener> {
 impl Settings {
     /// Reads Confluent's properties. The error names the property that is wrong.
     pub fn from_properties(properties: &Properties) -> Result<Settings, String> {
+        Settings::read(properties, None)
+    }
+
+    /// The settings of a registry in a node's process. It logs in with `own_login`, unless the properties have
+    /// `kafkastore.security.protocol`. Its callers log in with the properties `callers`. It creates its topic only when
+    /// there are enough brokers, because the first node of a cluster may be alone for a while.
+    pub fn inside_node(
+        properties: &Properties,
+        own_login: Properties,
+        callers: Properties,
+    ) -> Result<Settings, String> {
+        let mut settings = Settings::read(properties, Some(callers))?;
+        if !settings.client.contains_key("security.protocol") {
+            settings.client = own_login.into_iter().chain(settings.client).collect();
+        }
+        ClusterOptions::from_properties(&settings.client).map_err(|error| error.to_string())?;
+        Ok(settings)
+    }
+
+    fn read(properties: &Properties, callers: Option<Properties>) -> Result<Settings, String> {
         let mut unread =
             Unread(properties.iter().map(|(name, value)| (name.clone(), value.trim().to_owned())).collect());
         let levels = format!("one of {}", Level::ALL.map(Level::name).join(", "));
@@ -141,6 +163,7 @@ impl Settings {
             )?,
             ssl: unread.0.extract_if(.., |name, _| name.starts_with("ssl.")).collect(),
             client: unread.client(),
+            callers,
             needs_login: unread.is_second(&["authentication.method"], ["NONE", "BASIC"])?.unwrap_or(false),
             topic: unread.text(&["kafkastore.topic"]).unwrap_or_else(|| "_schemas".to_owned()),
             replication_factor: unread
@@ -181,7 +204,9 @@ impl Settings {
             self.warnings.push("ssl.* has no effect on clients without an https listener".to_owned());
         }
         let has_sasl = self
-            .client
+            .callers
+            .as_ref()
+            .unwrap_or(&self.client)
             .get("security.protocol")
             .is_some_and(|name| name.to_ascii_uppercase().starts_with("SASL_"));
         match (self.needs_login, has_sasl) {

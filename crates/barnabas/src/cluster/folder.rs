@@ -2,10 +2,12 @@
 //! secured cluster also has the files of `barnabas secure`.
 
 use std::fs;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 
+use crate::schema_registry::LISTENER;
 use crate::secure::{ADMIN_FILE, AUTHORITY_FILE};
 
 pub struct Folder(PathBuf);
@@ -47,11 +49,25 @@ impl Folder {
         self.0.join(format!("node-{id}.log"))
     }
 
-    /// The line with which the node has announced its console at its last start.
-    pub fn console_line(&self, id: u16) -> Option<String> {
+    /// The URL with which the node has announced this service at its last start.
+    pub fn announced(&self, id: u16, service: &str) -> Option<String> {
         let log = String::from_utf8_lossy(&fs::read(self.log(id)).ok()?).into_owned();
         let (_, since_start) = log.rsplit_once(" is ready on ")?;
-        since_start.lines().find(|line| line.starts_with("Console: ")).map(str::to_owned)
+        since_start.lines().find_map(|line| line.strip_prefix(service)?.strip_prefix(": ")).map(str::to_owned)
+    }
+
+    /// Gives the node a schema registry. Returns false if its file has one already.
+    pub fn add_schema_registry(&self, id: u16) -> Result<bool> {
+        let path = self.properties(id);
+        let bytes = fs::read(&path).with_context(|| path.display().to_string())?;
+        let properties = client::parse_properties(&bytes).with_context(|| path.display().to_string())?;
+        if properties.get(LISTENER).is_some_and(|address| !address.trim().is_empty()) {
+            return Ok(false);
+        }
+        ensure!(!bytes.contains(&0), "{} is UTF-16. Add {LISTENER}=auto to it yourself", path.display());
+        let mut file = fs::OpenOptions::new().append(true).open(&path)?;
+        write!(file, "\n{LISTENER}=auto\n").with_context(|| path.display().to_string())?;
+        Ok(true)
     }
 
     fn pid_file(&self, id: u16) -> PathBuf {

@@ -22,6 +22,7 @@ const DEFAULT_FOLDER: &str = "barnabas-cluster";
     after_help = "Examples:
   barnabas cluster start --nodes 3
   barnabas cluster start --secure         with TLS, logins and ACLs
+  barnabas cluster start --schema-registry
   barnabas cluster status
   barnabas cluster status --watch         leaders, lag and in-sync replicas, every second
   barnabas cluster status --json --bootstrap-server localhost:9092
@@ -52,6 +53,9 @@ enum Command {
         /// Create the nodes with TLS, logins and ACLs, as `barnabas secure --host localhost` does
         #[arg(long)]
         secure: bool,
+        /// Run a schema registry on every node, from now on
+        #[arg(long)]
+        schema_registry: bool,
     },
     /// Prints the state of the cluster. Fails if anything is wrong with it
     Status {
@@ -86,8 +90,13 @@ pub fn is_cluster_command(arguments: &[OsString]) -> bool {
 fn print_first_steps(folder: &Folder) -> anyhow::Result<()> {
     let nodes = folder.existing_nodes()?;
     println!();
-    if let Some(line) = nodes.iter().find_map(|node| folder.console_line(node.id)) {
-        println!("{line}");
+    let registries: Vec<String> =
+        nodes.iter().filter_map(|node| folder.announced(node.id, "Schema registry")).collect();
+    if !registries.is_empty() {
+        println!("Schema registry: {}", registries.join(","));
+    }
+    if let Some(url) = nodes.iter().find_map(|node| folder.announced(node.id, "Console")) {
+        println!("Console: {url}");
         if let Some(file) = folder.command_config() {
             println!("  browser   log in as admin, with the password in {file}");
         }
@@ -117,10 +126,10 @@ pub fn run(arguments: &[OsString]) -> ExitCode {
     let arguments: Arguments = crate::arguments::parse(std::iter::once(&name).chain(arguments).cloned());
     let folder = Folder::new(arguments.folder);
     let outcome = match arguments.command {
-        Command::Start { nodes, port, secure } => {
+        Command::Start { nodes, port, secure, schema_registry } => {
             // `start` succeeds once all nodes are serving. Replicas that have not caught up yet are reported, but do
             // not make the command fail.
-            nodes::start(&folder, nodes, port, secure)
+            nodes::start(&folder, nodes, port, secure, schema_registry)
                 .and_then(|()| status::print(&folder))
                 .and_then(|_| print_first_steps(&folder))
                 .map(|()| true)

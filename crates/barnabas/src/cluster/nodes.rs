@@ -24,7 +24,13 @@ const DEFAULT_COUNT: u16 = 3;
 const DEFAULT_PORT: u16 = 9092;
 
 /// Starts all nodes and waits until they serve requests. `count` and `port` are `None` unless the user specified them.
-pub fn start(folder: &Folder, count: Option<u16>, port: Option<u16>, is_secure: bool) -> Result<()> {
+pub fn start(
+    folder: &Folder,
+    count: Option<u16>,
+    port: Option<u16>,
+    is_secure: bool,
+    has_registry: bool,
+) -> Result<()> {
     let existing = folder.nodes()?;
     if existing.is_empty() {
         let count = count.unwrap_or(DEFAULT_COUNT);
@@ -45,6 +51,13 @@ pub fn start(folder: &Folder, count: Option<u16>, port: Option<u16>, is_secure: 
         check_unchanged(folder, &existing, count, port)?;
     }
     let nodes = folder.existing_nodes()?;
+    for &Node { id, .. } in nodes.iter().filter(|_| has_registry) {
+        if folder.add_schema_registry(id)? && folder.running_pid(id).is_some() {
+            println!(
+                "Node {id} is running. It gets its schema registry when you stop it and start it again."
+            );
+        }
+    }
     let stopped = nodes.iter().filter(|node| folder.running_pid(node.id).is_none());
     check_ports(stopped.flat_map(|node| [node.port, node.port.saturating_add(1)]))?;
     let mut launched = BTreeMap::new();

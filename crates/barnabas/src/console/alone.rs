@@ -70,7 +70,7 @@ fn serve(arguments: Arguments) -> Result<()> {
     };
     warnings.extend(plan.check()?);
     warnings.iter().for_each(|warning| warn(warning));
-    let socket = bind(&plan.address, &[])?;
+    let socket = bind(&plan.address)?;
     let (_server, url) = plan.start(socket)?;
     println!("Console: {url}");
     loop {

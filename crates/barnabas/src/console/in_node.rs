@@ -5,15 +5,15 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use anyhow::{Context, Result, bail, ensure};
-use client::Properties;
 use console::Alerts;
-use gateway::Target;
+use gateway::{Target, TargetRegistry};
 use metadata::configs::{Listener, StaticConfig};
 use server::configuration::{ConfigurationValues, ValueSource};
 use server::node::warn;
 use server::services::NodeHandle;
 
-use super::{AUTO, Plan, bind, check_address, https, read_properties};
+use super::{FIRST_PORT, Plan, bind, https};
+use crate::services::{self, check_address, is_loopback, read_properties, setting};
 
 const LISTENER: &str = "barnabas.console.listener";
 const SECURITY: &str = "barnabas.console.security";
@@ -28,38 +28,20 @@ pub struct NodeConsole {
 }
 
 impl NodeConsole {
-    /// Replaces `auto` by the address that is bound, so that other nodes find it in this node's configs.
     pub fn reserve(given: &mut ConfigurationValues) -> Result<NodeConsole> {
         let is_default = given.place(LISTENER) == Some(&ValueSource::Default);
-        let config =
-            given.check().ok().filter(|config| setting(config, LISTENER).is_some_and(|it| it == AUTO));
-        let Some(config) = config.filter(|config| config.roles.broker) else {
-            return Ok(NodeConsole { is_default, ..NodeConsole::default() });
-        };
-        let metrics =
-            setting(&config, "barnabas.metrics.listener").and_then(|it| it.rsplit(':').next()?.parse().ok());
-        let reserved: Vec<u16> =
-            config.listeners.iter().map(|listener| listener.port).chain(metrics).collect();
-        let Ok(socket) = bind(AUTO, &reserved) else {
-            return Ok(NodeConsole { is_default, ..NodeConsole::default() });
-        };
-        given.add_override(&format!("{LISTENER}={}", socket.local_addr()?))?;
-        Ok(NodeConsole { socket: Mutex::new(Some(socket)), is_default })
+        Ok(NodeConsole { socket: Mutex::new(services::reserve(given, LISTENER, FIRST_PORT)?), is_default })
     }
 
     /// Fails as the start would, and returns the warnings.
-    pub fn check(config: &StaticConfig) -> Result<Vec<String>> {
-        let node = NodeHandle::new(
-            Arc::new(config.clone()),
-            &config.listeners.iter().map(|it| it.port).collect::<Vec<_>>(),
-        );
-        plan(&node)?.map_or_else(|| Ok(unused(config)), |plan| plan.check().context(LISTENER))
+    pub fn check(node: &Arc<NodeHandle>) -> Result<Vec<String>> {
+        plan(node)?.map_or_else(|| Ok(unused(&node.config)), |plan| plan.check().context(LISTENER))
     }
 
     /// Returns the line that announces the console.
-    pub fn start(&self, node: &Arc<NodeHandle>) -> Result<Vec<String>> {
+    pub fn start(&self, node: &Arc<NodeHandle>, registry: Option<TargetRegistry>) -> Result<Vec<String>> {
         let reserved = self.socket.lock().unwrap_or_else(PoisonError::into_inner).take();
-        let plan = match plan(node) {
+        let mut plan = match plan(node) {
             Ok(Some(plan)) => plan,
             Ok(None) => {
                 unused(&node.config).iter().for_each(|warning| warn(warning));
@@ -69,7 +51,14 @@ impl NodeConsole {
             Err(error) => return Err(error),
         };
         plan.check().context(LISTENER)?.iter().for_each(|warning| warn(warning));
-        let socket = reserved.map_or_else(|| bind(&plan.address, &[]), Ok).context(LISTENER)?;
+        let is_open = !is_loopback(check_address(&plan.address)?) && !plan.targets[0].needs_login();
+        match registry {
+            Some(registry) if is_open && registry.client.has_login() => warn(
+                "the console does not use the schema registry, because every visitor would get the node's login there",
+            ),
+            _ => plan.targets[0].registry = plan.targets[0].registry.take().or(registry),
+        }
+        let socket = reserved.map_or_else(|| bind(&plan.address), Ok).context(LISTENER)?;
         let keys = plan.keys.clone();
         let (server, url) = plan.start(socket)?;
         if let Some(keys) = keys {
@@ -88,10 +77,6 @@ impl NodeConsole {
         }
         Ok(vec![format!("Console: {url}")])
     }
-}
-
-fn setting<'a>(config: &'a StaticConfig, name: &str) -> Option<&'a str> {
-    config.str(name).filter(|value| !value.is_empty())
 }
 
 /// Warnings about the settings that only a node with a console uses.
@@ -140,13 +125,10 @@ fn plan(node: &Arc<NodeHandle>) -> Result<Option<Plan>> {
     }))
 }
 
-/// A listener that protects comes first, so that the console does not open a plain one that is meant for brokers.
 fn listener(node: &NodeHandle) -> Result<&Listener> {
     let all: Vec<&Listener> = node.client_listeners().collect();
     let Some(name) = setting(&node.config, SECURITY) else {
-        let best =
-            all.iter().min_by_key(|listener| (!listener.protocol.has_sasl(), !listener.protocol.has_tls()));
-        return best.copied().with_context(|| format!("{LISTENER}: this node has no listener for clients"));
+        return services::safest_listener(node).context(LISTENER);
     };
     all.iter().copied().find(|listener| listener.name.eq_ignore_ascii_case(name)).with_context(|| {
         let names: Vec<&str> = all.iter().map(|listener| listener.name.as_str()).collect();
@@ -154,26 +136,8 @@ fn listener(node: &NodeHandle) -> Result<&Listener> {
     })
 }
 
-/// The connections of callers trust what the listener trusts. They never get the node's own key or login.
 fn target(node: &NodeHandle, listener: &Listener, address: &str) -> Result<Target> {
-    let mut properties = Properties::new();
-    let mut needs_certificate = false;
-    if listener.protocol.has_tls() {
-        properties = node.ssl_properties(listener);
-        needs_certificate =
-            properties.get("ssl.client.auth").is_some_and(|it| it.trim().eq_ignore_ascii_case("required"));
-        properties.retain(|key, _| {
-            key.starts_with("ssl.truststore.") || key == "ssl.endpoint.identification.algorithm"
-        });
-    }
-    if listener.protocol.has_sasl() {
-        let all = node.properties();
-        let own = all.get(&format!("listener.name.{}.sasl.enabled.mechanisms", listener.name.to_lowercase()));
-        let mechanisms = own.or_else(|| all.get("sasl.enabled.mechanisms")).map_or("GSSAPI", String::as_str);
-        properties.insert("sasl.mechanism".to_owned(), mechanisms.to_owned());
-    }
-    properties.insert("security.protocol".to_owned(), listener.protocol.name().to_owned());
-    properties.insert("bootstrap.servers".to_owned(), address.to_owned());
+    let mut properties = services::caller_properties(node, listener, address);
     if let Some(path) = setting(&node.config, CLIENT_FILE) {
         let given = read_properties(Path::new(path)).context(CLIENT_FILE)?;
         if given.keys().any(|key| key.starts_with("ssl.truststore.")) {
@@ -181,7 +145,9 @@ fn target(node: &NodeHandle, listener: &Listener, address: &str) -> Result<Targe
         }
         properties.extend(given);
     }
-    if needs_certificate && !properties.keys().any(|key| key.starts_with("ssl.keystore.")) {
+    if services::needs_certificate(node, listener)
+        && !properties.keys().any(|key| key.starts_with("ssl.keystore."))
+    {
         bail!(
             "{LISTENER}: listener {} needs a client certificate, and only its user has the key. Name a listener with SASL \
              in {SECURITY}",

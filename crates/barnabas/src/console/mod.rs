@@ -4,58 +4,25 @@ mod alone;
 mod file;
 mod in_node;
 
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::TcpListener;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Result, ensure};
 use barnabas_http::{Accounts, Attempt, Certificates, Security, Server, Service};
 use client::Properties;
 use console::{Alerts, Watching};
 use gateway::{Gateway, Options, Target};
 
+use crate::services::{self, AUTO, check_address, is_loopback, read_properties};
 pub use alone::{Arguments, run};
 pub use in_node::NodeConsole;
 
-const AUTO: &str = "auto";
 const FIRST_PORT: u16 = 8080;
 
-/// Binds `host:port`. `auto` takes the first free port of loopback from 8080 on that is not `reserved`.
-fn bind(address: &str, reserved: &[u16]) -> Result<TcpListener> {
-    if !address.eq_ignore_ascii_case(AUTO) {
-        check_address(address)?;
-        return TcpListener::bind(address).with_context(|| format!("cannot listen on {address}"));
-    }
-    let ports =
-        (FIRST_PORT..FIRST_PORT + 100).chain([0]).filter(|port| *port == 0 || !reserved.contains(port));
-    ports
-        .filter_map(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).ok())
-        .next()
-        .context("no port is free")
-}
-
-/// Returns the host of a valid address.
-fn check_address(address: &str) -> Result<&str> {
-    match address.rsplit_once(':') {
-        _ if address.eq_ignore_ascii_case(AUTO) => Ok("127.0.0.1"),
-        Some((host, port)) if !host.is_empty() && !host.contains("//") && port.parse::<u16>().is_ok() => {
-            Ok(host)
-        }
-        _ => bail!("'{address}' is neither auto nor host:port, such as 127.0.0.1:8080"),
-    }
-}
-
-fn is_loopback(host: &str) -> bool {
-    let address = host.trim_matches(['[', ']']).parse::<std::net::IpAddr>();
-    host.eq_ignore_ascii_case("localhost") || address.is_ok_and(|ip| ip.to_canonical().is_loopback())
-}
-
-fn read_properties(path: &std::path::Path) -> Result<Properties> {
-    let bytes = std::fs::read(path).with_context(|| path.display().to_string())?;
-    let mut properties = client::parse_properties(&bytes).with_context(|| path.display().to_string())?;
-    properties.values_mut().for_each(|value| value.truncate(value.trim_end().len()));
-    Ok(properties)
+fn bind(address: &str) -> Result<TcpListener> {
+    services::bind(address, FIRST_PORT, &[])
 }
 
 /// All that a console needs, whichever way it was configured.

@@ -11,7 +11,7 @@ fn console_url(output: &str) -> String {
 }
 
 /// Stops a local cluster when it is dropped.
-struct Stopper<'a>(&'a User);
+pub struct Stopper<'a>(pub &'a User);
 
 impl Drop for Stopper<'_> {
     fn drop(&mut self) {

@@ -3,6 +3,7 @@
 mod commands;
 mod console;
 mod outage;
+mod schemas;
 mod secrets;
 mod secured;
 mod starts;

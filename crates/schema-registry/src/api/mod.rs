@@ -19,6 +19,7 @@ use gateway::ApiError;
 use serde::Serialize;
 use serde_json::json;
 
+pub use parsing::parse;
 pub use request::Request;
 
 use crate::record::Record;

@@ -20,6 +20,7 @@ impl Logins {
         // Callers trust what the registry trusts, and get nothing of its own login.
         let mut properties = settings.client.clone();
         properties.retain(|name, _| !name.starts_with("sasl."));
+        let properties = settings.callers.clone().unwrap_or(properties);
         let target = Target::new("kafkastore", properties).map_err(|error| error.to_string())?;
         Ok(Logins(Gateway::new(vec![target], Options::default())))
     }

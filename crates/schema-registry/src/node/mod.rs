@@ -2,6 +2,7 @@
 
 mod election;
 mod logins;
+mod look_up;
 mod reader;
 mod serving;
 mod shared_state;
@@ -16,6 +17,8 @@ use std::time::Duration;
 use client::{Cluster, TopicPartition};
 use tokio::sync::{Semaphore, oneshot, watch};
 
+pub use look_up::LookUp;
+
 use crate::Settings;
 use crate::settings::Listener;
 use crate::state::State;
@@ -29,6 +32,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// A registry that runs until this is dropped. It then leaves its group, and its listeners answer with the status 503.
 pub struct Registry {
     urls: Vec<String>,
+    node: Arc<Node>,
     stop: Option<oneshot::Sender<()>>,
     thread: Option<JoinHandle<()>>,
 }
@@ -54,7 +58,16 @@ impl Registry {
     /// Creates the topic if it is missing, reads it to its end, and then serves the listeners. Blocks until then.
     pub fn start(settings: Settings) -> Result<Registry, String> {
         let sockets = settings.listeners.iter().map(bind).collect::<Result<Vec<_>, _>>()?;
-        let bound: Vec<Listener> = sockets.iter().map(|(_, listener)| listener.clone()).collect();
+        Registry::start_on(settings, sockets)
+    }
+
+    /// Like `start`, with a bound socket for each listener.
+    pub fn start_on(settings: Settings, sockets: Vec<TcpListener>) -> Result<Registry, String> {
+        let bound = sockets.iter().zip(&settings.listeners).map(|(socket, listener)| {
+            let port = socket.local_addr().map_err(|error| error.to_string())?.port();
+            Ok(Listener { port, ..listener.clone() })
+        });
+        let bound = bound.collect::<Result<Vec<_>, String>>()?;
         let mut options =
             client::ClusterOptions::from_properties(&settings.client).map_err(|error| error.to_string())?;
         options.config.warn = |text| tracing::warn!("schema registry: {text}");
@@ -87,11 +100,12 @@ impl Registry {
             .map_err(|error| error.to_string())?;
         let registry = Registry {
             urls: bound.iter().map(|each| url(each.has_tls, &each.host, each.port)).collect(),
+            node: Arc::clone(&node),
             stop: Some(stop),
             thread: Some(thread),
         };
         loaded.recv().map_err(|error| error.to_string())??;
-        for ((socket, _), security) in sockets.into_iter().zip(securities) {
+        for (socket, security) in sockets.into_iter().zip(securities) {
             serving::start(&node, socket, security).map_err(|error| error.to_string())?;
         }
         Ok(registry)
@@ -100,6 +114,11 @@ impl Registry {
     /// The URL of each listener, with the port that is bound.
     pub fn urls(&self) -> &[String] {
         &self.urls
+    }
+
+    /// Lets this process read the schemas.
+    pub fn look_up(&self) -> LookUp {
+        LookUp(Arc::clone(&self.node))
     }
 }
 
@@ -139,12 +158,10 @@ impl Node {
     }
 }
 
-fn bind(listener: &Listener) -> Result<(TcpListener, Listener), String> {
+fn bind(listener: &Listener) -> Result<TcpListener, String> {
     let failed =
         |error| format!("cannot listen on {}: {error}", url(listener.has_tls, &listener.host, listener.port));
-    let socket = TcpListener::bind((listener.host.as_str(), listener.port)).map_err(failed)?;
-    let port = socket.local_addr().map_err(failed)?.port();
-    Ok((socket, Listener { port, ..listener.clone() }))
+    TcpListener::bind((listener.host.as_str(), listener.port)).map_err(failed)
 }
 
 fn url(has_tls: bool, host: &str, port: u16) -> String {

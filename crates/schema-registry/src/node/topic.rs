@@ -64,6 +64,9 @@ impl Node {
     async fn create(&self, admin: &Admin, brokers: usize) -> Result<(), Error> {
         let wanted = self.settings.replication_factor;
         let replication_factor = wanted.min(brokers.max(1).try_into().unwrap_or(i16::MAX));
+        if replication_factor < wanted && self.settings.callers.is_some() {
+            return Err(Error::Broker(ErrorCode::NotEnoughReplicas, None));
+        }
         let configs =
             vec![CreatableTopicConfig { name: "cleanup.policy".into(), value: Some("compact".into()) }];
         let name = self.settings.topic.as_str();
