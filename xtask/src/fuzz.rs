@@ -21,7 +21,7 @@ const TARGETS: &[(&str, &[&str])] = &[
     ("metadata", &["--test", "fuzz"]),
     ("coordinator", &["--test", "fuzz", "--test", "transaction_fuzz", "--test", "transaction_random"]),
     ("coordinator", &["--test", "consumer_random", "--test", "streams"]),
-    ("barnabas-streams", &["--lib", "rules"]),
+    ("streams-rules", &["--lib"]),
     ("streams-dsl", &["--test", "dsl", "fuzz::"]),
     ("quota", &["--test", "rules"]),
     ("telemetry", &["--test", "pushes"]),

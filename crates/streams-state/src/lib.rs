@@ -12,14 +12,13 @@ mod spec;
 mod state;
 mod store;
 mod table;
-mod task_id;
 
 pub use context::{RecordContext, RecordMetadata};
 pub use error::Error;
 pub use spec::{StoreKind, StoreSpec, is_legal_name};
 pub use state::{OpenStore, SharedStore, State, StateOptions, StoreSize};
 pub use store::{ChangelogRecord, Flushed, Found, Key, Log, Put, Role, Row, Scan, Store, Version};
-pub use task_id::TaskId;
+pub use streams_rules::TaskId;
 
 /// Immutable bytes. Up to 20 of them need no allocation, and a clone never copies more.
 type Blob = fjall::Slice;

@@ -9,7 +9,7 @@ use crate::budget::{Budget, Budgets};
 use crate::directory::{Directory, random_id};
 use crate::disk::{Engine, Lsm};
 use crate::store::Checkpoint;
-use crate::table::Table;
+use crate::table::{Table, Uses};
 use crate::{Error, Result, Store, StoreSpec, TaskId};
 
 /// The memory that all stores of a process share.
@@ -29,7 +29,7 @@ impl Default for StateOptions {
     }
 }
 
-/// The size of one store of one task.
+/// The size of one store of one task, and its use since it was opened.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoreSize {
     /// The task.
@@ -42,6 +42,12 @@ pub struct StoreSize {
     pub rows_in_memory: usize,
     /// The size of the writes in its cache.
     pub cached_bytes: usize,
+    /// The reads of single rows.
+    pub reads: u64,
+    /// Those of the reads that had to ask the disk.
+    pub disk_reads: u64,
+    /// The rows that were written or deleted, also by restoring.
+    pub writes: u64,
 }
 
 /// All stores of a process. Clones share them.
@@ -203,12 +209,22 @@ impl State {
 
     /// Removes the files of a task that is not open.
     pub fn remove_task(&self, task: TaskId) -> Result<()> {
+        self.remove(task, None)
+    }
+
+    /// Removes the files of one store of a task that is not open.
+    pub fn remove_store(&self, task: TaskId, store: &str) -> Result<()> {
+        self.remove(task, Some(store))
+    }
+
+    fn remove(&self, task: TaskId, only: Option<&str>) -> Result<()> {
         let open = self.open_stores();
         if open.keys().any(|(id, _)| *id == task) {
             return Err(Error::TaskIsOpen(task));
         }
         let Some(engine) = &self.0.engine else { return Ok(()) };
-        self.on_disk().iter().filter(|((id, _), _)| *id == task).try_for_each(|(_, name)| engine.remove(name))
+        let is_meant = |(id, store): &(TaskId, String)| *id == task && only.is_none_or(|only| only == store);
+        self.on_disk().iter().filter(|(id, _)| is_meant(id)).try_for_each(|(_, name)| engine.remove(name))
     }
 
     /// The sizes of the open stores.
@@ -217,7 +233,17 @@ impl State {
         let size = |((task, name), store): ((TaskId, String), SharedStore)| {
             let store = store.lock();
             let (disk_bytes, rows_in_memory) = store.size();
-            StoreSize { task, store: name, disk_bytes, rows_in_memory, cached_bytes: store.cached_bytes() }
+            let Uses { reads, disk_reads, writes } = store.uses();
+            StoreSize {
+                task,
+                store: name,
+                disk_bytes,
+                rows_in_memory,
+                cached_bytes: store.cached_bytes(),
+                reads,
+                disk_reads,
+                writes,
+            }
         };
         stores.into_iter().map(size).collect()
     }

@@ -22,6 +22,14 @@ pub(crate) struct Table {
     /// The keys of the entries that are not copies.
     order: Option<BTreeSet<Blob>>,
     backing: Option<Backing>,
+    pub uses: Uses,
+}
+
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Uses {
+    pub reads: u64,
+    pub disk_reads: u64,
+    pub writes: u64,
 }
 
 struct Entry {
@@ -37,6 +45,8 @@ struct Backing {
     copies: Share,
     /// The reads from disk that found no room for a copy.
     misses: usize,
+    /// Whether rows have left the memory since `take_has_forgotten`.
+    has_forgotten: bool,
 }
 
 /// The value that a write replaced.
@@ -56,15 +66,18 @@ impl Table {
             unsaved: Share::new(&budgets.unsaved),
             copies: Share::new(&budgets.copies),
             misses: 0,
+            has_forgotten: false,
         };
         Table { backing: Some(backing), ..Table::default() }
     }
 
     pub fn get(&mut self, key: &[u8]) -> Result<Option<Blob>> {
+        self.uses.reads += 1;
         if let Some(entry) = self.entries.get(key) {
             return Ok(entry.value.clone());
         }
         let Some(backing) = &mut self.backing else { return Ok(None) };
+        self.uses.disk_reads += 1;
         let value = backing.disk.get(key)?;
         let bytes = row_bytes(key, value.as_ref());
         if backing.copies.has_room_for(bytes) {
@@ -77,10 +90,31 @@ impl Table {
             if backing.misses > 8 * self.entries.capacity() {
                 self.entries.retain(|_, entry| !entry.is_copy);
                 backing.copies.clear();
-                backing.misses = 0;
+                (backing.misses, backing.has_forgotten) = (0, true);
             }
         }
         Ok(value)
+    }
+
+    /// For a row that is in memory if it exists.
+    pub fn get_from_memory(&mut self, key: &[u8]) -> Option<Blob> {
+        self.uses.reads += 1;
+        self.entries.get(key)?.value.clone()
+    }
+
+    /// Whether copies were dropped since the last call, so that only the disk has their rows.
+    pub fn take_has_forgotten(&mut self) -> bool {
+        self.backing.as_mut().is_some_and(|backing| std::mem::take(&mut backing.has_forgotten))
+    }
+
+    /// Drops rows that no read can reach any more from the memory of a table on disk, also those that are not saved.
+    pub fn forget(&mut self, is_expired: impl Fn(&[u8]) -> bool) {
+        let Some(backing) = &mut self.backing else { return };
+        for (key, entry) in self.entries.extract_if(|key, _| is_expired(key)) {
+            let share = if entry.is_copy { &mut backing.copies } else { &mut backing.unsaved };
+            share.exchange(row_bytes(&key, entry.value.as_ref()), 0);
+        }
+        self.order = None;
     }
 
     /// The value at the last `save`.
@@ -89,6 +123,7 @@ impl Table {
     }
 
     pub fn set(&mut self, key: &[u8], value: Option<Blob>) -> Previous {
+        self.uses.writes += 1;
         if value.is_none() && self.backing.is_none() {
             self.order.as_mut().map(|order| order.remove(key));
             return Previous::Known(self.entries.remove(key).and_then(|entry| entry.value));
@@ -164,7 +199,7 @@ impl Table {
             self.entries.values_mut().for_each(|entry| entry.is_copy = true);
         } else {
             backing.copies.clear();
-            self.entries = HashMap::default();
+            (self.entries, backing.has_forgotten) = (HashMap::default(), true);
         }
         backing.unsaved.clear();
         self.order = None;

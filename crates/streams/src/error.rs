@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use crate::rules;
+
 /// An error of the runtime.
 #[derive(thiserror::Error)]
 #[non_exhaustive]
@@ -45,5 +47,32 @@ impl fmt::Debug for RunError {
 impl From<streams_state::Error> for RunError {
     fn from(error: streams_state::Error) -> RunError {
         RunError::Topology(error.into())
+    }
+}
+
+impl From<rules::Error> for RunError {
+    fn from(error: rules::Error) -> RunError {
+        match error {
+            rules::Error::Broker(code, text) => client::Error::Broker(code, text).into(),
+            rules::Error::Unanswered(text) => client::Error::TimedOut(text).into(),
+            rules::Error::Unsupported(api) => client::Error::Unsupported(api).into(),
+            rules::Error::Unusable(text) => client::Error::Config(text).into(),
+            rules::Error::MissingSourceTopics(names) => RunError::MissingSourceTopics(names),
+            rules::Error::Partitions(text) => RunError::Partitions(text),
+            rules::Error::Group(text) => RunError::Group(text),
+            rules::Error::ShutdownRequested => RunError::ShutdownRequested,
+        }
+    }
+}
+
+/// An error of a request or a lookup, as the rules take it.
+pub(crate) fn for_rules(error: impl Into<RunError>) -> rules::Error {
+    match error.into() {
+        RunError::Cluster(client::Error::Broker(code, text)) => rules::Error::Broker(code, text),
+        RunError::Cluster(client::Error::Unsupported(api)) => rules::Error::Unsupported(api),
+        RunError::Cluster(error) if error.is_retriable() => rules::Error::Unanswered(error.to_string()),
+        RunError::MissingSourceTopics(names) => rules::Error::MissingSourceTopics(names),
+        RunError::Partitions(text) => rules::Error::Partitions(text),
+        other => rules::Error::Unusable(other.to_string()),
     }
 }

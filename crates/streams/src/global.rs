@@ -10,6 +10,7 @@ use client::{Cluster, EARLIEST, ErrorCode, LATEST, PartitionReader, TopicPartiti
 use streams_topology::{Input, Task};
 
 use crate::instance::Shared;
+use crate::rules::restore::{Log, Restoring};
 use crate::signal::{duration, now_ms, wall_ms};
 use crate::thread::{Control, feed};
 use crate::{RunError, TaskId, lookups};
@@ -30,7 +31,7 @@ pub async fn run(shared: &Arc<Shared>, control: &Control) -> Result<(), RunError
     let (mut globals, signal) = (Vec::new(), &control.link.thread);
     let is_stopped = || control.must_stop.load(Ordering::Acquire);
     for subtopology in shared.plan.global_subtopologies() {
-        let id = TaskId { subtopology: subtopology.id, partition: -1 };
+        let id = TaskId::global(subtopology.id);
         let stopping = async {
             while !is_stopped() {
                 signal.wait_until(i64::MAX).await;
@@ -56,6 +57,7 @@ pub async fn run(shared: &Arc<Shared>, control: &Control) -> Result<(), RunError
             had_work |= global.process(&mut reader, settings.global.config.max_poll_records)?;
         }
         if !shared.has_global_stores_ready() && globals.iter().all(|global| global.ends.is_empty()) {
+            globals.iter_mut().for_each(|global| global.task.set_filling(false));
             shared.on_global_stores_ready();
         }
         if now_ms() >= save_at_ms || globals.iter().any(|global| global.task.wants_commit()) {
@@ -98,13 +100,16 @@ impl Global {
             Ok(Ok((
                 lookups::offsets(cluster, &partitions, EARLIEST).await?,
                 lookups::offsets(cluster, &partitions, LATEST).await?,
+                lookups::topic_ids(cluster, &partitions).await?,
             )))
         };
         let found = lookups::retrying(duration(shared.settings.task_timeout_ms), bounds).await?;
-        let (starts, ends) = found.map_err(|name| RunError::MissingSourceTopics(name.clone()))?;
+        let (starts, ends, ids) = found.map_err(|name| RunError::MissingSourceTopics(name.clone()))?;
         let mut task = shared.open_task(id)?;
         let fits = |(partition, start): (&TopicPartition, &i64)| {
-            task.global_offset(partition).is_none_or(|offset| (*start..=ends[partition]).contains(&offset))
+            let log = Log { start: *start, end: ends[partition], limit: None };
+            Restoring::begin(task.global_offset(partition), log).is_some()
+                && task.belongs_to(&partition.topic, ids[partition])
         };
         if !starts.iter().all(fits) {
             tracing::warn!(
@@ -114,10 +119,12 @@ impl Global {
             drop(task);
             shared.state()?.remove_task(id)?;
             task = shared.open_task(id)?;
+            ids.iter().for_each(|(partition, id)| _ = task.belongs_to(&partition.topic, *id));
         }
         for (partition, start) in &starts {
             reader.read_from(partition, task.global_offset(partition).unwrap_or(*start));
         }
+        task.set_filling(true);
         task.start(
             starts.into_keys().map(|partition| Input { partition, committed: None }).collect(),
             wall_ms(),

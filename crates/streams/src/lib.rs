@@ -6,9 +6,6 @@
 mod config;
 mod error;
 mod events;
-#[cfg(test)]
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod global;
 mod instance;
 mod lookups;
@@ -16,7 +13,6 @@ mod member;
 mod metrics;
 #[cfg(feature = "http")]
 mod queries;
-pub mod rules;
 mod signal;
 mod streams;
 mod thread;
@@ -32,6 +28,7 @@ pub use queries::{Answer, QueryError, QueryOptions, QueryServer, RemoteQuery, Se
 pub use rules::handover::{Host, Hosts};
 pub use streams::{Streams, run};
 pub use streams_dsl::*;
+use streams_rules as rules;
 pub use streams_topology::*;
 
 /// Tests the examples in the manual of the Processor API.

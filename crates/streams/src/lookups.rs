@@ -1,11 +1,13 @@
 //! What the runtime asks the cluster about topics and offsets, and the creation of internal topics.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use client::messages::MetadataResponse;
 use client::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use client::{Admin, Cluster, Error, ErrorCode, GroupOffsets, IsolationLevel, LATEST, Str, TopicPartition};
+use client::{
+    Admin, Cluster, Error, ErrorCode, GroupOffsets, IsolationLevel, LATEST, Str, TopicPartition, Uuid,
+};
 use tokio::time::{Instant, sleep};
 
 use crate::RunError;
@@ -116,6 +118,26 @@ pub async fn create_internal_topics(
     Ok((layout, existing))
 }
 
+/// The current id of each partition's topic. It is zero with brokers that have no topic ids.
+pub async fn topic_ids<'a>(
+    cluster: &Cluster,
+    partitions: impl IntoIterator<Item = &'a TopicPartition>,
+) -> Result<BTreeMap<TopicPartition, Uuid>, Error> {
+    let partitions = Vec::from_iter(partitions);
+    let names = Vec::from_iter(BTreeSet::from_iter(partitions.iter().map(|one| &*one.topic)));
+    let topics = if names.is_empty() { Vec::new() } else { quietly(cluster, Some(&names)).await?.topics };
+    let id = |partition: &TopicPartition| {
+        let topic = topics.iter().find(|topic| topic.name.as_deref() == Some(&partition.topic));
+        let code = topic.map_or(ErrorCode::UnknownTopicOrPartition.code(), |topic| topic.error_code);
+        let text = |error| {
+            Error::Broker(code.into(), Some(format!("Cannot use the topic {}: {error}", partition.topic)))
+        };
+        Error::check(code, None).map_err(text)?;
+        Ok((partition.clone(), topic.map_or(Uuid::ZERO, |topic| topic.topic_id)))
+    };
+    partitions.into_iter().map(id).collect()
+}
+
 /// Lists the offsets of partitions at one time, such as `LATEST`. Records of open transactions count.
 pub async fn offsets<'a>(
     cluster: &Cluster,
@@ -141,8 +163,13 @@ pub async fn offsets_at(
 }
 
 /// What the leader of a classic group must know to assign the tasks.
-pub async fn survey(cluster: &Cluster, group_id: &str, topics: &Topics) -> Result<Survey, RunError> {
-    let (layout, existing) = create_internal_topics(cluster, topics).await?;
+pub async fn survey(
+    admin: &Cluster,
+    cluster: &Cluster,
+    group_id: &str,
+    topics: &Topics,
+) -> Result<Survey, RunError> {
+    let (layout, existing) = create_internal_topics(admin, topics).await?;
     let (mut logs, mut inputs, mut end_sums) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
     for (task, partitions) in &layout.tasks {
         let Some(one) = topics.subtopologies.get(&task.subtopology).filter(|one| one.is_stateful()) else {

@@ -10,16 +10,16 @@ use client::messages::{
 };
 use client::{ApiRequest, Cluster, Connection, CoordinatorKind, Error, ErrorCode, Uuid};
 
-use crate::RunError;
 use crate::config::Protocol;
+use crate::error::for_rules;
 use crate::instance::Shared;
-use crate::lookups;
 use crate::rules::classic_member::{self, ClassicMember};
 use crate::rules::handover::{Ending, Handover, Profile, Step};
 use crate::rules::layout::Counts;
 use crate::rules::millis;
 use crate::rules::streams_member::{self, StreamsMember};
 use crate::signal::{Signal, duration, lock, now_ms, wall_ms};
+use crate::{RunError, lookups, rules};
 
 /// How long a warning that the broker cannot assign tasks waits, because the reason is often gone soon.
 const OBSTACLE_WARNING_MS: i64 = 3000;
@@ -28,6 +28,8 @@ const OBSTACLE_WARNING_MS: i64 = 3000;
 #[derive(Debug, Default)]
 pub struct Link {
     handover: Mutex<Handover>,
+    /// The address of the coordinator that has answered the member last.
+    pub coordinator: Mutex<String>,
     pub thread: Arc<Signal>,
     pub member: Signal,
 }
@@ -66,9 +68,10 @@ impl Driver {
         // The broker creates missing topics too, but then assigns their tasks only after its assignment interval. So
         // the member tries first, and leaves all errors but those of its own settings to the broker.
         let created =
-            until_leaving(&link, lookups::create_internal_topics(&self.cluster, &self.shared.topics)).await;
-        if let Err(RunError::Cluster(error @ Error::Config(_))) = created {
-            link.handover().fail(error.into());
+            until_leaving(&link, lookups::create_internal_topics(&self.shared.admin, &self.shared.topics))
+                .await;
+        if let Err(error @ rules::Error::Unusable(_)) = created {
+            link.handover().fail(error);
             return link.thread.raise();
         }
         let random = |half: u8| RandomState::new().hash_one(half) as i64;
@@ -87,7 +90,7 @@ impl Driver {
                 }
                 Step::Do(streams_member::Request::Heartbeat(request)) => {
                     let code = |response: &StreamsGroupHeartbeatResponse| response.error_code;
-                    let outcome = self.call(&*request, Duration::ZERO, code).await;
+                    let outcome = self.call(&*request, Duration::ZERO, code).await.map_err(for_rules);
                     member.on_heartbeat(now_ms(), outcome, &mut link.handover());
                 }
             }
@@ -110,7 +113,8 @@ impl Driver {
         let options = shared.settings.assignor.clone();
         let mut member = ClassicMember::new(profile, Arc::clone(&shared.topics), options, counts_age_ms);
         loop {
-            let step = member.step(now_ms(), &mut link.handover(), || shared.offset_sums());
+            let own = link.handover().running().clone();
+            let step = member.step(now_ms(), &mut link.handover(), || shared.offset_sums(&own));
             link.thread.raise();
             match step {
                 Step::End => return,
@@ -140,8 +144,12 @@ impl Driver {
                 member.on_joined(now_ms(), outcome, &mut link.handover());
             }
             Request::Survey => {
-                let survey =
-                    lookups::survey(&self.cluster, &self.shared.settings.application_id, &self.shared.topics);
+                let survey = lookups::survey(
+                    &self.shared.admin,
+                    &self.cluster,
+                    &self.shared.settings.application_id,
+                    &self.shared.topics,
+                );
                 let outcome = until_leaving(&link, survey).await;
                 member.on_survey(now_ms(), wall_ms(), outcome);
             }
@@ -189,6 +197,7 @@ impl Driver {
             ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable
         ) {
             self.coordinator = Some(connection.clone());
+            connection.address().clone_into(&mut lock(&self.link.coordinator));
         }
         Ok(response)
     }
@@ -204,17 +213,17 @@ impl Drop for Unanswered<'_> {
 }
 
 /// Gives up `work` with a retriable error when the thread wants to leave the group.
-async fn until_leaving<T, E: From<Error>>(
+async fn until_leaving<T, E: Into<RunError>>(
     link: &Link,
     work: impl Future<Output = Result<T, E>>,
-) -> Result<T, E> {
+) -> Result<T, rules::Error> {
     let leaving = async {
         while link.handover().ending != Some(Ending::Leave) {
             link.member.wait_until(i64::MAX).await;
         }
     };
     tokio::select! {
-        outcome = work => outcome,
-        () = leaving => Err(Error::Disconnected("the member is leaving".to_owned()).into()),
+        outcome = work => outcome.map_err(for_rules),
+        () = leaving => Err(rules::Error::Unanswered("the member is leaving".to_owned())),
     }
 }

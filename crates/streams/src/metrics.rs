@@ -135,6 +135,9 @@ impl Metrics {
             families.add("store_disk_bytes", &labels, size.disk_bytes);
             families.add("store_rows_in_memory", &labels, size.rows_in_memory);
             families.add("store_cache_bytes", &labels, size.cached_bytes);
+            families.add("store_reads_total", &labels, size.reads);
+            families.add("store_disk_reads_total", &labels, size.disk_reads);
+            families.add("store_writes_total", &labels, size.writes);
         }
         let family = |(name, lines): (&str, String)| {
             let kind = if name.ends_with("_total") { "counter" } else { "gauge" };

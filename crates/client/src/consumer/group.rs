@@ -121,6 +121,11 @@ impl Group {
         Ok(found)
     }
 
+    /// Makes the next request look the coordinator up.
+    pub fn forget_coordinator(&self) {
+        self.state().coordinator = None;
+    }
+
     /// Makes the next request to the coordinator use a new connection. The broker may still be holding a JoinGroup on
     /// the old connection, which would block all requests behind it.
     pub fn abandon_join(&self) {

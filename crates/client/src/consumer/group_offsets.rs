@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use protocol::ErrorCode;
 use types::TopicPartition;
 
 use super::group::{Group, Identity};
@@ -25,6 +26,17 @@ impl GroupOffsets {
         partitions: &[TopicPartition],
     ) -> Result<BTreeMap<TopicPartition, Committed>, Error> {
         offsets::committed(&self.0, partitions).await
+    }
+
+    /// Fails with the retriable code `NotCoordinator` unless the calls go to this `Connection::address`. The coordinator
+    /// is then looked up again. A former coordinator that does not know of its successor answers with old offsets, so
+    /// a member must ask the broker that has given it its partitions.
+    pub async fn check_coordinator(&self, address: &str) -> Result<(), Error> {
+        if self.0.coordinator().await?.address() == address {
+            return Ok(());
+        }
+        self.0.forget_coordinator();
+        Err(Error::Broker(ErrorCode::NotCoordinator, None))
     }
 
     /// Commits offsets as this member.

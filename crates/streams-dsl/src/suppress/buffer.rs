@@ -1,5 +1,5 @@
-//! The buffer of a suppression in one task. Its store has the rows as of the last commit, and only a commit writes the
-//! changelog, so that a key with many updates costs one record there.
+//! The buffer of a suppression in one task. Its store has the rows as of the last commit, and as a rule only a commit
+//! writes the changelog, so that a key with many updates costs one record there.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,6 +10,9 @@ use crate::buffered::Buffered;
 
 pub(super) type Store = KeyValueStore<Bytes, Bytes>;
 
+/// The most rows that have left and are not written yet. The limits of the buffer do not count them.
+const DEPARTED_ROWS_MAX: usize = 4096;
+
 #[derive(Default)]
 pub(super) struct Buffer {
     /// The buffer time and the key of each row.
@@ -17,6 +20,7 @@ pub(super) struct Buffer {
     /// The rows that have changed since the last commit. `None` is a row that has left.
     changed: BTreeMap<Bytes, Option<Buffered>>,
     size: usize,
+    departures: usize,
 }
 
 impl Buffer {
@@ -81,13 +85,22 @@ impl Buffer {
         Ok(self.get(context, store, key)?.map(|row| (key.clone(), row)))
     }
 
-    pub fn remove(&mut self, key: Bytes, row: &Buffered) {
+    pub fn remove(
+        &mut self,
+        context: &mut TaskContext,
+        store: &Store,
+        key: Bytes,
+        row: &Buffered,
+    ) -> Outcome {
         self.size -= key.len() + row.size();
         self.order.remove(&(row.buffer_time, key.clone()));
         self.changed.insert(key, None);
+        self.departures += 1;
+        if self.departures >= DEPARTED_ROWS_MAX { self.commit(context, store) } else { Ok(()) }
     }
 
     pub fn commit(&mut self, context: &mut TaskContext, store: &Store) -> Outcome {
+        self.departures = 0;
         let version = [Header { key: "v".into(), value: Some(Bytes::from_static(&[3])) }];
         while let Some((key, row)) = self.changed.pop_first() {
             let headers: &[Header] = if row.is_some() { &version } else { &[] };

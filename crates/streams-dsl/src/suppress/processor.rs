@@ -135,7 +135,7 @@ impl<K: Item, V: Item> Processor<K, Change<V>> for Suppression<K, V> {
         while let Some((key, row)) = self.due_row(context)? {
             // The row leaves also if it cannot be read, so that an application that goes on does not meet it again.
             let outcome = self.emit(context, &key, &row);
-            lock(&self.buffer).remove(key, &row);
+            lock(&self.buffer).remove(context, &self.store, key, &row)?;
             outcome?;
         }
         Ok(())

@@ -307,3 +307,18 @@ fn mistakes_are_named() {
     check("all, none".parse::<Optimization>().unwrap_err().to_string(), "`all` is not an optimization");
     assert_eq!(" ALL ".parse::<Optimization>().unwrap(), Optimization::ALL);
 }
+
+#[test]
+fn a_suppression_does_not_keep_departed_rows_until_the_commit() {
+    let builder = StreamsBuilder::new();
+    let updates = builder.stream::<String, i32>("in").flat_map_values(|count| 0..count);
+    updates.to_table().suppress(Suppressed::until_time_limit(ms(0)).name("held"));
+    let driver = uncached(&builder);
+    driver.input_topic::<String, i32>("in").pipe("k", 5000).unwrap();
+    let changelog = driver.output_topic::<String, Bytes>("app-held-store-changelog");
+    assert_eq!(
+        changelog.read_records().unwrap().len(),
+        2,
+        "one deletion at the limit, and one at the commit"
+    );
+}

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use fjall::config::{PartitioningPolicy, PinningPolicy};
-use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode};
+use fjall::{CompressionType, Database, Keyspace, KeyspaceCreateOptions, KvSeparationOptions, PersistMode};
 
 use super::{Disk, Engine, Span};
 use crate::budget::{Budget, Share};
@@ -23,6 +23,8 @@ const ROW_BYTES: usize = 64;
 const JOURNAL_BYTES: u64 = 64 << 20;
 /// A write of this size goes straight into a table file, past the journal and the memtable.
 const INGESTION_BYTES: usize = 2 << 20;
+/// A value of this size is kept apart from its key, so that compactions do not write it again and again.
+const SEPARATE_VALUE_BYTES: u32 = 512;
 
 #[derive(Clone)]
 pub(crate) struct Lsm(Arc<Shared>);
@@ -95,7 +97,9 @@ impl Lsm {
         // `Tree::write` decides when a memtable is flushed. fjall would ask again at each write, and a single worker
         // blocks for ever if these requests fill its queue.
         let options = || {
+            let separation = KvSeparationOptions::default().separation_threshold(SEPARATE_VALUE_BYTES);
             KeyspaceCreateOptions::default()
+                .with_kv_separation(Some(separation.compression(CompressionType::None)))
                 .max_memtable_size(u64::MAX)
                 .filter_block_partitioning_policy(PartitioningPolicy::new([false, true]))
                 .index_block_partitioning_policy(PartitioningPolicy::new([false, true]))

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::layout::{CHECKPOINT, Layout};
+use client::Uuid;
+
+use super::layout::{self, CHECKPOINT, Layout};
 use super::{Role, Store};
 use crate::disk::Disk;
 use crate::{Blob, Result, StoreSpec};
@@ -20,6 +22,8 @@ pub(crate) struct Checkpoint {
     pub sequence: i64,
     /// The segments before this one are empty.
     pub first_segment: i64,
+    /// The id of the topic to which the offsets belong, or zeros if it is not known.
+    pub topic_id: (i64, i64),
     /// The next offset to read, for each partition of the changelog. Only a global store has several.
     pub offsets: BTreeMap<i32, i64>,
 }
@@ -27,25 +31,33 @@ pub(crate) struct Checkpoint {
 impl Checkpoint {
     pub fn new(spec: &StoreSpec, topic: &str) -> Checkpoint {
         let Layout { is_indexed, segment_ms, .. } = Layout::of(spec.kind);
-        let format = format!("1 {} {segment_ms} {is_indexed} {topic}", spec.kind.name());
-        Checkpoint { format, stream_time: -1, sequence: 0, first_segment: i64::MIN, offsets: BTreeMap::new() }
+        let format = format!("2 {} {segment_ms} {is_indexed} {topic}", spec.kind.name());
+        Checkpoint::empty(format)
+    }
+
+    fn empty(format: String) -> Checkpoint {
+        Checkpoint {
+            format,
+            stream_time: -1,
+            sequence: 0,
+            first_segment: i64::MIN,
+            topic_id: (0, 0),
+            offsets: BTreeMap::new(),
+        }
     }
 
     /// None for a new table. A checkpoint that this version cannot read has an empty format.
     pub fn read(disk: &dyn Disk) -> Result<Option<Checkpoint>> {
-        let unknown = Checkpoint {
-            format: String::new(),
-            stream_time: -1,
-            sequence: 0,
-            first_segment: i64::MIN,
-            offsets: BTreeMap::new(),
-        };
-        Ok(disk.get(CHECKPOINT)?.map(|bytes| Checkpoint::decode(&bytes).unwrap_or(unknown)))
+        Ok(disk
+            .get(CHECKPOINT)?
+            .map(|bytes| Checkpoint::decode(&bytes).unwrap_or(Checkpoint::empty(String::new()))))
     }
 
     fn encode(&self) -> Blob {
         let offsets = self.offsets.iter().flat_map(|(partition, offset)| [i64::from(*partition), *offset]);
-        let numbers = [self.stream_time, self.sequence, self.first_segment].into_iter().chain(offsets);
+        let numbers = [self.stream_time, self.sequence, self.first_segment, self.topic_id.0, self.topic_id.1]
+            .into_iter()
+            .chain(offsets);
         self.format.bytes().chain([0]).chain(numbers.flat_map(i64::to_be_bytes)).collect()
     }
 
@@ -54,8 +66,9 @@ impl Checkpoint {
         let format = String::from_utf8(parts.next()?.to_vec()).ok()?;
         let mut numbers = parts.next()?.as_chunks().0.iter().map(|bytes| i64::from_be_bytes(*bytes));
         let (stream_time, sequence, first_segment) = (numbers.next()?, numbers.next()?, numbers.next()?);
+        let topic_id = (numbers.next()?, numbers.next()?);
         let offsets = std::iter::from_fn(|| Some((numbers.next()? as i32, numbers.next()?))).collect();
-        Some(Checkpoint { format, stream_time, sequence, first_segment, offsets })
+        Some(Checkpoint { format, stream_time, sequence, first_segment, topic_id, offsets })
     }
 }
 
@@ -63,6 +76,15 @@ impl Store {
     /// The offset of the first record in a partition of the changelog that the store does not have.
     pub fn next_offset(&self, partition: i32) -> Option<i64> {
         self.checkpoint.offsets.get(&partition).copied()
+    }
+
+    /// Whether the store's offsets are those of the topic with this id, and not of a deleted one of the same name. A
+    /// store that knows no id takes this one.
+    pub fn belongs_to(&mut self, topic_id: Uuid) -> bool {
+        if self.checkpoint.topic_id == (0, 0) {
+            self.checkpoint.topic_id = topic_id.halves();
+        }
+        topic_id == Uuid::ZERO || self.checkpoint.topic_id == topic_id.halves()
     }
 
     /// Says that the store has all records before this offset. An offset never moves back.
@@ -86,6 +108,11 @@ impl Store {
         // A store whose changelog is empty gets no files, which keeps the first start fast.
         let has_moved = self.checkpoint != self.saved_checkpoint && self.offset_sum() > 0;
         if self.table.unsaved_bytes() > 0 || has_moved {
+            // A short window often expires between two commits, and then never reaches the disk.
+            if self.layout.is_timed {
+                let first_live_time = self.first_live_time();
+                self.table.forget(|key| layout::time_of(key).is_some_and(|time| time < first_live_time));
+            }
             rows =
                 self.table.save((CHECKPOINT.into(), self.checkpoint.encode()), self.role == Role::Active)?;
             self.saved_checkpoint = self.checkpoint.clone();

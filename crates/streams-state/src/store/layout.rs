@@ -165,6 +165,16 @@ pub(super) fn read(table_key: &[u8]) -> Option<(Vec<u8>, i64, i64)> {
     Some((unescape(escaped), number(*time), number(*extra)))
 }
 
+/// The time of a row that has one.
+pub(super) fn time_of(table_key: &[u8]) -> Option<i64> {
+    let time = match table_key.split_first()? {
+        (&TIMED, rest) => rest.split_last_chunk::<8>()?.0.last_chunk()?,
+        (&INDEX, rest) => rest.first_chunk()?,
+        _ => return None,
+    };
+    Some(number(*time))
+}
+
 pub(super) fn prefix(space: u8, number: i64) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(64);
     bytes.push(space);

@@ -19,7 +19,7 @@ pub use versions::{Put, Version};
 
 use crate::budget::Budgets;
 use crate::disk::{KEY_BYTES_MAX, Span};
-use crate::table::{Previous, Table};
+use crate::table::{Previous, Table, Uses};
 use crate::{Blob, Error, RecordContext, Result, StoreKind, StoreSpec};
 use cache::Cache;
 use layout::Layout;
@@ -79,6 +79,8 @@ pub struct Store {
     cache: Option<Cache>,
     checkpoint: Checkpoint,
     saved_checkpoint: Checkpoint,
+    /// The table has all rows of later times in memory, so the first read of a new window does not ask the disk.
+    in_memory_after: i64,
     /// The segment before which all rows are being removed, and what is left to remove.
     purge: Option<(i64, [Span; 2])>,
     key_buffer: Vec<u8>,
@@ -103,6 +105,7 @@ impl Store {
             role: Role::Standby,
             table,
             cache: is_cached.then(|| Cache::new(&budgets.cache)),
+            in_memory_after: checkpoint.stream_time,
             saved_checkpoint: checkpoint.clone(),
             checkpoint,
             purge: None,
@@ -144,6 +147,14 @@ impl Store {
         self.layout.write(key, &mut self.key_buffer);
         if self.is_expired(key) || self.check_length(self.key_buffer.len()).is_err() {
             return Ok(None);
+        }
+        if self.layout.is_timed {
+            if self.table.take_has_forgotten() {
+                self.in_memory_after = self.saved_checkpoint.stream_time;
+            }
+            if key.time > self.in_memory_after {
+                return Ok(self.table.get_from_memory(&self.key_buffer).map(Row));
+            }
         }
         Ok(self.table.get(&self.key_buffer)?.map(Row))
     }
@@ -254,6 +265,10 @@ impl Store {
     /// The size of the writes that wait for [`Store::save`].
     pub fn unsaved_bytes(&self) -> usize {
         self.table.unsaved_bytes()
+    }
+
+    pub(crate) fn uses(&self) -> Uses {
+        self.table.uses
     }
 
     /// The size of the store's files, and the number of its rows that are in memory.

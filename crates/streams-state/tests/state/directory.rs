@@ -101,8 +101,10 @@ fn expired_rows_leave_the_memory() {
             put(&store, Key::window(b"k", minute * 60_000)).unwrap();
             store.lock().save().unwrap();
         }
-        // Two segments have a row each, and one in the index. A row on disk keeps its copy until the purge finds it.
-        assert_eq!(state.store_sizes()[0].rows_in_memory, 4);
+        // Each row has a second one in the index. A store in memory keeps its last two segments.
+        assert_eq!(state.store_sizes()[0].rows_in_memory, if is_persistent { 2 } else { 4 });
+        assert_eq!(store.lock().get(Key::window(b"k", 50 * 60_000)).unwrap(), None);
+        assert_eq!(state.store_sizes()[0].disk_reads, 0, "a new window is not on disk");
     }
 }
 

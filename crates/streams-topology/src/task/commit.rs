@@ -56,7 +56,7 @@ impl Task {
         let mut commits = Vec::new();
         for queue in &mut self.queues {
             let Some((offset, leader_epoch)) = queue.next_offset() else { continue };
-            let metadata = offset_metadata::encode(queue.partition_time, &self.cx.saved_times);
+            let metadata = offset_metadata::encode(queue.head.partition_time, &self.cx.saved_times);
             queue.prepared = Some((offset, metadata.clone()));
             if queue.prepared != queue.committed {
                 commits.push(Commit { partition: queue.partition.clone(), offset, leader_epoch, metadata });

@@ -18,6 +18,8 @@ pub struct TaskConfig {
     pub on_deserialization_error: ErrorHandler,
     /// Decides about the errors of processors and punctuators.
     pub on_processing_error: ErrorHandler,
+    /// Whether `on_processing_error` also decides for global stores, whose tasks fail otherwise.
+    pub handles_global_errors: bool,
     /// Decides about records that a sink cannot serialize, or that the broker refuses.
     pub on_production_error: ErrorHandler,
     /// The topic to which the handlers `Fail` and `Resume` copy the input record. It must exist.
@@ -31,6 +33,9 @@ impl TaskConfig {
     pub fn handle(&self, failure: &Failure) -> Response {
         let handler = match failure.stage {
             Stage::Deserialization => &self.on_deserialization_error,
+            Stage::Processing if failure.task.is_global() && !self.handles_global_errors => {
+                &ErrorHandler::Fail
+            }
             Stage::Processing => &self.on_processing_error,
             Stage::Serialization | Stage::Production => &self.on_production_error,
         };

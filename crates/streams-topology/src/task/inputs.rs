@@ -1,6 +1,8 @@
-//! The input partitions of a task, and the choice of the next record: the one whose partition's head has the lowest time.
+//! The input partitions of a task, with their buffered records. `streams_rules::order` chooses the next one.
 
 use std::collections::VecDeque;
+
+use streams_rules::order::{Head, Next};
 
 use super::{Task, offset_metadata};
 use crate::topology::Decoder;
@@ -21,17 +23,11 @@ pub(super) struct Queue {
     decoder: Box<dyn Decoder>,
     extractor: TimestampExtractor,
     records: VecDeque<ConsumerRecord>,
-    /// The time of the first record, once the decoder holds it.
-    head_time: Option<i64>,
-    /// When the first record became the head. Of two heads with the same time, the older one goes first.
-    turn: u64,
+    /// It has a time once the decoder holds the first record.
+    pub head: Head,
     /// The offset after the records that the task was given.
     position: Option<i64>,
     last_epoch: Option<i32>,
-    lag: Option<i64>,
-    /// When the task stops waiting for this empty partition.
-    pub idle_deadline: Option<i64>,
-    pub partition_time: i64,
     pub committed: Option<(i64, String)>,
     /// What the last `prepare_commit` has returned.
     pub prepared: Option<(i64, String)>,
@@ -49,16 +45,15 @@ impl Queue {
     /// Decodes the first record, and skips those that are dropped. Returns the number of skipped records.
     fn decode_head(&mut self, cx: &mut TaskContext) -> Result<usize> {
         let mut skipped = 0;
-        while self.head_time.is_none()
+        while self.head.time.is_none()
             && let Some(record) = self.records.front()
         {
-            let time = self
-                .decoder
-                .decode(record)
-                .map(|()| self.extractor.extract(record, self.decoder.head(), self.partition_time, cx.now));
+            let time = self.decoder.decode(record).map(|()| {
+                self.extractor.extract(record, self.decoder.head(), self.head.partition_time, cx.now)
+            });
             if let Ok(Ok(time @ 0..)) = time {
                 self.decoder.head().set_timestamp(time);
-                self.head_time = Some(time);
+                self.head.time = Some(time);
                 break;
             }
             self.enter_head(cx);
@@ -79,15 +74,6 @@ impl Queue {
         cx.record.set_metadata(&self.partition.topic, self.partition.partition, record.offset);
         (cx.record.timestamp, cx.record.headers) = (record.timestamp, record.headers);
         (cx.source_bytes, cx.current, cx.has_new_work) = ((record.key, record.value), self.slot, true);
-    }
-
-    /// Whether the task must wait for this empty partition.
-    fn is_awaited(&mut self, now: i64, idle_ms: i64) -> bool {
-        if self.lag.is_none_or(|lag| lag > 0) {
-            self.idle_deadline = None;
-            return true;
-        }
-        now < *self.idle_deadline.get_or_insert(now.saturating_add(idle_ms))
     }
 }
 
@@ -120,22 +106,13 @@ impl Task {
             decoder: (source.make)(),
             extractor,
             records: VecDeque::new(),
-            head_time: None,
-            turn: 0,
+            head: Head::new(partition_time),
             position: committed.as_ref().map(|(offset, _)| *offset),
             last_epoch: None,
-            lag: None,
-            idle_deadline: None,
-            partition_time,
             prepared: committed.clone(),
             committed,
         });
         Ok(())
-    }
-
-    /// Forgets a partition and its buffered records.
-    pub fn remove_input(&mut self, partition: &TopicPartition) {
-        self.queues.retain(|queue| queue.partition != *partition);
     }
 
     /// Buffers the next records of an input. Those of other partitions are ignored.
@@ -144,15 +121,14 @@ impl Task {
         partition: &TopicPartition,
         records: impl IntoIterator<Item = ConsumerRecord>,
     ) {
-        self.turns += 1;
         let Some(queue) = self.queues.iter_mut().find(|queue| queue.partition == *partition) else { return };
         let buffered = queue.records.len();
-        if buffered == 0 {
-            queue.turn = self.turns;
-        }
         queue.records.extend(records);
         if let Some(last) = queue.records.back().filter(|_| queue.records.len() > buffered) {
-            (queue.position, queue.idle_deadline) = (Some(last.offset.saturating_add(1)), None);
+            queue.position = Some(last.offset.saturating_add(1));
+            if buffered == 0 {
+                self.order.on_filled(&mut queue.head);
+            }
         }
     }
 
@@ -161,7 +137,7 @@ impl Task {
     pub fn set_position(&mut self, partition: &TopicPartition, next_offset: i64, lag: Option<i64>) {
         if let Some(queue) = self.queues.iter_mut().find(|queue| queue.partition == *partition) {
             let after_buffer = queue.records.back().map_or(0, |last| last.offset.saturating_add(1));
-            (queue.position, queue.lag) = (Some(next_offset.max(after_buffer)), lag);
+            (queue.position, queue.head.lag) = (Some(next_offset.max(after_buffer)), lag);
         }
     }
 
@@ -181,29 +157,17 @@ impl Task {
     /// Processes the next record, unless the task must wait. Returns how many records left the buffers.
     pub(super) fn process_next(&mut self) -> Result<usize> {
         let idle_ms = if self.cx.id.is_global() { -1 } else { self.cx.config.max_task_idle_ms };
-        let (mut skipped, mut must_wait, mut lacks_input) = (0, false, false);
-        let mut next: Option<&mut Queue> = None;
+        let mut skipped = 0;
         for queue in &mut self.queues {
             skipped += queue.decode_head(&mut self.cx)?;
-            if queue.head_time.is_none() {
-                lacks_input = true;
-                must_wait |= idle_ms >= 0 && queue.is_awaited(self.cx.now, idle_ms);
-            } else if next
-                .as_ref()
-                .is_none_or(|next| (queue.head_time, queue.turn) < (next.head_time, next.turn))
-            {
-                next = Some(queue);
-            }
         }
-        let Some((time, queue)) =
-            next.filter(|_| !must_wait).and_then(|queue| Some((queue.head_time.take()?, queue)))
-        else {
+        let heads = self.queues.iter_mut().map(|queue| &mut queue.head);
+        let Some(Next { input, time, is_enforced }) = self.order.next(heads, self.cx.now, idle_ms) else {
             return Ok(skipped);
         };
-        self.turns += 1;
-        (queue.turn, queue.partition_time) = (self.turns, queue.partition_time.max(time));
+        let queue = &mut self.queues[input];
         self.cx.stream_time = self.cx.stream_time.max(time);
-        self.cx.metrics.count_record(self.cx.now.saturating_sub(time), lacks_input);
+        self.cx.metrics.count_record(self.cx.now.saturating_sub(time), is_enforced);
         queue.enter_head(&mut self.cx);
         self.cx.send(queue.decoder.head(), None)?;
         Ok(skipped + 1)

@@ -24,6 +24,7 @@ use inputs::Queue;
 pub(crate) use outbox::{Outbox, Route, Target};
 pub use outbox::{Output, Partitions};
 pub use setup::Changelog;
+use streams_rules::order::Order;
 use streams_state::SharedStore;
 pub use timestamps::{CustomExtractor, TimestampExtractor};
 
@@ -47,8 +48,9 @@ pub struct Task {
     /// The slots of the asynchronous processors.
     asynchronous: Vec<usize>,
     waker: Waker,
-    turns: u64,
+    order: Order,
     is_active: bool,
+    is_filling: bool,
     /// Whether a commit waits for asynchronous calls.
     is_draining: bool,
     /// Whether `prepare_commit` has covered work that `committed` has not confirmed.
@@ -163,7 +165,7 @@ impl Task {
 
     /// The next time at which a punctuator is due, or at which the task stops waiting for an input.
     pub fn next_deadline(&self) -> Option<i64> {
-        let waits = self.queues.iter().filter_map(|queue| queue.idle_deadline);
+        let waits = self.queues.iter().filter_map(|queue| queue.head.idle_deadline);
         let waits = waits.filter(|deadline| *deadline > self.cx.now && self.has_records());
         waits
             .chain(self.cx.schedules.next_time(PunctuationType::WallClockTime))

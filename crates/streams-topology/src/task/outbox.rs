@@ -55,8 +55,6 @@ pub struct Output<'a> {
     pub value: Option<&'a [u8]>,
     /// The headers.
     pub headers: &'a [Header],
-    /// Whether a store wrote the record. A failure to send it must stop the task.
-    pub is_changelog: bool,
     route: &'a Route,
 }
 
@@ -197,7 +195,6 @@ impl Outbox {
             key: entry.key.clone().map(|range| &self.bytes[range]),
             value: entry.value.clone().map(|range| &self.bytes[range]),
             headers: &entry.headers,
-            is_changelog: matches!(entry.route, Route::Changelog(_)),
             route: &entry.route,
         }
     }

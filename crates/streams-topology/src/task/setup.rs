@@ -53,8 +53,9 @@ impl Task {
             queues: Vec::new(),
             asynchronous: Vec::new(),
             waker: Waker::noop().clone(),
-            turns: 0,
+            order: Default::default(),
             is_active: false,
+            is_filling: false,
             is_draining: false,
             has_prepared_work: false,
         };
@@ -128,6 +129,19 @@ impl Task {
             }
         };
         restored.map(changelog).collect()
+    }
+
+    /// Whether the stores that are restored from this topic have their rows from the topic with this id.
+    pub fn belongs_to(&mut self, topic: &str, id: client::Uuid) -> bool {
+        let stores = self.own.iter().map(|own| &self.cx.stores[own.index].attached);
+        stores.filter(|store| *store.topic == *topic).all(|store| store.store.lock().belongs_to(id))
+    }
+
+    /// While this is set, queries take the stores of an active task for those of a standby. It is for global stores
+    /// that have not reached the end of their topic yet.
+    pub fn set_filling(&mut self, is_filling: bool) {
+        self.is_filling = is_filling;
+        self.set_active(self.is_active);
     }
 
     /// For the task of a global store, the offset from which to read a partition. None: from the beginning.
@@ -208,7 +222,7 @@ impl Task {
 
     fn set_active(&mut self, is_active: bool) {
         self.is_active = is_active;
-        self.own_stores().for_each(|store| store.lock().set_active(is_active));
+        self.own_stores().for_each(|store| store.lock().set_active(is_active && !self.is_filling));
     }
 
     pub(super) fn close_nodes(&mut self) {

@@ -130,3 +130,22 @@ fn a_store_must_be_connected_and_of_the_right_kind() {
         assert!(error.to_string().contains(expected), "{error}");
     }
 }
+
+#[test]
+fn the_handler_decides_for_a_global_store_only_if_that_is_enabled() {
+    let mut topology = Topology::new();
+    let refuse = |_: &mut Context<String, String>, _: Record<String, String>| Err("refused".into());
+    let (store, source) =
+        (KeyValueStore::<String, String>::in_memory("all"), Source::new::<String, String>("in"));
+    let node = streams_topology::ProcessorNode::new(move || from_fn(refuse));
+    topology.add_global_store(store, "source", source, "fill", node).unwrap();
+    for handles_global_errors in [false, true] {
+        let config = TaskConfig {
+            on_processing_error: ErrorHandler::Resume,
+            handles_global_errors,
+            ..Default::default()
+        };
+        let driver = TestDriver::with_config(&topology, "app", config, 0).unwrap();
+        assert_eq!(driver.input_topic::<String, String>("in").pipe("k", "v").is_ok(), handles_global_errors);
+    }
+}

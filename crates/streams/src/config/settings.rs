@@ -337,6 +337,8 @@ impl Values<'_> {
                 "LogAndFailProcessingExceptionHandler",
                 "LogAndContinueProcessingExceptionHandler",
             )?,
+            handles_global_errors: self.parsed["processing.exception.handler.global.enabled"].as_bool()
+                == Some(true),
             on_production_error: handler(
                 self.newer("production.exception.handler", "default.production.exception.handler"),
                 "DefaultProductionExceptionHandler",

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use super::Shared;
 use crate::TaskId;
+use crate::rules::handover::Assignment;
 use crate::rules::user_data::RUNNING;
 use crate::signal::{duration, lock, now_ms};
 
@@ -68,10 +69,16 @@ impl Shared {
         matches!(lock(&self.claims.0).get(&task), Some(Use::CaughtUp | Use::Running))
     }
 
-    /// For the assignor: how much of each task's changelogs this instance has.
-    pub fn offset_sums(&self) -> BTreeMap<TaskId, i64> {
+    /// For the assignor: how much of each task's changelogs this instance has. The open tasks of other threads
+    /// are left out, so that the assignor knows which thread has a standby.
+    pub fn offset_sums(&self, own: &Assignment) -> BTreeMap<TaskId, i64> {
         let mut sums = self.state().map(|state| state.stored_tasks()).unwrap_or_default();
         let uses = lock(&self.claims.0);
+        sums.retain(|task, _| {
+            own.active.contains_key(task)
+                || own.standby.contains(task)
+                || matches!(uses.get(task), None | Some(Use::ClosedAt(_)))
+        });
         sums.iter_mut()
             .filter(|(task, _)| uses.get(task) == Some(&Use::Running))
             .for_each(|(_, sum)| *sum = RUNNING);

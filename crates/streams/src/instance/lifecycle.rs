@@ -61,11 +61,13 @@ impl Life {
         Ok((receiver.recv().map_err(|error| RunError::Lifecycle(error.to_string()))??, life))
     }
 
+    /// The global thread stops last, because the last commits of the others may read its stores.
     fn stop(&mut self, error: Option<RunError>) {
         self.is_stopping = true;
         self.has_failed |= error.is_some();
         self.error = self.error.take().or(error);
-        self.threads.values().for_each(|(control, _)| control.stop());
+        let first = if self.stream_threads().next().is_some() { GLOBAL + 1 } else { GLOBAL };
+        self.threads.range(first..).for_each(|(_, (control, _))| control.stop());
     }
 
     fn stream_threads(&self) -> impl DoubleEndedIterator<Item = (&usize, &(Arc<Control>, ThreadMetrics))> {
@@ -159,6 +161,9 @@ impl Shared {
     ) {
         self.change(|life| {
             life.threads.remove(&number);
+            if life.is_stopping {
+                life.stop(None);
+            }
             let Some((error, reaction)) = failure else { return };
             life.failed_threads += 1;
             let outcome = match reaction {
@@ -218,7 +223,7 @@ impl Shared {
     pub fn give_up(&self, error: RunError) {
         self.change(|life| {
             life.stop(Some(error));
-            life.threads.clear();
+            std::mem::take(&mut life.threads).values().for_each(|(control, _)| control.stop());
         });
     }
 

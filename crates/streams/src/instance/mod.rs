@@ -37,6 +37,8 @@ pub struct Shared {
     pub background: Handle,
     /// Only for requests on `background`, because a connection belongs to the runtime that opened it.
     pub admin: Cluster,
+    /// Like `admin`, with the producers' login. It looks up the topics that they write.
+    pub sinks: Cluster,
     listeners: Listeners,
     /// Taken when the instance ends, which unlocks the state folder.
     state: Mutex<Option<State>>,
@@ -73,6 +75,8 @@ impl Shared {
         };
         let mut admin = settings.admin_cluster.clone();
         admin.config.client_id = format!("{client_id}-admin");
+        let mut sinks = settings.producer_cluster.clone();
+        sinks.config.client_id = format!("{client_id}-producer");
         let (background, life) = Life::with_background_thread()?;
         let shared = Arc::new(Shared {
             client_id,
@@ -81,6 +85,7 @@ impl Shared {
             task_config: Arc::new(settings.task.clone()),
             background,
             admin: Cluster::with_options(admin),
+            sinks: Cluster::with_options(sinks),
             listeners: config.listeners.clone(),
             state: Mutex::new(Some(state)),
             claims: Arc::default(),

@@ -12,16 +12,21 @@ use client::{Admin, Committed, ErrorCode, GroupMetadata};
 use super::sender::Offsets;
 use super::tasks::Slot;
 use super::{Thread, Trouble};
+use crate::error::for_rules;
 use crate::rules::commits::{Failed, Remedy, is_fencing, is_outdated_generation};
 use crate::rules::handover::Identity;
 use crate::signal::{Pending, now_ms, wall_ms};
-use crate::{RunError, lookups};
+use crate::{RunError, Status, lookups};
 
 /// How long a commit that was refused for its generation waits for the member to learn the new one.
 const NEW_GENERATION_WAIT_MS: i64 = 5000;
 
 impl Thread {
     pub(super) async fn commit_if_due(&mut self) -> Result<bool, Trouble> {
+        if self.commits.failure().is_some() && self.slots.values().all(|slot| slot.has_no_work(&self.inputs))
+        {
+            self.commits.on_committed(now_ms());
+        }
         let running = || self.slots.values().filter_map(Slot::running);
         let is_due = self.commits.is_due(now_ms(), running().any(|task| task.wants_commit()));
         if !is_due || !running().any(|task| task.needs_commit()) {
@@ -42,10 +47,16 @@ impl Thread {
         }
     }
 
-    /// The last commit of a thread that stops.
+    /// The last commit of a thread that stops. If only this thread stops, the others make up for a failure.
     pub(super) async fn finish(&mut self) -> Result<(), RunError> {
         self.commit_or_start_over().await?;
-        self.slots.values_mut().try_for_each(|slot| slot.rewind(&mut self.inputs, &mut self.changelogs))
+        self.slots.values_mut().try_for_each(|slot| slot.rewind(&mut self.inputs, &mut self.changelogs))?;
+        let Some(error) = self.commits.failure().filter(|_| self.shared.status() == Status::Stopping) else {
+            return Ok(());
+        };
+        Err(RunError::Lifecycle(format!(
+            "The last commit has failed, so the records since the one before will be processed again: {error}"
+        )))
     }
 
     pub(super) async fn recover(&mut self, trouble: Trouble) -> Result<(), RunError> {
@@ -54,11 +65,12 @@ impl Thread {
             Trouble::Fatal(error) => return Err(error),
         };
         self.metrics.failed_commits += 1;
-        if is_fencing(&error) {
+        let cause = for_rules(error.clone());
+        if cause.code().is_some_and(is_fencing) {
             self.link.tell(|handover| handover.wants_heartbeat = true);
         }
         let name = &self.metrics.name;
-        match self.commits.on_failure(now_ms(), failed, &error) {
+        match self.commits.on_failure(now_ms(), failed, &cause) {
             Remedy::Fail => return Err(error.into()),
             Remedy::CommitLater => tracing::info!("{name} could not commit and tries again: {error}"),
             Remedy::StartOver => {
@@ -133,7 +145,14 @@ impl Thread {
                 return Err(Trouble::Commit(failed, client::Error::Broker(ErrorCode::UnknownMemberId, None)));
             };
             let error = match self.commit_as(&identity, offsets).await {
-                Err(Trouble::Commit(_, error)) if is_outdated_generation(&error) => error,
+                // The members of a classic group are receiving their assignments.
+                Err(Trouble::Commit(_, error))
+                    if error.code() == Some(ErrorCode::RebalanceInProgress) && now_ms() < deadline_ms =>
+                {
+                    tokio::time::sleep(self.cluster.config().retry_backoff).await;
+                    continue;
+                }
+                Err(Trouble::Commit(_, error)) if error.code().is_some_and(is_outdated_generation) => error,
                 outcome => return outcome,
             };
             self.link.tell(|handover| handover.wants_heartbeat = true);

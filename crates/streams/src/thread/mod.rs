@@ -6,6 +6,7 @@
 
 mod commit;
 mod offsets;
+mod refusals;
 mod restoring;
 mod sender;
 mod tasks;
@@ -152,7 +153,8 @@ impl Thread {
         loop {
             let failure = self.link.handover().failure.take();
             if failure.is_some() || control.must_stop.load(Ordering::Acquire) {
-                return self.finish().await.and(failure.map_or(Ok(()), Err));
+                let finished = self.finish().await;
+                return failure.map_or(finished, |error| Err(error.into()));
             }
             match self.round().await {
                 Ok(true) => tokio::task::yield_now().await,

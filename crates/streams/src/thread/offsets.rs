@@ -3,18 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use client::{Cluster, Committed, EARLIEST, Error, GroupOffsets, LATEST, OffsetReset, TopicPartition};
+use client::{Cluster, Committed, EARLIEST, Error, GroupOffsets, LATEST, OffsetReset, TopicPartition, Uuid};
 
 use crate::instance::Shared;
 use crate::lookups;
+use crate::member::Link;
 use crate::rules::millis;
 use crate::rules::restore::Log;
-use crate::signal::{duration, wall_ms};
+use crate::signal::{duration, lock, wall_ms};
 
 /// What a task needs to know.
 pub struct Question {
     pub shared: Arc<Shared>,
     pub cluster: Cluster,
+    pub link: Arc<Link>,
     pub group: Arc<GroupOffsets>,
     /// Empty for a standby.
     pub inputs: Vec<TopicPartition>,
@@ -27,7 +29,8 @@ pub struct Question {
 pub struct Answer {
     /// For each input, the first offset to read, and the committed offset if there is one.
     pub inputs: BTreeMap<TopicPartition, (i64, Option<Committed>)>,
-    pub logs: BTreeMap<TopicPartition, Log>,
+    /// For each changelog, its offsets and the id of its topic.
+    pub logs: BTreeMap<TopicPartition, (Log, Uuid)>,
 }
 
 impl Question {
@@ -45,7 +48,7 @@ impl Question {
         let wanted = Vec::from_iter(self.inputs.iter().chain(reused).cloned().collect::<BTreeSet<_>>());
         let committed = match wanted.is_empty() {
             true => BTreeMap::new(),
-            false => self.group.committed(&wanted).await?,
+            false => self.committed(&wanted).await?,
         };
         let usable =
             |input: &TopicPartition| committed.get(input).filter(|_| !self.out_of_range.contains(input));
@@ -53,22 +56,35 @@ impl Question {
         let start = |input: &TopicPartition| {
             let offset =
                 usable(input).map(|committed| committed.offset).or_else(|| resets.get(input).copied())?;
-            let committed = committed.get(input).map(|committed| Committed { offset, ..committed.clone() });
-            Some((input.clone(), (offset, committed)))
+            Some((input.clone(), (offset, committed.get(input).cloned())))
         };
         let partitions = || self.changelogs.iter().map(|(partition, _)| partition);
+        let ids = lookups::topic_ids(&self.cluster, partitions()).await?;
         let starts = lookups::offsets(&self.cluster, partitions(), EARLIEST).await?;
         let ends = lookups::offsets(&self.cluster, partitions(), LATEST).await?;
         let log = |(partition, is_source): &(TopicPartition, bool)| {
             let (start, end) = (starts[partition], ends[partition]);
             let limit =
                 is_source.then(|| committed.get(partition).map_or(start, |committed| committed.offset));
-            (partition.clone(), Log { start, end, limit })
+            (partition.clone(), (Log { start, end, limit }, ids[partition]))
         };
         Ok(Answer {
             inputs: self.inputs.iter().filter_map(start).collect(),
             logs: self.changelogs.iter().map(log).collect(),
         })
+    }
+
+    async fn committed(
+        &self,
+        partitions: &[TopicPartition],
+    ) -> Result<BTreeMap<TopicPartition, Committed>, Error> {
+        let coordinator = lock(&self.link.coordinator).clone();
+        if let Err(error) = self.group.check_coordinator(&coordinator).await {
+            // It may be the member that has not noticed the new coordinator.
+            self.link.tell(|handover| handover.wants_heartbeat = true);
+            return Err(error);
+        }
+        self.group.committed(partitions).await
     }
 
     /// The offsets at which these inputs start by their reset policy.

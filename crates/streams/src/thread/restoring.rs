@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::{PartitionReader, TopicPartition};
+use client::{PartitionReader, TopicPartition, Uuid};
 
 use super::Thread;
 use super::tasks::{Phase, Slot};
@@ -55,12 +55,19 @@ impl Thread {
         &mut self,
         id: TaskId,
         slot: &mut Slot,
-        logs: &BTreeMap<TopicPartition, Log>,
+        logs: &BTreeMap<TopicPartition, (Log, Uuid)>,
     ) -> Result<(), RunError> {
         let mut changelogs = Vec::new();
-        for one in slot.open.iter().flat_map(|(task, _)| task.changelogs()).collect::<Vec<_>>() {
-            let Some(restoring) = Restoring::begin(one.next_offset, logs[&one.partition]) else {
-                return self.wipe(id, slot, &one.partition);
+        let Some((task, _)) = &mut slot.open else { return Ok(()) };
+        for one in task.changelogs() {
+            let (log, topic_id) = logs[&one.partition];
+            let restoring = match slot.changelogs.iter().find(|known| known.store == one.store) {
+                Some(known) => known.restoring.with_newer(log),
+                None => Restoring::begin(one.next_offset, log),
+            };
+            let Some(restoring) = restoring.filter(|_| task.belongs_to(&one.partition.topic, topic_id))
+            else {
+                return self.wipe(id, slot, &one.store);
             };
             changelogs.push(Changelog {
                 partition: one.partition,
@@ -88,13 +95,13 @@ impl Thread {
         Ok(())
     }
 
-    fn wipe(&mut self, id: TaskId, slot: &mut Slot, changelog: &TopicPartition) -> Result<(), RunError> {
+    fn wipe(&mut self, id: TaskId, slot: &mut Slot, store: &str) -> Result<(), RunError> {
         tracing::warn!(
-            "The local state of task {id} does not fit {changelog} any more. It is restored from the beginning."
+            "The store {store} of task {id} does not fit its changelog any more. It is restored from the beginning."
         );
         let claim = slot.open.take().map(|(_, claim)| claim);
         slot.discard(&mut self.inputs, &mut self.changelogs);
-        self.shared.state()?.remove_task(id)?;
+        self.shared.state()?.remove_store(id, store)?;
         drop(claim);
         Ok(())
     }

@@ -19,7 +19,8 @@ use super::{Thread, Trouble};
 use crate::instance::Claim;
 use crate::metrics::{TaskRole, TaskStatus};
 use crate::rules::handover::Assignment;
-use crate::signal::{Pending, wall_ms};
+use crate::rules::portion::Portion;
+use crate::signal::{Pending, now_ms, wall_ms};
 use crate::{RunError, TaskId};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -44,6 +45,7 @@ pub struct Slot {
     pub offsets: Offsets,
     pub changelogs: Vec<Changelog>,
     out_of_range: BTreeSet<TopicPartition>,
+    portion: Portion,
 }
 
 impl Slot {
@@ -61,6 +63,14 @@ impl Slot {
 
     pub fn is_ready(&self) -> bool {
         self.is_standby() || self.phase == Phase::Running
+    }
+
+    /// Whether all that the task's inputs have is processed and committed.
+    pub fn has_no_work(&self, reader: &PartitionReader) -> bool {
+        let is_done = |task: &Task, input| {
+            reader.lag(input) == Some(0) && task.buffered(input) == 0 && !task.needs_commit()
+        };
+        self.inputs.iter().all(|input| self.running().is_some_and(|task| is_done(task, input)))
     }
 
     /// Stops all reading, and goes back to `Asking`. A running task must have committed.
@@ -194,6 +204,7 @@ impl Thread {
         let question = Question {
             shared: Arc::clone(&self.shared),
             cluster: self.cluster.clone(),
+            link: Arc::clone(&self.link),
             group: Arc::clone(&self.offsets),
             inputs: slot.inputs.clone(),
             out_of_range: slot.out_of_range.clone(),
@@ -204,7 +215,6 @@ impl Thread {
 
     fn start(&mut self, slot: &mut Slot) -> Result<(), RunError> {
         let Some((task, claim)) = &mut slot.open else { return Ok(()) };
-        task.checkpoint()?;
         task.set_waker(Waker::from(Arc::clone(&self.link.thread)));
         let input =
             |(partition, (_, committed)): (&TopicPartition, &(i64, Option<client::Committed>))| Input {
@@ -230,7 +240,7 @@ impl Thread {
     pub(super) fn is_held_up(&self) -> bool {
         self.shared.is_paused()
             || self.writer.as_ref().is_none_or(Writer::is_congested)
-            || (self.commits.is_failing()
+            || (self.commits.failure().is_some()
                 && self.slots.values().filter_map(Slot::running).any(Task::wants_commit))
     }
 
@@ -251,10 +261,14 @@ impl Thread {
             for input in &slot.inputs {
                 had_work |= feed(task, input, &mut self.inputs)?;
             }
-            let now = wall_ms();
-            let outcome = task.process(now, records_max).and_then(|count| task.punctuate(now).map(|_| count));
+            let (now, start_ms) = (wall_ms(), now_ms());
+            self.link.handover().alive_at_ms = start_ms;
+            let outcome = task
+                .process(now, slot.portion.records(records_max))
+                .and_then(|count| task.punctuate(now).map(|_| count));
             task.drain_output(|output| writer.write(output))?;
             let count = outcome?;
+            slot.portion.on_processed(count, now_ms() - start_ms);
             self.metrics.processed += count as u64;
             had_work |= count > 0;
         }

@@ -6,11 +6,12 @@ use std::sync::{Arc, Mutex};
 use client::{BatchOutcome, ErrorCode, GroupMetadata, Header, ProducerBatch, ProducerRecord, TopicPartition};
 use client::{TransactionalConfig, partition_of_key};
 use foldhash::HashMap;
-use streams_topology::{Failure, Output, Partitions, RecordContext, Response, Stage, TaskId};
+use streams_topology::{Output, Partitions, Response};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 
 use super::Trouble;
+use super::refusals::ask_handler;
 use super::sender::{self, Command, Offsets};
 use crate::instance::Shared;
 use crate::rules::commits::{Failed, is_about_record};
@@ -139,7 +140,7 @@ impl Writer {
         let (sender, receiver) = std::sync::mpsc::channel();
         let (shared, name) = (Arc::clone(&self.shared), Arc::clone(topic));
         self.shared.background.spawn(async move {
-            let ask = || lookups::sink_partitions(&shared.admin, &name);
+            let ask = || lookups::sink_partitions(&shared.sinks, &name);
             let _ = sender.send(lookups::retrying(shared.settings.producer.max_block, ask).await);
         });
         let ended = || Err(client::Error::Disconnected("the instance has ended".to_owned()));
@@ -236,7 +237,7 @@ impl Writer {
     }
 
     fn on_refused(&mut self, record: ProducerRecord, error: client::Error) -> Result<(), Trouble> {
-        let Response { resumes, dead_letters } = self.ask_handler(&record, &error);
+        let Response { resumes, dead_letters } = ask_handler(&self.shared, &record, &error);
         for letter in &dead_letters {
             let (key, value) = (letter.key.as_deref(), letter.value.as_deref());
             let count = self.partition_count(&letter.topic)?;
@@ -252,52 +253,6 @@ impl Writer {
         let text = format!("Cannot write a record to {}: {error}", record.topic);
         let error = client::Error::Broker(error.code().unwrap_or(ErrorCode::InvalidRecord), Some(text));
         if resumes { Ok(()) } else { Err(RunError::from(error).into()) }
-    }
-
-    /// The batch does not say which task or node has written the record, so the handler gets task -1 and the topic.
-    fn ask_handler(&self, record: &ProducerRecord, error: &client::Error) -> Response {
-        let task = TaskId { subtopology: -1, partition: record.partition.unwrap_or(0) };
-        let context = RecordContext {
-            timestamp: record.timestamp.unwrap_or(-1),
-            headers: record.headers.clone(),
-            metadata: None,
-        };
-        let (key, value) = (record.key.as_ref(), record.value.as_ref());
-        let failure = Failure {
-            stage: Stage::Production,
-            error,
-            task,
-            node: &record.topic,
-            context: &context,
-            key,
-            value,
-        };
-        // A store would differ from its changelog for ever.
-        if self
-            .shared
-            .topics
-            .subtopologies
-            .values()
-            .flat_map(|one| &one.changelogs)
-            .any(|topic| *topic.name == *record.topic)
-        {
-            return Response::fail();
-        }
-        let mut response = self.shared.task_config.handle(&failure);
-        // A refused dead letter must not cause another one.
-        if response.dead_letters.iter().any(|letter| letter.topic == record.topic) {
-            return Response::fail();
-        }
-        // The dead letter of a record that is too large would be too large too.
-        if error.code() == Some(ErrorCode::MessageTooLarge) {
-            response.dead_letters.iter_mut().for_each(|letter| {
-                drop(letter.value.take_if(|value| Some(&*value) == record.value.as_ref()))
-            });
-        }
-        if response.resumes {
-            tracing::warn!("A record for {} is skipped: {error}", record.topic);
-        }
-        response
     }
 
     /// Whether the tasks must wait for the brokers.
@@ -407,7 +362,7 @@ impl Outcomes {
             }
             // A transaction cannot be committed without one of its records, so there is nothing to ask the handler.
             BatchOutcome::Failed { error, records }
-                if is_transactional || records.is_empty() || !is_about_record(&error) =>
+                if is_transactional || records.is_empty() || !error.code().is_some_and(is_about_record) =>
             {
                 self.failure.get_or_insert(error);
             }

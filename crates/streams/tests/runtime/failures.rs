@@ -1,24 +1,17 @@
 //! Failures in the middle of a transaction, and records that cannot be written.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, mpsc};
+use std::time::Duration;
 
 use barnabas_streams::{ErrorHandler, Reaction, Status, Streams, StreamsBuilder, TaskRole};
 use client::{TransactionalConfig, TransactionalProducer};
 
 use crate::setup::*;
 
-/// Returns a hook that blocks its thread at the 50th word, a channel that says so, and one that lets the thread go on.
-fn trap() -> (impl Fn() + Send + Sync, mpsc::Receiver<()>, mpsc::Sender<()>) {
-    let ((arrive, arrived), (release, released)) = (mpsc::channel(), mpsc::channel());
-    let (words, released) = (AtomicUsize::new(0), Mutex::new(released));
-    let hook = move || {
-        if words.fetch_add(1, Ordering::Relaxed) == 50 {
-            arrive.send(()).unwrap();
-            let _ = released.lock().unwrap().recv();
-        }
-    };
-    (hook, arrived, release)
+fn fence(setup: &Setup, streams: &Streams) {
+    let config = TransactionalConfig::new(streams.metrics().threads[0].name.replace("-StreamThread", ""));
+    setup.runtime.block_on(TransactionalProducer::init(setup.cluster.options().clone(), config)).unwrap();
 }
 
 #[test]
@@ -37,17 +30,13 @@ fn a_replaced_thread_counts_each_word_once() {
 
 #[test]
 fn a_fenced_producer_counts_each_word_once() {
-    let (mut setup, (hook, arrived, release)) = (Setup::new(), trap());
+    let (mut setup, (hook, arrived, release)) = (Setup::new(), trap(50));
     let streams = start(&word_count_with(hook), &setup.config("only", "classic", EXACTLY_ONCE));
     setup.write_words();
     setup.check_counts();
     setup.write_words();
     arrived.recv_timeout(PATIENCE).unwrap();
-    let id = streams.metrics().threads[0].name.replace("-StreamThread", "");
-    setup
-        .runtime
-        .block_on(TransactionalProducer::init(setup.cluster.options().clone(), TransactionalConfig::new(id)))
-        .unwrap();
+    fence(&setup, &streams);
     drop(release);
     setup.check_counts();
     until("the failure in the metrics", || streams.metrics().threads[0].failed_commits > 0);
@@ -57,7 +46,7 @@ fn a_fenced_producer_counts_each_word_once() {
 #[test]
 fn a_stuck_thread_cannot_commit_what_another_instance_has_done() {
     for protocol in ["streams", "classic"] {
-        let (mut setup, (hook, arrived, release)) = (Setup::new(), trap());
+        let (mut setup, (hook, arrived, release)) = (Setup::new(), trap(50));
         let config = |name| setup.config(name, protocol, EXACTLY_ONCE);
         let configs = [config("stuck").set("max.poll.interval.ms", 1000), config("other")];
         let stuck = start(&word_count_with(hook), &configs[0]);
@@ -98,4 +87,44 @@ fn a_record_that_is_too_large_goes_to_the_handler() {
         until("the records after the large one", || setup.texts("output", 2).contains(&"tiny".to_owned()));
         resumed.close().unwrap();
     }
+}
+
+#[test]
+fn a_stop_whose_commit_fails_is_an_error() {
+    let (setup, builder, (hook, arrived, release)) = (Setup::new(), StreamsBuilder::new(), trap(1));
+    builder.stream::<String, String>("input").peek(move |_, _| hook()).to("output");
+    let streams = start(&builder.build().unwrap(), &setup.config("only", "classic", EXACTLY_ONCE));
+    setup.write("input", &[("k", "a")]);
+    setup.read("output", 1);
+    setup.write("input", &[("k", "b")]);
+    arrived.recv_timeout(PATIENCE).unwrap();
+    streams.stop();
+    fence(&setup, &streams);
+    drop(release);
+    assert!(streams.wait().unwrap_err().to_string().starts_with("The last commit has failed"));
+}
+
+#[test]
+fn a_slow_processor_commits_although_its_backlog_takes_longer_than_a_poll_interval() {
+    let (setup, builder) = (Setup::new(), StreamsBuilder::new());
+    let slow = |_: &String, _: &String| std::thread::sleep(Duration::from_millis(10));
+    builder.stream::<String, String>("input").peek(slow).to("output");
+    setup.write("input", &[("k", "v"); 1000]);
+    let config = setup.config("only", "classic", EXACTLY_ONCE).set("max.poll.interval.ms", 5000);
+    let _streams = Streams::start(&builder.build().unwrap(), &config).unwrap();
+    until("a commit", || {
+        setup.committed(&partition_of_k("input")).is_some_and(|offset| (1..1000).contains(&offset))
+    });
+}
+
+#[test]
+fn a_record_that_stops_the_instance_reaches_the_dead_letter_topic() {
+    let (setup, builder) = (Setup::new(), StreamsBuilder::new());
+    builder.stream::<String, i64>("input").to("output");
+    setup.create("dead");
+    setup.write("input", &[("k", "no number")]);
+    let config =
+        setup.config("only", "streams", "at_least_once").set("errors.dead.letter.queue.topic.name", "dead");
+    Streams::start(&builder.build().unwrap(), &config).unwrap().wait().unwrap_err();
+    assert_eq!(setup.texts("dead", 1), ["no number"]);
 }

@@ -1,6 +1,7 @@
 //! Several instances and threads in one group.
 
 use barnabas_streams::{Host, KeyValueStore, Reaction, RunError, Streams, TaskRole};
+use client::messages::DescribeGroupsRequest;
 
 use crate::setup::*;
 
@@ -85,4 +86,29 @@ fn one_instance_can_stop_the_application() {
         assert!(broken.wait().unwrap_err().to_string().contains("a bug"));
         assert!(matches!(healthy.wait(), Err(RunError::ShutdownRequested)), "{protocol}");
     }
+}
+
+#[test]
+fn a_static_member_stays_in_its_group_and_gets_its_tasks_back() {
+    let mut setup = Setup::new();
+    let config = |name| {
+        let config = setup.config(name, "classic", EXACTLY_ONCE).set("group.instance.id", name);
+        config.set("session.timeout.ms", 600_000).set("num.standby.replicas", 0)
+    };
+    let configs = [config("staying"), config("returning")];
+    let [staying, returning] = configs.each_ref().map(|config| start(&word_count(), config));
+    let running = |streams| tasks(streams, TaskRole::Running);
+    until("tasks on both instances", || [&staying, &returning].map(|one| running(one).len()) == [2, 2]);
+    let before = (running(&staying), running(&returning));
+    setup.write_words();
+    setup.check_counts();
+
+    returning.close().unwrap();
+    setup.write_words();
+    let describe = DescribeGroupsRequest { groups: vec!["app".into()], ..Default::default() };
+    let described = setup.runtime.block_on(async { setup.cluster.any().await?.call(&describe).await });
+    assert_eq!(described.unwrap().groups[0].members.len(), 2, "the member has left its group");
+    let returned = start(&word_count(), &configs[1]);
+    assert_eq!((running(&staying), running(&returned)), before);
+    setup.check_counts();
 }

@@ -3,6 +3,7 @@
 mod failures;
 mod groups;
 mod queries;
+mod security;
 mod setup;
 mod sources;
 mod word_count;

@@ -1,6 +1,8 @@
 //! A broker with a client that blocks, and the word count that most tests run.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Mutex, mpsc};
 use std::time::{Duration, Instant};
 
 use barnabas_streams::{Config, Materialized, Status, Streams, StreamsBuilder, TaskId, TaskRole, Topology};
@@ -132,6 +134,13 @@ impl Setup {
         })
     }
 
+    /// The application's committed offset of a partition.
+    pub fn committed(&self, partition: &TopicPartition) -> Option<i64> {
+        let group = client::GroupOffsets::new(self.cluster.clone(), "app");
+        let offsets = self.runtime.block_on(group.committed(std::slice::from_ref(partition))).ok()?;
+        offsets.get(partition).map(|committed| committed.offset)
+    }
+
     /// The sorted values of a topic.
     pub fn texts(&self, topic: &str, count: usize) -> Vec<String> {
         let text = |record: ConsumerRecord| String::from_utf8(record.value.unwrap().into()).unwrap();
@@ -174,6 +183,11 @@ pub fn start(topology: &Topology, config: &Config) -> Streams {
     streams
 }
 
+/// The partition of a topic that gets the key `k`.
+pub fn partition_of_k(topic: &str) -> TopicPartition {
+    TopicPartition { topic: topic.into(), partition: client::partition_of_key(b"k", PARTITIONS) }
+}
+
 pub fn tasks(streams: &Streams, role: TaskRole) -> Vec<TaskId> {
     let tasks = streams.metrics().threads.into_iter().flat_map(|thread| thread.tasks);
     tasks.filter(|task| task.role == role).map(|task| task.id).collect()
@@ -185,4 +199,17 @@ pub fn until(what: &str, mut holds: impl FnMut() -> bool) {
         assert!(start.elapsed() < PATIENCE, "waited in vain for {what}");
         std::thread::sleep(Duration::from_millis(10));
     }
+}
+
+/// Returns a hook that blocks its thread after this many calls, a channel that says so, and one that lets the thread go on.
+pub fn trap(calls: usize) -> (impl Fn() + Send + Sync, mpsc::Receiver<()>, mpsc::Sender<()>) {
+    let ((arrive, arrived), (release, released)) = (mpsc::channel(), mpsc::channel());
+    let (called, released) = (AtomicUsize::new(0), Mutex::new(released));
+    let hook = move || {
+        if called.fetch_add(1, Ordering::Relaxed) == calls {
+            arrive.send(()).unwrap();
+            let _ = released.lock().unwrap().recv();
+        }
+    };
+    (hook, arrived, release)
 }

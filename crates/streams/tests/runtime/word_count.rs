@@ -89,6 +89,11 @@ fn an_instance_logs_in_pauses_and_purges() {
     streams.resume();
     setup.check_counts();
     until("the metrics", || streams.metrics().to_prometheus().contains("-StreamThread-1\"} 60\n"));
+    let stores = streams.metrics().stores.into_iter();
+    assert_eq!(
+        stores.fold((0, 0), |sums, store| (sums.0 + store.disk_reads, sums.1 + store.writes)),
+        (10, 40)
+    );
     let of = |partition| (TopicPartition { topic: "app-counts-repartition".into(), partition }, EARLIEST);
     until("the purge", || {
         let wanted = [of(0), of(1)];

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use client::{Str, Uuid};
 use coordinator::group::{Command, GroupConfig, GroupCoordinator, Response};
 use coordinator::runtime::{self, Caller, Context, Coordinator, Effects, NoProducerIds, Token};
 use platform::{Random, Time};
+use protocol::Str;
+use types::Uuid;
 use types::{LeaderEpoch, Offset};
 
-use crate::rules::layout::Counts;
+use crate::layout::Counts;
 
 struct Topics(Counts);
 

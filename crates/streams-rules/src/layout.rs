@@ -3,10 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::TopicPartition;
 use regex::Regex;
+use types::TopicPartition;
 
-use crate::{RunError, TaskId};
+use crate::{Error, TaskId};
 
 /// The number of partitions of each topic, by name.
 pub type Counts = BTreeMap<String, i32>;
@@ -116,12 +116,12 @@ impl Topics {
 
     /// Decides the tasks and the sizes of the internal topics. Fails if source topics are missing, or if partition
     /// counts contradict each other.
-    pub fn lay_out(&self, existing: &Counts) -> Result<Layout, RunError> {
+    pub fn lay_out(&self, existing: &Counts) -> Result<Layout, Error> {
         let sources = self.subtopologies.values().flat_map(|one| &one.sources);
         let missing: Vec<&str> =
             sources.filter(|name| !existing.contains_key(*name)).map(String::as_str).collect();
         if !missing.is_empty() {
-            return Err(RunError::MissingSourceTopics(missing.join(", ")));
+            return Err(Error::MissingSourceTopics(missing.join(", ")));
         }
         let mut counts = existing.clone();
         counts.retain(|name, _| !self.internal().any(|topic| topic.name == *name));
@@ -169,7 +169,7 @@ fn copartition(
     subtopology: &SubtopologyTopics,
     group: &BTreeSet<String>,
     counts: &mut Counts,
-) -> Result<(), RunError> {
+) -> Result<(), Error> {
     let is_flexible = |name: &&String| {
         subtopology.repartition_sources.iter().any(|topic| topic.name == **name && topic.partitions.is_none())
     };
@@ -180,7 +180,7 @@ fn copartition(
     let decided = of(&rigid);
     if decided.len() > 1 {
         let listed = rigid.iter().filter_map(|name| Some(format!("{name} has {}", counts.get(*name)?)));
-        return Err(RunError::Partitions(format!(
+        return Err(Error::Partitions(format!(
             "Topics that are joined must have the same number of partitions, but {}. Call repartition() on one side.",
             listed.collect::<Vec<_>>().join(" and ")
         )));
@@ -192,10 +192,10 @@ fn copartition(
 }
 
 impl Layout {
-    fn check(&self, existing: &Counts) -> Result<(), RunError> {
+    fn check(&self, existing: &Counts) -> Result<(), Error> {
         for (name, needed) in &self.internal {
             if let Some(found) = existing.get(name).filter(|found| *found != needed) {
-                return Err(RunError::Partitions(format!(
+                return Err(Error::Partitions(format!(
                     "The internal topic {name} has {found} partitions, but the application needs {needed}. \
                      Reset the application with kafka-streams-application-reset.sh, or use a new application.id."
                 )));
@@ -206,7 +206,7 @@ impl Layout {
 }
 
 #[cfg(test)]
-pub(super) mod tests {
+pub(crate) mod tests {
     use super::*;
 
     fn topic(name: &str, partitions: Option<i32>) -> InternalTopic {
@@ -252,7 +252,7 @@ pub(super) mod tests {
             &[("in", 2), ("table", 3), ("log", 2)],
             "log has 2 partitions, but the application needs 3",
         );
-        check(None, &[("in", 2)], "do not exist: table.");
+        check(None, &[("in", 2)], "missing source topics: table");
     }
 
     #[test]

@@ -1,8 +1,8 @@
 //! The topology as a member of a streams group describes it to the broker. The broker compares the descriptions of all
 //! members, so every list has the order that Kafka's library gives it.
 
-use client::Str;
-use client::messages::streams_group_heartbeat_request::{
+use protocol::Str;
+use protocol::messages::streams_group_heartbeat_request::{
     CopartitionGroup, KeyValue, Subtopology, TopicInfo, Topology,
 };
 

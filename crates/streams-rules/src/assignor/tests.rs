@@ -1,11 +1,11 @@
 //! The assignor on random groups, and the user data on random bytes.
 
-use client::TopicPartition;
+use types::TopicPartition;
 
 use super::*;
 use crate::fuzzing::{each_seed, mutate, peak_of, pick};
-use crate::rules::handover::{Host, Hosts};
-use crate::rules::user_data::{MemberAssignment, RUNNING, Subscription};
+use crate::handover::{Host, Hosts};
+use crate::user_data::{MemberAssignment, RUNNING, Subscription};
 
 fn tasks(subtopology: i32, count: u64) -> BTreeSet<TaskId> {
     (0..count as i32).map(|partition| TaskId { subtopology, partition }).collect()
@@ -115,7 +115,7 @@ fn user_data_survives_a_round_trip_and_damage() {
     assert_eq!(Subscription::decode(encoded[0].clone()), Some(subscription));
     assert_eq!(MemberAssignment::decode(encoded[1].clone()), Some(assignment));
     each_seed(2000, |random| {
-        let damaged = client::Bytes::from(mutate(&pick(&encoded, random)[..], random));
+        let damaged = bytes::Bytes::from(mutate(&pick(&encoded, random)[..], random));
         let (_, peak) =
             peak_of(|| (Subscription::decode(damaged.clone()), MemberAssignment::decode(damaged.clone())));
         assert!(peak < 100 * damaged.len() + 10_000, "{peak} bytes");
@@ -126,7 +126,7 @@ fn user_data_survives_a_round_trip_and_damage() {
 #[test]
 fn the_results_are_those_of_kafka() {
     let list = |tasks: &BTreeSet<TaskId>| Vec::from_iter(tasks.iter().map(TaskId::to_string)).join(",");
-    for line in include_str!("../../../testdata/assignments.txt").lines() {
+    for line in include_str!("../../testdata/assignments.txt").lines() {
         let parts = Vec::from_iter(
             line.split(" | ")
                 .map(|part| Vec::from_iter(part.split(' ').map(|word| word.trim_matches(['[', ']'])))),

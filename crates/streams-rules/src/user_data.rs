@@ -4,13 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::{Buf, BufMut, Bytes};
-use client::protocol::data::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
-use client::protocol::data::{consumer_protocol_assignment, consumer_protocol_subscription};
-use client::protocol::{Message, Reader};
-use client::{Str, TopicPartition};
+use protocol::Str;
+use protocol::data::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
+use protocol::data::{consumer_protocol_assignment, consumer_protocol_subscription};
+use protocol::{Message, Reader};
+use types::TopicPartition;
 
 use super::handover::{Host, Hosts};
-use crate::TaskId;
+use crate::{Error, TaskId};
 
 /// The version of the user data.
 pub const VERSION: i32 = 11;
@@ -74,7 +75,7 @@ pub struct MemberAssignment {
 
 impl Subscription {
     /// The metadata of the protocol `stream` in JoinGroup.
-    pub fn encode(&self) -> Result<Bytes, client::Error> {
+    pub fn encode(&self) -> Result<Bytes, Error> {
         let mut out = Out::default();
         out.ints(&[VERSION, VERSION]);
         out.0.put_i64(self.process_id.0);
@@ -131,7 +132,7 @@ impl Subscription {
 
 impl MemberAssignment {
     /// The member's assignment in SyncGroup.
-    pub fn encode(&self) -> Result<Bytes, client::Error> {
+    pub fn encode(&self) -> Result<Bytes, Error> {
         // A member pairs its partitions, sorted by topic and number, with the list of active tasks.
         let tasks: BTreeMap<&TopicPartition, TaskId> = self
             .active
@@ -228,7 +229,7 @@ fn flatten<'a>(
     })
 }
 
-fn versioned(message: &impl Message) -> Result<Bytes, client::Error> {
+fn versioned(message: &impl Message) -> Result<Bytes, Error> {
     let body = message.to_bytes(CONSUMER_PROTOCOL_VERSION)?;
     Ok([&CONSUMER_PROTOCOL_VERSION.to_be_bytes()[..], &body].concat().into())
 }

@@ -9,19 +9,19 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use client::messages::join_group_request::JoinGroupRequestProtocol;
-use client::messages::leave_group_request::MemberIdentity;
-use client::messages::sync_group_request::SyncGroupRequestAssignment;
-use client::messages::{HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest};
-use client::messages::{SyncGroupRequest, SyncGroupResponse};
-use client::{ErrorCode, Str};
+use protocol::messages::join_group_request::JoinGroupRequestProtocol;
+use protocol::messages::leave_group_request::MemberIdentity;
+use protocol::messages::sync_group_request::SyncGroupRequestAssignment;
+use protocol::messages::{HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest};
+use protocol::messages::{SyncGroupRequest, SyncGroupResponse};
+use protocol::{ErrorCode, Str};
 
 use super::assignor::Options;
 use super::handover::{Assignment, Ending, Handover, Identity, Profile, Step};
 use super::layout::{Counts, Topics};
 use super::leader::{self, Assignments, Members, Survey};
 use super::user_data::{MemberAssignment, Subscription, code};
-use crate::{RunError, TaskId};
+use crate::{Error, TaskId};
 
 const PROTOCOL_TYPE: Str = Str::from_static("consumer");
 const PROTOCOL_NAME: Str = Str::from_static("stream");
@@ -71,7 +71,7 @@ pub struct ClassicMember {
     heartbeat_at_ms: i64,
     rejoin_at_ms: i64,
     /// The error that this member has found as the leader. The other members only get a code.
-    own_error: Option<RunError>,
+    own_error: Option<Error>,
     has_asked_for_shutdown: bool,
 }
 
@@ -132,9 +132,9 @@ impl ClassicMember {
         }
     }
 
-    fn sending(&mut self, request: Result<Request, client::Error>, handover: &mut Handover) -> Step<Request> {
+    fn sending(&mut self, request: Result<Request, Error>, handover: &mut Handover) -> Step<Request> {
         request.map(Step::Do).unwrap_or_else(|error| {
-            self.fail(error.into(), handover);
+            self.fail(error, handover);
             Step::WaitUntil(i64::MIN)
         })
     }
@@ -183,7 +183,7 @@ impl ClassicMember {
         handover: &Handover,
         offset_sums: BTreeMap<TaskId, i64>,
         asks_for_shutdown: bool,
-    ) -> Result<JoinGroupRequest, client::Error> {
+    ) -> Result<JoinGroupRequest, Error> {
         (self.phase, self.rejoin_at_ms, self.joins) = (Phase::Joining, i64::MAX, self.joins.wrapping_add(1));
         self.has_asked_for_shutdown = asks_for_shutdown;
         let subscription = Subscription {
@@ -219,7 +219,7 @@ impl ClassicMember {
         })
     }
 
-    fn sync(&self, assignments: &Assignments) -> Result<SyncGroupRequest, client::Error> {
+    fn sync(&self, assignments: &Assignments) -> Result<SyncGroupRequest, Error> {
         let encoded = assignments.iter().map(|(id, assignment)| {
             Ok(SyncGroupRequestAssignment { member_id: id.into(), assignment: assignment.encode()? })
         });
@@ -230,7 +230,7 @@ impl ClassicMember {
             group_instance_id: self.instance_id(),
             protocol_type: Some(PROTOCOL_TYPE),
             protocol_name: Some(PROTOCOL_NAME),
-            assignments: encoded.collect::<Result<_, client::Error>>()?,
+            assignments: encoded.collect::<Result<_, Error>>()?,
         })
     }
 
@@ -247,12 +247,12 @@ impl ClassicMember {
     }
 
     /// A failed member still sends heartbeats, so that its thread can commit before it closes.
-    fn fail(&mut self, error: RunError, handover: &mut Handover) {
+    fn fail(&mut self, error: Error, handover: &mut Handover) {
         self.phase = Phase::Failed;
         handover.fail(error);
     }
 
-    fn on_error(&mut self, now_ms: i64, error: client::Error, handover: &mut Handover) {
+    fn on_error(&mut self, now_ms: i64, error: Error, handover: &mut Handover) {
         match error.code() {
             Some(ErrorCode::MemberIdRequired | ErrorCode::RebalanceInProgress) => self.rejoin(),
             Some(ErrorCode::IllegalGeneration) => self.lose(handover),
@@ -263,22 +263,21 @@ impl ClassicMember {
             Some(ErrorCode::InconsistentGroupProtocol) => {
                 let text = "The group has members that are no Streams applications or that use another group.protocol. \
                             Stop them and wait until their sessions have expired, or choose another application.id.";
-                self.fail(RunError::Group(text.to_owned()), handover);
+                self.fail(Error::Group(text.to_owned()), handover);
             }
             _ if error.is_retriable() => self.retry_at_ms = now_ms + self.profile.retry_backoff_ms,
-            _ => self.fail(error.into(), handover),
+            _ => self.fail(error, handover),
         }
     }
 
     /// Takes the partition counts of the topics.
-    pub fn on_counts(
-        &mut self,
-        now_ms: i64,
-        outcome: Result<Counts, client::Error>,
-        handover: &mut Handover,
-    ) {
+    pub fn on_counts(&mut self, now_ms: i64, outcome: Result<Counts, Error>, handover: &mut Handover) {
         let mut counts = match outcome {
             Ok(counts) => counts,
+            // Heartbeats must go on while the lookup fails, so the next one comes before the next attempt.
+            Err(error) if error.is_retriable() && self.sources.is_some() => {
+                return self.count_at_ms = now_ms + 2 * self.profile.heartbeat_interval_ms.max(1);
+            }
             Err(error) => return self.on_error(now_ms, error, handover),
         };
         let inputs: Vec<String> = self.topics.all_inputs(&counts).into_iter().cloned().collect();
@@ -295,14 +294,14 @@ impl ClassicMember {
     pub fn on_joined(
         &mut self,
         now_ms: i64,
-        outcome: Result<JoinGroupResponse, client::Error>,
+        outcome: Result<JoinGroupResponse, Error>,
         handover: &mut Handover,
     ) {
         let response = match outcome {
             Ok(response) => response,
             Err(error) => return self.on_error(now_ms, error, handover),
         };
-        let checked = client::Error::check(response.error_code, None);
+        let checked = Error::check(response.error_code, None);
         if checked.is_ok() || response.error_code == ErrorCode::MemberIdRequired.code() {
             self.member_id = response.member_id.detached();
         }
@@ -323,25 +322,25 @@ impl ClassicMember {
             .map(|one| Some((one.member_id.to_string(), Subscription::decode(one.metadata.clone())?)));
         self.phase = decoded.collect::<Option<Members>>().map(Phase::Leading).unwrap_or_else(|| {
             let text = "A member of the group has sent data that is malformed or older than Kafka Streams 3.2. Upgrade or stop it.";
-            self.own_error = Some(RunError::Group(text.to_owned()));
+            self.own_error = Some(Error::Group(text.to_owned()));
             let ids: Vec<String> = response.members.iter().map(|one| one.member_id.to_string()).collect();
             Phase::Syncing(leader::refuse(&ids, code::ASSIGNMENT_ERROR))
         });
     }
 
     /// Takes what the leader has learned from the cluster. `wall_ms` is the time since 1970.
-    pub fn on_survey(&mut self, now_ms: i64, wall_ms: i64, outcome: Result<Survey, RunError>) {
+    pub fn on_survey(&mut self, now_ms: i64, wall_ms: i64, outcome: Result<Survey, Error>) {
         let Phase::Leading(members) = &self.phase else { return };
         self.phase = match outcome {
             Ok(survey) => {
                 Phase::Syncing(leader::assign(members, &self.member_id, &survey, &self.options, wall_ms))
             }
-            Err(RunError::Cluster(error)) if error.is_retriable() => {
+            Err(error) if error.is_retriable() => {
                 self.retry_at_ms = now_ms + self.profile.retry_backoff_ms;
                 return;
             }
             Err(error) => {
-                let is_missing = matches!(error, RunError::MissingSourceTopics(_));
+                let is_missing = matches!(error, Error::MissingSourceTopics(_));
                 self.own_error = Some(error);
                 let code = if is_missing { code::MISSING_SOURCE_TOPICS } else { code::ASSIGNMENT_ERROR };
                 Phase::Syncing(leader::refuse(members.keys(), code))
@@ -354,18 +353,17 @@ impl ClassicMember {
         &mut self,
         now_ms: i64,
         wall_ms: i64,
-        outcome: Result<SyncGroupResponse, client::Error>,
+        outcome: Result<SyncGroupResponse, Error>,
         handover: &mut Handover,
     ) {
         let own_error = self.own_error.take();
         self.rejoin();
-        let checked =
-            outcome.and_then(|response| client::Error::check(response.error_code, None).map(|()| response));
+        let checked = outcome.and_then(|response| Error::check(response.error_code, None).map(|()| response));
         let assignment = match checked.map(|response| MemberAssignment::decode(response.assignment)) {
             Ok(Some(assignment)) => assignment,
             Ok(None) => {
                 let text = "The leader of the group has sent data that is malformed or older than Kafka Streams 3.2. Upgrade or stop it.";
-                return self.fail(RunError::Group(text.to_owned()), handover);
+                return self.fail(Error::Group(text.to_owned()), handover);
             }
             Err(error) => return self.on_error(now_ms, error, handover),
         };
@@ -391,13 +389,8 @@ impl ClassicMember {
     }
 
     /// Takes the error code of a Heartbeat response, or the error of the request.
-    pub fn on_heartbeat(
-        &mut self,
-        now_ms: i64,
-        outcome: Result<i16, client::Error>,
-        handover: &mut Handover,
-    ) {
-        if let Err(error) = outcome.and_then(|code| client::Error::check(code, None)) {
+    pub fn on_heartbeat(&mut self, now_ms: i64, outcome: Result<i16, Error>, handover: &mut Handover) {
+        if let Err(error) = outcome.and_then(|code| Error::check(code, None)) {
             if error.is_retriable() {
                 self.heartbeat_at_ms = now_ms;
             }
@@ -406,14 +399,12 @@ impl ClassicMember {
     }
 }
 
-fn error_of(code: i32) -> RunError {
+fn error_of(code: i32) -> Error {
     match code {
-        code::SHUTDOWN_REQUESTED => RunError::ShutdownRequested,
+        code::SHUTDOWN_REQUESTED => Error::ShutdownRequested,
         code::MISSING_SOURCE_TOPICS => {
-            RunError::MissingSourceTopics("see the log of the group's leader".to_owned())
+            Error::MissingSourceTopics("see the log of the group's leader".to_owned())
         }
-        _ => RunError::Group(
-            "The leader of the group could not assign the tasks. Its log says why.".to_owned(),
-        ),
+        _ => Error::Group("The leader of the group could not assign the tasks. Its log says why.".to_owned()),
     }
 }

@@ -37,6 +37,12 @@ impl Restoring {
         (checkpoint.is_none() || (log.start..=end).contains(&from)).then_some(restoring)
     }
 
+    /// Takes the answer to a later lookup of a standby. Only a limit is news: without one, the store has read on since
+    /// the lookup, and may be beyond its end.
+    pub fn with_newer(self, log: Log) -> Option<Restoring> {
+        if self.is_limited { Restoring::begin(Some(self.position), log) } else { Some(self) }
+    }
+
     /// Takes fetched records, given by their offsets, and the reader's position after them. Returns how many of them
     /// the store gets.
     pub fn advance(&mut self, offsets: impl Iterator<Item = i64>, position: i64) -> usize {
@@ -75,6 +81,18 @@ mod tests {
         ] {
             let found = Restoring::begin(checkpoint, Log { start: 10, end: 20, limit });
             assert_eq!(found.map(|one| (one.position, one.end)), expected, "{checkpoint:?} {limit:?}");
+        }
+    }
+
+    #[test]
+    fn a_later_lookup_only_moves_a_limit() {
+        for (limit, later_limit, expected) in
+            [(None, None, Some((30, 20))), (Some(5), Some(8), Some((5, 8))), (Some(5), Some(3), None)]
+        {
+            let mut restoring = Restoring::begin(None, Log { start: 0, end: 20, limit }).unwrap();
+            restoring.advance(0..30, 30);
+            let later = restoring.with_newer(Log { start: 0, end: 25, limit: later_limit });
+            assert_eq!(later.map(|one| (one.position, one.end)), expected);
         }
     }
 

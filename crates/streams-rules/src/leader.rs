@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::TopicPartition;
+use types::TopicPartition;
 
 use super::assignor::{self, Instance, Options, threads};
 use super::handover::Hosts;
@@ -102,7 +102,13 @@ fn give_to_threads(
     let inputs = |task: &TaskId| -> &Vec<TopicPartition> { &survey.layout.tasks[task] };
     let owns =
         |member: &Subscription, task: &TaskId| inputs(task).iter().any(|one| member.owned.contains(one));
-    let previous = |task: &TaskId| threads.iter().position(|(_, member)| owns(member, task));
+    let previous = |task: &TaskId| {
+        // All threads report a task that is only on disk, and one thread reports its standby.
+        let mut copies =
+            (0..threads.len()).filter(|thread| threads[*thread].1.offset_sums.contains_key(task));
+        let of_standby = copies.next().filter(|_| copies.next().is_none());
+        threads.iter().position(|(_, member)| owns(member, task)).or(of_standby)
+    };
     let (stateful, stateless): (Vec<TaskId>, Vec<TaskId>) =
         instance.active.iter().partition(|task| survey.end_sums.contains_key(task));
     let mut loads = vec![0; threads.len()];
@@ -124,6 +130,30 @@ fn give_to_threads(
         assignment.next_rebalance_ms = Some(0);
         if member.offset_sums.get(&task).is_some_and(|sum| *sum >= 0) && survey.end_sums.contains_key(&task) {
             assignment.standby.insert(task, inputs(&task).clone());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_standby_becomes_active_on_its_own_thread() {
+        let task = TaskId { subtopology: 0, partition: 0 };
+        let tasks = BTreeMap::from([(task, vec![TopicPartition { topic: "in".into(), partition: 0 }])]);
+        let survey = Survey { layout: Layout { tasks, ..Default::default() }, end_sums: [(task, 9)].into() };
+        let options = Options {
+            acceptable_lag: 5,
+            warmups_max: 1,
+            standbys: 0,
+            probing_interval_ms: 1,
+            tags: Vec::new(),
+        };
+        for holder in ["a", "b"] {
+            let mut members = Members::from(["a", "b"].map(|id| (id.to_owned(), Subscription::default())));
+            members.get_mut(holder).unwrap().offset_sums.insert(task, 9);
+            assert!(assign(&members, "a", &survey, &options, 0)[holder].active.contains_key(&task));
         }
     }
 }

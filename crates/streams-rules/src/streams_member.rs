@@ -7,15 +7,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use client::messages::streams_group_heartbeat_request::{Endpoint, KeyValue, TaskIds};
-use client::messages::streams_group_heartbeat_response as response;
-use client::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
-use client::{ErrorCode, Str, TopicPartition};
+use protocol::messages::streams_group_heartbeat_request::{Endpoint, KeyValue, TaskIds};
+use protocol::messages::streams_group_heartbeat_response as response;
+use protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
+use protocol::{ErrorCode, Str};
+use types::TopicPartition;
 
 use super::handover::{Assignment, Ending, Handover, Host, Hosts, Identity, Profile, Step};
 use super::layout::{Counts, Topics};
 use super::streams_topology;
-use crate::{RunError, TaskId};
+use crate::{Error, TaskId};
 
 const JOIN_EPOCH: i32 = 0;
 const LEAVE_EPOCH: i32 = -1;
@@ -182,7 +183,7 @@ impl StreamsMember {
         handover.lose();
     }
 
-    fn fail(&mut self, error: RunError, handover: &mut Handover) {
+    fn fail(&mut self, error: Error, handover: &mut Handover) {
         self.has_ended = true;
         handover.fail(error);
     }
@@ -191,7 +192,7 @@ impl StreamsMember {
     pub fn on_heartbeat(
         &mut self,
         now_ms: i64,
-        outcome: Result<StreamsGroupHeartbeatResponse, client::Error>,
+        outcome: Result<StreamsGroupHeartbeatResponse, Error>,
         handover: &mut Handover,
     ) {
         if !self.may_be_known {
@@ -199,7 +200,7 @@ impl StreamsMember {
         }
         self.heartbeat_at_ms = now_ms + self.profile.retry_backoff_ms;
         let checked = outcome.and_then(|response| {
-            client::Error::check(response.error_code, response.error_message.as_ref()).map(|()| response)
+            Error::check(response.error_code, response.error_message.as_ref()).map(|()| response)
         });
         match checked {
             Ok(response) => self.on_accepted(now_ms, &response, handover),
@@ -252,10 +253,10 @@ impl StreamsMember {
         self.obstacle =
             detail(status::MISSING_SOURCE_TOPICS).or_else(|| detail(status::MISSING_INTERNAL_TOPICS));
         if detail(status::SHUTDOWN_APPLICATION).is_some() {
-            self.fail(RunError::ShutdownRequested, handover);
+            self.fail(Error::ShutdownRequested, handover);
         }
         if let Some(text) = detail(status::INCORRECTLY_PARTITIONED_TOPICS) {
-            self.fail(RunError::Partitions(text), handover);
+            self.fail(Error::Partitions(text), handover);
         }
         let Some(text) = detail(status::MISSING_SOURCE_TOPICS) else {
             return self.sources_missing_since_ms = None;
@@ -263,23 +264,18 @@ impl StreamsMember {
         // The coordinator may learn of a new topic later than its creator does.
         if now_ms - *self.sources_missing_since_ms.get_or_insert(now_ms) > 2 * self.interval_ms {
             let names = text.trim_start_matches("Source topics ").trim_end_matches(" are missing.");
-            self.fail(RunError::MissingSourceTopics(names.to_owned()), handover);
+            self.fail(Error::MissingSourceTopics(names.to_owned()), handover);
         }
     }
 
     /// Takes the partition counts, and offers the granted tasks to the thread. Counts from a broker that lags behind the
     /// coordinator are asked for again.
-    pub fn on_counts(
-        &mut self,
-        now_ms: i64,
-        outcome: Result<Counts, client::Error>,
-        handover: &mut Handover,
-    ) {
+    pub fn on_counts(&mut self, now_ms: i64, outcome: Result<Counts, Error>, handover: &mut Handover) {
         self.count_at_ms = Some(now_ms + self.profile.retry_backoff_ms.max(1));
         let counts = match outcome {
             Ok(counts) => counts,
             Err(error) if error.is_retriable() => return,
-            Err(error) => return self.fail(error.into(), handover),
+            Err(error) => return self.fail(error, handover),
         };
         let with_inputs = |task: &TaskId| Some((*task, self.topics.partitions_of(*task, &counts)?));
         let Some(active) = self.granted.active.iter().map(with_inputs).collect() else { return };
@@ -291,9 +287,9 @@ impl StreamsMember {
     }
 }
 
-fn refusal(error: client::Error) -> RunError {
+fn refusal(error: Error) -> Error {
     let advice = match (&error, error.code()) {
-        (client::Error::Unsupported(_), _) | (_, Some(ErrorCode::UnsupportedVersion)) => {
+        (Error::Unsupported(_), _) | (_, Some(ErrorCode::UnsupportedVersion)) => {
             "The cluster has no streams groups. Set group.protocol=classic."
         }
         (_, Some(ErrorCode::GroupIdNotFound)) => {
@@ -302,9 +298,9 @@ fn refusal(error: client::Error) -> RunError {
         (_, Some(ErrorCode::InvalidRequest | ErrorCode::StreamsInvalidTopologyEpoch)) => {
             "If the topology has changed, use a new application.id, or delete the group after stopping all instances."
         }
-        _ => return error.into(),
+        _ => return error,
     };
-    RunError::Group(format!("The broker has refused this member: {error} {advice}"))
+    Error::Group(format!("The broker has refused this member: {error} {advice}"))
 }
 
 fn task_lists(tasks: &BTreeSet<TaskId>) -> Vec<TaskIds> {

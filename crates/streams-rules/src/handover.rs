@@ -9,9 +9,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use client::TopicPartition;
+use types::TopicPartition;
 
-use crate::{RunError, TaskId};
+use crate::{Error, TaskId};
 
 /// The tasks of one stream thread.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -101,7 +101,7 @@ pub struct Handover {
     /// The latest list of instances, until the thread takes it.
     pub hosts: Option<Hosts>,
     /// The error that has ended the member, until the thread takes it.
-    pub failure: Option<RunError>,
+    pub failure: Option<Error>,
     /// When the thread last showed that it is not stuck.
     pub alive_at_ms: i64,
     /// The thread asks for a heartbeat now, because the coordinator has refused a commit.
@@ -139,7 +139,7 @@ impl Handover {
     }
 
     /// For the member: it ends with this error.
-    pub fn fail(&mut self, error: RunError) {
+    pub fn fail(&mut self, error: Error) {
         self.failure.get_or_insert(error);
     }
 

@@ -10,11 +10,11 @@ mod broker;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use client::messages::OffsetCommitRequest;
-use client::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use coordinator::group::{Command, Response};
 use coordinator::runtime::Token;
 use platform::Random;
+use protocol::messages::OffsetCommitRequest;
+use protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 
 use self::broker::Broker;
 use super::assignor::Options;
@@ -24,8 +24,8 @@ use super::layout::{Counts, Topics, tests};
 use super::leader::Survey;
 use super::streams_member::{self, StreamsMember};
 use super::user_data::RUNNING;
-use crate::TaskId;
 use crate::fuzzing::each_seed;
+use crate::{Error, TaskId};
 
 const TICK_MS: i64 = 100;
 const SESSION_TIMEOUT_MS: i32 = 6000;
@@ -226,6 +226,10 @@ impl World {
                     Step::Do(classic_member::Request::Leave(request)) => {
                         return Some(Command::LeaveGroup(request));
                     }
+                    // Members must keep their tasks while their later lookups fail.
+                    Step::Do(classic_member::Request::CountPartitions) if !thread.tasks.is_empty() => {
+                        member.on_counts(now_ms, Err(Error::Unanswered(String::new())), handover)
+                    }
                     Step::Do(classic_member::Request::CountPartitions) => {
                         member.on_counts(now_ms, Ok(self.counts.clone()), handover)
                     }
@@ -248,7 +252,7 @@ impl World {
 }
 
 fn deliver(thread: &mut Thread, now_ms: i64, command: &Command, response: Option<Response>) {
-    let (handover, lost) = (&mut thread.handover, client::Error::TimedOut(String::new()));
+    let (handover, lost) = (&mut thread.handover, Error::Unanswered(String::new()));
     match (&mut thread.member, command, response) {
         (Member::Streams(member), _, Some(Response::StreamsGroupHeartbeat(reply))) => {
             member.on_heartbeat(now_ms, Ok(reply.response), handover)

@@ -3,7 +3,9 @@
 //! Stores are saved only after a commit has succeeded. So one remedy covers an aborted transaction, a fenced producer
 //! and a commit whose outcome is unknown: drop the tasks, and open them again from what Kafka says is committed.
 
-use client::ErrorCode;
+use protocol::ErrorCode;
+
+use crate::Error;
 
 /// What has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,7 +34,8 @@ pub struct Commits {
     retry_backoff_ms: i64,
     timeout_ms: i64,
     due_ms: i64,
-    failing_since_ms: Option<i64>,
+    /// When the failures began, and the latest error.
+    failing: Option<(i64, Error)>,
 }
 
 impl Commits {
@@ -40,7 +43,7 @@ impl Commits {
     /// cluster, the thread fails.
     pub fn new(now_ms: i64, interval_ms: i64, retry_backoff_ms: i64, timeout_ms: i64) -> Commits {
         let due_ms = now_ms.saturating_add(interval_ms);
-        Commits { interval_ms, retry_backoff_ms, timeout_ms, due_ms, failing_since_ms: None }
+        Commits { interval_ms, retry_backoff_ms, timeout_ms, due_ms, failing: None }
     }
 
     /// When work that is not committed must be committed.
@@ -48,26 +51,28 @@ impl Commits {
         self.due_ms
     }
 
-    /// Whether the last attempt has failed.
-    pub fn is_failing(&self) -> bool {
-        self.failing_since_ms.is_some()
+    /// The error of the last attempt, if it has failed.
+    pub fn failure(&self) -> Option<&Error> {
+        self.failing.as_ref().map(|(_, error)| error)
     }
 
     /// Whether to commit now. `is_wanted` says that a processor or a full buffer asks for an early commit.
     pub fn is_due(&self, now_ms: i64, is_wanted: bool) -> bool {
-        now_ms >= self.due_ms || (is_wanted && !self.is_failing())
+        now_ms >= self.due_ms || (is_wanted && self.failing.is_none())
     }
 
-    /// A commit has succeeded.
+    /// A commit has succeeded, or the work whose commit has failed is gone.
     pub fn on_committed(&mut self, now_ms: i64) {
-        (self.due_ms, self.failing_since_ms) = (now_ms.saturating_add(self.interval_ms), None);
+        (self.due_ms, self.failing) = (now_ms.saturating_add(self.interval_ms), None);
     }
 
     /// Chooses the remedy for an error.
-    pub fn on_failure(&mut self, now_ms: i64, failed: Failed, error: &client::Error) -> Remedy {
-        let is_overdue = now_ms - *self.failing_since_ms.get_or_insert(now_ms) > self.timeout_ms;
+    pub fn on_failure(&mut self, now_ms: i64, failed: Failed, error: &Error) -> Remedy {
+        let since_ms = self.failing.take().map_or(now_ms, |(since_ms, _)| since_ms);
+        self.failing = Some((since_ms, error.clone()));
+        let is_overdue = now_ms - since_ms > self.timeout_ms;
         self.due_ms = now_ms + self.retry_backoff_ms;
-        if !is_fencing(error) && (is_overdue || !error.is_retriable()) {
+        if !error.code().is_some_and(is_fencing) && (is_overdue || !error.is_retriable()) {
             return Remedy::Fail;
         }
         match failed {
@@ -78,7 +83,7 @@ impl Commits {
 }
 
 /// Whether the error says that the member or the producer is outdated. A new generation or producer mends that.
-pub fn is_fencing(error: &client::Error) -> bool {
+pub fn is_fencing(code: ErrorCode) -> bool {
     use ErrorCode::*;
     let of_member = [
         UnknownMemberId,
@@ -97,18 +102,18 @@ pub fn is_fencing(error: &client::Error) -> bool {
         InvalidTxnState,
         TransactionAbortable,
     ];
-    error.code().is_some_and(|code| of_member.contains(&code) || of_producer.contains(&code))
+    of_member.contains(&code) || of_producer.contains(&code)
 }
 
 /// Whether the group has moved on to a generation or epoch that the member may be about to learn.
-pub fn is_outdated_generation(error: &client::Error) -> bool {
-    matches!(error.code(), Some(ErrorCode::IllegalGeneration | ErrorCode::StaleMemberEpoch))
+pub fn is_outdated_generation(code: ErrorCode) -> bool {
+    matches!(code, ErrorCode::IllegalGeneration | ErrorCode::StaleMemberEpoch)
 }
 
 /// Whether the error is about a record itself, so that the application's handler may skip the record.
-pub fn is_about_record(error: &client::Error) -> bool {
+pub fn is_about_record(code: ErrorCode) -> bool {
     use ErrorCode::*;
-    matches!(error.code(), Some(MessageTooLarge | RecordListTooLarge | InvalidRecord | InvalidTimestamp))
+    matches!(code, MessageTooLarge | RecordListTooLarge | InvalidRecord | InvalidTimestamp)
 }
 
 #[cfg(test)]
@@ -117,8 +122,8 @@ mod tests {
 
     #[test]
     fn remedies_depend_on_what_is_lost_and_for_how_long() {
-        let broker = |code| client::Error::Broker(code, None);
-        let silence = || client::Error::TimedOut(String::new());
+        let broker = |code| Error::Broker(code, None);
+        let silence = || Error::Unanswered(String::new());
         for (failed, error, at_once, after_timeout) in [
             (
                 Failed::Offsets,
