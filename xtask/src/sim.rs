@@ -23,6 +23,9 @@ pub struct Sim {
     /// Number of shards of each node [default: drawn from the seed]
     #[arg(long)]
     pub shards: Option<u16>,
+    /// Run an application of Streams for Rust, in place of the other groups and transactions
+    #[arg(long)]
+    pub streams: bool,
     /// Continue after a seed fails, and list all failed seeds at the end
     #[arg(long)]
     pub keep_going: bool,
@@ -60,9 +63,12 @@ impl Sim {
         }
         arguments.extend(self.path.map(|path| format!("--path={path}")));
         arguments.extend(self.plant.map(|name| format!("--plant={name}")));
-        for (name, is_given) in
-            [("--log", self.log), ("--keep-going", self.keep_going), ("--planted", self.planted)]
-        {
+        for (name, is_given) in [
+            ("--streams", self.streams),
+            ("--log", self.log),
+            ("--keep-going", self.keep_going),
+            ("--planted", self.planted),
+        ] {
             arguments.extend(is_given.then(|| name.to_owned()));
         }
         cargo(&arguments.iter().map(String::as_str).collect::<Vec<_>>())

@@ -33,6 +33,9 @@ struct Arguments {
     /// Number of shards of each node [default: drawn from the seed]
     #[arg(long)]
     shards: Option<u16>,
+    /// Run an application of Streams for Rust, in place of the other groups and transactions
+    #[arg(long)]
+    streams: bool,
     /// Number of seeds to run at the same time [default: number of cores]
     #[arg(long)]
     workers: Option<usize>,
@@ -65,6 +68,7 @@ impl Arguments {
             seed,
             nodes: self.nodes,
             shards: self.shards,
+            runs_streams: self.streams,
             keeps_log: self.log,
             log_path: self.path.clone(),
         }
@@ -73,7 +77,7 @@ impl Arguments {
 
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
-    print_seed_on_panic(arguments.nodes, arguments.shards);
+    print_seed_on_panic(arguments.options(0));
     #[cfg(feature = "planted")]
     if arguments.planted || arguments.plant.is_some() {
         return planted_bugs::find(&arguments);
@@ -96,17 +100,18 @@ fn clock() -> Instant {
     Instant::now()
 }
 
-fn replay_command(seed: u64, nodes: Option<usize>, shards: Option<u16>) -> String {
+fn replay_command(seed: u64, &Options { nodes, shards, runs_streams, .. }: &Options) -> String {
+    let streams = if runs_streams { " --streams" } else { "" };
     let nodes = nodes.map(|nodes| format!(" --nodes {nodes}")).unwrap_or_default();
     let shards = shards.map(|shards| format!(" --shards {shards}")).unwrap_or_default();
-    format!("cargo xtask sim --first {seed} --seeds 1 --log{nodes}{shards}")
+    format!("cargo xtask sim --first {seed} --seeds 1 --log{nodes}{shards}{streams}")
 }
 
 /// Installs a panic hook that prints the seed and the command to reproduce it, and then exits the process.
-fn print_seed_on_panic(nodes: Option<usize>, shards: Option<u16>) {
+fn print_seed_on_panic(options: Options) {
     std::panic::set_hook(Box::new(move |panic| {
         let seed = parallel::seed();
-        eprintln!("seed {seed} panicked: {panic}\n  repeat it with: {}", replay_command(seed, nodes, shards));
+        eprintln!("seed {seed} panicked: {panic}\n  repeat it with: {}", replay_command(seed, &options));
         std::process::exit(101);
     }));
 }
@@ -163,7 +168,7 @@ impl Seeds<'_> {
         }
         if let Some(violation) = report.violation {
             println!("seed {seed} ({} shards) failed: {violation}", report.shards);
-            let command = replay_command(seed, self.arguments.nodes, self.arguments.shards);
+            let command = replay_command(seed, &self.arguments.options(seed));
             println!("  repeat it with: {command}");
             self.failed.push(seed);
         }

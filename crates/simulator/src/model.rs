@@ -13,6 +13,7 @@ use crate::invariants::added_broker::{AddedBroker, Registrations};
 use crate::invariants::commits::Commits;
 use crate::invariants::compaction;
 use crate::invariants::confirmed_topics::ConfirmedTopics;
+use crate::invariants::counts::Counts;
 use crate::invariants::deliveries::Deliveries;
 use crate::invariants::exactly_once::ExactlyOnce;
 use crate::invariants::failover::Failover;
@@ -132,6 +133,7 @@ pub struct Model {
     pub commits: Commits,
     pub compaction: compaction::History,
     pub schema_ids: SchemaIds,
+    pub counts: Counts,
     pub deliveries: Deliveries,
     pub exactly_once: ExactlyOnce,
     pub ownership: Ownership,

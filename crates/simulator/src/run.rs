@@ -49,6 +49,8 @@ pub struct Options {
     pub nodes: Option<usize>,
     /// Number of shards of each node; drawn from the seed if `None`.
     pub shards: Option<u16>,
+    /// Whether a Streams application runs, in place of the copiers and of the application that only holds partitions.
+    pub runs_streams: bool,
     /// Whether to keep a human-readable log of all events.
     pub keeps_log: bool,
     /// With `keeps_log`, the log also has the file system calls on paths that contain this text.
@@ -152,8 +154,12 @@ pub fn run(options: Options) -> Report {
         _ => add_clients_of_cluster(&mut world, &mut random),
     }
     crate::clients::over_quota::add_clients(&mut world, options.seed);
-    crate::clients::copying::add_clients(&mut world, options.seed);
-    crate::clients::application::add_clients(&mut world, options.seed);
+    if options.runs_streams {
+        crate::clients::counting::add_clients(&mut world, options.seed);
+    } else {
+        crate::clients::copying::add_clients(&mut world, options.seed);
+        crate::clients::application::add_clients(&mut world, options.seed);
+    }
     crate::clients::acls::add_clients(&mut world, options.seed);
     crate::schema_registry::add_clients(&mut world, options.seed);
     world.run();

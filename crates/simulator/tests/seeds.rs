@@ -25,6 +25,13 @@ fn a_seed_with_schema_validation_passes() {
     assert!(report.coverage.kinds("schema registry") >= 4);
 }
 
+#[test]
+fn a_streams_application_counts_each_input_once() {
+    let report = run(Options { runs_streams: true, ..options(1) });
+    assert_eq!(report.violation, None);
+    assert!(report.coverage.lines().iter().any(|line| line.contains("counts read")));
+}
+
 /// Seeds of a single node that once found a bug.
 #[test]
 fn seeds_that_once_found_a_bug_pass() {

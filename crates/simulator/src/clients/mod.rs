@@ -9,6 +9,7 @@ mod broker_operator;
 mod consuming;
 mod coordinator;
 pub mod copying;
+pub mod counting;
 mod exchange;
 mod fetch_checks;
 mod fetcher;

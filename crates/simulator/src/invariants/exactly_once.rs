@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use metadata::image::MetadataImage;
 use types::Uuid;
 
+use super::counts::{CHANGELOG, INPUTS, OUTPUT};
 use crate::model::Model;
 
 pub const TOPIC: &str = "copies";
@@ -48,7 +49,8 @@ pub struct ExactlyOnce {
     /// True if no crash in this run can lose acknowledged records of these topics. Otherwise transactions give no
     /// guarantees, and they are not checked.
     pub is_checked: bool,
-    pub topic_id: Option<Uuid>,
+    /// The id of each topic, by name.
+    pub topic_ids: BTreeMap<String, Uuid>,
     /// Topic id and number of partitions of `__transaction_state`.
     pub state_topic: Option<(Uuid, i32)>,
     pub last_transaction: i64,
@@ -61,7 +63,9 @@ pub struct ExactlyOnce {
 
 impl ExactlyOnce {
     pub fn update_topics(&mut self, image: &MetadataImage) {
-        self.topic_id = image.topics.by_name(TOPIC).map(|topic| topic.id);
+        let names = [TOPIC, CHANGELOG, OUTPUT].into_iter().chain(INPUTS);
+        self.topic_ids =
+            names.filter_map(|name| Some((name.to_owned(), image.topics.by_name(name)?.id))).collect();
         let state = image.topics.by_name("__transaction_state");
         self.state_topic = state.map(|topic| (topic.id, topic.partitions.len() as i32));
     }

@@ -6,6 +6,7 @@ pub mod compaction;
 pub mod confirmed_topics;
 pub mod contents;
 pub mod coordinator_timeouts;
+pub mod counts;
 pub mod deliveries;
 pub mod disk_promises;
 pub mod durability;

@@ -2,9 +2,9 @@
 //! the result (`invariants/exactly_once`).
 
 mod copier;
-mod reader;
-mod requests;
-mod router;
+pub(super) mod reader;
+pub(super) mod requests;
+pub(super) mod router;
 
 use platform::Random;
 
@@ -33,6 +33,6 @@ pub fn add_clients(world: &mut World, seed: u64) {
 }
 
 /// The transactional id of a copy job, which is also its consumer group id.
-fn job_name(job: i64) -> String {
+pub(super) fn job_name(job: i64) -> String {
     format!("job-{job}")
 }

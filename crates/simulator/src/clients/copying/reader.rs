@@ -4,13 +4,12 @@
 
 use std::collections::BTreeSet;
 
-use protocol::messages::CreateTopicsResponse;
 use protocol::messages::fetch_response::PartitionData;
-use protocol::{ApiKey, ErrorCode, Response};
+use protocol::{ApiKey, Response};
 use records::Batches;
 use records::control::ControlType;
 
-use super::requests::{self, OFFSETS_TOPIC, OffsetQuestion};
+use super::requests::{self, OffsetQuestion};
 use super::router::{REQUEST_TIMEOUT, Router, Target};
 use crate::clients::stray_batches::committed_fetch;
 use crate::clients::{Program, fetch_checks};
@@ -73,23 +72,9 @@ impl CommittedReader {
                 let max_bytes = if !is_hurried && api.random.one_in(3) { 300 } else { 1 << 20 };
                 api.send(12, committed_fetch(TOPIC, index as i32, position.offset, max_bytes));
             }
-            _ => requests::create_topics(api),
+            _ => requests::create_topics(api, &[TOPIC]),
         }
         api.wake_in(REQUEST_TIMEOUT);
-    }
-
-    fn on_created(api: &mut ClientContext<'_>, response: &CreateTopicsResponse) {
-        let exists = |code| matches!(ErrorCode::from(code), ErrorCode::None | ErrorCode::TopicAlreadyExists);
-        // The offsets topic flushes before acknowledging only if this request created it. A consumer group may have
-        // triggered its automatic creation earlier, without that setting.
-        let flushes =
-            response.topics.iter().any(|topic| topic.name == OFFSETS_TOPIC && topic.error_code == 0);
-        let state = &mut api.model.exactly_once;
-        state.is_ready = response.topics.iter().all(|topic| exists(topic.error_code));
-        state.is_checked |= flushes || api.model.is_lossless;
-        if state.is_ready && state.is_checked {
-            api.coverage.count("transition", "transactions are checked");
-        }
     }
 
     fn on_fetched(&mut self, api: &mut ClientContext<'_>, partition: i64, data: &PartitionData) {
@@ -103,7 +88,8 @@ impl CommittedReader {
         }
         (position.leadership, position.last_stable_offset, position.high_watermark) =
             (current, now, data.high_watermark);
-        for copy in committed_records(data, &mut position.offset) {
+        for (_, value) in committed_records(data, &mut position.offset) {
+            let copy = CopiedNumber::decode(&value).expect("a copier wrote the record");
             let count = &mut position.counts[copy.job as usize];
             exactly_once::check_read(api.model, copy, partition + *count * PARTITIONS);
             *count += 1;
@@ -111,10 +97,10 @@ impl CommittedReader {
     }
 }
 
-/// Returns the records that a read_committed consumer would deliver, and advances `offset` past the batches.
-fn committed_records(data: &PartitionData, offset: &mut i64) -> Vec<CopiedNumber> {
+/// Returns the offsets and values that a read_committed consumer would deliver, and advances `offset` past the batches.
+pub fn committed_records(data: &PartitionData, offset: &mut i64) -> Vec<(i64, Vec<u8>)> {
     let mut listed: Vec<_> = data.aborted_transactions.iter().flatten().collect();
-    let (mut aborting, mut copies) = (BTreeSet::new(), Vec::new());
+    let (mut aborting, mut values) = (BTreeSet::new(), Vec::new());
     let bytes = data.records.bytes().unwrap_or_default();
     for batch in Batches::new(&bytes).map_while(Result::ok).take_while(|batch| batch.verify_crc().is_ok()) {
         let begun = listed.extract_if(.., |aborted| aborted.first_offset <= batch.last_offset().0);
@@ -125,13 +111,13 @@ fn committed_records(data: &PartitionData, offset: &mut i64) -> Vec<CopiedNumber
                 {
                     aborting.remove(&batch.producer_id().0);
                 }
-            } else if !aborting.contains(&batch.producer_id().0) {
-                copies.push(record.value.and_then(CopiedNumber::decode).expect("a copier wrote the record"));
+            } else if record.offset.0 >= *offset && !aborting.contains(&batch.producer_id().0) {
+                values.push((record.offset.0, record.value.unwrap_or_default().to_vec()));
             }
         }
         *offset = batch.next_offset().0;
     }
-    copies
+    values
 }
 
 impl Program for CommittedReader {
@@ -159,7 +145,7 @@ impl Program for CommittedReader {
                     }
                 }
             }
-            (_, Response::CreateTopics(response)) => CommittedReader::on_created(api, response),
+            (_, Response::CreateTopics(response)) => requests::on_created(api, response),
             _ => api.model.violation("the reader of copies got an answer to a request that it did not send"),
         }
         api.wake_in_about(if api.model.exactly_once.is_ready { 40_000 } else { 3_000 });

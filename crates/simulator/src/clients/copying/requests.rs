@@ -8,7 +8,7 @@ use protocol::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
 use protocol::messages::*;
-use protocol::{ApiKey, Str};
+use protocol::{ApiKey, ErrorCode, Str};
 use records::{BatchBuilder, BatchOptions};
 use types::{ProducerEpoch, ProducerId};
 
@@ -17,7 +17,7 @@ use crate::clients::coordinator;
 use crate::commands::ClientContext;
 use crate::invariants::exactly_once::{self, CopiedNumber, PARTITIONS, TOPIC};
 
-pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
+const OFFSETS_TOPIC: &str = "__consumer_offsets";
 const TRANSACTION_TIMEOUT_MS: i32 = 1500;
 
 /// The identity of a transactional producer. Each method sends one request as that producer.
@@ -166,9 +166,9 @@ impl OffsetQuestion {
     }
 }
 
-/// Creates the output topic and the two internal topics. In runs where disks can lose unsynced data, all three are
+/// Creates these topics and the two internal topics. In runs where disks can lose unsynced data, all are
 /// configured to flush before they acknowledge.
-pub fn create_topics(api: &mut ClientContext<'_>) {
+pub fn create_topics(api: &mut ClientContext<'_>, names: &[&str]) {
     let replicas = api.model.nodes.min(3);
     let mut topic = |name: &str, partitions: i64, may_be_uncleaned: bool| {
         let policy = if may_be_uncleaned && api.random.one_in(2) { "delete" } else { "compact" };
@@ -193,10 +193,21 @@ pub fn create_topics(api: &mut ClientContext<'_>) {
             ..Default::default()
         }
     };
-    let topics = vec![
-        topic(TOPIC, PARTITIONS, true),
-        topic("__transaction_state", 2, false),
-        topic(OFFSETS_TOPIC, 3, false),
-    ];
+    let mut topics = Vec::from_iter(names.iter().map(|name| topic(name, PARTITIONS, true)));
+    topics.extend([topic("__transaction_state", 2, false), topic(OFFSETS_TOPIC, 3, false)]);
     api.send(7, CreateTopicsRequest { topics, timeout_ms: 5000, validate_only: false });
+}
+
+/// Takes the response to `create_topics`, and decides whether the run checks its transactions.
+pub fn on_created(api: &mut ClientContext<'_>, response: &CreateTopicsResponse) {
+    let exists = |code| matches!(ErrorCode::from(code), ErrorCode::None | ErrorCode::TopicAlreadyExists);
+    // The offsets topic flushes before acknowledging only if this request created it. A consumer group may have
+    // triggered its automatic creation earlier, without that setting.
+    let flushes = response.topics.iter().any(|topic| topic.name == OFFSETS_TOPIC && topic.error_code == 0);
+    let state = &mut api.model.exactly_once;
+    state.is_ready = response.topics.iter().all(|topic| exists(topic.error_code));
+    state.is_checked |= flushes || api.model.is_lossless;
+    if state.is_ready && state.is_checked {
+        api.coverage.count("transition", "transactions are checked");
+    }
 }

@@ -3,10 +3,13 @@
 
 use std::collections::BTreeMap;
 
+use actor::response_error::first_error;
+use protocol::ErrorCode;
 use types::TopicIdPartition;
 
 use super::job_name;
-use crate::commands::ClientContext;
+use crate::commands::{ClientContext, Reply};
+use crate::invariants::exactly_once::TOPIC;
 use crate::model::{Model, partition_of_key};
 use crate::world::{MachineIndex, SECOND};
 
@@ -17,8 +20,10 @@ pub const REQUEST_TIMEOUT: u64 = SECOND;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Target {
     AnyNode,
-    /// The leader of this partition of the output topic.
+    /// The leader of this partition of the copiers' output topic.
     Leader(i64),
+    /// The leader of this partition of a topic.
+    Partition(&'static str, i32),
     /// The transaction coordinator of this job.
     Transaction(i64),
     /// The group coordinator of this job.
@@ -29,8 +34,9 @@ impl Target {
     pub fn partition(self, model: &Model) -> Option<TopicIdPartition> {
         match self {
             Target::AnyNode => None,
-            Target::Leader(index) => {
-                Some(TopicIdPartition { topic_id: model.exactly_once.topic_id?, partition: index as i32 })
+            Target::Leader(index) => Target::Partition(TOPIC, index as i32).partition(model),
+            Target::Partition(topic, partition) => {
+                Some(TopicIdPartition { topic_id: *model.exactly_once.topic_ids.get(topic)?, partition })
             }
             Target::Transaction(job) => partition_of_key(model.exactly_once.state_topic?, &job_name(job)),
             Target::Group(job) => model.partition_of_group(&job_name(job)),
@@ -72,5 +78,47 @@ impl Router {
 
     pub fn on_closed(&mut self) {
         self.connected = None;
+    }
+}
+
+/// The request of a client that sends one at a time. After an error or a timeout, it looks its target up again.
+#[derive(Default)]
+pub struct Call {
+    router: Router,
+    asked: Option<Target>,
+}
+
+impl Call {
+    /// Connects to the target, and wakes the client if the request that it sends next gets no answer in time.
+    pub fn begin(&mut self, api: &mut ClientContext<'_>, target: Target) {
+        self.router.connect(api, target);
+        self.asked = Some(target);
+        api.wake_in(REQUEST_TIMEOUT);
+    }
+
+    /// Returns the first error of the response.
+    pub fn on_reply(&mut self, api: &mut ClientContext<'_>, reply: &Reply) -> ErrorCode {
+        let (error, target) = (first_error(&reply.response), self.asked.take().expect("a request was sent"));
+        api.count_error(reply.response.api_key(), error.code());
+        // A real client also refreshes its metadata now and then, which leads it away from a deposed leader.
+        if error.is_error() || api.random.one_in(10) {
+            self.router.forget(target);
+        }
+        error
+    }
+
+    /// Closes the connection if a request waits for its answer. Returns whether one did.
+    pub fn give_up(&mut self, api: &mut ClientContext<'_>) -> bool {
+        if self.asked.is_none() {
+            return false;
+        }
+        self.router.close(api);
+        self.on_closed()
+    }
+
+    /// Returns whether a request has lost its answer.
+    pub fn on_closed(&mut self) -> bool {
+        self.router.on_closed();
+        self.asked.take().map(|target| self.router.forget(target)).is_some()
     }
 }
