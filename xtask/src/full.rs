@@ -10,13 +10,15 @@ use clap::Args;
 
 use crate::shell::{cargo, root};
 
-const STEPS: [&str; 34] = [
+const STEPS: [&str; 38] = [
     "sim --planted",
     "sim --nodes 3 --planted",
     "sim --nodes 3 --seeds 15000 --keep-going",
     "sim --nodes 5 --seeds 2000 --keep-going",
     "sim --nodes 7 --seeds 300 --keep-going",
     "sim --seeds 10000 --keep-going",
+    "sim --streams --nodes 3 --planted",
+    "sim --streams --nodes 3 --seeds 1000 --keep-going",
     "fuzz",
     "quorum-referee",
     "group-referee",
@@ -43,6 +45,8 @@ const STEPS: [&str; 34] = [
     "exactly-once copy",
     "exactly-once rust-streams mixed-streams --minutes 10",
     "exactly-once rust-streams mixed-streams --minutes 10 --protocol classic",
+    "exactly-once smoke-test",
+    "exactly-once smoke-test --protocol classic",
     "exactly-once rust-streams --minutes 1 --subject kafka",
     "chaos",
 ];

@@ -73,9 +73,12 @@ pub fn kafka_class_path() -> Result<String> {
     Ok(format!("{}/*", jars("java")?.display()))
 }
 
-/// Compiles `compat/<name>/src/*.java` and the `shared` sources in `compat`. Returns the class path to run them.
+/// Compiles `compat/<name>/src/*.java`, if there are any, and the `shared` sources in `compat`. Returns the class path to run them.
 pub fn java(name: &str, shared: &[&str]) -> Result<String> {
     let libraries = jars(name)?;
+    if !root().join("compat").join(name).join("src").exists() {
+        return Ok(format!("{}/*", libraries.display()));
+    }
     let classes = cache()?.join("compat").join(name).join("classes");
     fs::create_dir_all(&classes)?;
     let sources = files(&root().join("compat").join(name).join("src"), "java")?;

@@ -1,14 +1,15 @@
 //! `cargo xtask streams-bench`: runs the same Streams programs in Rust and on the JVM, one after the other against one
 //! Barnabas node, and compares their processor time and memory.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, ensure};
-use clap::Args;
+use clap::{Args, ValueEnum};
 use platform::Random;
 
 use crate::exactly_once::{build_workloads, logged_command};
@@ -19,16 +20,27 @@ use crate::shell::root;
 use crate::subject::{self, Kind, Settings, Subject, binary, cpu_seconds};
 use crate::topic::Topic;
 
+const MEASUREMENTS: [&str; 5] = ["word-count", "windows", "join", "restore", "first-output"];
 const PARTITIONS: usize = 4;
 const KEYS: u64 = 100_000;
+/// Each event has its time in its value, so that the windows do not depend on the speed of the producer.
+const EVENTS_PER_MS: u64 = 1000;
 const WORDS_PER_LINE: usize = 5;
 const ROW_BYTES: u64 = 1024;
+const FIRST_OUTPUTS: usize = 5;
 const PATIENCE: Duration = Duration::from_secs(3600);
-/// The end of a run shows in the committed offsets, so both programs commit sooner than by default.
-const PROPERTIES: &str = "commit.interval.ms=1000\nsession.timeout.ms=6000\nheartbeat.interval.ms=1000\n";
+/// A restoring program must not wait long for the member of the program before it. All other settings are the defaults.
+const PROPERTIES: &str = "session.timeout.ms=10000\n";
+const CHANGELOG: &str = "table-KSTREAM-REDUCE-STATE-STORE-0000000001-changelog";
 
 #[derive(Args)]
 pub struct StreamsBench {
+    /// What to measure
+    #[arg(value_parser = MEASUREMENTS, default_values = MEASUREMENTS)]
+    measurements: Vec<String>,
+    /// The programs to run
+    #[arg(long, value_enum, value_delimiter = ',', default_value = "rust,java")]
+    languages: Vec<Language>,
     /// Input records of each workload
     #[arg(long, default_value_t = 10_000_000)]
     records: u64,
@@ -40,7 +52,7 @@ pub struct StreamsBench {
     workloads: Option<PathBuf>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 enum Language {
     Java,
     Rust,
@@ -49,10 +61,12 @@ enum Language {
 /// One broker, and the folder of one workload.
 struct Bench<'a> {
     rust: &'a Path,
+    languages: &'a [Language],
     folder: PathBuf,
     broker: Subject,
 }
 
+#[derive(Clone, Copy)]
 struct Usage {
     seconds: f64,
     cpu_seconds: f64,
@@ -66,16 +80,20 @@ impl StreamsBench {
         println!(
             "| Workload | Language | Seconds | CPU seconds | Records a CPU-second | Peak MiB |\n|---|---|--:|--:|--:|--:|"
         );
-        for workload in ["word-count", "windows", "join"] {
-            Bench::start(&rust, workload)?.process(workload, self.records)?;
+        for name in &self.measurements {
+            let bench = Bench::start(&rust, &self.languages, name)?;
+            match name.as_str() {
+                "restore" => bench.restore(self.restore_mib)?,
+                "first-output" => bench.first_output()?,
+                workload => bench.process(workload, self.records)?,
+            }
         }
-        Bench::start(&rust, "restore")?.restore(self.restore_mib)?;
-        Bench::start(&rust, "first-output")?.first_output()
+        Ok(())
     }
 }
 
 impl Bench<'_> {
-    fn start<'a>(rust: &'a Path, name: &str) -> Result<Bench<'a>> {
+    fn start<'a>(rust: &'a Path, languages: &'a [Language], name: &str) -> Result<Bench<'a>> {
         let folder = root().join("target/streams-bench").join(name);
         if folder.exists() {
             fs::remove_dir_all(&folder)?;
@@ -85,7 +103,7 @@ impl Bench<'_> {
             .property("group.initial.rebalance.delay.ms", 0)
             .start()?;
         Topic::create(&broker.settings.bootstrap(), "output", PARTITIONS, &[])?;
-        Ok(Bench { rust, folder, broker })
+        Ok(Bench { rust, languages, folder, broker })
     }
 
     /// Creates a topic and writes `count` lines of a key, a tab and a value.
@@ -141,7 +159,7 @@ impl Bench<'_> {
     fn until_committed(&self, command: &mut Command, group: &str, offsets: u64) -> Result<Usage> {
         let (start, mut program) = (Instant::now(), Process::spawn(group, command)?);
         loop {
-            std::thread::sleep(Duration::from_millis(250));
+            std::thread::sleep(Duration::from_secs(1));
             ensure!(program.has_ended()?.is_none() && start.elapsed() < PATIENCE, "{group} has not finished");
             let text = call(
                 &self.broker.settings.bootstrap(),
@@ -166,28 +184,32 @@ impl Bench<'_> {
                 let bound = 1 + random.below(KEYS / 10);
                 format!("word{}", random.below(bound))
             };
-            self.fill("input", records, |key| {
-                format!("{key}\t{}", [(); WORDS_PER_LINE].map(|()| word()).join(" "))
-            })?;
+            let lines = Vec::from_iter((0..KEYS).map(|_| [(); WORDS_PER_LINE].map(|()| word()).join(" ")));
+            self.fill("input", records, |key| format!("{key}\t{}", lines[random.below(KEYS) as usize]))?;
             offsets += records * WORDS_PER_LINE as u64;
         } else {
-            self.fill("input", records, |number| format!("key{}\tevent {number}", random.below(KEYS)))?;
+            let start_ms = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs() * 1000;
+            self.fill("input", records, |number| {
+                format!("key{}\tevent {}", random.below(KEYS), start_ms + number / EVENTS_PER_MS)
+            })?;
         }
         let run = |language| {
             let group = format!("{language:?}");
             self.until_committed(&mut self.command(language, &group, workload, "")?, &group, offsets)
         };
-        report(workload, records, [run(Language::Java)?, run(Language::Rust)?]);
+        self.report(workload, records, run)?;
         self.end()
     }
 
-    /// Rust writes the changelog. Both programs then restore it into an empty folder.
+    /// The programs restore a changelog of random keys and values into an empty folder.
     fn restore(self, mib: u64) -> Result<()> {
         let (rows, mut random) = (mib * (1 << 20) / ROW_BYTES, Random::new(1));
-        let mut hex = |count| (0..count).map(|_| format!("{:016x}", random.next_u64())).collect::<String>();
-        self.fill("input", rows, |_| format!("{}\t{}", hex(1), hex(ROW_BYTES / 16 - 1)))?;
-        self.until_committed(&mut self.command(Language::Rust, "table", "table", "")?, "table", rows)?;
-        fs::remove_dir_all(self.folder.join("state-Rust"))?;
+        let digits: String = (0..1 << 20).map(|_| format!("{:016x}", random.next_u64())).collect();
+        self.fill("input", 0, |_| String::new())?;
+        self.fill(CHANGELOG, rows, |_| {
+            let start = random.below(digits.len() as u64 - ROW_BYTES) as usize;
+            format!("{:016x}\t{}", random.next_u64(), &digits[start..start + ROW_BYTES as usize - 16])
+        })?;
         let run = |language| -> Result<Usage> {
             let mut command = self.command(language, "table", "table", "")?;
             let (start, mut program) =
@@ -195,17 +217,18 @@ impl Bench<'_> {
             let lines = program.lines()?;
             lines.recv_timeout(PATIENCE).context("the program has not restored its state")?;
             let usage = finish(program, start)?;
-            fs::remove_dir_all(self.folder.join(format!("state-{language:?}")))?;
+            let state = self.folder.join(format!("state-{language:?}"));
+            let size = install::quietly(Command::new("du").arg("-sm").arg(&state))?;
+            let size = size.split_whitespace().next().unwrap_or_default().parse::<u64>()?;
+            ensure!(size >= mib / 2, "{language:?} has restored only {size} MiB: does it read {CHANGELOG}?");
+            fs::remove_dir_all(state)?;
             Ok(usage)
         };
-        // Rust runs first, because the JVM's member stays in the group until its session expires.
-        let (rust, java) = (run(Language::Rust)?, run(Language::Java)?);
-        let rate = mib as f64 / rust.seconds;
-        report("restore", rows, [java, rust]);
-        println!(
-            "\nRust restored {rate:.0} MiB/s. The disk writes {:.0} MiB/s.",
-            self.write_rate(mib.min(1024))?
-        );
+        let usages = self.report("restore", rows, run)?;
+        let rates = Vec::from_iter(usages.iter().map(|(language, usage)| {
+            format!("{language:?} restored {:.0} MiB/s.", mib as f64 / usage.seconds)
+        }));
+        println!("\n{} The disk writes {:.0} MiB/s.", rates.join(" "), self.write_rate(mib.min(1024))?);
         self.end()
     }
 
@@ -235,11 +258,9 @@ impl Bench<'_> {
         )?;
         let lines = consumer.lines()?;
         // The first application only proves that the consumer is reading.
-        for (number, language) in
-            [Language::Rust, Language::Rust, Language::Rust, Language::Rust, Language::Java]
-                .into_iter()
-                .enumerate()
-        {
+        let repeated = self.languages.iter().flat_map(|language| [*language; FIRST_OUTPUTS]);
+        let mut times: BTreeMap<Language, Vec<u128>> = BTreeMap::new();
+        for (number, language) in [Language::Rust].into_iter().chain(repeated).enumerate() {
             let mut command = self.command(
                 language,
                 &format!("first-{number}"),
@@ -249,10 +270,37 @@ impl Bench<'_> {
             let (start, _program) = (Instant::now(), Process::spawn("the program", &mut command)?);
             lines.recv_timeout(PATIENCE).context("the program has written nothing")?;
             if number > 0 {
-                println!("First output of {language:?}: {} ms", start.elapsed().as_millis());
+                times.entry(language).or_default().push(start.elapsed().as_millis());
             }
         }
+        times.iter().for_each(|(language, times)| println!("First output of {language:?}: {times:?} ms"));
         self.end()
+    }
+
+    /// Runs the program in each language, and prints the rows of the table.
+    fn report(
+        &self,
+        workload: &str,
+        records: u64,
+        run: impl Fn(Language) -> Result<Usage>,
+    ) -> Result<BTreeMap<Language, Usage>> {
+        let mut usages = BTreeMap::new();
+        for &language in self.languages {
+            let usage @ Usage { seconds, cpu_seconds, peak_mib } = run(language)?;
+            let rate = records as f64 / cpu_seconds;
+            println!(
+                "| {workload} | {language:?} | {seconds:.1} | {cpu_seconds:.2} | {rate:.0} | {peak_mib:.0} |"
+            );
+            usages.insert(language, usage);
+        }
+        if let (Some(java), Some(rust)) = (usages.get(&Language::Java), usages.get(&Language::Rust)) {
+            let (cpu, memory) = (java.cpu_seconds / rust.cpu_seconds, java.peak_mib / rust.peak_mib);
+            println!(
+                "| {workload} | Java ÷ Rust | {:.1} | {cpu:.1} | | {memory:.1} |",
+                java.seconds / rust.seconds
+            );
+        }
+        Ok(usages)
     }
 
     fn end(self) -> Result<()> {
@@ -272,13 +320,4 @@ fn finish(mut program: Process, start: Instant) -> Result<Usage> {
         Usage { seconds: start.elapsed().as_secs_f64(), cpu_seconds: cpu_seconds(program.id())?, peak_mib };
     program.terminate(Duration::from_secs(120))?;
     Ok(usage)
-}
-
-fn report(workload: &str, records: u64, [java, rust]: [Usage; 2]) {
-    for (language, Usage { seconds, cpu_seconds, peak_mib }) in [("Java", &java), ("Rust", &rust)] {
-        let rate = records as f64 / cpu_seconds;
-        println!("| {workload} | {language} | {seconds:.1} | {cpu_seconds:.2} | {rate:.0} | {peak_mib:.0} |");
-    }
-    let (cpu, memory) = (java.cpu_seconds / rust.cpu_seconds, java.peak_mib / rust.peak_mib);
-    println!("| {workload} | Java ÷ Rust | {:.1} | {cpu:.1} | | {memory:.1} |", java.seconds / rust.seconds);
 }

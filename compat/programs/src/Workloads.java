@@ -5,6 +5,7 @@ import org.apache.kafka.common.utils.Utils;
 import org.apache.kafka.streams.KafkaStreams;
 import org.apache.kafka.streams.KeyValue;
 import org.apache.kafka.streams.StreamsBuilder;
+import org.apache.kafka.streams.kstream.Consumed;
 import org.apache.kafka.streams.kstream.TimeWindows;
 
 /** The twin of crates/streams/examples/workloads.rs. The arguments are a properties file and the name of the workload. */
@@ -19,7 +20,8 @@ public final class Workloads {
                 .toStream()
                 .mapValues(count -> count.toString())
                 .to("output");
-            case "windows" -> builder.<String, String>stream("input")
+            case "windows" -> builder.stream("input", Consumed.<String, String>with(
+                    (record, partitionTime) -> Long.parseLong(((String) record.value()).substring("event ".length()))))
                 .groupByKey()
                 .windowedBy(TimeWindows.ofSizeWithNoGrace(Duration.ofSeconds(1)))
                 .count()

@@ -11,6 +11,7 @@ mod program;
 mod reader;
 mod run;
 mod rust_streams;
+mod smoke;
 mod streams;
 mod streams_group;
 mod verdicts;
@@ -39,6 +40,8 @@ enum Scenario {
     RustStreams,
     /// The word count in Java and in Rust in one group; each joins the other and takes over from it
     MixedStreams,
+    /// The driver of Kafka Streams' smoke test writes and verifies, while Streams for Rust processes and is killed
+    SmokeTest,
     /// Kafka Connect in distributed mode, with a file source and a file sink
     Connect,
     /// MirrorMaker 2 from Apache Kafka to the cluster, and from the cluster to Apache Kafka
@@ -57,7 +60,7 @@ pub struct ExactlyOnce {
     /// The level of transaction.version [default: that of a new cluster]
     #[arg(long, value_parser = clap::value_parser!(u8).range(0..=2))]
     transaction_version: Option<u8>,
-    /// Duration of the kills in `copy` and `rust-streams`
+    /// Duration of the kills in `copy` and `rust-streams`, and of the changes in `mixed-streams`
     #[arg(long, default_value_t = 5.0)]
     minutes: f64,
     /// The seed that chooses the kills in `copy` and `rust-streams`
@@ -66,7 +69,7 @@ pub struct ExactlyOnce {
     /// The binary of the example copy_exactly_once [default: a release build]
     #[arg(long)]
     copier: Option<PathBuf>,
-    /// The group protocol of `rust-streams` and `mixed-streams`
+    /// The group protocol of `rust-streams`, `mixed-streams` and `smoke-test`
     #[arg(long, value_enum, default_value = "streams")]
     protocol: rust_streams::Protocol,
     /// The binary of the example workloads [default: a release build]
@@ -94,7 +97,10 @@ impl ExactlyOnce {
                 Scenario::RustStreams => {
                     rust_streams::check_kills(&mut run, &workloads()?, self.protocol, duration, self.seed)
                 }
-                Scenario::MixedStreams => rust_streams::check_mixed(&mut run, &workloads()?, self.protocol),
+                Scenario::MixedStreams => {
+                    rust_streams::check_mixed(&mut run, &workloads()?, self.protocol, duration)
+                }
+                Scenario::SmokeTest => smoke::check(&mut run, &workloads()?, self.protocol),
                 Scenario::Connect => connect::check(&mut run),
                 Scenario::Mirror => mirror::check(&mut run),
                 Scenario::Flink => flink::check(&mut run),

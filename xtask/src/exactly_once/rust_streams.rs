@@ -36,22 +36,33 @@ pub fn build() -> Result<PathBuf> {
 /// Creates the topics, starts the input, and returns the properties of the group protocol.
 fn prepare(run: &Run, protocol: Protocol) -> Result<(Flow, &'static str)> {
     let flow = run.flow(&run.topic("input")?, &run.topic("output")?, WORDS_PER_LINE)?;
+    Ok((flow, prepare_group(run, protocol)?))
+}
+
+/// Gives the group short sessions and a standby, and returns the properties of its members.
+pub fn prepare_group(run: &Run, protocol: Protocol) -> Result<&'static str> {
     if let Protocol::Classic = protocol {
-        return Ok((flow, "session.timeout.ms=6000\nheartbeat.interval.ms=1000\nnum.standby.replicas=1\n"));
+        return Ok("session.timeout.ms=6000\nheartbeat.interval.ms=1000\nnum.standby.replicas=1\n");
     }
     call(
         &run.bootstrap,
         &format!("kafka-configs --alter --group {APPLICATION} --add-config {GROUP_CONFIGS}"),
     )?;
-    Ok((flow, "group.protocol=streams\n"))
+    Ok("group.protocol=streams\n")
 }
 
-fn rust_instance(run: &Run, binary: &Path, name: &str, own_properties: &str) -> Result<Program> {
+pub fn start_workload(
+    run: &Run,
+    binary: &Path,
+    workload: &str,
+    name: &str,
+    own_properties: &str,
+) -> Result<Program> {
     let (folder, properties) = streams::folder_and_properties(run, name, own_properties)?;
     let file = folder.join("program.properties");
     std::fs::write(&file, properties)?;
     let mut command = command(binary, &folder.join("program.log"))?;
-    command.arg(file).arg("word-count");
+    command.arg(file).arg(workload);
     Program::start(name, command)
 }
 
@@ -81,8 +92,8 @@ pub fn check_kills(
 ) -> Result<String> {
     let (mut flow, properties) = prepare(run, protocol)?;
     let instances = &mut [
-        &mut rust_instance(run, binary, "first", properties)?,
-        &mut rust_instance(run, binary, "second", properties)?,
+        &mut start_workload(run, binary, "word-count", "first", properties)?,
+        &mut start_workload(run, binary, "word-count", "second", properties)?,
     ];
     catch_up(run, &mut flow, instances)?;
     let (mut random, start) = (Random::new(seed), Instant::now());
@@ -118,8 +129,9 @@ pub fn check_kills(
 }
 
 /// Java starts alone, and Rust joins it. Java is killed, and Rust counts on from Java's changelogs. Java joins Rust.
-/// Rust stops, and Java counts on. In a classic group the instance that is there first leads.
-pub fn check_mixed(run: &mut Run, binary: &Path, protocol: Protocol) -> Result<String> {
+/// Rust stops, and Java counts on. This repeats for `duration`. In a classic group the instance that is there
+/// first leads.
+pub fn check_mixed(run: &mut Run, binary: &Path, protocol: Protocol, duration: Duration) -> Result<String> {
     let (mut flow, properties) = prepare(run, protocol)?;
     // No lag is too large, so that tasks move without the wait for a probing rebalance.
     let own = |name: &str| match protocol {
@@ -130,18 +142,23 @@ pub fn check_mixed(run: &mut Run, binary: &Path, protocol: Protocol) -> Result<S
     };
     let mut java = streams::instance(run, "java", &own("java"))?;
     catch_up(run, &mut flow, &mut [&mut java])?;
-    let mut rust = rust_instance(run, binary, "rust", &own("rust"))?;
-    wait_for_owners(run, protocol, &["java", "rust"])?;
-    catch_up(run, &mut flow, &mut [&mut java, &mut rust])?;
-    java.process.kill();
-    wait_for_owners(run, protocol, &["rust"])?;
-    catch_up(run, &mut flow, &mut [&mut rust])?;
-    java.restart()?;
-    wait_for_owners(run, protocol, &["java", "rust"])?;
-    catch_up(run, &mut flow, &mut [&mut java, &mut rust])?;
-    let status = rust.process.terminate(Duration::from_secs(60))?;
-    ensure!(status.success(), "the Rust instance ended with {status}");
-    judge(run, flow, &mut [&mut java])
+    let (start, mut rounds) = (Instant::now(), 0);
+    while rounds == 0 || start.elapsed() < duration {
+        let mut rust = start_workload(run, binary, "word-count", "rust", &own("rust"))?;
+        wait_for_owners(run, protocol, &["java", "rust"])?;
+        catch_up(run, &mut flow, &mut [&mut java, &mut rust])?;
+        java.process.kill();
+        wait_for_owners(run, protocol, &["rust"])?;
+        catch_up(run, &mut flow, &mut [&mut rust])?;
+        java.restart()?;
+        wait_for_owners(run, protocol, &["java", "rust"])?;
+        catch_up(run, &mut flow, &mut [&mut java, &mut rust])?;
+        let status = rust.process.terminate(Duration::from_secs(60))?;
+        ensure!(status.success(), "the Rust instance ended with {status}");
+        catch_up(run, &mut flow, &mut [&mut java])?;
+        rounds += 1;
+    }
+    Ok(format!("{} while each side took over {rounds} times", judge(run, flow, &mut [&mut java])?))
 }
 
 /// Waits until exactly these instances run counting tasks, by the group's description.

@@ -12,7 +12,8 @@ use crate::topic::Topic;
 
 pub const APPLICATION: &str = "word-count";
 
-/// The record cache is disabled, so that each word of the input produces one output record.
+/// The record cache is disabled, so that each word of the input produces one output record. An instance's own
+/// properties come later and win.
 const PROPERTIES: &str = "\
 processing.guarantee=exactly_once_v2
 num.stream.threads=2
