@@ -19,6 +19,9 @@ export class Visitor {
     context.setDefaultTimeout(PATIENCE_MS);
     await context.addInitScript(() => {
       addEventListener("securitypolicyviolation", (event) => console.error(`violation of ${event.violatedDirective}`));
+      window.toasts = new Set();
+      const keepToasts = () => window.toasts.add(document.querySelector(".toasts")?.textContent ?? "");
+      new MutationObserver(keepToasts).observe(document, { childList: true, subtree: true });
     });
     for (const [name, contentType] of assets
       ? [
@@ -78,6 +81,11 @@ export class Visitor {
   /** Waits until a text is visible. A string matches a part of a text. */
   see(text, within = this.page) {
     return within.getByText(text).filter({ visible: true }).first().waitFor();
+  }
+
+  /** Waits until a toast has had this text. It may be gone again before a busy machine looks for it. */
+  seeToast(text) {
+    return this.page.waitForFunction((text) => [...window.toasts].some((shown) => shown.includes(text)), text);
   }
 
   /** Waits until a text is not visible. */

@@ -61,14 +61,14 @@ const ALERTS: Column<Alert>[] = [
   { title: t.what, sort: "text", cell: (row) => <Visible text={language === "en" ? row.text : row.text_zh} /> },
   { title: t.rule, sort: "rule", cell: (row) => <Visible text={row.rule} /> },
   { title: t.since, sort: "since_ms", cell: (row) => formatAgo(row.since_ms) },
-  { title: t.told, cell: (row) => <Visible text={row.told || "–"} /> },
+  { title: t.told, isMinor: true, cell: (row) => <Visible text={row.told || "–"} /> },
 ];
 
 const RULES: Column<Rule>[] = [
   { title: t.rule, cell: (rule) => <Visible text={rule.name} /> },
   { title: t.condition, cell: (rule) => t.conditions[rule.kind](formatNumber(rule.limit), rule.patterns.join(", ")) },
-  { title: t.lasting, cell: (rule) => (rule.for_ms > 0 ? formatDuration(rule.for_ms) : "–") },
-  { title: t.receivers, cell: (rule) => <Visible text={rule.to.join(", ")} /> },
+  { title: t.lasting, isMinor: true, cell: (rule) => (rule.for_ms > 0 ? formatDuration(rule.for_ms) : "–") },
+  { title: t.receivers, isMinor: true, cell: (rule) => <Visible text={rule.to.join(", ")} /> },
 ];
 
 async function test(receiver: string) {
@@ -78,7 +78,7 @@ async function test(receiver: string) {
 
 const RECEIVERS: Column<Receiver>[] = [
   { title: t.receiver, cell: ({ name }) => <Visible text={name} /> },
-  { title: t.kind, cell: ({ kind }) => kind },
+  { title: t.kind, isMinor: true, cell: ({ kind }) => kind },
   {
     title: t.failure,
     cell: ({ failure }) =>

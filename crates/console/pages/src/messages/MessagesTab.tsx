@@ -48,16 +48,17 @@ export function MessagesTab({ topic }: { topic: string }) {
   }));
   return (
     <div class="stack">
-      <div class="toolbar">
+      <div class="toolbar message-tools">
         <Position query={query} />
         <Partitions chosen={query.partitions ?? ""} count={reader.start?.partition_count} />
         <SearchBox value={query.search ?? ""} onChange={(search) => setQuery({ search })} placeholder={t.searchHint} />
         <Button icon={showsDetails ? "down" : "right"} kind="quiet" onClick={() => setShowsDetails(!showsDetails)}>
           {detailCount > 0 ? `${t.filters} (${detailCount})` : t.filters}
         </Button>
-        <span class="spacer" />
-        <Button kind="quiet" icon="refresh" label={t.refresh} onClick={() => setRound(round + 1)} />
-        {reader.messages.length > 0 && <Menu title={t.download} items={downloads} />}
+        <div class="row">
+          <Button kind="quiet" icon="refresh" label={t.refresh} onClick={() => setRound(round + 1)} />
+          {reader.messages.length > 0 && <Menu title={t.download} items={downloads} />}
+        </div>
       </div>
       {showsDetails && <Details query={query} />}
       <MessageList

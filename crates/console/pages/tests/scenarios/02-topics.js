@@ -67,7 +67,7 @@ export default async function ({ cluster, visit }) {
   await user.press("Actions", user.row("invoices"));
   await user.press("Empty");
   await user.confirm("invoices", "Empty topic");
-  await user.see("30 records deleted");
+  await user.seeToast("30 records deleted");
   const offsets = (time) => cluster.tool(`kafka-get-offsets --topic invoices --time ${time}`);
   assert.equal(await offsets("earliest"), await offsets("latest"));
 

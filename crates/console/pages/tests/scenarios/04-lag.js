@@ -72,6 +72,6 @@ export default async function ({ cluster, visit }) {
   await user.press("Actions");
   await user.press("Delete group");
   await user.confirm("billing", "Delete group");
-  await user.see("The group billing is deleted");
+  await user.seeToast("The group billing is deleted");
   assert.doesNotMatch(await cluster.tool("kafka-consumer-groups --list"), /billing/);
 }

@@ -19,7 +19,7 @@ export default async function ({ cluster, visit }) {
   assert.deepEqual(plan.partitions.flatMap((move) => move.replicas).sort(), [2, 3]);
 
   await user.press("Start moving");
-  await user.see("Partitions started: 2");
+  await user.seeToast("Partitions started: 2");
   const replicas = async () =>
     (await cluster.tool("kafka-topics --describe --topic archive")).match(/\tReplicas: [\d,]+/g);
   await until("the moves", async () => (await replicas()).sort().join("") === "\tReplicas: 2\tReplicas: 3");

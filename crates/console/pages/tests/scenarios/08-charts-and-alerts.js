@@ -20,7 +20,7 @@ export default async function ({ cluster, visit }) {
   await user.open("Alerts");
   const before = cluster.alerts.length;
   await user.press("Send a test");
-  await user.see("The test has reached ops.");
+  await user.seeToast("The test has reached ops.");
   assert.ok(cluster.alerts.length > before);
   await user.look("alerts");
 }
