@@ -46,7 +46,7 @@ pub enum Error {
 
 /// The error that stopped a task, and where it happened.
 #[derive(Clone, Debug, thiserror::Error)]
-#[error("task {task} failed in {node}{}: {source}", place(metadata.as_ref()))]
+#[error("task {task} failed in {node}{}: {source}{}", place(metadata.as_ref()), self.advice())]
 pub struct Failed {
     /// The task.
     pub task: TaskId,
@@ -60,6 +60,19 @@ pub struct Failed {
     pub source: Arc<dyn std::error::Error + Send + Sync>,
 }
 
-fn place(metadata: Option<&RecordMetadata>) -> String {
+impl Failed {
+    /// A record that a source cannot read stops every later start too, so the message names the way past it.
+    fn advice(&self) -> &'static str {
+        match (self.stage, self.source.downcast_ref()) {
+            (Stage::Deserialization, Some(Error::Serde { .. })) => {
+                ". To skip such records, set deserialization.exception.handler=LogAndContinueExceptionHandler"
+            }
+            _ => "",
+        }
+    }
+}
+
+/// Where a record was read, as a part of a sentence.
+pub(crate) fn place(metadata: Option<&RecordMetadata>) -> String {
     metadata.map_or(String::new(), |at| format!(" at offset {} of {}-{}", at.offset, at.topic, at.partition))
 }

@@ -1,8 +1,10 @@
 //! The handle of a running instance.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::task::Poll;
+use std::time::{Duration, Instant};
 
+use futures_util::{Stream, StreamExt, stream};
 use streams_state::State;
 use streams_topology::{Queries, Query, Topology};
 use tokio::signal::unix::{SignalKind, signal};
@@ -10,6 +12,10 @@ use tokio::signal::unix::{SignalKind, signal};
 use crate::config::Settings;
 use crate::instance::Shared;
 use crate::{Config, Host, Hosts, Location, Metrics, RunError, Status, warnings};
+
+/// A signal that follows the first within this time is a copy of it. `timeout`, for example, signals its child and
+/// then the child's process group.
+const SIGNAL_COPY_TIME: Duration = Duration::from_secs(1);
 
 /// Runs a topology until Ctrl-C or SIGTERM, then commits and leaves the group. A second signal gives that up. Returns
 /// the error if the application fails. The program needs no async runtime.
@@ -75,8 +81,8 @@ impl Streams {
         self.wait()
     }
 
-    /// Makes Ctrl-C and SIGTERM stop the instance. A second signal makes it fail without waiting for the cluster. From
-    /// this call on, the two signals no longer end the process.
+    /// Makes Ctrl-C and SIGTERM stop the instance. Another signal, a second or more later, makes it fail without waiting
+    /// for the cluster. From this call on, the two signals no longer end the process.
     pub fn stop_on_signal(&self) -> Result<(), RunError> {
         let _entered = self.shared.background.enter();
         let [interrupt, terminate] = [SignalKind::interrupt(), SignalKind::terminate()].map(signal);
@@ -89,10 +95,14 @@ impl Streams {
             }
         };
         let shared = Arc::clone(&self.shared);
+        let mut signals = stream::poll_fn(move |cx| match interrupt.poll_recv(cx) {
+            Poll::Pending => terminate.poll_recv(cx),
+            ready => ready,
+        });
         self.shared.background.spawn(async move {
-            tokio::select! { _ = interrupt.recv() => {}, _ = terminate.recv() => {} }
+            signals.next().await;
             shared.stop();
-            tokio::select! { _ = interrupt.recv() => {}, _ = terminate.recv() => {} }
+            next_signal_after(SIGNAL_COPY_TIME, signals).await;
             shared.give_up(RunError::Lifecycle(
                 "The instance was interrupted before its last commit.".to_owned(),
             ));
@@ -167,5 +177,26 @@ impl Streams {
 impl Drop for Streams {
     fn drop(&mut self) {
         let _ = self.close();
+    }
+}
+
+/// Waits for the first signal that comes after `delay`.
+async fn next_signal_after(delay: Duration, mut signals: impl Stream<Item = ()> + Unpin) {
+    let start = Instant::now();
+    while signals.next().await.is_some() && start.elapsed() < delay {}
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+
+    use super::*;
+
+    #[test]
+    fn only_a_later_signal_gives_up_the_last_commit() {
+        for (delay, gives_up) in [(Duration::MAX, false), (Duration::ZERO, true)] {
+            let signals = stream::iter([()]).chain(stream::pending());
+            assert_eq!(next_signal_after(delay, signals).now_or_never().is_some(), gives_up);
+        }
     }
 }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use super::Slot;
 use super::schedule::Schedules;
+use crate::error::place;
 use crate::stores::TaskStore;
 use crate::task::Outbox;
 use crate::{
@@ -167,8 +168,8 @@ impl TaskContext {
     pub fn drop_record(&mut self, reason: &str) {
         self.metrics.dropped += 1;
         if self.metrics.dropped.is_power_of_two() {
-            let (node, at, total) = (self.node_name(), self.metadata(), self.metrics.dropped);
-            tracing::warn!(task = %self.id, node, ?at, total, "dropped a record: {reason}");
+            let (node, at, total) = (self.node_name(), place(self.metadata()), self.metrics.dropped);
+            tracing::warn!(total, "task {} dropped a record in {node}{at}: {reason}", self.id);
         }
     }
 

@@ -64,7 +64,7 @@ impl TaskContext {
         connected.find(|index| self.stores[*index].name == name).ok_or_else(|| {
             let node = self.node_name();
             Error::Usage(format!(
-                "store {name} is not connected to {node}: name the processor where you add the store"
+                "store {name} is not connected to {node}: pass the store to `process`, or name the processor in `add_store`"
             ))
         })
     }

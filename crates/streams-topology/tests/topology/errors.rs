@@ -53,6 +53,7 @@ fn by_default_the_task_fails_for_good_and_sends_its_dead_letter() {
         let Err(Error::Failed(failed)) = pipe(&driver, value) else { panic!("{stage:?}") };
         assert_eq!((failed.stage, &*failed.node), (stage, node));
         assert!(failed.to_string().contains("at offset 0 of in-0"), "{failed}");
+        assert_eq!(failed.to_string().contains("To skip such records"), stage == Stage::Deserialization);
 
         let [letter] = &driver.read_raw("dead")[..] else { panic!("{stage:?}") };
         assert_eq!((letter.key.as_deref(), letter.value.as_deref()), (Some(&b"k"[..]), Some(value)));
