@@ -10,7 +10,7 @@ use clap::Args;
 
 use crate::shell::{cargo, root};
 
-const STEPS: [&str; 38] = [
+const STEPS: &[&str] = &[
     "sim --planted",
     "sim --nodes 3 --planted",
     "sim --nodes 3 --seeds 15000 --keep-going",
@@ -19,6 +19,7 @@ const STEPS: [&str; 38] = [
     "sim --seeds 10000 --keep-going",
     "sim --streams --nodes 3 --planted",
     "sim --streams --nodes 3 --seeds 1000 --keep-going",
+    "sim --nodes 3 --first 1000000 --seeds 1000 --keep-going",
     "fuzz",
     "quorum-referee",
     "group-referee",
@@ -27,6 +28,7 @@ const STEPS: [&str; 38] = [
     "dsl-referee",
     "console-referee",
     "console-bench",
+    "services-bench",
     "schema-registry",
     "schema-registry --broker kafka",
     "quotas",
@@ -66,13 +68,13 @@ impl Full {
         let (path, tree) = (root().join("target/full"), tree()?);
         let mut passed = if self.again { Vec::new() } else { passed(&path, &tree) };
         if self.list {
-            for step in STEPS {
+            for &step in STEPS {
                 println!("{} cargo xtask {step}", if has(&passed, step) { "passed" } else { "to do " });
             }
             return Ok(());
         }
         let mut failed = Vec::new();
-        for step in STEPS {
+        for &step in STEPS {
             if has(&passed, step) {
                 println!("==> {step}: passed before for these files");
                 continue;
