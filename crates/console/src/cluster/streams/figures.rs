@@ -221,7 +221,11 @@ impl Figures {
         sum(sources.keys().map(|topic| *self.lags.get(topic)?.get(at)?))
     }
 
+    /// Unknown while any store has no known subtopology, because that store may be this task's.
     fn size_of(&self, (subtopology, partition): &Task) -> Option<i64> {
+        if !self.application.other_changelogs.is_empty() {
+            return None;
+        }
         let changelogs = &self.application.subtopologies.get(subtopology)?.changelogs;
         sum(changelogs.iter().map(|topic| self.sizes.largest(topic, *partition)))
     }

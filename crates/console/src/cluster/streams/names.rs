@@ -13,6 +13,8 @@ pub(super) const REPARTITION: &str = "-repartition";
 /// A foreign-key join repartitions through the last two.
 const REPARTITION_ENDS: [&str; 3] =
     [REPARTITION, "-subscription-registration-topic", "-subscription-response-topic"];
+/// The topics of a foreign-key join without a name have this after the application's id.
+const UNNAMED_JOIN: &str = "-KTABLE-FK-JOIN-SUBSCRIPTION-";
 
 /// The internal topics of each group that has any.
 pub struct InternalTopics(HashMap<Str, Vec<Str>>);
@@ -57,7 +59,8 @@ pub fn applications<'a>(
 }
 
 pub(super) fn is_repartition(application: &str, topic: &str) -> bool {
-    topic.starts_with(application) && REPARTITION_ENDS.iter().any(|end| topic.ends_with(end))
+    let Some(rest) = topic.strip_prefix(application) else { return false };
+    rest.starts_with(UNNAMED_JOIN) || REPARTITION_ENDS.iter().any(|end| rest.ends_with(end))
 }
 
 /// The name of the store that writes this changelog.
