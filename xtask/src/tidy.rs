@@ -125,7 +125,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "tls",
             "barnabas-http",
             "client",
-            "barnabas-streams",
+            "streams-rules",
             "gateway",
             "rest",
             "barnabas-schema-client",

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use barnabas_streams::TaskId;
-use barnabas_streams::rules::user_data::{MemberAssignment, Subscription};
 use client::Str;
 use client::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
+use streams_rules::TaskId;
+use streams_rules::user_data::{MemberAssignment, Subscription};
 
 use super::application::{Application, Protocol, Subtopology, Thread};
 use super::names::{self, CHANGELOG, REPARTITION};
