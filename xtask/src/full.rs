@@ -17,7 +17,7 @@ const STEPS: &[&str] = &[
     "sim --nodes 5 --seeds 2000 --keep-going",
     "sim --nodes 7 --seeds 300 --keep-going",
     "sim --seeds 10000 --keep-going",
-    "sim --streams --nodes 3 --planted",
+    "sim --streams --planted",
     "sim --streams --nodes 3 --seeds 1000 --keep-going",
     "sim --nodes 3 --first 1000000 --seeds 1000 --keep-going",
     "fuzz",

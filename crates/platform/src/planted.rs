@@ -204,9 +204,19 @@ pub enum Planted {
     WaitingFetchStaysAllowed,
     /// A change of the ACLs is answered before the other brokers have applied it.
     AclChangeAnsweredEarly,
+    /// A task of Streams starts after the first fetch of its changelog.
+    RestoreEndsEarly,
+    /// A task of Streams does not wait for an empty input of which the broker has more records.
+    LaggingInputNotAwaited,
+    /// A stream thread saves its stores before its transaction is committed.
+    StoreSavedBeforeCommit,
 }
 
 impl Planted {
+    /// The planted bugs that apply to a Streams application.
+    pub const IN_STREAMS: [Planted; 3] =
+        [Planted::RestoreEndsEarly, Planted::LaggingInputNotAwaited, Planted::StoreSavedBeforeCommit];
+
     /// The planted bugs that apply to a single node.
     pub const ALONE: [Planted; 42] = [
         Planted::AckBeforeFlush,

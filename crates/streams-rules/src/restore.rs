@@ -3,6 +3,8 @@
 //! The ends must be looked up after the task's committed offsets: a transaction that has committed those offsets has
 //! written its changelog records before, so they are below the ends.
 
+use platform::{Planted, is_planted};
+
 /// A partition of a changelog, as the cluster describes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Log {
@@ -53,7 +55,7 @@ impl Restoring {
 
     /// Whether the store has everything that was committed when the restore began.
     pub fn is_done(&self) -> bool {
-        self.position >= self.end
+        self.position >= self.end || (is_planted(Planted::RestoreEndsEarly) && self.position > self.from)
     }
 
     /// Whether a task in this role reads on. A standby follows its changelog beyond the end.
