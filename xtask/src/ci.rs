@@ -41,7 +41,7 @@ pub fn test() -> Result<()> {
 }
 
 fn test_and_build(build: Background) -> Result<()> {
-    cargo(&["test", "--workspace"])?;
+    cargo(&["test", "--workspace", "--no-fail-fast"])?;
     // Apache Kafka reads the files of Barnabas, and Barnabas reads those of Kafka
     xtask("storage-referee")?;
     xtask("metadata-referee")?;
