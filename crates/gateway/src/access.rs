@@ -8,7 +8,8 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode};
 use barnabas_http::{Credentials, KeepAlive};
 use barnabas_schema_client::Registry;
-use client::messages::DescribeClusterRequest;
+use client::messages::metadata_request::MetadataRequestTopic;
+use client::messages::{DescribeClusterRequest, MetadataRequest};
 use client::{AclOperation, Admin, Cluster};
 
 use crate::logins::Login;
@@ -61,6 +62,20 @@ impl Access {
             DescribeClusterRequest { include_cluster_authorized_operations: true, ..Default::default() };
         let operations = self.admin().call(&request).await?.cluster_authorized_operations;
         Ok(operations & 1 << operation as i8 != 0)
+    }
+
+    /// Whether the cluster allows the caller to write to at least one of these topics. They need not exist.
+    pub async fn may_write_one_of(&self, topics: &[&str]) -> Result<bool, ApiError> {
+        let topic = |name: &&str| MetadataRequestTopic { name: Some((*name).into()), ..Default::default() };
+        let request = MetadataRequest {
+            topics: Some(topics.iter().map(topic).collect()),
+            allow_auto_topic_creation: false,
+            include_topic_authorized_operations: true,
+            ..Default::default()
+        };
+        // Without a right to describe the topic, the operations are `i32::MIN`, which has no such bit.
+        let topics = self.admin().call(&request).await?.topics;
+        Ok(topics.iter().any(|one| one.topic_authorized_operations & 1 << AclOperation::Write as i8 != 0))
     }
 
     /// Ends when the cluster refuses the caller's credentials. A response that takes long races with it, because a broker

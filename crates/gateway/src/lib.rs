@@ -23,7 +23,7 @@ pub use budgets::{BodyMemory, Seat};
 pub use error::ApiError;
 pub use extract::{BODY_BYTES_MAX, Body, Params, read_body};
 pub use outgoing::send;
-pub use registry::TargetRegistry;
+pub use registry::{TargetRegistry, topic_of_subject};
 pub use service::{limits, router};
 pub use target::{Metrics, OwnLogin, Target};
 

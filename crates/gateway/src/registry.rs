@@ -2,8 +2,9 @@
 
 use barnabas_http::Credentials;
 use barnabas_schema_client::{Error, Properties, Registry, URL_KEY, is_setting};
+use client::AclOperation;
 
-use crate::ApiError;
+use crate::{Access, ApiError};
 
 const CALLER_LOGIN_KEY: &str = "schema.registry.caller.login";
 /// A page should not wait long for a registry, and should see a new version at once.
@@ -42,6 +43,33 @@ impl TargetRegistry {
             Some(Credentials::Token(token)) => self.client.with_token(token),
             None => self.client.clone(),
         }
+    }
+}
+
+/// The topic to which a subject such as `orders-value` belongs.
+pub fn topic_of_subject(subject: &str) -> Option<&str> {
+    subject.strip_suffix("-value").or_else(|| subject.strip_suffix("-key"))
+}
+
+impl Access {
+    /// A registry that gets one login for all callers cannot tell them apart, so the cluster's ACLs decide about changes.
+    /// `own_topic` is given for a registration in the subject of that topic's key or value.
+    pub async fn check_schema_change(&self, own_topic: Option<&str>) -> Result<(), ApiError> {
+        let target = self.target();
+        let is_shared =
+            target.needs_login() && target.registry.as_ref().is_some_and(|it| !it.gets_caller_login);
+        if !is_shared || self.may(AclOperation::Alter).await? {
+            return Ok(());
+        }
+        let right = match own_topic {
+            Some(topic) if self.may_write_one_of(&[topic]).await? => return Ok(()),
+            Some(topic) => format!("to write to the topic {topic}"),
+            None => "Alter on the cluster".to_owned(),
+        };
+        Err(ApiError::forbidden(format!(
+            "{} needs the right {right} for this change of schemas.",
+            self.principal
+        )))
     }
 }
 

@@ -1,7 +1,7 @@
 //! Keys and values with a schema: which schema a request means, and their bytes. All work that needs the registry runs on
 //! another thread.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use barnabas_schema_client::wire::{Framed, KEY_HEADER, VALUE_HEADER};
@@ -86,6 +86,14 @@ impl Wanted {
         Err(ApiError::new(BAD_REQUEST, mistake))
     }
 
+    /// The topic whose key or value the subject is for.
+    fn own_topic<'a>(&'a self, topic: &'a str) -> Option<&'a str> {
+        match &self.subject {
+            Some(subject) => gateway::topic_of_subject(subject),
+            None => (self.strategy.unwrap_or_default() == Strategy::Topic).then_some(topic),
+        }
+    }
+
     fn find(&self, registry: &Registry, topic: &str) -> Result<Found, Error> {
         let format = self.format.and_then(Format::of_schema);
         let hint = self.subject.as_deref().unwrap_or_default();
@@ -137,6 +145,10 @@ pub async fn encode(
     topic: &Arc<str>,
     parts: Vec<(Arc<Wanted>, Bytes)>,
 ) -> Result<Vec<Result<Encoded, ApiError>>, ApiError> {
+    let registering = parts.iter().filter(|(wanted, _)| wanted.text.is_some());
+    for own_topic in BTreeSet::from_iter(registering.map(|(wanted, _)| wanted.own_topic(topic))) {
+        access.check_schema_change(own_topic).await?;
+    }
     let topic = Arc::clone(topic);
     let encoding = registry(access)?.run(move |registry| {
         let mut encoder = Encoder { registry, topic: &topic, schemas: HashMap::new(), bytes: 0 };

@@ -98,9 +98,10 @@ impl Registry {
         self.shared.transport.urls.iter().map(|url| url.base.as_str()).collect()
     }
 
-    /// Whether requests carry a password or a token.
+    /// Whether requests carry a password, a token or a client certificate.
     pub fn has_login(&self) -> bool {
         !matches!(self.caller.login, Login::OfUrl)
+            || self.shared.transport.has_certificate
             || self.shared.transport.urls.iter().any(|url| url.authorization.is_some())
     }
 

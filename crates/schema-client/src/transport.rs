@@ -60,6 +60,7 @@ struct Failure {
 
 pub(crate) struct Transport {
     pub urls: Vec<Url>,
+    pub has_certificate: bool,
     /// The URL that has answered last.
     current: AtomicUsize,
     agent: Agent,
@@ -78,9 +79,12 @@ impl Transport {
                 "{URL_KEY} must be URLs such as http://localhost:8081, separated by commas"
             ))
         })?;
-        let mut trust = None;
+        let (mut trust, mut has_certificate) = (None, false);
         if urls.iter().any(|url| url.base.starts_with("https:")) {
-            let loaded = tls::ClientTls::load(&settings.take_ssl());
+            let ssl = settings.take_ssl();
+            has_certificate =
+                ssl.contains_key("ssl.keystore.location") || ssl.contains_key("ssl.keystore.key");
+            let loaded = tls::ClientTls::load(&ssl);
             let loaded = loaded.map_err(|error| Error::Config(format!("schema.registry.ssl.*: {error}")))?;
             warnings.extend(loaded.warnings);
             trust = Some(loaded.config);
@@ -98,6 +102,7 @@ impl Transport {
         ];
         Ok(Transport {
             urls,
+            has_certificate,
             current: AtomicUsize::new(0),
             agent: sasl::http_agent(config.build(), trust),
             headers: headers

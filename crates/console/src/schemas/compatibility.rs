@@ -80,7 +80,13 @@ pub async fn set_default_level(
     Body(change): Body<CompatibilityChange>,
 ) -> Result<StatusCode, ApiError> {
     let level = change.level.ok_or_else(|| ApiError::bad_request("Send a level, such as BACKWARD."))?;
-    call(registry(&access)?, "PUT", "/config".to_owned(), Some(json!({"compatibility": level}))).await?;
+    call(
+        super::registry_to_change(&access, None).await?,
+        "PUT",
+        "/config".to_owned(),
+        Some(json!({"compatibility": level})),
+    )
+    .await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -93,7 +99,7 @@ pub async fn set_subject_level(
     Path(path): Path<SubjectPath>,
     Body(change): Body<CompatibilityChange>,
 ) -> Result<StatusCode, ApiError> {
-    let (registry, config) = (registry(&access)?, config_path(&path.subject));
+    let (registry, config) = (super::registry_to_change(&access, None).await?, config_path(&path.subject));
     if let Some(level) = change.level {
         call(registry, "PUT", config, Some(json!({"compatibility": level}))).await?;
     } else if let Some(own) = find::<serde_json::Map<_, _>>(registry, config.clone()).await? {

@@ -1,5 +1,5 @@
 //! The subjects of the cluster's schema registry. The console asks through Confluent's REST API, so any registry with
-//! that API works, and the registry decides what a caller may do.
+//! that API works.
 
 mod compatibility;
 mod names;
@@ -49,6 +49,15 @@ pub fn routes() -> Routes {
 fn registry(access: &Access) -> Result<&Registry, ApiError> {
     let none = "This cluster has no schema registry. The console's page Schemas says how to add one.";
     access.registry().ok_or_else(|| ApiError::not_found(none))
+}
+
+/// The registry, if the caller may change it. See `Access::check_schema_change`.
+async fn registry_to_change<'a>(
+    access: &'a Access,
+    own_topic: Option<&str>,
+) -> Result<&'a Registry, ApiError> {
+    access.check_schema_change(own_topic).await?;
+    registry(access)
 }
 
 fn subject_path(subject: &str) -> String {

@@ -109,6 +109,6 @@ pub async fn delete_subject(
     Path(path): Path<SubjectPath>,
     Params(deletion): Params<Deletion>,
 ) -> Result<StatusCode, ApiError> {
-    delete(registry(&access)?, subject_path(&path.subject), deletion).await?;
+    delete(super::registry_to_change(&access, None).await?, subject_path(&path.subject), deletion).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -187,7 +187,8 @@ pub async fn register_version(
     Path(path): Path<SubjectPath>,
     Body(schema): Body<NewSchema>,
 ) -> Result<Json<NewVersion>, ApiError> {
-    let (registry, subject) = (registry(&access)?, subject_path(&path.subject));
+    let registry = super::registry_to_change(&access, gateway::topic_of_subject(&path.subject)).await?;
+    let subject = subject_path(&path.subject);
     let mut answer = call(registry, "POST", format!("{subject}/versions"), schema.body()).await?;
     // Older registries answer with the id alone.
     if answer["version"].is_null() {
@@ -204,6 +205,11 @@ pub async fn delete_version(
     Path(path): Path<VersionPath>,
     Params(deletion): Params<Deletion>,
 ) -> Result<StatusCode, ApiError> {
-    delete(registry(&access)?, version_path(&path.subject, path.version), deletion).await?;
+    delete(
+        super::registry_to_change(&access, None).await?,
+        version_path(&path.subject, path.version),
+        deletion,
+    )
+    .await?;
     Ok(StatusCode::NO_CONTENT)
 }

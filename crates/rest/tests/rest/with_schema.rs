@@ -171,4 +171,10 @@ fn a_callers_login_goes_only_to_a_registry_that_is_named_for_it() {
     assert!(answer("admin", &[])["message"].as_str().unwrap().contains("does not accept the login"));
     assert!(answer("bob", &named)["message"].as_str().unwrap().contains("User:bob needs the right"));
     assert_eq!(answer("admin", &named)["error_code"], 200);
+
+    let shared =
+        [("basic.auth.credentials.source", "USER_INFO"), ("basic.auth.user.info", "admin:admin-secret")];
+    let refusal = answer("bob", &shared);
+    assert!(refusal["message"].as_str().unwrap().contains("for this change of schemas"), "{refusal}");
+    assert_eq!(answer("admin", &shared)["error_code"], 200);
 }

@@ -4,9 +4,6 @@
 use std::sync::Arc;
 
 use axum::http::HeaderMap;
-use client::AclOperation;
-use client::messages::MetadataRequest;
-use client::messages::metadata_request::MetadataRequestTopic;
 use gateway::{Access, ApiError, Gateway, Options, Target};
 
 use super::Node;
@@ -37,25 +34,9 @@ impl Node {
         let subject = request
             .registers_in()
             .filter(|name| subject::context(name) == subject::DEFAULT_CONTEXT && !is_alias(name));
-        let own_topic = subject
-            .as_deref()
-            .and_then(|name| name.strip_suffix("-value").or_else(|| name.strip_suffix("-key")));
+        let own_topic = subject.as_deref().and_then(gateway::topic_of_subject);
         let names: Vec<&str> = own_topic.into_iter().chain([self.settings.topic.as_str()]).collect();
-        let topics = names
-            .iter()
-            .map(|name| MetadataRequestTopic { name: Some((*name).into()), ..Default::default() });
-        let question = MetadataRequest {
-            topics: Some(topics.collect()),
-            allow_auto_topic_creation: false,
-            include_topic_authorized_operations: true,
-            ..Default::default()
-        };
-        let answer = access.admin().call(&question).await?;
-        if answer
-            .topics
-            .iter()
-            .any(|topic| topic.topic_authorized_operations & 1 << AclOperation::Write as i8 != 0)
-        {
+        if access.may_write_one_of(&names).await? {
             return Ok(());
         }
         Err(ApiError::forbidden(format!(

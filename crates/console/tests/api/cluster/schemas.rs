@@ -57,3 +57,26 @@ fn subjects_are_changed_and_the_search_outlasts_the_registry() {
     site.refuses("GET", "/subjects", Value::Null, 503, "registry");
     check(&site.get("/search?q=_schemas")["items"][0], json!({"kind": "topic"}));
 }
+
+#[test]
+fn a_user_without_rights_changes_nothing_through_a_shared_login() {
+    let node = TestNode::secured(&[("group.initial.rebalance.delay.ms", "0")]);
+    let registry =
+        Registry::start(Settings::from_properties(&node.registry_properties(&[])).unwrap()).unwrap();
+    let mut target = node.target();
+    let mut url = Properties::from([("schema.registry.url".to_owned(), registry.urls()[0].clone())]);
+    target.registry = TargetRegistry::take(&mut url).unwrap();
+    let web = Web::serve_with(console::routes(), vec![target], Options::default());
+    for (method, path, body) in [
+        ("POST", "subjects/t-value/versions", r#"{"schema": "\"int\""}"#),
+        ("POST", "subjects/t-value/versions", r#"{"schema": "\"long\""}"#),
+        ("PUT", "subjects/t-value/compatibility", r#"{"level": "NONE"}"#),
+        ("PUT", "schema-registry/compatibility", r#"{"level": "NONE"}"#),
+        ("DELETE", "subjects/t-value/versions/1", ""),
+        ("DELETE", "subjects/t-value", ""),
+    ] {
+        let status =
+            |user| web.user(user).send(method, &format!("/api/clusters/test/{path}"), body.as_bytes()).status;
+        assert_eq!((status("bob"), status("admin") / 100), (403, 2), "{method} {path}");
+    }
+}
