@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use streams_topology::{BoxError, Destination, Origin, Outcome, Serde, SerdeOf};
+use streams_topology::{BoxError, Destination, Origin, Outage, Outcome, Serde, SerdeOf};
 
-use crate::{Decode, Deserializer, Encode, Part, Serializer};
+use crate::{Decode, Deserializer, Encode, Error, Part, Serializer};
 
 /// A serde for keys or values. It reads the schema id from a header or from the data, and writes it into the data.
 pub fn stream_serde<T: Encode + Decode>(serializer: Serializer, deserializer: Deserializer) -> SerdeOf<T> {
@@ -34,13 +34,21 @@ struct WithSchema {
 impl<T: Encode + Decode> Serde<T> for WithSchema {
     fn serialize(&self, to: &mut Destination, value: &T, out: &mut Vec<u8>) -> Outcome {
         let id_in_header = self.header_topics.iter().any(|topic| topic == to.topic);
-        Ok(self.serializer.append((to.topic, part(to.is_key)), value, id_in_header, to.headers, out)?)
+        self.serializer
+            .append((to.topic, part(to.is_key)), value, id_in_header, to.headers, out)
+            .map_err(boxed)
     }
 
     fn deserialize(&self, from: &Origin, bytes: &[u8]) -> Result<T, BoxError> {
         let headers = if has_foreign_headers(from.topic) { &[] } else { from.headers };
-        Ok(self.deserializer.read(part(from.is_key), headers, bytes)?)
+        self.deserializer.read(part(from.is_key), headers, bytes).map_err(boxed)
     }
+}
+
+/// A registry that is down or refuses the login says nothing about the record.
+fn boxed(error: Error) -> BoxError {
+    let is_outage = error.is_retriable() || matches!(error, Error::Refused { status: 401 | 403, .. });
+    if is_outage { Box::new(Outage(error.into())) } else { error.into() }
 }
 
 fn part(is_key: bool) -> Part {

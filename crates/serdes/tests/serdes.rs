@@ -244,3 +244,33 @@ fn a_topology_keeps_values_in_a_store_although_the_id_is_in_a_header() {
     let last = driver.read_raw("sums").pop().unwrap();
     assert_eq!((last.value.as_deref(), last.headers.len()), (Some(&[6, 0][..]), 1));
 }
+
+#[cfg(feature = "streams")]
+#[test]
+fn a_handler_that_skips_bad_records_skips_none_while_the_registry_is_down() {
+    use streams_topology::{Data, ErrorHandler, SerdeOf, TaskConfig, TestDriver};
+
+    /// Accepts connections and never answers.
+    static SILENT: LazyLock<std::net::TcpListener> =
+        LazyLock::new(|| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    #[derive(Clone, Serialize, Deserialize)]
+    struct Unreachable(i32);
+    impl Data for Unreachable {
+        fn serde() -> SerdeOf<Unreachable> {
+            let registry = Registry::new(&format!("http://{}", SILENT.local_addr().unwrap())).unwrap();
+            let registry = registry.with_time(std::time::Duration::from_millis(50));
+            stream_serde(
+                Serializer::new(&registry, avro("\"int\""), Options::default()),
+                Deserializer::new(&registry),
+            )
+        }
+    }
+    let builder = streams_dsl::StreamsBuilder::new();
+    builder.stream::<String, Unreachable>("in").map_values(|_| "read".to_owned()).to("out");
+    let config = TaskConfig { on_deserialization_error: ErrorHandler::Resume, ..TaskConfig::default() };
+    let driver = TestDriver::with_config(&builder.build().unwrap(), "app", config, 0).unwrap();
+    let input = driver.input_topic::<String, Vec<u8>>("in");
+    input.pipe("k", b"no schema id".to_vec()).unwrap();
+    let error = input.pipe("k", vec![0, 0, 0, 0, 1, 2]).unwrap_err().to_string();
+    assert!(error.contains("registry") && !error.contains("To skip"), "{error}");
+}

@@ -44,6 +44,19 @@ pub enum Error {
     Failed(#[from] Failed),
 }
 
+/// The error of a serde or a processor whose outside service is down. The record may be right, so `ErrorHandler::Resume`
+/// does not skip it, and it gets no dead letter.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct Outage(#[source] pub BoxError);
+
+impl Outage {
+    /// Whether an outage is among the causes of `error`.
+    pub fn has_caused(error: &(dyn std::error::Error + 'static)) -> bool {
+        std::iter::successors(Some(error), |error| error.source()).take(32).any(|error| error.is::<Outage>())
+    }
+}
+
 /// The error that stopped a task, and where it happened.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("task {task} failed in {node}{}: {source}{}", place(metadata.as_ref()), self.advice())]
@@ -64,7 +77,7 @@ impl Failed {
     /// A record that a source cannot read stops every later start too, so the message names the way past it.
     fn advice(&self) -> &'static str {
         match (self.stage, self.source.downcast_ref()) {
-            (Stage::Deserialization, Some(Error::Serde { .. })) => {
+            (Stage::Deserialization, Some(Error::Serde { .. })) if !Outage::has_caused(&*self.source) => {
                 ". To skip such records, set deserialization.exception.handler=LogAndContinueExceptionHandler"
             }
             _ => "",

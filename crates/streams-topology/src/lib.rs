@@ -15,7 +15,7 @@ mod topology;
 pub use bytes::Bytes;
 pub use client::{ConsumerRecord, Header, ProducerRecord, TopicPartition};
 pub use driver::{TestDriver, TestInputTopic, TestOutputTopic};
-pub use error::{BoxError, Error, Failed, Outcome, Result};
+pub use error::{BoxError, Error, Failed, Outage, Outcome, Result};
 pub use processor::{
     Context, FixedKeyContext, FixedKeyProcessor, FixedKeyRecord, Processor, ProcessorNode, PunctuationType,
     Schedule, TaskContext, from_fn,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use crate::{Bytes, Header, ProducerRecord, RecordContext, TaskId, TimestampExtractor};
+use crate::{Bytes, Header, Outage, ProducerRecord, RecordContext, TaskId, TimestampExtractor};
 
 /// The settings that all tasks of an application share.
 #[derive(Clone, Debug, Default)]
@@ -41,6 +41,7 @@ impl TaskConfig {
         };
         let mut response = match handler {
             ErrorHandler::Custom(decide) => decide(failure),
+            _ if Outage::has_caused(failure.error) => Response { resumes: false, dead_letters: Vec::new() },
             _ => Response {
                 resumes: matches!(handler, ErrorHandler::Resume),
                 dead_letters: self.dead_letter_topic.iter().map(|topic| failure.dead_letter(topic)).collect(),
