@@ -40,11 +40,17 @@ fn demo_counts_again_after_a_reset(protocol: &str) {
     let list = format!("barnabas topics list {server}");
     user.expect(0, &list, "-changelog");
 
+    let other = "streams-wordcount-v2";
+    user.run(0, &format!("barnabas topics create {other}-counts-changelog {server}"));
+    let commit = "--reset-offsets --to-earliest --execute --topic streams-plaintext-input";
+    user.run(0, &format!("barnabas kafka-consumer-groups {server} --group {other} {commit}"));
+
     // A killed instance stays in its group.
     drop(start_demo(&user, &flags, 2));
     user.expect(0, &format!("{RESET} {server} --force --dry-run"), "Force deleting");
     user.expect(0, &format!("{RESET} {server} --force"), "Force deleting");
     wait_until(|| !user.run(0, &list).contains("streams-wordcount-K"));
+    user.expect(0, &list, other);
     let demo = start_demo(&user, &flags, 3);
     check_output(2);
     demo.stop();

@@ -47,7 +47,8 @@ async fn execute(admin: &Admin, reset: &Reset<'_>, without_offset: OffsetReset) 
         .filter(|topic| !topic.is_internal)
         .filter_map(|topic| Some(topic.name?.to_string()))
         .collect();
-    let internal = topics::select(reset, &existing)?;
+    let mut internal = topics::select(reset, &existing)?;
+    topics::spare_others(admin, reset, &mut internal).await?;
     members::require_none(admin, reset).await?;
     if reset.is_dry_run {
         say!("----Dry run displays the actions which will be performed when running Streams Reset Tool----");

@@ -7,6 +7,7 @@ use protocol::ErrorCode;
 use super::Reset;
 use crate::ToolExit;
 use crate::admin::{Admin, java_text};
+use crate::consumer_groups::{java_error, list_groups};
 use crate::output::say;
 use crate::streams_groups::has_generated_name;
 
@@ -28,6 +29,26 @@ pub fn select(reset: &Reset<'_>, existing: &BTreeSet<String>) -> Result<Vec<Stri
         ));
     }
     Ok(reset.internals.iter().map(|topic| (*topic).to_owned()).collect())
+}
+
+/// Removes the topics that may belong to a group with a longer id: those of `orders-v2` begin like those of `orders`.
+pub async fn spare_others(
+    admin: &Admin,
+    reset: &Reset<'_>,
+    topics: &mut Vec<String>,
+) -> Result<(), ToolExit> {
+    if !reset.internals.is_empty() {
+        return Ok(());
+    }
+    let groups = list_groups(admin, &[], &[]).await.map_err(|error| java_error(&error))?;
+    for id in groups.iter().map(|group| &*group.group_id).filter(|id| id.len() > reset.application_id.len()) {
+        for topic in topics.extract_if(.., |topic| has_generated_name(topic, id)) {
+            eprintln!(
+                "Keeping {topic}, which may belong to the application {id}. To delete it, use --internal-topics."
+            );
+        }
+    }
+    Ok(())
 }
 
 pub async fn delete(admin: &Admin, reset: &Reset<'_>, topics: &[String]) -> Result<(), ToolExit> {
