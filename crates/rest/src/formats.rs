@@ -220,7 +220,7 @@ fn not_base64() -> ApiError {
     ApiError::new(
         BAD_REQUEST,
         "Binary data must be a string in base64. For JSON, send `Content-Type: application/vnd.kafka.json.v2+json` in v2. \
-         In v3, add \"type\": \"JSON\" or \"type\": \"STRING\" beside \"data\".",
+         In v3, add \"type\": \"JSON\", \"STRING\", \"AVRO\", \"PROTOBUF\" or \"JSONSCHEMA\" beside \"data\".",
     )
 }
 

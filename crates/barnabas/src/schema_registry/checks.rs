@@ -120,7 +120,11 @@ fn remote_subjects(registry: &Registry, id: SchemaId) -> Result<Vec<String>, Err
     let numbers = match id {
         SchemaId::Id(number) => vec![number.into()],
         SchemaId::Guid(guid) => {
-            let ids = list(format!("/schemas/guids/{guid}/ids"))?;
+            // A registry that knows no GUIDs lacks the path. Plain data can look like a GUID, and must get a refusal.
+            let ids = match list(format!("/schemas/guids/{guid}/ids")) {
+                Err(Error::Refused { status: 404, .. }) => Vec::new(),
+                outcome => outcome?,
+            };
             ids.iter().filter(|each| each["context"] == ".").filter_map(|each| each["id"].as_i64()).collect()
         }
     };

@@ -199,6 +199,12 @@ impl Plan {
                 format!("other machines can change the schemas at {address} without a login"),
             ),
             (
+                is_open && !needs_login && services::needs_certificate(node, listener),
+                format!(
+                    "every client with a certificate can change the schemas at {address}: ACLs do not apply"
+                ),
+            ),
+            (
                 is_open && needs_login && scheme == "http",
                 format!("the schema registry at {address} has no TLS, so the network sees passwords"),
             ),
@@ -210,7 +216,9 @@ impl Plan {
             ),
         ];
         settings.warnings.extend(warnings.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text));
-        let (address, host) = (address.to_owned(), host.to_owned());
+        let name = properties["host.name"].trim();
+        let host = if name.contains(':') { format!("[{name}]") } else { name.to_owned() };
+        let address = address.to_owned();
         Ok(Some(Plan { address, scheme, host, settings, callers, needs_login }))
     }
 

@@ -54,9 +54,17 @@ impl Call<'_> {
             .try_for_each(|rules| rules.validate())
             .map_err(invalid_rules)?;
         let stored = json!(config);
-        given.retain(|name, value| {
-            !value.is_null() && (name == "compatibility" || stored.get(name).is_some())
-        });
+        let is_known = |name: &String| name == "compatibility" || stored.get(name).is_some();
+        let unknown = given.iter().find(|(name, value)| !value.is_null() && !is_known(name));
+        if let Some((name, _)) = unknown {
+            // An empty config would replace the inherited level by the default. Newer clients send new fields beside known ones.
+            let text = format!("A config has no field {name:.60}. The level is in the field compatibility");
+            if given.iter().all(|(name, value)| value.is_null() || !is_known(name)) {
+                return Err(ApiError::new(422, text));
+            }
+            tracing::warn!("schema registry: a config's field {:?} has no effect", format!("{name:.60}"));
+        }
+        given.retain(|name, value| !value.is_null() && is_known(name));
         write(vec![Record::Config(scope, Some(Box::new(config)))], given)
     }
 

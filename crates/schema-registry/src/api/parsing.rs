@@ -20,7 +20,11 @@ pub fn format(schema_type: &str) -> Result<Format, ApiError> {
 pub fn parse(state: &State, context: &str, content: &Content) -> Result<Schema, ApiError> {
     let mut imports = Imports { state, names: BTreeSet::new(), found: Vec::new(), bytes: 0 };
     imports.add(context, &content.references)?;
-    Schema::parse(format(&content.schema_type)?, &content.schema, &imports.found).map_err(invalid_schema)
+    let format = format(&content.schema_type)?;
+    let lacks_type = format == Format::Avro && content.schema.trim_start().starts_with("syntax");
+    let advice = if lacks_type { r#". For Protobuf, add "schemaType": "PROTOBUF""# } else { "" };
+    Schema::parse(format, &content.schema, &imports.found)
+        .map_err(|error| invalid_schema(format_args!("{error}{advice}")))
 }
 
 pub fn stored_text(schema: &Schema, is_normalized: bool) -> String {

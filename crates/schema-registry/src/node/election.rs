@@ -78,7 +78,7 @@ impl Identity {
         &self.host
     }
 
-    fn url(&self) -> String {
+    pub fn url(&self) -> String {
         super::url(self.scheme == "https", &self.host, self.port)
     }
 }

@@ -10,6 +10,7 @@ mod topic;
 mod writer;
 
 use std::net::TcpListener;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -49,6 +50,8 @@ struct Node {
     leader: watch::Sender<Leader>,
     /// The right to write. Its lock lets one change be decided at a time.
     epoch: tokio::sync::Mutex<Option<writer::Epoch>>,
+    /// Whether the writer is looking for the coordinator that hands out its epochs, or has found none.
+    lacks_coordinator: AtomicBool,
     workers: Arc<Semaphore>,
     logins: Option<logins::Logins>,
     cluster_id: std::sync::OnceLock<String>,
@@ -79,6 +82,7 @@ impl Registry {
             applied: watch::Sender::new(0),
             leader: watch::Sender::new(Leader::Unknown),
             epoch: tokio::sync::Mutex::default(),
+            lacks_coordinator: AtomicBool::new(false),
             workers: Arc::new(Semaphore::new(WORKERS)),
             logins: settings.needs_login.then(|| logins::Logins::new(&settings)).transpose()?,
             cluster_id: std::sync::OnceLock::new(),

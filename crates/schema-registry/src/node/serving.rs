@@ -3,6 +3,7 @@
 use std::io;
 use std::net::TcpListener;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use axum::Router;
@@ -23,6 +24,8 @@ use crate::api::{self, Answer, Outcome, Request};
 use crate::settings::Listener;
 use crate::state::State;
 
+const NO_COORDINATOR: &str = "The change has timed out, because the cluster has no coordinator of transactions. With fewer \
+    than three brokers, lower transaction.state.log.replication.factor and transaction.state.log.min.isr on each.";
 const MEDIA_TYPES: [&str; 3] =
     ["application/vnd.schemaregistry.v1+json", "application/vnd.schemaregistry+json", "application/json"];
 /// Marks a request that another node has passed on. It is not passed on again.
@@ -141,6 +144,10 @@ impl Node {
             |_| match &*self.leader.borrow() {
                 Leader::Unknown => Err(ApiError::new(50004, "No leader was elected in time.")),
                 Leader::Missing(reason) => Err(ApiError::new(50004, format!("There is no leader: {reason}"))),
+                Leader::Own(_) if self.lacks_coordinator.load(Ordering::Relaxed) => {
+                    tracing::warn!("schema registry: {NO_COORDINATOR}");
+                    Err(ApiError::new(50002, NO_COORDINATOR))
+                }
                 _ => Err(ApiError::new(50002, "The change has timed out. It may still take effect.")),
             },
         )
@@ -229,6 +236,12 @@ impl Node {
     }
 
     async fn forward(&self, url: &str, head: &Parts, request: &Request) -> Result<Response, ApiError> {
+        // Any member of the group can claim to lead, but only a node with a trusted certificate may get a caller's password.
+        if self.own.url().starts_with("https:") && !url.starts_with("https:") {
+            let text =
+                format!("The leader at {url} has no TLS. Give all nodes the same inter.instance.protocol.");
+            return Err(ApiError::new(50003, text));
+        }
         let mut outgoing = axum::extract::Request::new(Body::from(request.body.clone()));
         *outgoing.method_mut() = head.method.clone();
         let headers = outgoing.headers_mut();

@@ -5,6 +5,7 @@
 //! its next record. A transactional id only hands out the epochs: the records are in no transaction, and any consumer reads them.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use client::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -149,7 +150,9 @@ impl Node {
             ..Default::default()
         };
         let taken = SystemTime::now();
+        self.lacks_coordinator.store(true, Ordering::Relaxed);
         let coordinator = self.cluster.coordinator(CoordinatorKind::Transaction, &id).await?;
+        self.lacks_coordinator.store(false, Ordering::Relaxed);
         let granted = coordinator.call_at_most(&request, INIT_VERSION_MAX).await?;
         Error::check(granted.error_code, None)?;
         let mut epoch = Epoch {

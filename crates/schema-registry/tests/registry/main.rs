@@ -167,3 +167,15 @@ fn the_cluster_checks_logins_and_rights() {
     assert_eq!(register("ann", "other-key")["error_code"], 40301);
     assert_eq!(send_as(Some("bob"), &registry, "/subjects", None), json!(["orders-value", "other-value"]));
 }
+
+#[test]
+fn a_cluster_that_is_too_small_for_transactions_is_named_as_the_cause() {
+    let node = TestNode::start_with(&[QUICK_GROUPS[0], ("transaction.state.log.replication.factor", "3")]);
+    let registry = start(&node, &[("kafkastore.timeout.ms", "500")]);
+    // The first requests may end before the election does.
+    let mut answers = (0..200)
+        .map(|_| send_as(None, &registry, "/subjects/a/versions", Some(json!({"schema": schema(1)}))));
+    assert!(answers.any(|answer| {
+        answer["message"].as_str().unwrap().contains("transaction.state.log.replication.factor")
+    }));
+}

@@ -28,7 +28,7 @@ export const t = defineTexts(
     grantButton: "Create ACLs",
     noAuthorizer: "This cluster has no authorizer",
     noAuthorizerHint:
-      "Every client may do everything. To use ACLs, give all nodes these settings, and restart them. The super users must include the principals of the nodes themselves.",
+      "Every client may do everything. To use ACLs, give all nodes these settings, and restart them. The super users must include the principals of the nodes themselves. A node or a client without a login is User:ANONYMOUS.",
     noAcls: "There are no ACLs",
     noAclsHint: "Only super users may do anything, unless allow.everyone.if.no.acl.found is true.",
     who: "Who",
@@ -128,7 +128,7 @@ export const t = defineTexts(
     grantButton: "创建 ACL",
     noAuthorizer: "此集群未启用授权器",
     noAuthorizerHint:
-      "任何客户端都可以执行所有操作。要使用 ACL，请为所有节点添加以下配置并重启。超级用户中必须包含节点自身的主体。",
+      "任何客户端都可以执行所有操作。要使用 ACL，请为所有节点添加以下配置并重启。超级用户中必须包含节点自身的主体。未登录的节点或客户端是 User:ANONYMOUS。",
     noAcls: "还没有 ACL",
     noAclsHint: "除非 allow.everyone.if.no.acl.found 为 true，否则只有超级用户可以执行操作。",
     who: "主体",

@@ -242,8 +242,9 @@ async fn find(call: &Call, owner: &Owner) -> Result<Config, ApiError> {
 /// Sets the config that the path names, or resets it if there is no value.
 async fn change(call: Call, value: Option<ConfigValue>) -> Result<StatusCode, ApiError> {
     let owner = Owner::of(&call).await?;
-    // The defaults for all brokers list only what is set, so a new one cannot be found.
-    if !matches!(owner, Owner::Cluster) {
+    // The defaults for all brokers list only what is set, so a new one cannot be found. That holds for the
+    // configs of schema validation too.
+    if !matches!(owner, Owner::Cluster) && !call.names.text("name").starts_with("confluent.") {
         find(&call, &owner).await?;
     }
     let operation = value.is_none().then(|| "DELETE".to_owned());
