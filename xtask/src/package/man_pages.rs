@@ -40,6 +40,9 @@ pub fn write(bin: &Path, folder: &Path) -> Result<()> {
     for (name, _) in pages.iter().filter(|(name, _)| !name.starts_with("barnabas")) {
         symlink(format!("{name}.1.gz"), folder.join(format!("{name}.sh.1.gz")))?;
     }
+    if programs.iter().any(|name| name == "schema-registry-start") {
+        symlink("barnabas-schema-registry.1.gz", folder.join("schema-registry-start.1.gz"))?;
+    }
     Ok(())
 }
 
