@@ -9,7 +9,7 @@ export default async function ({ cluster, visit }) {
   await user.figure("Brokers online", "3 / 3");
   await keyboard.press("/");
   await keyboard.type("brokers");
-  await user.dialog.getByRole("option", { name: "Brokers" }).waitFor();
+  await user.dialog.getByRole("option", { name: "Brokers" }).first().waitFor();
   await user.look("search");
   await keyboard.press("Enter");
   await user.row("Broker 2", cluster.nodes[1].open).waitFor();

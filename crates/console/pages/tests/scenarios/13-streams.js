@@ -55,8 +55,9 @@ export default async function ({ cluster, visit }) {
   await user.look("streams-classic");
 
   await user.page.keyboard.press("/");
-  await user.page.keyboard.type("words-streams");
-  await user.dialog.getByRole("option", { name: "Streams application" }).click();
+  // Typed by the letter, a part of the name would find the other application first.
+  await user.page.keyboard.insertText("words-streams");
+  await user.dialog.getByRole("option", { name: "words-streams Streams application" }).click();
   await user.figure("Active tasks", "4");
   await user.figure("Lag", "0");
   await user.figure("State size", /^[1-9].*B$/);

@@ -94,7 +94,7 @@ export default async function ({ cluster, visit }) {
   await reader.go("/topics");
 
   await user.page.keyboard.press("/");
-  await user.page.keyboard.type("planted");
+  await user.page.keyboard.insertText("planted");
   await user.dialog.getByRole("option", { name: /Schema$/ }).click();
   await user.follow("parcels-value", user.row("parcels-value", "2"));
   await user.figure("Latest version", "2");
