@@ -26,9 +26,10 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("raft", &["types", "platform", "records", "protocol"]),
     ("metadata", &["types", "settings", "platform", "records", "protocol", "quota"]),
     ("coordinator", &["types", "platform", "records", "protocol"]),
+    ("share-partition", &["platform", "protocol"]),
     ("quota", &["platform", "protocol"]),
     ("telemetry", &["types", "platform", "records", "protocol"]),
-    ("actor", &["types", "platform", "protocol", "storage", "metadata", "quota", "telemetry", "sasl"]),
+    ("actor", &["types", "platform", "protocol", "storage", "metadata", "quota", "telemetry", "sasl", "share-partition"]),
     (
         "quorum",
         &[
@@ -39,6 +40,8 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "broker",
         &[
+            "settings",
+            "share-partition",
             "types",
             "platform",
             "records",

@@ -18,4 +18,5 @@ pub mod peers;
 pub mod requests;
 pub mod response_error;
 pub mod served_apis;
+pub mod share_part;
 pub mod turn;

@@ -18,6 +18,7 @@ use crate::call::Call;
 use crate::event::{ConnectionId, DirectoryIndex, ListenerId};
 use crate::fetch_part::{FetchPart, PartitionFetchResult, ReplicaFetchPart};
 use crate::loggers::Levels;
+use crate::share_part::{ShareAcknowledgePart, ShareFetchPart, ShareFetchReply, ShareSessionKey};
 
 /// Identifies a pending operation in an actor, for example one that is waiting for the reply to a message. The reply
 /// carries the same id. An actor never reuses an id.
@@ -119,6 +120,10 @@ pub enum Message {
     CancelFetchWatch { id: WorkId },
     /// Shard to shard: a follower's fetch session on the sending shard has ended.
     SessionEnded { session: i32 },
+    /// Shard to shard: a share session on the sending shard has ended, so its member's records are released.
+    ShareSessionEnded(Box<ShareSessionKey>),
+    /// Shard to all other shards: the number of share sessions on the sending shard, after each change.
+    ShareSessionCount(usize),
     /// Shard to all other shards: how much of each quota the sending shard's clients have used since the previous
     /// report.
     QuotaUsage(Arc<[(Limit, f64)]>),
@@ -169,6 +174,14 @@ pub enum Part {
         context: RequestContext,
         request: Box<Request>,
     },
+    /// A request about share partitions that belong to one partition of `__share_group_state`.
+    ShareState {
+        partition: TopicIdPartition,
+        context: RequestContext,
+        request: Box<Request>,
+    },
+    ShareFetch(Box<ShareFetchPart>),
+    ShareAcknowledge(Box<ShareAcknowledgePart>),
     /// Asks every shard for the sizes of its partitions.
     DescribeLogDirs(DescribeLogDirsRequest),
 }
@@ -180,6 +193,8 @@ pub enum PartReply {
     Fetch(Vec<(u32, PartitionFetchResult)>),
     ReplicaFetch(Vec<(TopicIdPartition, PartitionFetchResult)>),
     Partitions(Vec<(PartitionPlace, PartitionOutcome)>),
+    ShareFetch(Box<ShareFetchReply>),
+    ShareAcknowledge(Vec<(TopicIdPartition, Result<(), share_partition::Refusal>)>),
     Response(Box<Response>),
 }
 

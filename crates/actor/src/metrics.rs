@@ -66,6 +66,47 @@ impl TransactionCounts {
     }
 }
 
+/// Metrics of share groups. See `server/metrics/shares` for the meaning of each field.
+#[derive(Clone, Debug, Default)]
+pub struct ShareMetrics {
+    /// The acknowledged offsets, by the number of their acknowledge type.
+    pub acknowledgements: [u64; 5],
+    pub dead_letters: u64,
+    pub dead_letter_failures: u64,
+    pub state_writes: u64,
+    pub stored_states: u64,
+    pub sessions: u64,
+    pub session_partitions: u64,
+    pub waiting_fetches: u64,
+    pub partitions: Vec<SharePartitionRow>,
+}
+
+impl ShareMetrics {
+    fn add(&mut self, other: &mut ShareMetrics) {
+        self.acknowledgements.iter_mut().zip(other.acknowledgements).for_each(|(sum, count)| *sum += count);
+        self.dead_letters += other.dead_letters;
+        self.dead_letter_failures += other.dead_letter_failures;
+        self.state_writes += other.state_writes;
+        self.stored_states += other.stored_states;
+        self.sessions += other.sessions;
+        self.session_partitions += other.session_partitions;
+        self.waiting_fetches += other.waiting_fetches;
+        self.partitions.append(&mut other.partitions);
+    }
+}
+
+/// The metrics of one share partition that this node leads and has in memory.
+#[derive(Clone, Debug)]
+pub struct SharePartitionRow {
+    pub group: Str,
+    pub topic: Str,
+    pub partition: i32,
+    pub sizes: share_partition::Sizes,
+    /// The offsets below the high watermark that are not complete.
+    pub lag: i64,
+    pub lock_timeouts: u64,
+}
+
 /// The metrics of one partition that has a replica on this node.
 #[derive(Clone, Debug)]
 pub struct PartitionRow {
@@ -109,6 +150,7 @@ pub struct GroupCounts {
     pub classic_rebalances: u64,
     pub consumer_rebalances: u64,
     pub streams_rebalances: u64,
+    pub share_rebalances: u64,
     pub offset_commits: u64,
     pub offset_expirations: u64,
     pub offset_deletions: u64,
@@ -123,6 +165,7 @@ impl GroupCounts {
         self.classic_rebalances += other.classic_rebalances;
         self.consumer_rebalances += other.consumer_rebalances;
         self.streams_rebalances += other.streams_rebalances;
+        self.share_rebalances += other.share_rebalances;
         self.offset_commits += other.offset_commits;
         self.offset_expirations += other.offset_expirations;
         self.offset_deletions += other.offset_deletions;
@@ -214,6 +257,7 @@ impl CleanerMetrics {
 pub struct Metrics {
     pub all_topics: TopicCounts,
     pub transactions: TransactionCounts,
+    pub shares: ShareMetrics,
     pub bytes_received: u64,
     pub flushes: u64,
     /// The number of ISR shrinks and ISR expansions in the partitions that this node leads.
@@ -263,6 +307,7 @@ impl Metrics {
     pub fn add(&mut self, mut other: Metrics) {
         self.all_topics.add(&other.all_topics);
         self.transactions.add(&other.transactions);
+        self.shares.add(&mut other.shares);
         self.bytes_received += other.bytes_received;
         self.flushes += other.flushes;
         self.isr_shrinks += other.isr_shrinks;
@@ -301,5 +346,8 @@ impl Metrics {
     pub fn sort(&mut self) {
         self.partitions.sort_unstable_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
         self.groups.sort_unstable_by(|a, b| a.group.cmp(&b.group));
+        self.shares
+            .partitions
+            .sort_by_cached_key(|row| (row.group.clone(), row.topic.clone(), row.partition));
     }
 }

@@ -16,6 +16,7 @@ pub fn first_error(response: &Response) -> ErrorCode {
         | Response::DescribeQuorum(_) => quorum(response),
         _ => group(response)
             .or_else(|| transaction(response))
+            .or_else(|| share(response))
             .or_else(|| administration(response))
             .or_else(|| security(response))
             .or_else(|| node(response))
@@ -95,6 +96,37 @@ fn group(response: &Response) -> Option<i16> {
         Response::DescribeGroups(answer) => first(answer.groups.iter().map(|group| group.error_code)),
         Response::DeleteGroups(answer) => first(answer.results.iter().map(|group| group.error_code)),
         Response::OffsetDelete(answer) => answer.error_code,
+        _ => return None,
+    })
+}
+
+fn share(response: &Response) -> Option<i16> {
+    // This is a macro because the responses of the share coordinator have the same fields but different types.
+    macro_rules! of_states {
+        ($answer:expr) => {
+            first($answer.results.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code))
+        };
+    }
+    Some(match response {
+        Response::ShareGroupHeartbeat(answer) => answer.error_code,
+        Response::ShareGroupDescribe(answer) => first(answer.groups.iter().map(|group| group.error_code)),
+        Response::ShareFetch(answer) => {
+            let partitions = answer.responses.iter().flat_map(|topic| &topic.partitions);
+            let codes = partitions.flat_map(|one| [one.error_code, one.acknowledge_error_code]);
+            top_level_or_first(answer.error_code, codes)
+        }
+        Response::ShareAcknowledge(answer) => {
+            let partitions = answer.responses.iter().flat_map(|topic| &topic.partitions);
+            top_level_or_first(answer.error_code, partitions.map(|one| one.error_code))
+        }
+        Response::DescribeShareGroupOffsets(answer) => first(answer.groups.iter().map(|one| one.error_code)),
+        Response::AlterShareGroupOffsets(answer) => answer.error_code,
+        Response::DeleteShareGroupOffsets(answer) => answer.error_code,
+        Response::InitializeShareGroupState(answer) => of_states!(answer),
+        Response::ReadShareGroupState(answer) => of_states!(answer),
+        Response::WriteShareGroupState(answer) => of_states!(answer),
+        Response::DeleteShareGroupState(answer) => of_states!(answer),
+        Response::ReadShareGroupStateSummary(answer) => of_states!(answer),
         _ => return None,
     })
 }

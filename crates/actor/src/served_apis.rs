@@ -1,6 +1,7 @@
 //! The APIs that a listener serves and advertises in ApiVersions. Brokers and controllers each have a table of APIs. An
 //! API that is not in the table is not advertised, and a request for it closes the connection.
 
+use metadata::features::{SHARE_DEAD_LETTERS, SHARE_VERSION};
 use protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use protocol::{ApiKey, ErrorCode, Listener, Response, Str, Versions, api_versions};
 
@@ -65,9 +66,15 @@ impl ServedApis {
             return Response::ApiVersions(ApiVersionsResponse { error_code, ..Default::default() });
         }
         let ListedFeatures { supported, finalized, finalized_epoch } = features();
+        // Kafka 4.3 does not know the level of dead letters, so it is listed only in a cluster that has chosen it.
+        let has_dead_letters =
+            finalized.iter().any(|(name, level)| name == SHARE_VERSION && *level >= SHARE_DEAD_LETTERS);
         let supported = supported.into_iter().map(|(name, min, max)| api_versions::SupportedFeature {
             name: Str::from_static(name),
-            levels: Versions::new(min, max),
+            levels: Versions::new(
+                min,
+                if name == SHARE_VERSION && !has_dead_letters { SHARE_DEAD_LETTERS - 1 } else { max },
+            ),
         });
         let listed = |(api_key, versions)| api_versions::listed(api_key, versions, self.listener);
         Response::ApiVersions(ApiVersionsResponse {

@@ -8,7 +8,7 @@ use actor::dynamic_configs::{DynamicConfigs, unresolved_layers};
 use actor::event::ShardId;
 use actor::fetch_part::TopicKey;
 use metadata::configs::topic::validate_name;
-use metadata::configs::{ConfigLayers, Scope, TopicConfig, lookup};
+use metadata::configs::{ConfigLayers, Properties, Scope, TopicConfig, Value, lookup};
 use metadata::features::KRAFT_VERSION;
 use metadata::image::{self, ConfigResource, Delta, MetadataImage};
 use protocol::{ErrorCode, Str};
@@ -288,6 +288,30 @@ impl Cluster {
     /// The broker configuration in force on this node.
     pub fn layers(&self) -> ConfigLayers<'_> {
         self.dynamic.layers(&self.node)
+    }
+
+    /// The value of a broker config that is in force on this node. The config must have a default.
+    pub fn value(&self, name: &str) -> Value {
+        let (row, layers) = (lookup(Scope::Broker, name).expect("the config is in the table"), self.layers());
+        let given =
+            [layers.broker, layers.cluster, layers.file].into_iter().filter_map(|layer| layer.get(name));
+        let mut texts = given.map(String::as_str).chain(row.default_text());
+        texts.find_map(|text| row.parse(text).ok()).expect("the config has a default")
+    }
+
+    pub fn number(&self, name: &str) -> i32 {
+        self.value(name).as_i64().expect("the config is an int") as i32
+    }
+
+    pub fn list(&self, name: &str) -> Vec<String> {
+        self.value(name).as_list().unwrap_or_default().to_vec()
+    }
+
+    /// The groups that have configs of their own, with these configs.
+    pub fn group_configs(&self) -> impl Iterator<Item = (&Str, &Properties)> {
+        let from = self.image.configs.range(ConfigResource::new(ConfigResource::GROUP, "")..);
+        from.take_while(|(resource, _)| resource.resource_type == ConfigResource::GROUP)
+            .map(|(resource, own)| (&resource.name, &**own))
     }
 
     /// The topic configuration in force on this node.

@@ -73,10 +73,22 @@ const SERVED: ServedApis = ServedApis::new(
         ApiKey::PushTelemetry,
         ApiKey::ListConfigResources,
         ApiKey::DescribeTopicPartitions,
+        ApiKey::ShareGroupHeartbeat,
+        ApiKey::ShareGroupDescribe,
+        ApiKey::ShareFetch,
+        ApiKey::ShareAcknowledge,
         ApiKey::AddRaftVoter,
         ApiKey::RemoveRaftVoter,
+        ApiKey::InitializeShareGroupState,
+        ApiKey::ReadShareGroupState,
+        ApiKey::WriteShareGroupState,
+        ApiKey::DeleteShareGroupState,
+        ApiKey::ReadShareGroupStateSummary,
         ApiKey::StreamsGroupHeartbeat,
         ApiKey::StreamsGroupDescribe,
+        ApiKey::DescribeShareGroupOffsets,
+        ApiKey::AlterShareGroupOffsets,
+        ApiKey::DeleteShareGroupOffsets,
     ],
 );
 
@@ -149,6 +161,28 @@ pub(crate) fn dispatch(shard: &mut Shard, turn: &mut Turn, call: Call, request: 
         }
         Request::StreamsGroupDescribe(request) => {
             handlers::streams_groups::describe(shard, turn, call, request)
+        }
+        Request::ShareFetch(request) => handlers::share_fetch::fetch(shard, turn, call, request),
+        Request::ShareAcknowledge(request) => handlers::share_fetch::acknowledge(shard, turn, call, request),
+        Request::ShareGroupHeartbeat(request) => {
+            handlers::share_groups::heartbeat(shard, turn, call, request)
+        }
+        Request::ShareGroupDescribe(request) => handlers::share_groups::describe(shard, turn, call, request),
+        Request::DescribeShareGroupOffsets(request) => {
+            handlers::share_offsets::describe(shard, turn, call, request)
+        }
+        Request::AlterShareGroupOffsets(request) => {
+            handlers::share_offsets::alter(shard, turn, call, request)
+        }
+        Request::DeleteShareGroupOffsets(request) => {
+            handlers::share_offsets::delete(shard, turn, call, request)
+        }
+        request @ (Request::InitializeShareGroupState(_)
+        | Request::ReadShareGroupState(_)
+        | Request::WriteShareGroupState(_)
+        | Request::DeleteShareGroupState(_)
+        | Request::ReadShareGroupStateSummary(_)) => {
+            handlers::share_state::handle(shard, turn, call, &request)
         }
         Request::ListGroups(request) => handlers::groups::list(shard, turn, call, request),
         Request::DescribeGroups(request) => handlers::groups::describe(shard, turn, call, request),

@@ -14,15 +14,19 @@ pub(crate) enum InternalTopic {
     ConsumerOffsets,
     /// Transactions, by transactional id.
     TransactionState,
+    /// The state of share partitions, by `coordinator::share::key_of`.
+    ShareGroupState,
 }
 
 impl InternalTopic {
-    const ALL: [InternalTopic; 2] = [InternalTopic::ConsumerOffsets, InternalTopic::TransactionState];
+    const ALL: [InternalTopic; 3] =
+        [InternalTopic::ConsumerOffsets, InternalTopic::TransactionState, InternalTopic::ShareGroupState];
 
     pub fn name(self) -> &'static str {
         match self {
             InternalTopic::ConsumerOffsets => "__consumer_offsets",
             InternalTopic::TransactionState => "__transaction_state",
+            InternalTopic::ShareGroupState => "__share_group_state",
         }
     }
 
@@ -35,11 +39,12 @@ impl InternalTopic {
         match self {
             InternalTopic::ConsumerOffsets => "offsets.topic.replication.factor",
             InternalTopic::TransactionState => "transaction.state.log.replication.factor",
+            InternalTopic::ShareGroupState => "share.coordinator.state.topic.replication.factor",
         }
     }
 
     /// Returns the CreateTopics entry that this broker sends to the controller to create the topic.
-    pub fn creatable(self, settings: &Settings) -> CreatableTopic {
+    pub fn creatable(self, settings: &Settings, cluster: &Cluster) -> CreatableTopic {
         let (num_partitions, replication_factor, configs) = match self {
             InternalTopic::ConsumerOffsets => (
                 settings.offsets_topic_num_partitions,
@@ -59,6 +64,27 @@ impl InternalTopic {
                     config("min.insync.replicas", settings.transaction_state_log_min_isr.to_string()),
                     config("segment.bytes", settings.transaction_state_log_segment_bytes.to_string()),
                     config("unclean.leader.election.enable", "false"),
+                ],
+            ),
+            InternalTopic::ShareGroupState => (
+                cluster.number("share.coordinator.state.topic.num.partitions"),
+                // A small cluster that lowers only the factor of its offsets gets share groups all the same.
+                match cluster.layers().file.contains_key(self.replication_factor_config()) {
+                    true => cluster.number(self.replication_factor_config()) as i16,
+                    false => settings.offsets_topic_replication_factor.min(3),
+                },
+                vec![
+                    config("cleanup.policy", "delete"),
+                    config("compression.type", "producer"),
+                    config(
+                        "min.insync.replicas",
+                        cluster.value("share.coordinator.state.topic.min.isr").text(),
+                    ),
+                    config("retention.ms", "-1"),
+                    config(
+                        "segment.bytes",
+                        cluster.value("share.coordinator.state.topic.segment.bytes").text(),
+                    ),
                 ],
             ),
         };

@@ -3,6 +3,7 @@
 
 mod append;
 mod authorizer;
+mod channel;
 mod cluster;
 mod coordinators;
 pub mod directories;
@@ -19,6 +20,7 @@ mod purgatory;
 mod replica_sessions;
 mod routing;
 pub mod shard;
+mod shares;
 mod transactions;
 mod watch;
 

@@ -50,6 +50,7 @@ impl Shard {
     /// Wakes the fetches that are waiting on a partition, and unregisters them from it.
     pub(crate) fn wake_watchers(&mut self, turn: &mut Turn, slot: Slot) {
         let Some(partition) = self.partitions.at_mut(slot) else { return };
+        self.shares.queues.on_partition_changed(&partition.id);
         let mut watchers = std::mem::take(&mut partition.waiting_fetches);
         // A follower reads to the end of the log, so a new high watermark alone does not wake it.
         let state = ReplicaFetchState {

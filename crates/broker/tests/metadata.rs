@@ -89,10 +89,10 @@ fn metadata_request_creates_a_missing_topic() {
     for shards in [1, 3] {
         let mut node = Node::new(shards);
         let connection = node.connect(0);
-        let asked = ["new", "no body", "__share_group_state", "__cluster_metadata"];
+        let asked = ["new", "no body", "__cluster_metadata"];
         let response = metadata(&mut node, connection, 9, wanted(&asked, true));
         let errors: Vec<i16> = response.topics.iter().map(|topic| topic.error_code).collect();
-        assert_eq!(errors, [3, 17, 3, 3]);
+        assert_eq!(errors, [3, 17, 3]);
         node.run();
         let response = metadata(&mut node, connection, 9, wanted(&asked, false));
         assert_eq!(summary(&response)[0], ("new".to_owned(), 0, 1));

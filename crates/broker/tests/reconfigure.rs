@@ -41,7 +41,7 @@ fn configs_without_effect_are_logged() {
     let mut node = Node::new(3);
     node.commit(vec![set(4, "1", "num.io.threads", "16"), set(4, "", "max.conections", "7")]);
     node.commit(vec![set(4, "1", "max.connections", "7"), set(4, "2", "num.io.threads", "4")]);
-    node.commit(vec![set(32, "g", "share.session.timeout.ms", "50000")]);
+    node.commit(vec![set(32, "g", "errors.deadletterqueue.topic.name", "dlq.g")]);
     node.create_topic("a", 1, &[("preallocate", "true"), ("retention.ms", "5")]);
     node.create_topic("b", 1, &[("preallocate", "true")]);
     assert_eq!(
@@ -49,7 +49,7 @@ fn configs_without_effect_are_logged() {
         [
             "unknown configuration max.conections (did you mean max.connections?)",
             "num.io.threads has no effect: barnabas.shards sets the number of threads",
-            "g: share.session.timeout.ms has no effect: share groups are not supported yet; logged once",
+            "g: errors.deadletterqueue.topic.name has no effect yet: run kafka-features.sh upgrade --feature share.version=2",
             "a: preallocate has no effect: files are not preallocated; logged once",
         ]
     );

@@ -34,11 +34,11 @@ fn log() -> Vec<ReplayRecord> {
         Entry::Record(record) => Some(record.clone()),
         Entry::Marker(..) => None,
     });
-    entries.chain(unserved_group_records()).collect()
+    entries.chain(modern_group_records()).collect()
 }
 
 /// Records of the non-classic group types in Kafka's format: record types 3 and up, whose keys begin with the group id.
-fn unserved_group_records() -> impl Iterator<Item = ReplayRecord> {
+fn modern_group_records() -> impl Iterator<Item = ReplayRecord> {
     (3..=20i16).map(|kind| {
         let mut key = kind.to_be_bytes().to_vec();
         key.extend([0, 1, b'f', 0, 1, b'm', 0, 0, 0, 0]);

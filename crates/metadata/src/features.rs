@@ -15,6 +15,9 @@ pub const ELIGIBLE_LEADER_REPLICAS_VERSION: &str = "eligible.leader.replicas.ver
 pub const SHARE_VERSION: &str = "share.version";
 pub const STREAMS_VERSION: &str = "streams.version";
 
+/// The level of `share.version` that has dead letters (KIP-1191). It belongs to Kafka 4.4, and no cluster starts with it.
+pub const SHARE_DEAD_LETTERS: i16 = 2;
+
 /// Each level with its name and a flag that is true if the record formats changed at that level.
 const LEVELS: &[(i16, &str, bool)] = &[
     (7, "3.3-IV3", true),
@@ -164,7 +167,7 @@ pub struct Feature {
 pub const FEATURES: &[Feature] = &[
     Feature { name: ELIGIBLE_LEADER_REPLICAS_VERSION, max: 1, bootstrap: &[(1, 26)], needs: &[(1, 23)] },
     Feature { name: GROUP_VERSION, max: 1, bootstrap: &[(1, 22)], needs: &[] },
-    Feature { name: SHARE_VERSION, max: 1, bootstrap: &[(1, 28)], needs: &[] },
+    Feature { name: SHARE_VERSION, max: SHARE_DEAD_LETTERS, bootstrap: &[(1, 28)], needs: &[] },
     Feature { name: STREAMS_VERSION, max: 1, bootstrap: &[(1, 29)], needs: &[] },
     Feature { name: TRANSACTION_VERSION, max: 2, bootstrap: &[(1, 24), (2, 24)], needs: &[] },
 ];

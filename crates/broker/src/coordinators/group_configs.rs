@@ -1,11 +1,10 @@
-//! Reads the configuration of consumer groups and streams groups: the feature levels, the broker's configs, and the
+//! Reads the configuration of consumer, share and streams groups: the feature levels, the broker's configs, and the
 //! configs of single groups (`kafka-configs.sh --entity-type groups`).
 
 use actor::event::Level;
 use coordinator::group::{Assignor, GroupConfig, GroupSettings, ProtocolConfig};
-use metadata::configs::{Properties, Scope, Value, lookup};
-use metadata::features::{GROUP_VERSION, STREAMS_VERSION};
-use metadata::image::ConfigResource;
+use metadata::configs::Properties;
+use metadata::features::{GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION};
 
 use crate::cluster::Cluster;
 use crate::shard::{Shard, Turn};
@@ -57,6 +56,35 @@ const CONSUMER: Protocol = Protocol {
     ],
 };
 
+const SHARE: Protocol = Protocol {
+    name: "share",
+    feature: SHARE_VERSION,
+    max_size: "group.share.max.size",
+    settings: &[
+        Setting {
+            name: "share.session.timeout.ms",
+            default: "group.share.session.timeout.ms",
+            min: Some("group.share.min.session.timeout.ms"),
+            max: Some("group.share.max.session.timeout.ms"),
+            field: |settings| &mut settings.session_timeout_ms,
+        },
+        Setting {
+            name: "share.heartbeat.interval.ms",
+            default: "group.share.heartbeat.interval.ms",
+            min: Some("group.share.min.heartbeat.interval.ms"),
+            max: Some("group.share.max.heartbeat.interval.ms"),
+            field: |settings| &mut settings.heartbeat_interval_ms,
+        },
+        Setting {
+            name: "share.assignment.interval.ms",
+            default: "group.share.assignment.interval.ms",
+            min: Some("group.share.min.assignment.interval.ms"),
+            max: Some("group.share.max.assignment.interval.ms"),
+            field: |settings| &mut settings.assignment_interval_ms,
+        },
+    ],
+};
+
 const STREAMS: Protocol = Protocol {
     name: "streams",
     feature: STREAMS_VERSION,
@@ -103,35 +131,35 @@ const STREAMS: Protocol = Protocol {
 pub(super) fn update(config: &mut GroupConfig, cluster: &Cluster) {
     config.consumer = CONSUMER.read(cluster);
     config.streams = STREAMS.read(cluster);
-    config.assignors = list(cluster, ASSIGNORS).iter().filter_map(|name| assignor(name)).collect();
+    // The list of protocols does not apply to share groups.
+    config.share =
+        ProtocolConfig { is_enabled: cluster.image.feature_level(SHARE_VERSION) > 0, ..SHARE.read(cluster) };
+    config.share_initialize_timeout_ms = cluster.number("group.share.initialize.retry.interval.ms");
+    config.assignors = cluster.list(ASSIGNORS).iter().filter_map(|name| assignor(name)).collect();
     if config.assignors.is_empty() {
         config.assignors = GroupConfig::default().assignors;
     }
-    let policy = value(cluster, "group.consumer.migration.policy").text().to_ascii_lowercase();
+    let policy = cluster.value("group.consumer.migration.policy").text().to_ascii_lowercase();
     config.may_upgrade = matches!(policy.as_str(), "bidirectional" | "upgrade");
     config.may_downgrade = matches!(policy.as_str(), "bidirectional" | "downgrade");
-    config.regex_refresh_interval_ms = number(cluster, "group.consumer.regex.refresh.interval.ms") as u64;
+    config.regex_refresh_interval_ms = cluster.number("group.consumer.regex.refresh.interval.ms") as u64;
 }
 
 impl Protocol {
     fn read(&self, cluster: &Cluster) -> ProtocolConfig {
         let is_listed =
-            list(cluster, "group.coordinator.rebalance.protocols").iter().any(|name| name == self.name);
+            cluster.list("group.coordinator.rebalance.protocols").iter().any(|name| name == self.name);
         let mut defaults = ProtocolConfig::default().defaults;
         for setting in self.settings {
-            *(setting.field)(&mut defaults) = number(cluster, setting.default);
+            *(setting.field)(&mut defaults) = cluster.number(setting.default);
         }
-        let groups = cluster
-            .image
-            .configs
-            .range(ConfigResource::new(ConfigResource::GROUP, "")..)
-            .take_while(|(resource, _)| resource.resource_type == ConfigResource::GROUP);
         ProtocolConfig {
             is_enabled: is_listed && cluster.image.feature_level(self.feature) > 0,
-            max_size: number(cluster, self.max_size) as usize,
+            max_size: cluster.number(self.max_size) as usize,
             defaults,
-            by_group: groups
-                .map(|(group, own)| (group.name.clone(), self.overridden(defaults, own, cluster)))
+            by_group: cluster
+                .group_configs()
+                .map(|(group, own)| (group.clone(), self.overridden(defaults, own, cluster)))
                 .collect(),
         }
     }
@@ -143,8 +171,8 @@ impl Protocol {
             let Some(given) = own.get(setting.name).and_then(|text| text.trim().parse::<i32>().ok()) else {
                 continue;
             };
-            let min = setting.min.map_or(0, |name| number(cluster, name));
-            let max = setting.max.map_or(i32::MAX, |name| number(cluster, name));
+            let min = setting.min.map_or(0, |name| cluster.number(name));
+            let max = setting.max.map_or(i32::MAX, |name| cluster.number(name));
             *(setting.field)(&mut settings) = given.max(min).min(max);
         }
         settings
@@ -158,7 +186,7 @@ impl Shard {
         if self.id.0 != 0 {
             return;
         }
-        for name in list(&self.cluster, ASSIGNORS).iter().filter(|name| assignor(name).is_none()) {
+        for name in self.cluster.list(ASSIGNORS).iter().filter(|name| assignor(name).is_none()) {
             let text = format!(
                 "{name} in {ASSIGNORS} has no effect: Java classes are not supported. Use uniform or range"
             );
@@ -173,20 +201,4 @@ fn assignor(name: &str) -> Option<Assignor> {
         Some(class) => Assignor::from_name(&class.strip_suffix("Assignor")?.to_ascii_lowercase()),
         None => Assignor::from_name(name),
     }
-}
-
-/// The value of a broker config that is in force on this node.
-fn value(cluster: &Cluster, name: &str) -> Value {
-    let (row, layers) = (lookup(Scope::Broker, name).expect("the config is in the table"), cluster.layers());
-    let given = [layers.broker, layers.cluster, layers.file].into_iter().filter_map(|layer| layer.get(name));
-    let mut texts = given.map(String::as_str).chain(row.default_text());
-    texts.find_map(|text| row.parse(text).ok()).expect("the config has a default")
-}
-
-fn number(cluster: &Cluster, name: &str) -> i32 {
-    value(cluster, name).as_i64().expect("the config is an int") as i32
-}
-
-fn list(cluster: &Cluster, name: &str) -> Vec<String> {
-    value(cluster, name).as_list().unwrap_or_default().to_vec()
 }

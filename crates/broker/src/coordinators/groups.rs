@@ -2,12 +2,10 @@
 //! operations to DescribeGroups, hides offsets from clients without authorization, and removes the offsets of deleted
 //! topics.
 
-use std::convert::Infallible;
-
 use actor::authorizer::{Access, Operation, Resource};
 use actor::config::Settings;
 use actor::message::{RequestContext, TransactionalProducer};
-use coordinator::group::{Command, GroupConfig, GroupCoordinator, Response as GroupResponse};
+use coordinator::group::{Command, GroupConfig, GroupCoordinator, Response as GroupResponse, ShareTask};
 use coordinator::runtime::Coordinator;
 use protocol::messages::OffsetFetchResponse;
 use protocol::messages::offset_fetch_response::{
@@ -50,7 +48,7 @@ pub(crate) enum GroupReplyOptions {
     AuthorizedOperations(Box<RequestContext>, ApiKey),
     /// StreamsGroupHeartbeat: creates missing internal topics on behalf of this client.
     CreatesTopics(Box<RequestContext>),
-    /// OffsetFetch: hides the offsets of topics that the client may not describe.
+    /// OffsetFetch and DescribeShareGroupOffsets: hides the offsets of topics that the client may not describe.
     DescribedTopics {
         context: Box<RequestContext>,
         fetches_all: bool,
@@ -65,6 +63,10 @@ impl GroupReplyOptions {
             Request::DescribeGroups(request) if request.include_authorized_operations => operations(),
             Request::ConsumerGroupDescribe(request) if request.include_authorized_operations => operations(),
             Request::StreamsGroupDescribe(request) if request.include_authorized_operations => operations(),
+            Request::ShareGroupDescribe(request) if request.include_authorized_operations => operations(),
+            Request::DescribeShareGroupOffsets(_) if has_authorizer => {
+                GroupReplyOptions::DescribedTopics { context: context(), fetches_all: true }
+            }
             Request::StreamsGroupHeartbeat(_) => GroupReplyOptions::CreatesTopics(context()),
             Request::OffsetFetch(request) if has_authorizer => GroupReplyOptions::DescribedTopics {
                 context: context(),
@@ -90,8 +92,8 @@ impl HostedCoordinator for GroupCoordinator {
         &mut coordinators.groups
     }
 
-    fn send(_shard: &mut Shard, _turn: &mut Turn, _slot: Slot, message: Infallible) {
-        match message {}
+    fn send(shard: &mut Shard, turn: &mut Turn, slot: Slot, task: ShareTask) {
+        shard.start_share_task(turn, slot, task);
     }
 
     fn on_reply(shard: &mut Shard, turn: &mut Turn, reply: &mut GroupResponse, options: &GroupReplyOptions) {
@@ -104,6 +106,17 @@ impl HostedCoordinator for GroupCoordinator {
                 GroupReplyOptions::DescribedTopics { context, fetches_all },
             ) => {
                 hide_offsets(reply, shard.access_of(context.client(), ApiKey::OffsetFetch), *fetches_all);
+            }
+            (
+                GroupResponse::DescribeShareGroupOffsets(reply),
+                GroupReplyOptions::DescribedTopics { context, .. },
+            ) => {
+                let access = shard.access_of(context.client(), ApiKey::DescribeShareGroupOffsets);
+                for group in &mut reply.groups {
+                    group.topics.retain(|topic| {
+                        access.allows(Operation::Describe, Resource::Topic(&topic.topic_name))
+                    });
+                }
             }
             (reply, GroupReplyOptions::AuthorizedOperations(context, api_key)) => {
                 add_authorized_operations(reply, shard.access_of(context.client(), *api_key));
@@ -166,11 +179,25 @@ impl Shard {
                 coordinator.on_topics_deleted(deleted, context, effects);
             });
         }
+        self.remove_share_states_of_deleted_topics(turn);
+    }
+
+    /// Reports the outcome of a `ShareTask` to the coordinator that has asked for it.
+    pub(crate) fn report_share_task(
+        &mut self,
+        turn: &mut Turn,
+        slot: Slot,
+        group: &Str,
+        errors: &[(TopicIdPartition, ErrorCode)],
+    ) {
+        self.drive::<GroupCoordinator>(turn, slot, |coordinator, context, effects| {
+            coordinator.on_share_task_done(group, errors, context, effects);
+        });
     }
 }
 
 fn add_authorized_operations(response: &mut GroupResponse, access: Access<'_>) {
-    // This is a macro because the three responses that describe groups have the same fields but different types.
+    // This is a macro because the responses that describe groups have the same fields but different types.
     macro_rules! add_to {
         ($response:expr) => {
             for group in $response.groups.iter_mut().filter(|group| group.error_code == 0) {
@@ -182,6 +209,7 @@ fn add_authorized_operations(response: &mut GroupResponse, access: Access<'_>) {
         GroupResponse::DescribeGroups(response) => add_to!(response),
         GroupResponse::ConsumerGroupDescribe(response) => add_to!(response),
         GroupResponse::StreamsGroupDescribe(response) => add_to!(response),
+        GroupResponse::ShareGroupDescribe(response) => add_to!(response),
         _ => {}
     }
 }
@@ -246,6 +274,11 @@ fn command(request: Request) -> Option<Command> {
         Request::StreamsGroupDescribe(request) => Command::StreamsGroupDescribe(request),
         Request::ConsumerGroupHeartbeat(request) => Command::ConsumerGroupHeartbeat(request),
         Request::ConsumerGroupDescribe(request) => Command::ConsumerGroupDescribe(request),
+        Request::ShareGroupHeartbeat(request) => Command::ShareGroupHeartbeat(request),
+        Request::ShareGroupDescribe(request) => Command::ShareGroupDescribe(request),
+        Request::DescribeShareGroupOffsets(request) => Command::DescribeShareGroupOffsets(request),
+        Request::AlterShareGroupOffsets(request) => Command::AlterShareGroupOffsets(request),
+        Request::DeleteShareGroupOffsets(request) => Command::DeleteShareGroupOffsets(request),
         _ => return None,
     })
 }
@@ -267,5 +300,10 @@ fn response(reply: GroupResponse) -> Response {
         GroupResponse::StreamsGroupDescribe(reply) => Response::StreamsGroupDescribe(reply),
         GroupResponse::ConsumerGroupHeartbeat(reply) => Response::ConsumerGroupHeartbeat(reply),
         GroupResponse::ConsumerGroupDescribe(reply) => Response::ConsumerGroupDescribe(reply),
+        GroupResponse::ShareGroupHeartbeat(reply) => Response::ShareGroupHeartbeat(reply),
+        GroupResponse::ShareGroupDescribe(reply) => Response::ShareGroupDescribe(reply),
+        GroupResponse::DescribeShareGroupOffsets(reply) => Response::DescribeShareGroupOffsets(reply),
+        GroupResponse::AlterShareGroupOffsets(reply) => Response::AlterShareGroupOffsets(reply),
+        GroupResponse::DeleteShareGroupOffsets(reply) => Response::DeleteShareGroupOffsets(reply),
     }
 }

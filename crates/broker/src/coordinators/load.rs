@@ -24,12 +24,11 @@ const BATCH_BYTES_MAX: usize = 100 << 20;
 impl Shard {
     /// Starts loading the coordinator of a partition that this shard has just become the leader of.
     pub(super) fn begin_coordinator<C: HostedCoordinator>(&mut self, turn: &Turn, slot: Slot) {
-        let Some(start) = self.partitions.at(slot).map(|partition| partition.log.log_start_offset()) else {
-            return;
-        };
+        let Some(led) = self.partitions.at(slot) else { return };
         let partition = CoordinatorPartition {
             coordinator: C::default(),
-            loading: Loading::Replaying(start),
+            loading: Loading::Replaying(led.log.log_start_offset()),
+            leader_epoch: led.replica.leader_epoch,
             began_us: turn.now.monotonic_us,
             next_piece_us: 0,
             writes: Default::default(),

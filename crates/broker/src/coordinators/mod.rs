@@ -7,6 +7,7 @@ mod group_configs;
 mod groups;
 mod load;
 mod partition;
+mod shares;
 mod streams_topics;
 mod transactions;
 
@@ -19,6 +20,7 @@ use actor::authorizer::Client;
 use actor::config::NodeConfig;
 use coordinator::group::GroupCoordinator;
 use coordinator::runtime::{Caller, Coordinator, Topics};
+use coordinator::share::ShareCoordinator;
 use coordinator::transaction::TransactionCoordinator;
 use metadata::features::TRANSACTION_VERSION;
 use metadata::image::MetadataImage;
@@ -37,6 +39,7 @@ pub(crate) struct Coordinators {
     pub groups: CoordinatorSet<GroupCoordinator>,
     pub streams_topics: streams_topics::CreationAttempts,
     pub transactions: CoordinatorSet<TransactionCoordinator>,
+    pub shares: CoordinatorSet<ShareCoordinator>,
 }
 
 impl Coordinators {
@@ -46,6 +49,7 @@ impl Coordinators {
             groups: CoordinatorSet::new(groups::config(settings), groups::compression(settings)),
             streams_topics: Default::default(),
             transactions: CoordinatorSet::new(transactions::config(settings), Compression::NONE),
+            shares: CoordinatorSet::new(Default::default(), Compression::NONE),
         }
     }
 
@@ -53,6 +57,7 @@ impl Coordinators {
     pub fn on_image(&mut self, cluster: &Cluster, old: &MetadataImage) {
         if !Arc::ptr_eq(&cluster.image.configs, &old.configs) || cluster.image.features != old.features {
             group_configs::update(&mut self.groups.config, cluster);
+            shares::configure(&mut self.shares, cluster);
         }
         self.transactions.config.transaction_version = cluster.image.feature_level(TRANSACTION_VERSION);
     }
@@ -60,7 +65,9 @@ impl Coordinators {
     /// When to call `run_coordinator_timers`, in monotonic microseconds. Due immediately while a log is being replayed,
     /// unless a failed read is waiting to be retried.
     pub fn next_deadline(&mut self) -> Option<u64> {
-        self.groups.next_deadline().into_iter().chain(self.transactions.next_deadline()).min()
+        let all =
+            [self.groups.next_deadline(), self.transactions.next_deadline(), self.shares.next_deadline()];
+        all.into_iter().flatten().min()
     }
 }
 
@@ -103,6 +110,7 @@ impl Shard {
                 self.producer_ids.prefetch();
                 self.begin_coordinator::<TransactionCoordinator>(turn, slot);
             }
+            Some(InternalTopic::ShareGroupState) => self.begin_coordinator::<ShareCoordinator>(turn, slot),
             None => {}
         }
     }
@@ -114,6 +122,7 @@ impl Shard {
         }
         self.abandon::<GroupCoordinator>(turn, slot);
         self.abandon::<TransactionCoordinator>(turn, slot);
+        self.abandon::<ShareCoordinator>(turn, slot);
     }
 
     /// Called when the high watermark of a partition may have advanced, which can commit pending writes of its
@@ -121,14 +130,17 @@ impl Shard {
     pub(crate) fn commit_coordinator_writes(&mut self, turn: &mut Turn, slot: Slot) {
         self.commit::<GroupCoordinator>(turn, slot);
         self.commit::<TransactionCoordinator>(turn, slot);
+        self.commit::<ShareCoordinator>(turn, slot);
     }
 
     /// Continues to load coordinators and runs the timers that are due.
     pub(crate) fn run_coordinator_timers(&mut self, turn: &mut Turn) {
         self.load::<GroupCoordinator>(turn);
         self.load::<TransactionCoordinator>(turn);
+        self.load::<ShareCoordinator>(turn);
         self.run_timers_of::<GroupCoordinator>(turn);
         self.run_timers_of::<TransactionCoordinator>(turn);
+        self.run_timers_of::<ShareCoordinator>(turn);
     }
 }
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use coordinator::runtime::{Token, WriteId};
 use records::Compression;
 use storage::Marker;
-use types::{Offset, ProducerId};
+use types::{LeaderEpoch, Offset, ProducerId};
 
 use super::HostedCoordinator;
 use crate::append::Appended;
@@ -54,6 +54,8 @@ pub(crate) enum WriteContent {
 pub(crate) struct CoordinatorPartition<C> {
     pub coordinator: C,
     pub loading: Loading,
+    /// The leader epoch in which the coordinator began. It tells the coordinator from a later one.
+    pub leader_epoch: LeaderEpoch,
     /// When the coordinator started loading, in monotonic microseconds.
     pub began_us: u64,
     /// The earliest time to continue replaying the log, in monotonic microseconds. Delays the retry after a read failed

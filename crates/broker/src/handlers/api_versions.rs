@@ -2,27 +2,12 @@
 
 use actor::call::Call;
 use actor::served_apis::ListedFeatures;
-use metadata::features::{
-    ELIGIBLE_LEADER_REPLICAS_VERSION, GROUP_VERSION, KRAFT_VERSION, METADATA_VERSION, STREAMS_VERSION,
-    TRANSACTION_VERSION, supported_features,
-};
+use metadata::features::supported_features;
 use protocol::messages::api_versions_request::ApiVersionsRequest;
 use protocol::{ApiKey, Response, Str};
 
 use crate::dispatch::served_with;
 use crate::shard::{Answer, Shard};
-
-/// The features that this broker advertises (KIP-584), because it serves all of their APIs. A data directory taken over
-/// from Kafka may have other features finalized as well. Advertising those features would make clients call APIs that
-/// this broker does not serve.
-const FEATURES: [&str; 6] = [
-    ELIGIBLE_LEADER_REPLICAS_VERSION,
-    GROUP_VERSION,
-    KRAFT_VERSION,
-    METADATA_VERSION,
-    STREAMS_VERSION,
-    TRANSACTION_VERSION,
-];
 
 /// The client's software name and version are not stored if either is longer than this.
 const SOFTWARE_BYTES_MAX: usize = 256;
@@ -47,9 +32,9 @@ pub(crate) fn handle(shard: &mut Shard, call: &Call, request: &ApiVersionsReques
 }
 
 fn features(shard: &Shard) -> ListedFeatures {
-    let mut supported = supported_features(shard.node.settings.unstable_feature_versions_enable);
-    supported.retain(|(name, ..)| FEATURES.contains(name));
+    let supported = supported_features(shard.node.settings.unstable_feature_versions_enable);
     let level_of = shard.cluster.finalized_features();
-    let finalized = FEATURES.iter().filter_map(|&name| Some((Str::from_static(name), level_of(name)?)));
-    ListedFeatures { supported, finalized: finalized.collect(), finalized_epoch: shard.cluster.offset() }
+    let finalized =
+        supported.iter().filter_map(|&(name, ..)| Some((Str::from_static(name), level_of(name)?))).collect();
+    ListedFeatures { supported, finalized, finalized_epoch: shard.cluster.offset() }
 }

@@ -13,6 +13,10 @@ use super::groups::split;
 use crate::coordinators::refuse_group_request;
 use crate::shard::{Answer, Shard, Turn};
 
+/// Kafka's message for a group that the client may not see.
+pub(super) const HIDDEN_GROUP: &str =
+    "The group has described topic(s) that the client is not authorized to describe.";
+
 pub(crate) fn heartbeat(
     shard: &mut Shard,
     turn: &mut Turn,
@@ -61,11 +65,10 @@ pub(super) fn finish_describe(
             .flat_map(|assignment| &assignment.topic_partitions)
             .all(|topic| shard.is_authorized(call, Operation::Describe, Resource::Topic(&topic.topic_name)));
         if !is_visible {
-            let message = "The group has described topic(s) that the client is not authorized to describe.";
             *group = DescribedGroup {
                 group_id: group.group_id.clone(),
                 error_code: ErrorCode::TopicAuthorizationFailed.code(),
-                error_message: Some(Str::from_static(message)),
+                error_message: Some(Str::from_static(HIDDEN_GROUP)),
                 ..Default::default()
             };
         }

@@ -48,7 +48,7 @@ impl CoordinatorRequests {
     pub fn send(self, shard: &mut Shard, turn: &mut Turn, call: Call) -> Answer {
         let Some(context) = shard.context(&call) else { return Answer::Close };
         if self.parts.is_empty() {
-            return super::finished(shard, &call, 1, self.response);
+            return super::finished(shard, turn, &call, 1, self.response);
         }
         let id = shard.begin_gather(call, self.response, self.parts.len());
         for (partition, request) in self.parts {
@@ -56,6 +56,7 @@ impl CoordinatorRequests {
             let part = match self.topic {
                 InternalTopic::ConsumerOffsets => Part::Group { partition, context, request },
                 InternalTopic::TransactionState => Part::Transaction { partition, context, request },
+                InternalTopic::ShareGroupState => Part::ShareState { partition, context, request },
             };
             shard.send_part(turn, shard_of(&partition, shard.node.shards), id, part);
         }

@@ -1,5 +1,5 @@
-//! FindCoordinator: returns the broker that coordinates a group or a transactional id. `__consumer_offsets` and
-//! `__transaction_state` are each created by the first request that needs them.
+//! FindCoordinator: returns the broker that coordinates a group, a transactional id or a share partition. The topic of
+//! a coordinator is created by the first request that needs it.
 
 use actor::authorizer::{Operation, Resource};
 use actor::call::Call;
@@ -25,7 +25,7 @@ pub(crate) fn handle(
     let keys =
         if call.api_version >= SEVERAL_KEYS_SINCE { request.coordinator_keys } else { vec![request.key] };
     let listener = shard.listener_name(&call).to_owned();
-    let topic = topic_of_keys(request.key_type);
+    let topic = topic_of_keys(request.key_type, call.api_version);
     let authorized: Vec<_> = keys.iter().map(|key| authorize(shard, &call, request.key_type, key)).collect();
     let find = |key, authorized: &Result<(), ErrorCode>| {
         authorized.and(topic).and_then(|topic| find(&shard.cluster, topic, key, &listener))
@@ -50,18 +50,28 @@ fn authorize(shard: &Shard, call: &Call, key_type: i8, key: &str) -> Result<(), 
         0 => shard.authorize(call, Operation::Describe, Resource::Group(key)),
         1 => shard.authorize(call, Operation::Describe, Resource::TransactionalId(key)),
         2 if call.api_version >= SHARE_KEYS_SINCE => {
-            shard.authorize(call, Operation::ClusterAction, Resource::Cluster)
+            shard.authorize(call, Operation::ClusterAction, Resource::Cluster)?;
+            if is_share_key(key) { Ok(()) } else { Err(ErrorCode::InvalidRequest) }
         }
         _ => Ok(()),
     }
 }
 
+/// Whether the key has the form `group:topic id:partition`. The group id may have colons too.
+fn is_share_key(key: &str) -> bool {
+    let mut parts = key.rsplitn(3, ':');
+    parts.next().is_some_and(|partition| partition.parse::<i32>().is_ok())
+        && parts.next().is_some_and(|topic_id| topic_id.parse::<types::Uuid>().is_ok())
+        && parts.next().is_some_and(|group| !group.trim().is_empty())
+}
+
 /// Returns the internal topic for a key type. The types are 0 for group ids, 1 for transactional ids and 2 for share
-/// group keys. Share groups are not supported, so type 2 gets a non-retriable error.
-fn topic_of_keys(key_type: i8) -> Result<InternalTopic, ErrorCode> {
+/// partitions.
+fn topic_of_keys(key_type: i8, version: i16) -> Result<InternalTopic, ErrorCode> {
     match key_type {
         0 => Ok(InternalTopic::ConsumerOffsets),
         1 => Ok(InternalTopic::TransactionState),
+        2 if version >= SHARE_KEYS_SINCE => Ok(InternalTopic::ShareGroupState),
         _ => Err(ErrorCode::InvalidRequest),
     }
 }

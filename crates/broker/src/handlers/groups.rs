@@ -213,8 +213,12 @@ const fn operation(request: &Request) -> Operation {
         Request::OffsetFetch(_)
         | Request::DescribeGroups(_)
         | Request::ConsumerGroupDescribe(_)
-        | Request::StreamsGroupDescribe(_) => Operation::Describe,
-        Request::OffsetDelete(_) | Request::DeleteGroups(_) => Operation::Delete,
+        | Request::StreamsGroupDescribe(_)
+        | Request::ShareGroupDescribe(_)
+        | Request::DescribeShareGroupOffsets(_) => Operation::Describe,
+        Request::OffsetDelete(_) | Request::DeleteShareGroupOffsets(_) | Request::DeleteGroups(_) => {
+            Operation::Delete
+        }
         _ => Operation::Read,
     }
 }
@@ -232,8 +236,13 @@ pub(super) fn split(
     let mut described = BTreeSet::new();
     for (group, request) in requests {
         // A description can be large, so a group that is named several times is described once.
-        if matches!(request, Request::ConsumerGroupDescribe(_) | Request::StreamsGroupDescribe(_))
-            && !described.insert(group.clone())
+        if matches!(
+            request,
+            Request::ConsumerGroupDescribe(_)
+                | Request::StreamsGroupDescribe(_)
+                | Request::ShareGroupDescribe(_)
+                | Request::DescribeShareGroupOffsets(_)
+        ) && !described.insert(group.clone())
         {
             continue;
         }

@@ -96,6 +96,38 @@ pub(crate) fn merge(response: &mut Response, part: Response) {
         (Response::StreamsGroupDescribe(all), Response::StreamsGroupDescribe(part)) => {
             all.groups.extend(part.groups)
         }
+        (Response::ShareGroupDescribe(all), Response::ShareGroupDescribe(part)) => {
+            all.groups.extend(part.groups)
+        }
+        (Response::DescribeShareGroupOffsets(all), Response::DescribeShareGroupOffsets(part)) => {
+            all.groups.extend(part.groups)
+        }
+        // `all` has the topics that the client may not read. An error of the group replaces them.
+        (Response::AlterShareGroupOffsets(all), Response::AlterShareGroupOffsets(part))
+            if part.error_code == 0 =>
+        {
+            all.responses.extend(part.responses)
+        }
+        (Response::DeleteShareGroupOffsets(all), Response::DeleteShareGroupOffsets(part))
+            if part.error_code == 0 =>
+        {
+            all.responses.extend(part.responses)
+        }
+        (Response::InitializeShareGroupState(all), Response::InitializeShareGroupState(part)) => {
+            all.results.extend(part.results)
+        }
+        (Response::ReadShareGroupState(all), Response::ReadShareGroupState(part)) => {
+            all.results.extend(part.results)
+        }
+        (Response::WriteShareGroupState(all), Response::WriteShareGroupState(part)) => {
+            all.results.extend(part.results)
+        }
+        (Response::DeleteShareGroupState(all), Response::DeleteShareGroupState(part)) => {
+            all.results.extend(part.results)
+        }
+        (Response::ReadShareGroupStateSummary(all), Response::ReadShareGroupStateSummary(part)) => {
+            all.results.extend(part.results)
+        }
         (Response::DeleteGroups(all), Response::DeleteGroups(part)) => all.results.extend(part.results),
         (Response::OffsetFetch(all), Response::OffsetFetch(part)) if !part.groups.is_empty() => {
             all.groups.extend(part.groups);
@@ -133,7 +165,7 @@ fn keep_first_error(all: &mut i16, part: i16) {
 }
 
 /// Finalizes a response once the results of all parts have been merged into it.
-pub(crate) fn finished(shard: &mut Shard, call: &Call, acks: i16, response: Response) -> Answer {
+pub(crate) fn finished(shard: &mut Shard, turn: &Turn, call: &Call, acks: i16, response: Response) -> Answer {
     match response {
         Response::Produce(response) => handlers::produce::finish(shard, call, acks, response),
         Response::JoinGroup(response) => {
@@ -148,6 +180,10 @@ pub(crate) fn finished(shard: &mut Shard, call: &Call, acks: i16, response: Resp
         Response::ConsumerGroupDescribe(response) => {
             handlers::consumer_groups::finish_describe(shard, call, response).into()
         }
+        Response::ShareGroupDescribe(response) => {
+            handlers::share_groups::finish_describe(shard, call, response).into()
+        }
+        Response::DescribeShareGroupOffsets(response) => shard.describe_share_offsets(turn, *call, response),
         Response::TxnOffsetCommit(response) => {
             handlers::txn_offset_commit::finish(call.api_version, response).into()
         }

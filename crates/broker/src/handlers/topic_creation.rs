@@ -9,7 +9,6 @@ use actor::message::{Message, RequestContext};
 use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
 use protocol::{ApiKey, ErrorCode, Request, Response, Str};
 
-use crate::cluster;
 use crate::internal_topics::InternalTopic;
 use crate::purgatory::NEVER;
 use crate::shard::{ControllerWait, Shard, Turn};
@@ -33,7 +32,8 @@ pub(crate) fn create_internal(shard: &mut Shard, turn: &mut Turn, call: &Call, t
     }
 }
 
-fn create_as(shard: &mut Shard, turn: &mut Turn, context: RequestContext, names: &[Str]) {
+/// Like `create`, on behalf of a client or of this broker.
+pub(crate) fn create_as(shard: &mut Shard, turn: &mut Turn, context: RequestContext, names: &[Str]) {
     let limit = shard.node.limits.auto_created_topics;
     let wanted =
         names.iter().filter(|name| may_be_created(name) && !shard.requests.creating_topics.contains(*name));
@@ -88,15 +88,13 @@ pub(crate) fn on_reply(shard: &mut Shard, turn: &mut Turn, names: &[Str], respon
     }
 }
 
-/// Whether a topic may be created automatically. Among internal topics, only those whose coordinator this broker
-/// implements qualify.
 fn may_be_created(name: &str) -> bool {
-    InternalTopic::from_name(name).is_some() || (!cluster::is_internal(name) && name != "__cluster_metadata")
+    name != "__cluster_metadata"
 }
 
 fn creatable(shard: &Shard, name: &Str) -> CreatableTopic {
     match InternalTopic::from_name(name) {
-        Some(topic) => topic.creatable(&shard.node.settings),
+        Some(topic) => topic.creatable(&shard.node.settings, &shard.cluster),
         None => CreatableTopic {
             name: name.clone(),
             // Use the value from this broker's configuration file. If it is not set there, send -1, which selects the

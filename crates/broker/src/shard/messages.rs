@@ -50,6 +50,8 @@ impl Shard {
                 handlers::replica_fetch::on_wake_elsewhere(self, turn, shard, id);
             }
             Message::SessionEnded { session } => self.end_replica_session(SessionKey { shard, session }),
+            Message::ShareSessionEnded(session) => self.release_share_session(turn, shard, &session),
+            Message::ShareSessionCount(count) => self.shares.sessions.on_count(shard, count),
             Message::LogLevels(levels) => {
                 actor::requests::broker_loggers::on_levels(&mut self.loggers, &levels, turn.effects)
             }

@@ -44,6 +44,7 @@ impl Shard {
         metrics.partitions = self.partitions.iter().map(partition_row).collect();
         metrics.groups = self.group_rows();
         self.add_transaction_gauges(&mut metrics.transactions);
+        self.add_share_gauges(&mut metrics.shares);
         turn.effects.push(Effect::Metrics(Box::new(metrics)));
     }
 
@@ -77,6 +78,7 @@ impl Shard {
             total.classic_rebalances += counts.classic_rebalances;
             total.consumer_rebalances += counts.consumer_rebalances;
             total.streams_rebalances += counts.streams_rebalances;
+            total.share_rebalances += counts.share_rebalances;
             total.offset_commits += counts.offset_commits;
             total.offset_expirations += counts.offset_expirations;
             total.offset_deletions += counts.offset_deletions;

@@ -72,6 +72,7 @@ pub struct Shard {
     pub(crate) coordinators: crate::coordinators::Coordinators,
     pub(crate) producer_ids: crate::handlers::init_producer_id::ProducerIds,
     pub(crate) transactions: crate::transactions::Transactions,
+    pub(crate) shares: crate::shares::Shares,
     cleaner: cleaner::Cleaner,
     quotas: quotas::Quotas,
     /// Receives and stores client telemetry. `None` on every shard except shard 0.
@@ -104,6 +105,7 @@ impl Shard {
             coordinators: crate::coordinators::Coordinators::new(&node),
             producer_ids: Default::default(),
             transactions: crate::transactions::Transactions::new(&node, &random),
+            shares: Default::default(),
             cleaner: Default::default(),
             quotas: quotas::Quotas::new(id, &node),
             telemetry: client_telemetry::receiver(id, &node),
@@ -125,6 +127,7 @@ impl Shard {
         let mut turn = Turn { now, effects };
         let Some(event) = self.on_peer_event(&mut turn, event) else { return };
         let Some(event) = self.transactions.on_event(&mut turn, event) else { return };
+        let Some(event) = self.shares.on_event(&mut turn, event) else { return };
         match event {
             Event::ConnectionOpened { connection, listener, peer, .. } => {
                 self.on_connection_opened(&mut turn, connection, listener, peer);
@@ -162,7 +165,7 @@ impl Shard {
         // partitions again. Check the waiting requests once more.
         self.complete_waiting_requests(&mut turn);
         self.pump(&mut turn);
-        while self.run_transactions(&mut turn) {
+        while self.run_transactions(&mut turn) | self.run_shares(&mut turn) {
             self.complete_waiting_requests(&mut turn);
             self.pump(&mut turn);
         }

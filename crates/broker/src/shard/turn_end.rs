@@ -44,6 +44,7 @@ impl Shard {
         self.tick_fetchers(turn);
         self.run_coordinator_timers(turn);
         self.run_transaction_timers(turn);
+        self.run_share_timers(turn);
         self.run_timers(turn);
         self.wake_at = u64::MAX;
     }
@@ -57,6 +58,7 @@ impl Shard {
             self.requests.authenticator.next_deadline(),
             self.coordinators.next_deadline(),
             self.transactions.next_deadline(),
+            self.shares.next_deadline(),
             // Ask for an immediate wake-up if the last requests of this turn changed partitions again.
             self.partitions.has_changed().then_some(0),
             self.timers.next(),

@@ -15,7 +15,7 @@ use protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableT
 use protocol::{ErrorCode, Request, Response, Str};
 use types::{NodeId, TopicIdPartition};
 
-use super::channel::{Channel, Item};
+use crate::channel::{Channel, Item};
 use crate::handlers::write_txn_markers::marker;
 use crate::shard::{Shard, Turn};
 

@@ -6,7 +6,6 @@
 //! coordinator is never called re-entrantly.
 
 mod admission;
-mod channel;
 mod markers;
 mod verification;
 mod write;

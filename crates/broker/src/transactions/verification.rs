@@ -15,7 +15,7 @@ use protocol::messages::add_partitions_to_txn_request::{
 use protocol::{ApiKey, ErrorCode, Request, Response, Str};
 use types::{ProducerId, TopicIdPartition};
 
-use super::channel::{Channel, Item};
+use crate::channel::{Channel, Item};
 use crate::internal_topics::InternalTopic;
 use crate::routing::shard_of;
 use crate::shard::{Shard, Turn};

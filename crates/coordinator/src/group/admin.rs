@@ -108,6 +108,9 @@ fn describe_classic(id: &Str, classic: &ClassicGroup) -> DescribedGroup {
 
 /// Deletes the groups that have no members, with their offsets.
 pub(crate) fn delete(groups: &mut Groups, token: Token, request: &DeleteGroupsRequest, turn: &mut GroupTurn) {
+    if super::share::delete_states_first(groups, token, request, turn) {
+        return;
+    }
     let (mut records, mut deleted) = (Vec::new(), Vec::new());
     let mut response = DeleteGroupsResponse::default();
     let empty = Group::default();

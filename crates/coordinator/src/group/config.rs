@@ -31,6 +31,10 @@ pub struct GroupConfig {
     pub consumer: ProtocolConfig,
     /// `group.streams.*`
     pub streams: ProtocolConfig,
+    /// `group.share.*`
+    pub share: ProtocolConfig,
+    /// `group.share.initialize.retry.interval.ms`: how long one attempt to create the states of partitions may take.
+    pub share_initialize_timeout_ms: i32,
     /// `group.consumer.assignors`. The first one is the default.
     pub assignors: Vec<Assignor>,
     /// Whether `group.consumer.migration.policy` lets a classic group with members become a consumer group.
@@ -55,6 +59,8 @@ impl Default for GroupConfig {
             offsets_retention_check_interval_ms: 600_000,
             consumer: ProtocolConfig::default(),
             streams: ProtocolConfig::default(),
+            share: ProtocolConfig { max_size: 200, ..ProtocolConfig::default() },
+            share_initialize_timeout_ms: 30_000,
             assignors: vec![Assignor::Uniform, Assignor::Range],
             may_upgrade: true,
             may_downgrade: true,
@@ -63,7 +69,7 @@ impl Default for GroupConfig {
     }
 }
 
-/// The configuration of all consumer groups, or of all streams groups.
+/// The configuration of all consumer groups, all share groups, or all streams groups.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProtocolConfig {
     /// Whether the protocol's feature is finalized and `group.coordinator.rebalance.protocols` lists the protocol.

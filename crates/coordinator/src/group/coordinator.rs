@@ -2,14 +2,14 @@
 //! timers, and applies the changes of a write once the write is committed.
 
 use std::collections::BTreeSet;
-use std::convert::Infallible;
 
 use platform::{Planted, is_planted};
 use protocol::messages::*;
 use protocol::{ErrorCode, Str};
-use types::{Offset, ProducerId, Uuid};
+use types::{Offset, ProducerId, TopicIdPartition, Uuid};
 
 use super::GroupConfig;
+use super::entry::Membership;
 use super::groups::Groups;
 use super::io::{Command, Context, Effects, Response};
 use super::journal::Edit;
@@ -19,7 +19,7 @@ use super::pending::{Completion, PendingWrite, PendingWrites};
 use super::refusal;
 use super::turn::{GroupTurn, REMOVED_ID_BYTES_MAX, TOMBSTONES_MAX};
 use super::validation::validate;
-use super::{admin, consumer, streams};
+use super::{ShareTask, admin, consumer, share, streams};
 use crate::runtime::{Caller, Coordinator, ReplayError, ReplayRecord, WriteId};
 
 /// The maximum number of groups that are checked for expired offsets in one turn.
@@ -62,7 +62,7 @@ impl Coordinator for GroupCoordinator {
     type Config = GroupConfig;
     type Command = Command;
     type Response = Response;
-    type Message = Infallible;
+    type Message = ShareTask;
 
     fn refuse(command: &Command, version: i16, error: ErrorCode) -> Response {
         refusal::refuse(command, version, error)
@@ -186,6 +186,17 @@ impl Coordinator for GroupCoordinator {
                 consumer::describe(groups, caller.token, request, &mut turn);
                 None
             }
+            Command::ShareGroupHeartbeat(request) => {
+                share::heartbeat(groups, caller, request, &mut turn);
+                Some(&request.group_id)
+            }
+            Command::ShareGroupDescribe(_)
+            | Command::DescribeShareGroupOffsets(_)
+            | Command::AlterShareGroupOffsets(_)
+            | Command::DeleteShareGroupOffsets(_) => {
+                administer_share_group(groups, caller, command, &mut turn);
+                None
+            }
         };
         if let Some(id) = changed_group {
             self.update_timer(id);
@@ -260,15 +271,22 @@ impl Coordinator for GroupCoordinator {
         let pending = self.writes.take_all();
         let mut turn = GroupTurn::new(context, effects, &mut self.writes);
         for write in pending {
-            if let Completion::Reply(token, response) = write.completion {
+            let reply = match write.completion {
+                Completion::Reply(token, response) => Some((token, response)),
+                Completion::ShareTask(task) => task.1,
+                _ => None,
+            };
+            if let Some((token, response)) = reply {
                 turn.reply(token, refusal::fail(response, error));
             }
         }
         self.groups.journal.refuse_held(u64::MAX, error, &mut turn);
         self.waiting_fetches.drain(..).for_each(|fetch| fetch.refuse(error, &mut turn));
         for group in self.groups.by_id.values_mut() {
-            if let Some(classic) = group.classic_mut() {
-                classic.abandon(error, &mut turn);
+            match &mut group.membership {
+                Membership::Classic(classic) => classic.abandon(error, &mut turn),
+                Membership::Share(share) => share.cancel_task(error, &mut turn),
+                _ => {}
             }
         }
         *self = GroupCoordinator::default();
@@ -276,6 +294,18 @@ impl Coordinator for GroupCoordinator {
 }
 
 impl GroupCoordinator {
+    /// Called with the result of each operation of a group's `ShareTask`.
+    pub fn on_share_task_done(
+        &mut self,
+        group: &Str,
+        results: &[(TopicIdPartition, ErrorCode)],
+        context: &mut Context<'_>,
+        effects: &mut Effects,
+    ) {
+        let mut turn = GroupTurn::new(context, effects, &mut self.writes);
+        share::on_task_done(&mut self.groups, group, results, &mut turn);
+    }
+
     /// Removes the offsets of deleted topics, given by name and id, from all groups. If the log is still being loaded,
     /// the offsets are removed after that.
     pub fn on_topics_deleted(
@@ -353,6 +383,16 @@ impl GroupCoordinator {
                 };
                 turn.reply(token, response);
                 None
+            }
+            Completion::ShareTask(task) => {
+                let (task, reply) = *task;
+                match (result, self.groups.share(&task.group)) {
+                    (Err(error), Some(group)) => group.cancel_task(error, &mut turn),
+                    _ => turn.effects.messages.push(task),
+                }
+                let reply =
+                    reply.map_or(Completion::Nothing, |(token, response)| Completion::Reply(token, response));
+                return self.finish(reply, result, context, effects);
             }
             Completion::Assign { group, generation, assignments } => {
                 self.groups.counts.classic_rebalances += u64::from(result.is_ok());
@@ -469,6 +509,22 @@ impl GroupCoordinator {
             self.groups.counts.offset_expirations += tombstones.len() as u64;
             self.groups.write_deletions(tombstones, &unused, Completion::Nothing, &mut turn);
         }
+    }
+}
+
+fn administer_share_group(groups: &mut Groups, caller: &Caller, command: &Command, turn: &mut GroupTurn) {
+    match command {
+        Command::ShareGroupDescribe(request) => {
+            share::describe(groups, caller.token, &request.group_ids, turn)
+        }
+        Command::DescribeShareGroupOffsets(request) => {
+            share::describe_offsets(groups, caller.token, request, turn)
+        }
+        Command::AlterShareGroupOffsets(request) => share::alter_offsets(groups, caller.token, request, turn),
+        Command::DeleteShareGroupOffsets(request) => {
+            share::delete_offsets(groups, caller.token, request, turn)
+        }
+        other => turn.reply(caller.token, refusal::refuse(other, caller.version, ErrorCode::InvalidRequest)),
     }
 }
 

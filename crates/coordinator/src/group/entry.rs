@@ -12,9 +12,9 @@ use super::modern::ModernGroup;
 use super::offsets::Offsets;
 use super::pending::Change;
 use super::records;
+use super::share::ShareGroup;
 use super::streams::StreamsGroup;
 use super::turn::GroupTurn;
-use super::unserved_group::UnservedGroup;
 use crate::runtime::WriteRecord;
 
 /// The type of a group and its members. The offsets of a group stay when its type changes.
@@ -26,7 +26,7 @@ pub(crate) enum Membership {
     Classic(Box<ClassicGroup>),
     Consumer(Box<ConsumerGroup>),
     Streams(Box<StreamsGroup>),
-    Unserved(Box<UnservedGroup>),
+    Share(Box<ShareGroup>),
 }
 
 #[derive(Debug, Default)]
@@ -55,7 +55,7 @@ impl Group {
             Membership::None | Membership::Classic(_) => None,
             Membership::Consumer(group) => Some(&**group),
             Membership::Streams(group) => Some(&**group),
-            Membership::Unserved(group) => Some(&**group),
+            Membership::Share(group) => Some(&**group),
         }
     }
 
@@ -64,7 +64,7 @@ impl Group {
             Membership::None | Membership::Classic(_) => None,
             Membership::Consumer(group) => Some(&mut **group),
             Membership::Streams(group) => Some(&mut **group),
-            Membership::Unserved(group) => Some(&mut **group),
+            Membership::Share(group) => Some(&mut **group),
         }
     }
 

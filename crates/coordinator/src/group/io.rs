@@ -2,11 +2,11 @@
 
 use protocol::messages::*;
 
-use super::{GroupConfig, StreamsHeartbeatReply};
+use super::{GroupConfig, ShareTask, StreamsHeartbeatReply};
 use crate::runtime;
 
 pub(crate) type Context<'a> = runtime::Context<'a, GroupConfig>;
-pub(crate) type Effects = runtime::Effects<Response>;
+pub(crate) type Effects = runtime::Effects<Response, ShareTask>;
 
 /// A request about groups that belong to one partition of `__consumer_offsets`. The caller has already authorized it.
 /// Requests that can name several groups (`OffsetFetch` from version 8, `DescribeGroups`, `DeleteGroups`) must name
@@ -28,6 +28,11 @@ pub enum Command {
     ConsumerGroupDescribe(ConsumerGroupDescribeRequest),
     StreamsGroupHeartbeat(Box<StreamsGroupHeartbeatRequest>),
     StreamsGroupDescribe(StreamsGroupDescribeRequest),
+    ShareGroupHeartbeat(ShareGroupHeartbeatRequest),
+    ShareGroupDescribe(ShareGroupDescribeRequest),
+    DescribeShareGroupOffsets(DescribeShareGroupOffsetsRequest),
+    AlterShareGroupOffsets(AlterShareGroupOffsetsRequest),
+    DeleteShareGroupOffsets(DeleteShareGroupOffsetsRequest),
 }
 
 /// The reply to the command of the same name.
@@ -48,4 +53,9 @@ pub enum Response {
     ConsumerGroupDescribe(ConsumerGroupDescribeResponse),
     StreamsGroupHeartbeat(Box<StreamsHeartbeatReply>),
     StreamsGroupDescribe(StreamsGroupDescribeResponse),
+    ShareGroupHeartbeat(ShareGroupHeartbeatResponse),
+    ShareGroupDescribe(ShareGroupDescribeResponse),
+    DescribeShareGroupOffsets(DescribeShareGroupOffsetsResponse),
+    AlterShareGroupOffsets(AlterShareGroupOffsetsResponse),
+    DeleteShareGroupOffsets(DeleteShareGroupOffsetsResponse),
 }

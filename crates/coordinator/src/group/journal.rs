@@ -1,4 +1,4 @@
-//! Tracks changes to modern groups (consumer and streams groups) that are applied in memory but not yet committed.
+//! Tracks changes to modern groups (consumer, share and streams groups) that are applied in memory but not yet committed.
 //!
 //! A modern group changes in memory immediately, so that the next heartbeat builds on the change. No member learns of a
 //! change before it is committed: each reply waits for its group's latest write. If a write cannot be appended, its
@@ -15,6 +15,7 @@ use super::groups::Groups;
 use super::io::Response;
 use super::pending::{Change, Completion};
 use super::refusal;
+use super::share::{self, ShareTask};
 use super::streams;
 use super::turn::GroupTurn;
 use crate::runtime::{Token, WriteId, WriteRecord};
@@ -32,6 +33,8 @@ pub(crate) struct Edit {
     pub rebalances: u64,
     /// A group of another type that replaces the edited group, and the record of that group.
     pub successor: Option<(Membership, WriteRecord)>,
+    /// Starts when the records are committed.
+    pub share_task: Option<ShareTask>,
 }
 
 #[derive(Debug)]
@@ -40,6 +43,7 @@ pub(crate) enum Undo {
     Membership(Membership),
     Streams(streams::UndoStep),
     Consumer(consumer::Update),
+    Share(share::Update),
 }
 
 #[derive(Debug, Default)]
@@ -140,10 +144,14 @@ impl Groups {
         }
         match self.by_id.get(id).map(|group| &group.membership) {
             Some(Membership::Streams(_)) => self.counts.streams_rebalances += edit.rebalances,
+            Some(Membership::Share(_)) => self.counts.share_rebalances += edit.rebalances,
             _ => self.counts.consumer_rebalances += edit.rebalances,
         }
-        let completion =
-            reply.map_or(Completion::Nothing, |(token, response)| Completion::Reply(token, response));
+        let completion = match (edit.share_task, reply) {
+            (Some(task), reply) => Completion::ShareTask(Box::new((task, reply))),
+            (None, Some((token, response))) => Completion::Reply(token, response),
+            (None, None) => Completion::Nothing,
+        };
         turn.write(already_applied(edit.records).collect(), completion);
         self.journal.add(turn.last_write(), id, edit.undo);
     }
@@ -192,6 +200,7 @@ impl Groups {
                 (Undo::Membership(before), membership) => *membership = before,
                 (Undo::Streams(old), Membership::Streams(group)) => group.undo(old),
                 (Undo::Consumer(update), Membership::Consumer(group)) => drop(group.apply(update)),
+                (Undo::Share(update), Membership::Share(group)) => drop(group.apply(update)),
                 _ => {}
             }
         }

@@ -43,7 +43,7 @@ pub(crate) fn join(groups: &mut Groups, caller: &Caller, request: &JoinGroupRequ
         None if !request.member_id.is_empty() => {
             turn.reply(caller.token, refused(ErrorCode::UnknownMemberId))
         }
-        Some(group) if group.has_members() || matches!(group.membership, Membership::Unserved(_)) => {
+        Some(group) if group.has_members() || matches!(group.membership, Membership::Share(_)) => {
             turn.reply(caller.token, refused(ErrorCode::InconsistentGroupProtocol))
         }
         _ => join_new_group(groups, caller, request, turn),

@@ -2,7 +2,7 @@
 //!
 //! A command is answered immediately, waits inside its group, or produces a `Write` and is answered when that write is
 //! committed. A group's offsets change only once their write is committed, so OffsetFetch never returns an offset that
-//! could still be lost. `journal` explains how consumer groups and streams groups write their changes.
+//! could still be lost. `journal` explains how consumer, share and streams groups write their changes.
 
 mod admin;
 mod classic;
@@ -24,11 +24,11 @@ mod pending;
 mod records;
 mod refusal;
 mod replay;
+mod share;
 mod streams;
 mod subscription;
 mod topic_hash;
 mod turn;
-mod unserved_group;
 mod validation;
 mod view;
 
@@ -38,5 +38,8 @@ pub use coordinator::GroupCoordinator;
 pub use io::{Command, Response};
 pub use java_order::string_hash;
 pub use offsets::CommittedOffset;
+pub(crate) use records::{STRING_MAX, prefixed};
+pub(crate) use replay::{check_length, versioned};
+pub use share::{ShareTask, described_share_topic, refused_share_alteration, refused_share_deletion};
 pub use streams::{StatusCode as StreamsStatusCode, StreamsHeartbeatReply};
 pub use view::{Counts, GroupView};

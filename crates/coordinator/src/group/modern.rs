@@ -1,5 +1,6 @@
-//! The common trait of groups whose assignment the broker computes: consumer groups (KIP-848) and streams groups
-//! (KIP-1071). Kafka calls them modern groups. The code for listing, deletion, offsets and timers uses only this trait.
+//! The common trait of groups whose assignment the broker computes: consumer groups (KIP-848), share groups (KIP-932)
+//! and streams groups (KIP-1071). Kafka calls them modern groups. The code for listing, deletion, offsets and timers uses
+//! only this trait.
 
 use protocol::{ErrorCode, Str};
 use types::Uuid;

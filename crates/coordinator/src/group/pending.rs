@@ -8,6 +8,7 @@ use protocol::Str;
 
 use super::io::Response;
 use super::offsets::CommittedOffset;
+use super::share::ShareTask;
 
 use crate::runtime::{self, Token};
 
@@ -62,6 +63,9 @@ pub(crate) enum Completion {
     NewGroup {
         group: Str,
     },
+    /// The write says which states a share group is about to create or delete. The task starts when it is committed,
+    /// and the reply leaves.
+    ShareTask(Box<(ShareTask, Option<(Token, Response)>)>),
     /// A static member rejoined and got a new member id (KIP-345).
     StaticMember(Box<StaticReplacement>),
 }

@@ -13,6 +13,7 @@ use protocol::{ErrorCode, Str};
 use super::classic;
 use super::consumer::{refused_description, refused_heartbeat};
 use super::io::{Command, Response};
+use super::share;
 use super::streams::{self, StreamsHeartbeatReply};
 use super::turn::offset_append_error;
 use crate::runtime::append_error;
@@ -60,6 +61,13 @@ pub(crate) fn refuse(command: &Command, version: i16, error: ErrorCode) -> Respo
         }
         Command::StreamsGroupHeartbeat(_) => StreamsHeartbeatReply::refusal(error, None),
         Command::StreamsGroupDescribe(request) => streams::refuse_describe(request.group_ids.iter(), error),
+        Command::ShareGroupHeartbeat(_) => Response::ShareGroupHeartbeat(share::refused_heartbeat(error)),
+        Command::ShareGroupDescribe(request) => share::refuse_describe(request.group_ids.iter(), error),
+        Command::DescribeShareGroupOffsets(request) => {
+            share::refuse_describe_offsets(request.groups.iter().map(|group| &group.group_id), error)
+        }
+        Command::AlterShareGroupOffsets(_) => share::refuse_alter(error, None),
+        Command::DeleteShareGroupOffsets(_) => share::refuse_delete(error, None),
         Command::DeleteGroups(request) => {
             let results = request.groups_names.iter().map(|group_id| DeletableGroupResult {
                 group_id: group_id.clone(),
@@ -175,6 +183,21 @@ pub(crate) fn fail(response: Response, error: ErrorCode) -> Response {
             let ids = response.groups.iter().map(|group| &group.group_id);
             return streams::refuse_describe(ids, append_error(error));
         }
+        Response::ShareGroupHeartbeat(response) => *response = share::refused_heartbeat(append_error(error)),
+        Response::ShareGroupDescribe(response) => {
+            return share::refuse_describe(
+                response.groups.iter().map(|group| &group.group_id),
+                append_error(error),
+            );
+        }
+        Response::DescribeShareGroupOffsets(response) => {
+            return share::refuse_describe_offsets(
+                response.groups.iter().map(|group| &group.group_id),
+                append_error(error),
+            );
+        }
+        Response::AlterShareGroupOffsets(_) => return share::refuse_alter(append_error(error), None),
+        Response::DeleteShareGroupOffsets(_) => return share::refuse_delete(append_error(error), None),
         Response::JoinGroup(response) => *response = classic::join_refused("", append_error(error)),
         Response::SyncGroup(response) => {
             *response = SyncGroupResponse { error_code: metadata_code, ..Default::default() }

@@ -14,8 +14,8 @@ use super::groups::Groups;
 use super::offsets::CommittedOffset;
 use super::pending::Change;
 use super::records::STRING_MAX;
+use super::share;
 use super::streams;
-use super::unserved_group::{SHARE_MEMBER, SHARE_RECORD_TYPES, UnservedGroup};
 use crate::runtime::{ReplayError, ReplayRecord};
 
 impl Groups {
@@ -38,12 +38,8 @@ impl Groups {
             other if streams::RECORD_TYPES.contains(&other) => {
                 streams::replay(self, other, &mut reader, record.value.as_ref())
             }
-            other if SHARE_RECORD_TYPES.contains(&other) => {
-                // The key of every share group record begins with the group id.
-                let id = reader.string();
-                reader.check()?;
-                self.replay_unserved(&id, other == SHARE_MEMBER, record);
-                Ok(())
+            other if share::RECORD_TYPES.contains(&other) => {
+                share::replay(self, other, &mut reader, record.value.as_ref())
             }
             _ => Ok(()),
         }
@@ -72,24 +68,6 @@ impl Groups {
             }
         }
         Ok(())
-    }
-
-    fn replay_unserved(&mut self, id: &Str, is_member: bool, record: &ReplayRecord) {
-        if record.value.is_none() {
-            return self.remove_membership_if(id, |membership| {
-                let Membership::Unserved(group) = membership else { return false };
-                group.remove(&record.key);
-                group.is_unused()
-            });
-        }
-        match &mut self.entry(id).membership {
-            Membership::Unserved(group) => group.insert(&record.key, is_member),
-            other => {
-                let mut group = Box::<UnservedGroup>::default();
-                group.insert(&record.key, is_member);
-                *other = Membership::Unserved(group);
-            }
-        }
     }
 }
 

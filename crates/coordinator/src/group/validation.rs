@@ -23,6 +23,8 @@ pub(crate) fn validate(caller: &Caller, command: &Command, turn: &GroupTurn) -> 
         Command::OffsetCommit(request) => (&request.group_id, true),
         Command::TxnOffsetCommit(request) => (&request.group_id, false),
         Command::OffsetDelete(request) => (&request.group_id, false),
+        Command::AlterShareGroupOffsets(request) => (&request.group_id, false),
+        Command::DeleteShareGroupOffsets(request) => (&request.group_id, false),
         Command::OffsetFetch(_)
         | Command::ListGroups(_)
         | Command::DescribeGroups(_)
@@ -30,6 +32,9 @@ pub(crate) fn validate(caller: &Caller, command: &Command, turn: &GroupTurn) -> 
         | Command::ConsumerGroupDescribe(_)
         | Command::StreamsGroupHeartbeat(_)
         | Command::StreamsGroupDescribe(_)
+        | Command::ShareGroupHeartbeat(_)
+        | Command::ShareGroupDescribe(_)
+        | Command::DescribeShareGroupOffsets(_)
         | Command::DeleteGroups(_) => return Ok(()),
     };
     if group_id.is_empty() && !may_be_empty || group_id.len() > STRING_MAX {

@@ -30,6 +30,7 @@ pub struct Counts {
     pub classic_rebalances: u64,
     pub consumer_rebalances: u64,
     pub streams_rebalances: u64,
+    pub share_rebalances: u64,
     pub offset_commits: u64,
     pub offset_expirations: u64,
     pub offset_deletions: u64,

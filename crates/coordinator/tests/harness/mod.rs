@@ -118,7 +118,11 @@ impl Driver {
 
     fn turn(
         &mut self,
-        act: impl FnOnce(&mut GroupCoordinator, &mut Context<'_, GroupConfig>, &mut Effects<Response>),
+        act: impl FnOnce(
+            &mut GroupCoordinator,
+            &mut Context<'_, GroupConfig>,
+            &mut Effects<Response, coordinator::group::ShareTask>,
+        ),
     ) {
         let mut effects = Effects::default();
         let mut context = Context {

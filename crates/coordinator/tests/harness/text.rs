@@ -299,6 +299,11 @@ fn response_text(response: &Response) -> String {
         Response::OffsetFetch(r) if let Some(g) = r.groups.iter().find(|g| g.error_code != 0) => {
             format!("fetch {}", error(g.error_code))
         }
+        Response::ShareGroupHeartbeat(_)
+        | Response::ShareGroupDescribe(_)
+        | Response::DescribeShareGroupOffsets(_)
+        | Response::AlterShareGroupOffsets(_)
+        | Response::DeleteShareGroupOffsets(_) => format!("{response:?}"),
         Response::OffsetFetch(r) => fetch_text(r),
         Response::OffsetDelete(r) => {
             let parts = r.topics.iter().flat_map(|t| t.partitions.iter().map(move |p| (t, p)));

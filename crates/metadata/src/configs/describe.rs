@@ -97,6 +97,7 @@ fn broker_entry(name: &str, row: Option<&'static Definition>, layers: ConfigLaye
 /// All configs of a group. `overrides` are the group's own values; the defaults come from broker configs.
 pub fn group(overrides: &Properties, layers: ConfigLayers<'_>) -> Vec<Entry> {
     registry::all(Scope::Group)
+        .filter(|row| !row.internal || overrides.contains_key(row.name))
         .map(|row| {
             let broker_name = super::group::broker_synonym(row.name);
             let mut synonyms = match broker_name {

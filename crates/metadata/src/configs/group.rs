@@ -41,6 +41,15 @@ pub fn validate(
             return Err(ConfigError::about(name, format!("{name} must be less than or equal to {most}")));
         }
     }
+    let name = "errors.deadletterqueue.topic.name";
+    if let Some(topic) = properties.get(name).map(|text| text.trim()).filter(|topic| !topic.is_empty())
+        && (topic.starts_with("__") || super::topic::validate_name(topic).is_err())
+    {
+        return Err(ConfigError::about(
+            name,
+            format!("{name} must be a valid topic name that does not begin with __"),
+        ));
+    }
     let number = |name: &str| {
         let given = properties.get(name).and_then(|text| text.trim().parse::<i64>().ok());
         given.or_else(|| broker_value(&broker_synonym(name)?))

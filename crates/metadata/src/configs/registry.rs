@@ -67,9 +67,12 @@ mod tests {
 
     #[test]
     fn names_are_unique_and_defaults_parse() {
-        for (scope, count) in
-            [(Scope::Topic, 34), (Scope::Group, 17), (Scope::ClientMetrics, 3), (Scope::Broker, 360 + 4 + 27)]
-        {
+        for (scope, count) in [
+            (Scope::Topic, 34 + 1),
+            (Scope::Group, 17 + 5),
+            (Scope::ClientMetrics, 3),
+            (Scope::Broker, 360 + 4 + 27 + 2),
+        ] {
             assert_eq!(all(scope).count(), count, "{scope:?}");
             for row in all(scope) {
                 if let Some(text) = row.default_text() {

@@ -11,7 +11,6 @@ use super::registry::{Scope, lookup};
 use super::static_config::StaticConfig;
 use super::synonyms::{of_broker_config, without_listener_prefix};
 
-const NO_SHARE_GROUPS: &str = "share groups are not supported yet";
 const NO_TIERED_STORAGE: &str = "tiered storage is not supported";
 
 /// The ignored broker configs, grouped by the reason given in the warning. A trailing `*` matches every name with that
@@ -29,7 +28,6 @@ const BROKER: &[(&str, &[&str])] = &[
         ],
     ),
     ("transactions are loaded in pieces of 1 MiB", &["transaction.state.log.load.buffer.size"]),
-    (NO_SHARE_GROUPS, &["group.share.*", "share.*"]),
     (
         "Barnabas reads and writes the records of groups without extra threads or buffers",
         &[
@@ -38,6 +36,10 @@ const BROKER: &[(&str, &[&str])] = &[
             "group.coordinator.cached.buffer.max.bytes",
             "group.coordinator.threads",
             "offsets.load.buffer.size",
+            "share.coordinator.append.linger.ms",
+            "share.coordinator.cached.buffer.max.bytes",
+            "share.coordinator.load.buffer.size",
+            "share.coordinator.threads",
         ],
     ),
     (
@@ -54,7 +56,7 @@ const BROKER: &[(&str, &[&str])] = &[
             "remote.log.storage.manager.*",
         ],
     ),
-    ("Java classes are not supported", &["security.providers"]),
+    ("Java classes are not supported", &["group.share.persister.class.name", "security.providers"]),
     (
         "the Kerberos library gets new tickets from the keytab",
         &["sasl.kerberos.kinit.cmd", "sasl.kerberos.min.time.before.relogin", "sasl.kerberos.ticket.renew.*"],
@@ -70,6 +72,7 @@ const BROKER: &[(&str, &[&str])] = &[
             "delete.records.purgatory.purge.interval.requests",
             "fetch.purgatory.purge.interval.requests",
             "producer.purgatory.purge.interval.requests",
+            "share.fetch.purgatory.purge.interval.requests",
         ],
     ),
     (
@@ -101,7 +104,6 @@ const TOPIC: &[(&str, &[&str])] = &[
     (NO_TIERED_STORAGE, &["local.retention.*", "remote.*"]),
     ("files are not preallocated", &["preallocate"]),
 ];
-const GROUP: &[(&str, &[&str])] = &[(NO_SHARE_GROUPS, &["share.*"])];
 
 /// Name prefixes of the settings that Kafka passes to its plugins. These settings have no entry in the config tables.
 const PLUGINS: &[&str] = &["authorizer.", "log4j", "metrics.", "rlmm.config.", "rsm.config."];
@@ -115,8 +117,7 @@ pub fn reason_without_effect(scope: Scope, name: &str) -> Option<&'static str> {
     let rows = match scope {
         Scope::Broker => BROKER,
         Scope::Topic => TOPIC,
-        Scope::Group => GROUP,
-        Scope::ClientMetrics => &[],
+        Scope::Group | Scope::ClientMetrics => &[],
     };
     let matches_name = |pattern: &&str| match pattern.strip_suffix('*') {
         Some(beginning) => name.starts_with(beginning),
@@ -257,7 +258,7 @@ mod tests {
 
     #[test]
     fn every_pattern_matches_a_config() {
-        let scopes = [(Scope::Broker, BROKER), (Scope::Topic, TOPIC), (Scope::Group, GROUP)];
+        let scopes = [(Scope::Broker, BROKER), (Scope::Topic, TOPIC)];
         for (scope, rows) in scopes {
             for pattern in rows.iter().flat_map(|(_, patterns)| patterns.iter()) {
                 let beginning = pattern.strip_suffix('*');

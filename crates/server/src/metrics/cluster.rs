@@ -29,12 +29,13 @@ const STATES: [(&str, &str); 5] = [
 ];
 
 /// The group protocols other than `classic`, as (protocol, name of its group count metric, possible group states).
-const MODERN_GROUPS: [(&str, &str, &[&str]); 2] = [
+const MODERN_GROUPS: [(&str, &str, &[&str]); 3] = [
     (
         "consumer",
         "kafka_server_group_coordinator_metrics_consumer_group_count",
         &["Empty", "Assigning", "Reconciling", "Stable", "Dead"],
     ),
+    ("share", "kafka_server_group_coordinator_metrics_share_group_count", &["Empty", "Stable", "Dead"]),
     (
         "streams",
         "kafka_server_group_coordinator_metrics_streams_group_count",
@@ -94,6 +95,11 @@ fn coordinators(counts: &GroupCounts, out: &mut Exposition<'_>) -> io::Result<()
             "kafka_server_group_coordinator_metrics_consumer_group_rebalance_count",
             "New epochs of consumer groups.",
             counts.consumer_rebalances,
+        ),
+        (
+            "kafka_server_group_coordinator_metrics_share_group_rebalance_count",
+            "New epochs of share groups.",
+            counts.share_rebalances,
         ),
         (
             "kafka_server_group_coordinator_metrics_streams_group_rebalance_count",

@@ -9,6 +9,7 @@ mod logins;
 mod names;
 mod process;
 mod quotas;
+mod shares;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -45,6 +46,7 @@ impl Scrape {
         names::write(self, out)?;
         logins::write(self, out)?;
         transactions::write(self, out)?;
+        shares::write(&self.metrics.shares, out)?;
         cleaner::write(&self.metrics.cleaner, out)?;
         topics::write(self, out)?;
         cluster::write(self, out)?;

@@ -47,6 +47,7 @@ impl Shard {
         self.update_peer_addresses(turn);
         self.transactions.on_image(turn, &self.cluster);
         self.coordinators.on_image(&self.cluster, &old);
+        self.configure_shares(turn, &old);
         self.update_active_brokers(turn);
         self.recheck_deletions();
         self.update_throttles();

@@ -70,6 +70,12 @@ impl Shard {
                     return answer;
                 }
             }
+            // The acknowledgements in the request must still take effect, so it only gets no records.
+            Request::ShareFetch(fetch) => {
+                if let Some((bytes_max, is_far_over)) = self.fetch_allowance(turn, &call) {
+                    fetch.max_bytes = if is_far_over { 0 } else { fetch.max_bytes.min(bytes_max.max(1)) };
+                }
+            }
             _ => {}
         }
         let Some(payer) = payer else { return dispatch(self, turn, call, request) };
@@ -102,7 +108,7 @@ impl Shard {
     /// API.
     #[cold]
     pub(crate) fn meter_response(&mut self, turn: &mut Turn, call: &Call, response: &mut Response) {
-        if matches!(response, Response::Fetch(_)) && self.has_fetch_quota(call) {
+        if matches!(response, Response::Fetch(_) | Response::ShareFetch(_)) && self.has_fetch_quota(call) {
             // Encode the response to measure its size. This copies no records, because they are file slices.
             let bytes: u64 = encode(call, response).iter().flatten().map(Chunk::size).sum();
             self.charge(turn, call, Kind::Fetch, bytes as f64);
@@ -142,12 +148,17 @@ impl Shard {
     /// Caps a fetch at the bytes allowed in one quota window, so that the consumer gets a steady flow. If the consumer
     /// is far over its quota, returns an empty response: otherwise it could evade the quota by opening new connections.
     fn limit_fetch(&mut self, turn: &mut Turn, call: &Call, request: &mut FetchRequest) -> Option<Answer> {
+        let (bytes_max, is_far_over) = self.fetch_allowance(turn, call)?;
+        request.max_bytes = request.max_bytes.min(bytes_max);
+        is_far_over.then(|| handlers::fetch::answer_empty(self, turn, call, request))
+    }
+
+    /// The bytes that the consumer's quota allows in one window, and whether the consumer is far over its quota.
+    fn fetch_allowance(&mut self, turn: &Turn, call: &Call) -> Option<(i32, bool)> {
         let limit = self.limit(call, Kind::Fetch)?;
         let windows = self.node.settings.quota_windows;
-        request.max_bytes = request.max_bytes.min((limit.rate * windows.window_seconds()) as i32);
         let debt_seconds = self.quotas.accounts.ledger.bucket(turn.now.monotonic_us, &limit).debt_seconds();
-        (debt_seconds > windows.total_seconds())
-            .then(|| handlers::fetch::answer_empty(self, turn, call, request))
+        Some(((limit.rate * windows.window_seconds()) as i32, debt_seconds > windows.total_seconds()))
     }
 
     #[inline]
@@ -200,7 +211,12 @@ fn is_between_brokers(call: &Call, request: &Request) -> bool {
         Request::ListOffsets(request) => request.replica_id >= 0,
         Request::OffsetForLeaderEpoch(request) => request.replica_id >= 0,
         Request::AddPartitionsToTxn(_) => call.api_version >= 4,
-        Request::WriteTxnMarkers(_) => true,
+        Request::WriteTxnMarkers(_)
+        | Request::InitializeShareGroupState(_)
+        | Request::ReadShareGroupState(_)
+        | Request::WriteShareGroupState(_)
+        | Request::DeleteShareGroupState(_)
+        | Request::ReadShareGroupStateSummary(_) => true,
         _ => false,
     }
 }

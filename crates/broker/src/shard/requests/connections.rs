@@ -33,6 +33,7 @@ impl Shard {
             handlers::fetch::abandon(self, turn, fetch);
         }
         handlers::replica_fetch::on_closed(self, turn, id);
+        self.end_share_sessions_of(turn, id);
         self.quotas.meters.remove(&id);
     }
 

@@ -89,6 +89,11 @@ impl Shard {
             Part::Transaction { partition, context, request } => {
                 self.run_transaction_request(turn, origin, &partition, &context, *request);
             }
+            Part::ShareState { partition, context, request } => {
+                self.run_share_state_request(turn, origin, &partition, &context, &request);
+            }
+            Part::ShareFetch(part) => self.run_share_fetch_part(turn, origin, part),
+            Part::ShareAcknowledge(part) => self.run_share_acknowledge_part(turn, origin, *part),
             Part::DescribeLogDirs(request) => {
                 let response = handlers::describe_log_dirs::describe(self, &request);
                 self.answer_origin(turn, origin, Response::DescribeLogDirs(response));
@@ -110,12 +115,19 @@ impl Shard {
                 handlers::replica_fetch::on_outcomes(self, turn, id, outcomes, true);
                 return;
             }
+            PartReply::ShareFetch(reply) => return self.on_share_fetch_reply(turn, id, *reply),
+            PartReply::ShareAcknowledge(results) => {
+                return self.on_share_acknowledge_reply(turn, id, results);
+            }
             other => other,
         };
         let Some(gather) = self.requests.gathers.get_mut(id) else {
             // No `Gather` has this id, so the reply is not for a client request. It answers a part that this shard sent
-            // while handling a transaction.
-            return self.transactions.on_part_reply(id, reply);
+            // for a share group or a transaction.
+            if let Some(reply) = self.shares.errands.on_part_reply(id, reply) {
+                self.transactions.on_part_reply(id, reply);
+            }
+            return;
         };
         handlers::fill(&mut gather.response, reply);
         gather.missing = gather.missing.saturating_sub(1);
@@ -123,7 +135,7 @@ impl Shard {
             return;
         }
         if let Some(Gather { call, response, acks, .. }) = self.requests.gathers.take(id) {
-            let answer = handlers::finished(self, &call, acks, response);
+            let answer = handlers::finished(self, turn, &call, acks, response);
             self.answer(turn, call, answer);
         }
     }

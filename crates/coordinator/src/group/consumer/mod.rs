@@ -24,5 +24,8 @@ pub use assignor::Assignor;
 pub(crate) use describe::{describe, refused_description};
 pub(crate) use heartbeat::{heartbeat, refused_heartbeat};
 pub use pattern::compile_subscription;
-pub(crate) use records::{is_record_type, replay};
-pub(crate) use state::{ConsumerGroup, Update};
+pub(crate) use records::{encoded, group_key, is_record_type, part_key, replay};
+pub(crate) use state::{
+    ConsumerGroup, FIRST_EPOCH, JOIN_EPOCH, LEAVE_EPOCH, Partition, Partitions, Update, by_topic, of_topic,
+    recount, set, sorted_names,
+};

@@ -28,17 +28,17 @@ pub(crate) fn is_record_type(record_type: i16) -> bool {
 }
 
 /// Builds the key for a record type that exists once per group. All such keys have the same layout.
-fn group_key(record_type: i16, group: &Str) -> Bytes {
+pub(crate) fn group_key(record_type: i16, group: &Str) -> Bytes {
     prefixed(record_type, &ConsumerGroupMetadataKey { group_id: group.clone() }, 0)
 }
 
 /// The key of a record about a member or a regular expression. All such keys have the same layout.
-fn part_key(record_type: i16, group: &Str, part: &Str) -> Bytes {
+pub(crate) fn part_key(record_type: i16, group: &Str, part: &Str) -> Bytes {
     let key = ConsumerGroupMemberMetadataKey { group_id: group.clone(), member_id: part.clone() };
     prefixed(record_type, &key, 0)
 }
 
-fn encoded(value: &impl Message) -> Bytes {
+pub(crate) fn encoded(value: &impl Message) -> Bytes {
     prefixed(0, value, 0)
 }
 

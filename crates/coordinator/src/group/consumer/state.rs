@@ -21,9 +21,9 @@ pub(crate) type Member = ConsumerGroupMemberMetadataValue;
 pub(crate) type Matches = ConsumerGroupRegularExpressionValue;
 
 /// The epoch of a new group. Epoch 0 is not used, because a member sends it to join.
-pub(super) const FIRST_EPOCH: i32 = 1;
-pub(super) const JOIN_EPOCH: i32 = 0;
-pub(super) const LEAVE_EPOCH: i32 = -1;
+pub(crate) const FIRST_EPOCH: i32 = 1;
+pub(crate) const JOIN_EPOCH: i32 = 0;
+pub(crate) const LEAVE_EPOCH: i32 = -1;
 /// A static member sends this epoch when it stops and will return. It keeps its partitions until its session ends.
 pub(super) const STATIC_LEAVE_EPOCH: i32 = -2;
 
@@ -215,12 +215,12 @@ pub(super) fn is_classic(member: &Member) -> bool {
 }
 
 /// Copies topic names out of a request or record, sorts them and removes repetitions.
-pub(super) fn sorted_names(names: &[Str]) -> Vec<Str> {
+pub(crate) fn sorted_names(names: &[Str]) -> Vec<Str> {
     names.iter().collect::<BTreeSet<_>>().into_iter().map(Str::detached).collect()
 }
 
 /// Groups sorted partitions by topic, as messages and records list them.
-pub(super) fn by_topic<'a>(
+pub(crate) fn by_topic<'a>(
     partitions: impl IntoIterator<Item = &'a Partition>,
 ) -> std::vec::IntoIter<(Uuid, Vec<i32>)> {
     let mut topics: Vec<(Uuid, Vec<i32>)> = Vec::new();
@@ -233,13 +233,13 @@ pub(super) fn by_topic<'a>(
     topics.into_iter()
 }
 
-pub(super) fn of_topic(topic_id: Uuid, indexes: &[i32]) -> impl Iterator<Item = Partition> {
+pub(crate) fn of_topic(topic_id: Uuid, indexes: &[i32]) -> impl Iterator<Item = Partition> {
     indexes.iter().map(move |index| (topic_id, *index))
 }
 
 /// Sets or removes a value and returns the old one. A new key is copied, so that it does not keep the request's buffer
 /// alive.
-fn set<V>(map: &mut BTreeMap<Str, V>, key: &Str, value: Option<V>) -> Option<V> {
+pub(crate) fn set<V>(map: &mut BTreeMap<Str, V>, key: &Str, value: Option<V>) -> Option<V> {
     match (map.get_mut(key), value) {
         (Some(old), Some(new)) => Some(replace(old, new)),
         (None, Some(new)) => map.insert(key.detached(), new),
@@ -259,7 +259,7 @@ fn remove<K: Ord, V>(map: &mut BTreeMap<K, V>, key: &K) -> Option<V> {
 
 /// Increments the counts of the `new` keys and decrements those of the `old` keys. Returns whether any key was added to
 /// or removed from `counts`.
-fn recount<'a, K: Ord + Clone + 'a>(
+pub(crate) fn recount<'a, K: Ord + Clone + 'a>(
     counts: &mut BTreeMap<K, u32>,
     old: impl IntoIterator<Item = &'a K>,
     new: impl IntoIterator<Item = &'a K>,

@@ -52,7 +52,7 @@ impl Group {
     fn retention_start(&self) -> Option<RetentionStart> {
         let classic = match &self.membership {
             Membership::Classic(classic) => classic,
-            Membership::Unserved(_) => return None,
+            Membership::Share(_) => return None,
             _ => return Some(RetentionStart::Commit),
         };
         if classic.protocol_type.is_none() {

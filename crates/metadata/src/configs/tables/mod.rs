@@ -9,18 +9,20 @@ mod broker_security;
 mod client_metrics;
 mod extra;
 mod group;
+mod queues;
 mod topic;
 
 use super::definition::Definition;
 
-pub(crate) static TOPIC: &[&[Definition]] = &[topic::ROWS];
-pub(crate) static GROUP: &[&[Definition]] = &[group::ROWS];
+pub(crate) static TOPIC: &[&[Definition]] = &[topic::ROWS, queues::TOPIC];
+pub(crate) static GROUP: &[&[Definition]] = &[group::ROWS, queues::GROUP];
 pub(crate) static CLIENT_METRICS: &[&[Definition]] = &[client_metrics::ROWS];
 pub(crate) static BROKER: &[&[Definition]] = &[
     broker_network::ROWS,
     broker_log::ROWS,
     broker_cluster::ROWS,
     broker_coordinators::ROWS,
+    queues::BROKER,
     broker_security::ROWS,
     broker_remote::ROWS,
     extra::ROWS,

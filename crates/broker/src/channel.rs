@@ -20,17 +20,22 @@ const ITEMS_MAX: usize = 1_000;
 const EXTRA_WAIT_MS: u64 = 5_000;
 
 /// One entry of a request.
-pub(super) trait Item: Sized {
+pub(crate) trait Item: Sized {
     /// Identifies the item's result in the response. The items of one request have different keys.
     type Key: Ord;
 
     fn key(&self) -> Self::Key;
 
+    /// Whether the item can be in the request that begins with `first`.
+    fn joins(&self, _first: &Self) -> bool {
+        true
+    }
+
     fn request(items: &[Self]) -> Request;
 }
 
 /// The connections for one kind of request. `push` adds an item, and `poll` later returns it with its response.
-pub(super) struct Channel<T> {
+pub(crate) struct Channel<T> {
     peers: PeerConnections<Vec<T>>,
     listener: String,
     timeout_ms: u64,
@@ -79,9 +84,11 @@ impl<T: Item> Channel<T> {
 
     fn send(&mut self, turn: &mut Turn, cluster: &Cluster, node: NodeId) {
         let mut keys = BTreeSet::new();
-        let queued = self.queued.remove(&node).into_iter().flatten();
-        let (items, later): (Vec<T>, Vec<T>) =
-            queued.partition(|item| keys.len() < ITEMS_MAX && keys.insert(item.key()));
+        let (mut items, mut later): (Vec<T>, Vec<T>) = (Vec::new(), Vec::new());
+        for item in self.queued.remove(&node).into_iter().flatten() {
+            let fits = items.len() < ITEMS_MAX && items.first().is_none_or(|first| item.joins(first));
+            if fits && keys.insert(item.key()) { items.push(item) } else { later.push(item) }
+        }
         if !later.is_empty() {
             self.queued.insert(node, later);
         }

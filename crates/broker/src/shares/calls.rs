@@ -1,0 +1,216 @@
+//! A ShareFetch or ShareAcknowledge on the shard of its connection. It is answered when its acknowledgements are
+//! stored and its fetch has ended.
+//!
+//! An acquisition cannot be taken back, so shards do not acquire for one fetch at the same time. If one shard has all
+//! partitions, the fetch waits there. Otherwise the shards are asked in a round, one after another, each for what is
+//! still wanted. After a round without records all of them get a probe, and the first reply starts the next round.
+
+use std::collections::BTreeMap;
+
+use actor::call::Call;
+use actor::event::ShardId;
+use actor::message::{Part, WorkId};
+use actor::share_part::{ShareAcknowledgePart, ShareFetchPart, ShareFetchReply, ShareSessionKey};
+use protocol::messages::share_fetch_response::PartitionData;
+use protocol::{ErrorCode, Str};
+use share_partition::{Acknowledgement, Demand, Refusal};
+use types::TopicIdPartition;
+
+pub(crate) use super::responses::refusal;
+use crate::shard::{Answer, Shard, Turn};
+
+pub(super) type Calls = BTreeMap<WorkId, ShareCall>;
+
+pub(crate) struct ShareCall {
+    pub(super) call: Call,
+    pub(super) session: ShareSessionKey,
+    /// The partitions of the response.
+    pub(super) results: BTreeMap<TopicIdPartition, PartitionData>,
+    unsent: BTreeMap<ShardId, Vec<(TopicIdPartition, Vec<Acknowledgement>)>>,
+    /// The number of shards that have not answered their acknowledgements, plus one until all parts are sent.
+    missing: usize,
+    /// `None` when the fetch has ended.
+    fetch: Option<Fetch>,
+}
+
+/// What a ShareFetch asks for.
+pub(crate) struct Fetch {
+    demand: Demand,
+    min_bytes: u64,
+    /// In monotonic microseconds.
+    deadline_us: u64,
+    owners: Vec<(ShardId, Vec<TopicIdPartition>)>,
+    /// How many of `owners` this round has asked. `None` while the probes wait.
+    asked: Option<usize>,
+    is_last_round: bool,
+    step: u32,
+}
+
+impl Fetch {
+    pub fn new(demand: Demand, min_bytes: u64, deadline_us: u64) -> Fetch {
+        Fetch {
+            demand,
+            min_bytes,
+            deadline_us,
+            owners: Vec::new(),
+            asked: Some(0),
+            is_last_round: false,
+            step: 0,
+        }
+    }
+
+    pub fn add(&mut self, owner: ShardId, id: TopicIdPartition) {
+        match self.owners.iter_mut().find(|(shard, _)| *shard == owner) {
+            Some((_, partitions)) => partitions.push(id),
+            None => self.owners.push((owner, vec![id])),
+        }
+    }
+
+    /// The parts to send next. None are left when the fetch has ended.
+    fn next_parts(
+        &mut self,
+        session: &ShareSessionKey,
+        has_errors: bool,
+        now_us: u64,
+    ) -> Vec<(ShardId, ShareFetchPart)> {
+        let (asked, count) = (self.asked.unwrap_or(0), self.owners.len());
+        if asked == 0 {
+            self.is_last_round = count == 1 || has_errors || now_us >= self.deadline_us;
+        }
+        let is_probe = asked == count;
+        if self.demand.is_met() || (is_probe && (self.is_last_round || self.demand.has_records || has_errors))
+        {
+            return Vec::new();
+        }
+        (self.asked, self.step) = ((!is_probe).then_some(asked + 1), self.step.wrapping_add(1));
+        let waits = is_probe || (count == 1 && !has_errors);
+        let takes_all = !waits && (self.is_last_round || self.demand.has_records);
+        let part = |(owner, partitions): &(ShardId, Vec<TopicIdPartition>)| {
+            let part = ShareFetchPart {
+                session: session.clone(),
+                partitions: partitions.clone(),
+                demand: self.demand,
+                min_bytes: if takes_all { 0 } else { self.min_bytes.div_ceil(count as u64) },
+                deadline_us: if waits { self.deadline_us } else { 0 },
+                is_probe,
+                step: self.step,
+            };
+            (*owner, part)
+        };
+        self.owners[if is_probe { 0..count } else { asked..asked + 1 }].iter().map(part).collect()
+    }
+}
+
+impl ShareCall {
+    pub fn new(call: Call, session: ShareSessionKey) -> ShareCall {
+        ShareCall {
+            call,
+            session,
+            results: BTreeMap::new(),
+            unsent: BTreeMap::new(),
+            missing: 1,
+            fetch: None,
+        }
+    }
+
+    /// The entry of a partition in the response. It is created if it is missing.
+    pub fn result(&mut self, id: TopicIdPartition) -> &mut PartitionData {
+        self.results
+            .entry(id)
+            .or_insert_with(|| PartitionData { partition_index: id.partition, ..Default::default() })
+    }
+
+    pub fn acknowledge(&mut self, owner: ShardId, id: TopicIdPartition, all: Vec<Acknowledgement>) {
+        self.unsent.entry(owner).or_default().push((id, all));
+    }
+
+    pub fn refuse_acknowledgements(&mut self, id: TopicIdPartition, (error, message): Refusal) {
+        let result = self.result(id);
+        (result.acknowledge_error_code, result.acknowledge_error_message) =
+            (error.code(), Some(Str::from_static(message)));
+    }
+
+    pub fn refuse_fetch(&mut self, id: TopicIdPartition, error: ErrorCode) {
+        self.result(id).error_code = error.code();
+    }
+}
+
+impl Shard {
+    /// Sends the acknowledgements of a call. Then it starts the fetch, or ends the session if `closes` is set.
+    pub(crate) fn start_share_call(
+        &mut self,
+        turn: &mut Turn,
+        mut call: ShareCall,
+        fetch: Option<Fetch>,
+        closes: bool,
+    ) -> Answer {
+        let (id, session, parts) = (self.new_work(), call.session.clone(), std::mem::take(&mut call.unsent));
+        call.missing += parts.len();
+        call.fetch = fetch;
+        self.shares.calls.insert(id, call);
+        for (owner, partitions) in parts {
+            let part = ShareAcknowledgePart { session: session.clone(), partitions };
+            self.send_part(turn, owner, id, Part::ShareAcknowledge(Box::new(part)));
+        }
+        if closes {
+            self.end_share_session(turn, &session);
+        }
+        self.continue_share_fetch(turn, id);
+        self.on_share_acknowledge_reply(turn, id, Vec::new());
+        Answer::Later
+    }
+
+    pub(crate) fn on_share_acknowledge_reply(
+        &mut self,
+        turn: &mut Turn,
+        id: WorkId,
+        results: Vec<(TopicIdPartition, Result<(), Refusal>)>,
+    ) {
+        let Some(call) = self.shares.calls.get_mut(&id) else { return };
+        for (partition, result) in results {
+            result.unwrap_or_else(|refusal| call.refuse_acknowledgements(partition, refusal));
+        }
+        call.missing -= 1;
+        self.answer_share_call_if_complete(turn, id);
+    }
+
+    pub(crate) fn on_share_fetch_reply(&mut self, turn: &mut Turn, id: WorkId, reply: ShareFetchReply) {
+        let Some(call) = self.shares.calls.get_mut(&id) else { return };
+        let Some(fetch) = call.fetch.as_mut().filter(|fetch| fetch.step == reply.step) else { return };
+        fetch.demand = reply.demand;
+        for (partition, result) in reply.results {
+            match result {
+                Ok(acquired) => {
+                    let result = call.result(partition);
+                    (result.records, result.acquired_records) = (acquired.records, acquired.ranges);
+                }
+                Err(error) => call.refuse_fetch(partition, error),
+            }
+        }
+        self.continue_share_fetch(turn, id);
+    }
+
+    fn continue_share_fetch(&mut self, turn: &mut Turn, id: WorkId) {
+        let Some(call) = self.shares.calls.get_mut(&id) else { return };
+        let Some(fetch) = &mut call.fetch else { return };
+        let has_errors = call.results.values().any(|result| result.error_code != 0);
+        let parts = fetch.next_parts(&call.session, has_errors, turn.now.monotonic_us);
+        if parts.is_empty() {
+            call.fetch = None;
+            return self.answer_share_call_if_complete(turn, id);
+        }
+        for (owner, part) in parts {
+            self.send_part(turn, owner, id, Part::ShareFetch(Box::new(part)));
+        }
+    }
+
+    fn answer_share_call_if_complete(&mut self, turn: &mut Turn, id: WorkId) {
+        if self.shares.calls.get(&id).is_some_and(|call| call.missing == 0 && call.fetch.is_none())
+            && let Some(complete) = self.shares.calls.remove(&id)
+        {
+            let call = complete.call;
+            let answer = self.share_response(complete);
+            self.answer(turn, call, answer);
+        }
+    }
+}

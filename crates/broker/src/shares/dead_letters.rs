@@ -1,0 +1,270 @@
+//! Dead letters (KIP-1191). A record that its group gives up is first stored as archiving. Then its letter is written,
+//! and only when the letter is committed is the record archived.
+//!
+//! A letter is written once although leaders repeat it, because it is the only batch of an idempotent producer whose
+//! id and epoch follow from the record. Offsets that are a multiple of `PRODUCERS` apart share an id, which bounds the
+//! producers that the dead letter topic must remember. The higher offset has the higher epoch and fences the lower
+//! one. So it is not sent while the lower one is archiving, and a letter that is fenced all the same has never been
+//! written: it gets an id of its own.
+
+use actor::event::Level;
+use actor::message::RequestContext;
+use bytes::Bytes;
+use protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use protocol::{ErrorCode, Str};
+use records::{BatchBuilder, BatchOptions, Batches, RecordHeader};
+use share_partition::{DeadLetter, Version};
+use types::{Offset, ProducerEpoch, ProducerId, TopicIdPartition};
+
+use super::errands::{Ask, Errand, Purpose};
+use super::queue::{Queue, RETRY_MS};
+use super::queues::QueueId;
+use super::reader::BATCH_BYTES_MAX;
+use crate::handlers::topic_creation;
+use crate::partition::Partition;
+use crate::shard::{Shard, Turn};
+
+const PRODUCERS: i64 = 16_384;
+/// The number of epochs that one producer id is used with.
+const EPOCHS: i64 = 32_000;
+/// The most letters that a queue has in flight.
+const ROUND_MAX: usize = 32;
+/// The topic config with which a topic accepts dead letters.
+const GROUP_ENABLE: &str = "errors.deadletterqueue.group.enable";
+
+/// The dead letters of one queue. They are written in rounds.
+#[derive(Default)]
+pub(super) struct Letters {
+    /// The next round, which begins when this version is stored.
+    planned: Option<(Version, Vec<DeadLetter>)>,
+    in_flight: usize,
+    /// After a failure, no round begins before this time, in monotonic microseconds.
+    pub next_round_us: u64,
+    next_warning_us: u64,
+}
+
+/// One attempt to write a dead letter.
+#[derive(Clone, Copy)]
+pub(super) struct Letter {
+    record: DeadLetter,
+    has_own_producer: bool,
+    has_copy: bool,
+}
+
+impl Shard {
+    /// Plans or begins the next round of a queue, if it has no letters in flight.
+    pub(super) fn send_dead_letters(&mut self, turn: &mut Turn, id: QueueId) {
+        let Some(queue) = self.shares.queues.get(id) else { return };
+        let Some(records) = queue.records.as_mut().filter(|records| records.has_dead_letters()) else {
+            return;
+        };
+        let letters = &mut queue.letters;
+        if letters.in_flight > 0 || letters.next_round_us > turn.now.monotonic_us {
+            return;
+        }
+        let Some(topic) = queue.config.dead_letter_topic.clone() else {
+            letters.planned = None;
+            return records.archive(0..i64::MAX);
+        };
+        let (version, _) = letters.planned.get_or_insert_with(|| {
+            let end = records.dead_letters().next().map_or(0, |first| first.offset.saturating_add(PRODUCERS));
+            (
+                records.version(),
+                records.dead_letters().take_while(|one| one.offset < end).take(ROUND_MAX).collect(),
+            )
+        });
+        if !records.is_stored(*version) {
+            return;
+        }
+        let (round, source, has_copy) = (letters.planned.take(), queue.id, queue.config.copies_records);
+        match self.dead_letter_partition(turn, &topic, source.partition) {
+            Ok(target) => {
+                for record in round.into_iter().flat_map(|(_, records)| records) {
+                    self.send_dead_letter(
+                        turn,
+                        id,
+                        Letter { record, has_own_producer: false, has_copy },
+                        (&topic, target),
+                    );
+                }
+            }
+            Err(reason) => self.pause_dead_letters(turn, id, &topic, &reason),
+        }
+    }
+
+    /// The partition for the letters of a source partition, or the reason why the topic cannot take them.
+    fn dead_letter_partition(
+        &mut self,
+        turn: &mut Turn,
+        name: &Str,
+        source: i32,
+    ) -> Result<TopicIdPartition, String> {
+        const PREFIX: &str = "errors.deadletterqueue.topic.name.prefix";
+        const AUTO_CREATE: &str = "errors.deadletterqueue.auto.create.topics.enable";
+        let prefix = self.cluster.value(PREFIX).text();
+        if name.starts_with("__") || !name.starts_with(&prefix) {
+            return Err(format!("its name must begin with \"{prefix}\" ({PREFIX}), and not with \"__\""));
+        }
+        let Some(topic) = self.cluster.topic_by_name(name) else {
+            if self.cluster.value(AUTO_CREATE).text() != "true" {
+                return Err(format!(
+                    "it does not exist. Create it with {GROUP_ENABLE}=true, or set {AUTO_CREATE}"
+                ));
+            }
+            if !self.requests.creating_topics.contains(name) {
+                topic_creation::ask_controller(
+                    self,
+                    turn,
+                    RequestContext::for_own_request(0),
+                    vec![creatable(name)],
+                );
+            }
+            return Err(String::new());
+        };
+        let configs = self.cluster.image.properties(&metadata::image::ConfigResource::topic(name));
+        match configs.get(GROUP_ENABLE).is_some_and(|text| text.trim().eq_ignore_ascii_case("true")) {
+            true => Ok(topic.partition(source % topic.partition_count().max(1))),
+            false => Err(format!("set {GROUP_ENABLE}=true on it")),
+        }
+    }
+
+    fn send_dead_letter(
+        &mut self,
+        turn: &mut Turn,
+        id: QueueId,
+        letter: Letter,
+        (topic, target): (&Str, TopicIdPartition),
+    ) {
+        let Some(queue) = self.shares.queues.get(id) else { return };
+        let Some(source) = self.partitions.get_mut(&queue.id) else { return };
+        match build(queue, source, letter, turn.now.wall_ms) {
+            Ok(batch) => {
+                queue.letters.in_flight += 1;
+                let (ask, purpose) = (Ask::Produce(topic.clone(), batch), Purpose::DeadLetter(id, letter));
+                self.shares.errands.push(Errand::new(turn, queue.group.clone(), target, ask, purpose));
+            }
+            Err(reason) => self.pause_dead_letters(turn, id, topic, &reason),
+        }
+    }
+
+    pub(super) fn on_dead_letter_sent(
+        &mut self,
+        turn: &mut Turn,
+        id: QueueId,
+        letter: Letter,
+        errand: Errand,
+    ) {
+        let (Some(queue), Ask::Produce(topic, _)) = (self.shares.queues.change(id), &errand.ask) else {
+            return;
+        };
+        queue.letters.in_flight -= 1;
+        let (offset, target) = (letter.record.offset, (topic, errand.partition));
+        match errand.outcome.error {
+            ErrorCode::None | ErrorCode::DuplicateSequenceNumber => {
+                self.metrics.shares.dead_letters += 1;
+                queue.records.iter_mut().for_each(|records| records.archive(offset..offset + 1));
+            }
+            ErrorCode::InvalidProducerEpoch if !letter.has_own_producer => {
+                self.send_dead_letter(turn, id, Letter { has_own_producer: true, ..letter }, target);
+            }
+            // The headers still say where the record is.
+            ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge if letter.has_copy => {
+                self.send_dead_letter(turn, id, Letter { has_copy: false, ..letter }, target);
+            }
+            error => self.pause_dead_letters(turn, id, topic, &error.to_string()),
+        }
+    }
+
+    /// Ends a round that has failed. Its records stay archiving. An empty reason is not logged.
+    fn pause_dead_letters(&mut self, turn: &mut Turn, id: QueueId, topic: &str, reason: &str) {
+        let Some(queue) = self.shares.queues.get(id) else { return };
+        queue.letters.next_round_us = turn.after_ms(RETRY_MS);
+        if reason.is_empty() {
+            return;
+        }
+        self.metrics.shares.dead_letter_failures += 1;
+        if turn.now.monotonic_us >= queue.letters.next_warning_us {
+            queue.letters.next_warning_us = turn.after_ms(60_000);
+            let text =
+                format!("share group {} waits to write dead letters to topic {topic}: {reason}", queue.group);
+            turn.log(Level::Warning, text);
+        }
+    }
+}
+
+fn creatable(name: &Str) -> CreatableTopic {
+    let config = |name, value| CreatableTopicConfig {
+        name: Str::from_static(name),
+        value: Some(Str::from_static(value)),
+    };
+    let configs = vec![config(GROUP_ENABLE, "true"), config("message.timestamp.type", "CreateTime")];
+    CreatableTopic {
+        name: name.clone(),
+        num_partitions: -1,
+        replication_factor: -1,
+        configs,
+        ..Default::default()
+    }
+}
+
+/// The batch of one letter, with Kafka's headers.
+fn build(queue: &Queue, source: &mut Partition, letter: Letter, now_ms: i64) -> Result<Bytes, String> {
+    let DeadLetter { offset, deliveries } = letter.record;
+    let message = match deliveries >= queue.config.settings.delivery_limit {
+        true => "Offset delivery count exceeded the threshold.",
+        false => "Offset rejected by client.",
+    };
+    let texts = [
+        ("__dlq.errors.topic", source.topic.to_string()),
+        ("__dlq.errors.partition", queue.id.partition.to_string()),
+        ("__dlq.errors.offset", offset.to_string()),
+        ("__dlq.errors.group", queue.group.to_string()),
+        ("__dlq.errors.delivery.count", deliveries.to_string()),
+        ("__dlq.errors.message", message.to_owned()),
+    ];
+    let headers = texts
+        .each_ref()
+        .map(|(key, text)| RecordHeader { key: key.as_bytes(), value: Some(text.as_bytes()) });
+    let [key, value] = if letter.has_copy { copy(source, Offset(offset))? } else { [None, None] };
+    let (producer_id, producer_epoch) = producer(queue, letter);
+    let mut batch = BatchBuilder::new(BatchOptions {
+        producer_id,
+        producer_epoch,
+        base_sequence: 0,
+        ..Default::default()
+    });
+    batch.append(now_ms, key.as_deref(), value.as_deref(), &headers).map_err(|error| error.to_string())?;
+    batch.build().map_err(|error| error.to_string())
+}
+
+/// The key and the value of a record. It has neither if it is deleted or cannot be decoded.
+fn copy(source: &mut Partition, offset: Offset) -> Result<[Option<Vec<u8>>; 2], String> {
+    if offset < source.log.log_start_offset() || offset >= source.log.log_end_offset() {
+        return Ok([None, None]);
+    }
+    let bytes = source.log.read_bytes(offset, 1).map_err(|error| error.to_string())?;
+    let found = Batches::new(&bytes).next().and_then(Result::ok).and_then(|batch| {
+        let data = batch.data(BATCH_BYTES_MAX).ok()?;
+        let record = batch.records(&data).map_while(Result::ok).find(|record| record.offset == offset)?;
+        Some([record.key, record.value].map(|bytes| bytes.map(<[u8]>::to_vec)))
+    });
+    Ok(found.unwrap_or_default())
+}
+
+/// The producer of a letter. Its id lies far above those that controllers hand out. The formula must never change.
+fn producer(queue: &Queue, letter: Letter) -> (ProducerId, ProducerEpoch) {
+    let offset = letter.record.offset;
+    let (series, number, epoch) = match letter.has_own_producer {
+        true => (-1, offset, 0),
+        false => (offset / PRODUCERS / EPOCHS, offset % PRODUCERS, offset / PRODUCERS % EPOCHS),
+    };
+    let text = format!(
+        "{}:{}:{series}:{number}",
+        coordinator::share::key_of(&queue.group, &queue.id),
+        queue.state_epoch
+    );
+    (
+        ProducerId((xxhash_rust::xxh3::xxh3_64(text.as_bytes()) >> 2 | 1 << 62) as i64),
+        ProducerEpoch(epoch as i16),
+    )
+}

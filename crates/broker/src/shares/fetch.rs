@@ -1,0 +1,226 @@
+//! The part of a ShareFetch on the shard of its partitions. It acquires records, or waits in their queues. A queue
+//! serves its waiting fetches in order and stops when it has no more records, so one record wakes one consumer.
+
+use std::collections::BTreeMap;
+use std::ops::Bound;
+
+use actor::event::{ConnectionId, ShardId};
+use actor::message::{PartReply, WorkId};
+use actor::metrics::TopicCounts;
+use actor::share_part::{Acquired, ShareFetchPart, ShareFetchReply};
+use protocol::ErrorCode;
+use types::{Offset, TopicIdPartition};
+
+use super::queues::QueueId;
+use super::reader::Reader;
+use crate::purgatory::Purgatory;
+use crate::shard::{Origin, Shard, Turn};
+
+type Results = Vec<(TopicIdPartition, Result<Acquired, ErrorCode>)>;
+
+/// The parts that wait. A connection has at most one on each shard.
+#[derive(Default)]
+pub(super) struct WaitingParts {
+    parts: Purgatory<WaitingPart>,
+    by_connection: BTreeMap<(ShardId, ConnectionId), WorkId>,
+}
+
+struct WaitingPart {
+    origin: Origin,
+    /// The shard of the connection.
+    from: ShardId,
+    part: Box<ShareFetchPart>,
+    queues: Vec<QueueId>,
+}
+
+impl WaitingParts {
+    pub fn next_deadline(&self) -> Option<u64> {
+        self.parts.next_deadline()
+    }
+
+    pub fn len(&self) -> usize {
+        self.parts.len()
+    }
+}
+
+impl Shard {
+    pub(crate) fn run_share_fetch_part(
+        &mut self,
+        turn: &mut Turn,
+        origin: Origin,
+        part: Box<ShareFetchPart>,
+    ) {
+        let from = if let Origin::There(shard, _) = origin { shard } else { self.id };
+        self.cancel_share_fetch(from, part.session.connection);
+        let (mut queues, mut results) = (Vec::with_capacity(part.partitions.len()), Results::new());
+        for partition in &part.partitions {
+            match self.join_queue(turn, from, &part.session, partition) {
+                Ok(queue) => queues.push(queue),
+                Err(error) => results.push((*partition, Err(error))),
+            }
+        }
+        let mut waiting = WaitingPart { origin, from, part, queues };
+        // A probe never replies at once, even with an error. Its sender may still be sending the other probes.
+        if waiting.part.is_probe {
+            let deadline_us = if results.is_empty() { waiting.part.deadline_us } else { 0 };
+            return self.wait_in_queues(waiting, deadline_us);
+        }
+        if self.has_enough_bytes(&waiting) {
+            results.extend(self.acquire_records(turn, &mut waiting));
+        }
+        match waiting.part.deadline_us {
+            deadline_us if results.is_empty() && deadline_us > turn.now.monotonic_us => {
+                self.wait_in_queues(waiting, deadline_us)
+            }
+            _ => self.reply_to_share_fetch(turn, &waiting, results),
+        }
+    }
+
+    fn wait_in_queues(&mut self, waiting: WaitingPart, deadline_us: u64) {
+        let id = self.new_work();
+        for queue in &waiting.queues {
+            self.shares.queues.change(*queue).map(|queue| queue.fetches.insert(id));
+        }
+        self.shares.fetches.by_connection.insert((waiting.from, waiting.part.session.connection), id);
+        self.shares.fetches.parts.insert(id, deadline_us, waiting);
+    }
+
+    fn leave_queues(&mut self, id: WorkId, waiting: &WaitingPart) {
+        for queue in &waiting.queues {
+            self.shares.queues.get(*queue).map(|queue| queue.fetches.remove(&id));
+        }
+        self.shares.fetches.by_connection.remove(&(waiting.from, waiting.part.session.connection));
+    }
+
+    fn reply_to_share_fetch(&mut self, turn: &mut Turn, waiting: &WaitingPart, results: Results) {
+        let reply = ShareFetchReply { step: waiting.part.step, demand: waiting.part.demand, results };
+        self.reply_part(turn, waiting.origin, PartReply::ShareFetch(Box::new(reply)));
+    }
+
+    /// Drops the waiting part of a connection without a reply.
+    pub(super) fn cancel_share_fetch(&mut self, from: ShardId, connection: ConnectionId) {
+        if let Some(&id) = self.shares.fetches.by_connection.get(&(from, connection))
+            && let Some(waiting) = self.shares.fetches.parts.take(id)
+        {
+            self.leave_queues(id, &waiting);
+        }
+    }
+
+    pub(super) fn fail_share_fetch(
+        &mut self,
+        turn: &mut Turn,
+        id: WorkId,
+        partition: TopicIdPartition,
+        error: ErrorCode,
+    ) {
+        if let Some(waiting) = self.shares.fetches.parts.take(id) {
+            self.leave_queues(id, &waiting);
+            self.reply_to_share_fetch(turn, &waiting, vec![(partition, Err(error))]);
+        }
+    }
+
+    /// Ends the parts whose time is over. They get what there is, even if it is less than `min_bytes`.
+    pub(super) fn expire_share_fetches(&mut self, turn: &mut Turn) {
+        while let Some((id, mut waiting)) = self.shares.fetches.parts.take_expired(turn.now.monotonic_us) {
+            self.leave_queues(id, &waiting);
+            let results =
+                if waiting.part.is_probe { Vec::new() } else { self.acquire_records(turn, &mut waiting) };
+            self.reply_to_share_fetch(turn, &waiting, results);
+        }
+    }
+
+    /// Gives the records of a queue to its waiting fetches. Returns true if the next turn must continue, because an
+    /// acquisition has only skipped records.
+    pub(super) fn serve_share_fetches(&mut self, turn: &mut Turn, queue_id: QueueId) -> bool {
+        // A reply can bring a new part at once, which must wait for the next turn.
+        let (mut after, newest) = (Bound::Unbounded, WorkId(self.requests.last_work));
+        while let Some(offset) = self.next_shared_offset(queue_id)
+            && let Some(queue) = self.shares.queues.get(queue_id)
+            && let Some(&id) =
+                queue.fetches.range((after, Bound::Unbounded)).next().filter(|id| **id <= newest)
+            && let Some((deadline_us, mut waiting)) = self.shares.fetches.parts.take_with_deadline(id)
+        {
+            after = Bound::Excluded(id);
+            let (is_ready, is_probe) = (self.has_enough_bytes(&waiting), waiting.part.is_probe);
+            let results =
+                if is_ready && !is_probe { self.acquire_records(turn, &mut waiting) } else { Vec::new() };
+            if (is_ready && is_probe) || !results.is_empty() {
+                self.leave_queues(id, &waiting);
+                self.reply_to_share_fetch(turn, &waiting, results);
+                continue;
+            }
+            self.shares.fetches.parts.insert(id, deadline_us, waiting);
+            if is_ready {
+                return self.next_shared_offset(queue_id).is_some_and(|next| next != offset);
+            }
+        }
+        false
+    }
+
+    fn next_shared_offset(&mut self, id: QueueId) -> Option<i64> {
+        let queue = self.shares.queues.get(id)?;
+        queue.next_offset(self.partitions.get(&queue.id)?)
+    }
+
+    /// Whether the logs have `min_bytes` after the first offsets that could be acquired.
+    fn has_enough_bytes(&mut self, waiting: &WaitingPart) -> bool {
+        let min_bytes = waiting.part.min_bytes;
+        let size_of = |id: &QueueId| {
+            let queue = self.shares.queues.get(*id)?;
+            let partition = self.partitions.get_mut(&queue.id)?;
+            let (next, bound) = (Offset(queue.next_offset(partition)?), queue.upper_bound(partition));
+            let read = partition.log.read(next, min_bytes, bound, true).ok();
+            Some(
+                read.filter(|_| !partition.log.is_in_older_segment(next)).map_or(min_bytes, |(_, size)| size),
+            )
+        };
+        min_bytes <= 1 || waiting.queues.iter().filter_map(size_of).sum::<u64>() >= min_bytes
+    }
+
+    fn acquire_records(&mut self, turn: &mut Turn, waiting: &mut WaitingPart) -> Results {
+        let mut results = Results::new();
+        for &id in &waiting.queues {
+            if !waiting.part.demand.is_met() && self.next_shared_offset(id).is_some() {
+                results.extend(self.acquire_from(turn, id, &mut waiting.part));
+            }
+        }
+        results
+    }
+
+    /// `None` if the queue gives nothing.
+    fn acquire_from(
+        &mut self,
+        turn: &mut Turn,
+        id: QueueId,
+        part: &mut ShareFetchPart,
+    ) -> Option<(TopicIdPartition, Result<Acquired, ErrorCode>)> {
+        let queue = self.shares.queues.get(id)?;
+        let (partition_id, partition) = (queue.id, self.partitions.get_mut(&queue.id)?);
+        queue.check_leader(partition).ok()?;
+        let (bound, reads_committed) = (queue.upper_bound(partition), queue.config.reads_committed);
+        let records = queue.records.as_mut()?;
+        records.on_log_start(partition.log.log_start_offset().0);
+        let before = (records.version(), records.sizes());
+        let mut reader =
+            Reader::new(&mut partition.log, &mut queue.headers, bound, reads_committed, turn.now);
+        let ranges =
+            records.acquire(&part.session.member, &mut part.demand, &mut reader, turn.now.monotonic_us);
+        let (included, error) = reader.finish();
+        // Skipped records alone must not count as a change, or one turn would read the whole log.
+        let (has_changed, is_empty) = (before != (records.version(), records.sizes()), ranges.is_empty());
+        let counts = TopicCounts { bytes_out: included.size(), fetch_requests: 1, ..TopicCounts::default() };
+        partition.counts.add(&counts);
+        self.metrics.all_topics.add(&counts);
+        if partition.take_out_of_files() {
+            self.make_room_for_files(turn);
+        }
+        if is_empty {
+            if has_changed {
+                self.shares.queues.schedule(id, Some(0));
+            }
+            return error.map(|error| (partition_id, Err(error)));
+        }
+        self.shares.queues.change(id);
+        Some((partition_id, Ok(Acquired { records: included, ranges })))
+    }
+}

@@ -1,0 +1,124 @@
+//! Share groups at the leaders of their partitions (KIP-932). The rules for records are in crate `share-partition`.
+//!
+//! The shard of a connection keeps its share sessions (`sessions`) and the requests that wait (`calls`). The shard of a
+//! partition keeps one `queue` for each group that reads it, with the fetches and acknowledgements that wait there.
+//! Whatever needs a coordinator or another leader is an errand (`errands`), and its result is handled at the end of a
+//! turn. All of this is empty on a shard without share groups.
+
+mod acknowledge;
+pub(crate) mod calls;
+pub(crate) mod config;
+mod dead_letters;
+mod errands;
+mod fetch;
+mod offsets;
+mod queue;
+mod queues;
+mod reader;
+mod responses;
+pub(crate) mod sessions;
+mod tasks;
+
+use std::sync::Arc;
+
+use actor::event::Event;
+use actor::metrics::ShareMetrics;
+use metadata::image::MetadataImage;
+
+use crate::shard::{Shard, Turn};
+use errands::{Errand, Purpose};
+
+/// What a shard keeps for share groups, apart from their coordinators.
+#[derive(Default)]
+pub(crate) struct Shares {
+    pub config: config::ShareGroups,
+    pub sessions: sessions::Sessions,
+    pub queues: queues::Queues,
+    pub errands: errands::Errands,
+    calls: calls::Calls,
+    fetches: fetch::WaitingParts,
+    acknowledgements: acknowledge::WaitingParts,
+    tasks: tasks::Tasks,
+    descriptions: offsets::Descriptions,
+}
+
+impl Shares {
+    /// Handles the event if it concerns a connection of the errands. Otherwise returns it to the caller.
+    #[inline]
+    pub fn on_event(&mut self, turn: &mut Turn, event: Event) -> Option<Event> {
+        self.errands.channels().try_fold(event, |event, channel| channel.on_event(turn, event))
+    }
+
+    pub fn on_shutdown(&mut self, turn: &mut Turn) {
+        self.errands.close(turn);
+    }
+
+    /// When to call `run_share_timers`, in monotonic microseconds.
+    pub fn next_deadline(&self) -> Option<u64> {
+        let deadlines = [
+            self.queues.next_deadline(),
+            self.errands.next_deadline(),
+            self.fetches.next_deadline(),
+            self.sessions.refused.next_deadline(),
+        ];
+        deadlines.into_iter().flatten().min()
+    }
+}
+
+impl Shard {
+    /// Applies a new metadata image. If it switches share groups off, all sessions and queues end.
+    pub(crate) fn configure_shares(&mut self, turn: &mut Turn, old: &MetadataImage) {
+        let cluster = &self.cluster;
+        self.shares.errands.channels().for_each(|one| one.disconnect(turn, |node| !cluster.is_alive(node.0)));
+        if Arc::ptr_eq(&cluster.image.configs, &old.configs) && cluster.image.features == old.features {
+            return;
+        }
+        self.shares.config = config::ShareGroups::read(cluster);
+        self.shares.queues.reconfigure(&self.shares.config);
+        self.warn_of_share_classes(turn, old);
+        self.warn_of_unused_dead_letter_topics(turn, old);
+        if !self.shares.config.is_enabled {
+            self.forget_share_sessions(turn);
+        }
+    }
+
+    /// Handles the results of errands, serves the queues that have changed, and sends new errands. Returns true if
+    /// this may have changed partitions or completed requests.
+    pub(crate) fn run_shares(&mut self, turn: &mut Turn) -> bool {
+        if !self.shares.queues.has_changed() && self.shares.errands.is_idle() {
+            return false;
+        }
+        let finished = self.shares.errands.take_finished(turn, &self.cluster);
+        let has_results = !finished.is_empty();
+        finished.into_iter().for_each(|errand| self.on_errand_done(turn, errand));
+        has_results | self.run_queues(turn) | self.send_errands(turn)
+    }
+
+    fn on_errand_done(&mut self, turn: &mut Turn, errand: Errand) {
+        match errand.purpose {
+            Purpose::Load(queue) => self.on_queue_read(turn, queue, errand.outcome),
+            Purpose::Store(queue) => self.on_queue_written(turn, queue, &errand.outcome),
+            Purpose::DeadLetter(queue, letter) => self.on_dead_letter_sent(turn, queue, letter, errand),
+            Purpose::Task(task) => self.on_task_errand_done(turn, task, &errand),
+            Purpose::Describe(description, place) => {
+                self.on_offset_described(turn, description, place, errand)
+            }
+        }
+    }
+
+    pub(crate) fn run_share_timers(&mut self, turn: &mut Turn) {
+        self.shares.errands.on_tick(turn);
+        self.shares.queues.on_tick(turn.now.monotonic_us);
+        self.expire_share_fetches(turn);
+        self.answer_refused_sessions(turn);
+    }
+
+    pub(crate) fn add_share_gauges(&self, metrics: &mut ShareMetrics) {
+        (metrics.sessions, metrics.session_partitions) = self.shares.sessions.sizes();
+        metrics.waiting_fetches = self.shares.fetches.len() as u64;
+        metrics.stored_states = self.coordinators.shares.loaded().map(|one| one.state_count() as u64).sum();
+        let rows =
+            self.shares.queues.iter().filter_map(|queue| queue.metrics(self.partitions.get(&queue.id)?));
+        metrics.partitions = rows.collect();
+    }
+}

@@ -1,0 +1,102 @@
+//! Fills in a DescribeShareGroupOffsets response. The share coordinators know the start offsets and how many later
+//! records are complete, and the leaders of the partitions know where the records end. The lag follows from both.
+
+use std::collections::BTreeMap;
+
+use actor::call::Call;
+use actor::message::WorkId;
+use coordinator::share::Operation;
+use protocol::Response;
+use protocol::messages::DescribeShareGroupOffsetsResponse;
+
+use super::errands::{Ask, Errand, Purpose};
+use crate::internal_topics::InternalTopic;
+use crate::shard::{Answer, Shard, Turn};
+use types::TopicIdPartition;
+
+/// The indexes of a group, a topic and a partition in the response.
+pub(super) type Place = (usize, usize, usize);
+pub(super) type Descriptions = BTreeMap<WorkId, Description>;
+
+pub(super) struct Description {
+    call: Call,
+    /// While a partition's end offset is being read, its `lag` holds the number of its complete records.
+    response: DescribeShareGroupOffsetsResponse,
+    /// The number of partitions that are not complete.
+    missing: usize,
+}
+
+impl Shard {
+    /// Describes the partitions of the response that exist and have no error.
+    pub(crate) fn describe_share_offsets(
+        &mut self,
+        turn: &Turn,
+        call: Call,
+        response: DescribeShareGroupOffsetsResponse,
+    ) -> Answer {
+        let (id, mut missing) = (self.new_work(), 0);
+        let has_states = self.cluster.topic_by_name(InternalTopic::ShareGroupState.name()).is_some();
+        for (g, group) in response.groups.iter().enumerate().filter(|_| has_states) {
+            for (t, topic) in group.topics.iter().enumerate() {
+                for (p, one) in topic.partitions.iter().enumerate() {
+                    let partition =
+                        TopicIdPartition { topic_id: topic.topic_id, partition: one.partition_index };
+                    if one.error_code == 0 && self.cluster.leader_of(&partition).is_some() {
+                        let (ask, purpose) =
+                            (Ask::State(Operation::Summarize), Purpose::Describe(id, (g, t, p)));
+                        self.shares.errands.push(Errand::new(
+                            turn,
+                            group.group_id.clone(),
+                            partition,
+                            ask,
+                            purpose,
+                        ));
+                        missing += 1;
+                    }
+                }
+            }
+        }
+        if missing == 0 {
+            return Response::DescribeShareGroupOffsets(response).into();
+        }
+        self.shares.descriptions.insert(id, Description { call, response, missing });
+        Answer::Later
+    }
+
+    pub(super) fn on_offset_described(
+        &mut self,
+        turn: &mut Turn,
+        id: WorkId,
+        (g, t, p): Place,
+        errand: Errand,
+    ) {
+        let Some(description) = self.shares.descriptions.get_mut(&id) else { return };
+        let group = &mut description.response.groups[g];
+        let topic = &mut group.topics[t];
+        let (one, outcome) = (&mut topic.partitions[p], errand.outcome);
+        if outcome.error.is_error() {
+            (one.error_code, one.error_message, one.lag) = (outcome.error.code(), outcome.message, -1);
+        } else if matches!(errand.ask, Ask::EndOffset(_)) {
+            one.lag = (errand.end_offset - one.start_offset - one.lag).max(0);
+        } else {
+            (one.start_offset, one.leader_epoch) = (outcome.start_offset, outcome.leader_epoch);
+            if outcome.start_offset >= 0 && outcome.complete_count >= 0 {
+                one.lag = outcome.complete_count.into();
+                let ask = Ask::EndOffset(topic.topic_name.clone());
+                return self.shares.errands.push(Errand::new(
+                    turn,
+                    group.group_id.clone(),
+                    errand.partition,
+                    ask,
+                    errand.purpose,
+                ));
+            }
+        }
+        description.missing -= 1;
+        if description.missing == 0
+            && let Some(Description { call, response, .. }) = self.shares.descriptions.remove(&id)
+        {
+            self.answer(turn, call, Response::DescribeShareGroupOffsets(response).into());
+        }
+    }
+}

@@ -1,0 +1,356 @@
+//! A queue is a share partition that this shard leads, with the requests that wait for it. This file has its life: the
+//! first fetch creates it, it reads its state from the share coordinator and writes its changes there, and it ends
+//! when the leadership ends or when its last session has ended and nothing is left to do.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use actor::event::{ConnectionId, Level, ShardId};
+use actor::message::WorkId;
+use actor::metrics::SharePartitionRow;
+use actor::share_part::ShareSessionKey;
+use coordinator::share::{Operation, Outcome, StateUpdate};
+use platform::Time;
+use protocol::{ErrorCode, Str};
+use share_partition::{SharePartition, Version};
+use types::{Offset, TopicIdPartition};
+
+use super::config::{ShareGroupConfig, Start};
+use super::dead_letters::Letters;
+use super::errands::{Ask, Errand, Purpose};
+use super::queues::QueueId;
+use super::reader::Headers;
+use crate::partition::Partition;
+use crate::shard::{Shard, Turn};
+
+/// How long a queue without sessions stays if its group has retry delays. Loading it again would restart them.
+const DELAYS_KEPT_MS: i64 = 7 * 24 * 60 * 60 * 1000;
+/// The pause after a failure that errands do not retry by themselves.
+pub(super) const RETRY_MS: i64 = 1_000;
+
+/// Whether the share coordinator has the start offset.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
+    /// The state is being read.
+    Reading,
+    /// The state has no start offset. The queue chooses one, and stores it when the partition has had a record.
+    Choosing,
+    /// No record is delivered before this version is stored. Otherwise the next leader could start after the record.
+    Starting(Version),
+    Serving,
+}
+
+pub(super) struct Queue {
+    pub group: Str,
+    pub id: TopicIdPartition,
+    pub config: ShareGroupConfig,
+    leader_epoch: i32,
+    pub state_epoch: i32,
+    phase: Phase,
+    pub records: Option<SharePartition>,
+    pub headers: Headers,
+    /// The members that have fetched, each with the connection of its newest session.
+    members: BTreeMap<Str, (ShardId, ConnectionId)>,
+    /// The waiting parts of fetches. Their ids ascend, so the oldest comes first.
+    pub fetches: BTreeSet<WorkId>,
+    /// The waiting parts with acknowledgements, each with the version that must be stored.
+    pub acknowledgements: VecDeque<(Version, WorkId)>,
+    pub letters: Letters,
+    /// The next three are in monotonic microseconds.
+    pub timer_us: Option<u64>,
+    next_write_us: u64,
+    kept_until_us: u64,
+    lock_timeouts: u64,
+}
+
+impl Queue {
+    pub fn reconfigure(&mut self, config: &ShareGroupConfig) {
+        if self.config != *config {
+            (self.config, self.headers) = (config.clone(), Headers::default());
+            self.records.iter_mut().for_each(|records| records.settings = config.settings);
+        }
+    }
+
+    /// The offset below which the group may read.
+    pub fn upper_bound(&self, partition: &Partition) -> Offset {
+        if self.config.reads_committed {
+            partition.last_stable_offset()
+        } else {
+            partition.replica.high_watermark()
+        }
+    }
+
+    /// The offset of the first record that a fetch could get now.
+    pub fn next_offset(&self, partition: &Partition) -> Option<i64> {
+        let records = self.records.as_ref().filter(|_| self.phase == Phase::Serving)?;
+        let next = records.next_offset()?.max(partition.log.log_start_offset().0);
+        (next < self.upper_bound(partition).0).then_some(next)
+    }
+
+    /// Fails if another broker may have led the partition since the state was read.
+    pub fn check_leader(&mut self, partition: &Partition) -> Result<(), ErrorCode> {
+        partition.check_leader(-1)?;
+        // Two leaders cannot have had the partition within one step of its epoch.
+        let epoch = partition.replica.leader_epoch.0;
+        if epoch.saturating_sub(self.leader_epoch) > 1 {
+            return Err(ErrorCode::NotLeaderOrFollower);
+        }
+        self.leader_epoch = epoch;
+        Ok(())
+    }
+
+    pub fn metrics(&self, partition: &Partition) -> Option<SharePartitionRow> {
+        let records = self.records.as_ref()?;
+        let sizes = records.sizes();
+        Some(SharePartitionRow {
+            group: self.group.clone(),
+            topic: partition.topic.clone(),
+            partition: self.id.partition,
+            sizes,
+            lag: (partition.replica.high_watermark().0 - records.start_offset() - sizes.complete).max(0),
+            lock_timeouts: self.lock_timeouts,
+        })
+    }
+
+    fn errand(&self, turn: &Turn, operation: Operation, purpose: Purpose) -> Errand {
+        Errand::new(turn, self.group.clone(), self.id, Ask::State(operation), purpose)
+    }
+
+    fn read(&mut self, turn: &Turn, id: QueueId) -> Errand {
+        self.phase = Phase::Reading;
+        self.errand(turn, Operation::Read { leader_epoch: self.leader_epoch }, Purpose::Load(id))
+    }
+
+    /// Moves on as far as the time and the log allow.
+    fn advance(&mut self, partition: &mut Partition, now: Time) -> Result<(), ErrorCode> {
+        self.check_leader(partition)?;
+        if self.phase == Phase::Choosing
+            && self.records.is_none()
+            && partition.replica.has_reached_epoch_start()
+        {
+            let start = choose_start(self.config.start, partition, now)?;
+            self.records = Some(SharePartition::load(self.config.settings, start.0, &[], now.monotonic_us));
+        }
+        let Some(records) = &mut self.records else { return Ok(()) };
+        match self.phase {
+            Phase::Choosing if partition.replica.high_watermark() > Offset::ZERO => {
+                self.phase = Phase::Starting(records.store_start_offset());
+            }
+            Phase::Starting(version) if records.is_stored(version) => self.phase = Phase::Serving,
+            _ => {}
+        }
+        self.lock_timeouts += records.on_timer(now.monotonic_us);
+        records.on_log_start(partition.log.log_start_offset().0);
+        Ok(())
+    }
+
+    fn next_write(&mut self, turn: &Turn, id: QueueId) -> Option<Errand> {
+        let write =
+            self.records.as_mut().filter(|_| self.next_write_us <= turn.now.monotonic_us)?.begin_write()?;
+        let update = StateUpdate {
+            state_epoch: self.state_epoch,
+            leader_epoch: self.leader_epoch,
+            start_offset: write.start_offset,
+            complete_count: write.complete_count,
+            batches: write.batches,
+        };
+        Some(self.errand(turn, Operation::Write(update), Purpose::Store(id)))
+    }
+
+    fn is_unused(&self, now_us: u64) -> bool {
+        let is_done = |records: &SharePartition| {
+            records.is_at_rest() && (self.kept_until_us <= now_us || records.sizes().spans == 0)
+        };
+        self.members.is_empty() && self.records.as_ref().is_none_or(is_done)
+    }
+
+    fn next_deadline(&self, now_us: u64) -> Option<u64> {
+        let pauses = [self.next_write_us, self.kept_until_us, self.letters.next_round_us];
+        let timer = self.records.as_ref().and_then(SharePartition::next_deadline);
+        pauses.into_iter().filter(|at_us| *at_us > now_us).chain(timer).min()
+    }
+}
+
+fn choose_start(start: Start, partition: &mut Partition, now: Time) -> Result<Offset, ErrorCode> {
+    let latest = partition.replica.high_watermark();
+    Ok(match start {
+        Start::Latest => latest,
+        Start::Earliest => partition.log.log_start_offset(),
+        Start::Since(age_ms) => {
+            let found = partition.log.offset_for_timestamp(now.wall_ms.saturating_sub(age_ms).max(0))?;
+            found.map_or(latest, |(_, offset, _)| offset.min(latest))
+        }
+    })
+}
+
+impl Shard {
+    /// The partition, if this shard leads it and share groups are switched on.
+    pub(super) fn shared_partition(&self, id: &TopicIdPartition) -> Result<&Partition, ErrorCode> {
+        let partition = self.partitions.get(id).ok_or_else(|| self.cluster.missing_partition_error(id))?;
+        partition.check_leader(-1)?;
+        if self.shares.config.is_enabled { Ok(partition) } else { Err(ErrorCode::NotLeaderOrFollower) }
+    }
+
+    /// Finds or creates the queue from which a session of shard `from` fetches.
+    pub(super) fn join_queue(
+        &mut self,
+        turn: &Turn,
+        from: ShardId,
+        session: &ShareSessionKey,
+        partition: &TopicIdPartition,
+    ) -> Result<QueueId, ErrorCode> {
+        let leader_epoch = self.shared_partition(partition)?.replica.leader_epoch.0;
+        let queues = &mut self.shares.queues;
+        let found = queues.find(partition, &session.group);
+        let id = found.unwrap_or_else(|| {
+            queues.insert(Queue {
+                group: session.group.clone(),
+                id: *partition,
+                config: self.shares.config.of(&session.group).clone(),
+                leader_epoch,
+                state_epoch: 0,
+                phase: Phase::Reading,
+                records: None,
+                headers: Headers::default(),
+                members: BTreeMap::new(),
+                fetches: BTreeSet::new(),
+                acknowledgements: VecDeque::new(),
+                letters: Letters::default(),
+                timer_us: None,
+                next_write_us: 0,
+                kept_until_us: 0,
+                lock_timeouts: 0,
+            })
+        });
+        let queue = queues.get(id).expect("found or inserted above");
+        // While a queue has no sessions, an administrator can reset or delete its state. So it reads the state again.
+        if found.is_none() || (queue.members.is_empty() && queue.phase == Phase::Serving) {
+            self.shares.errands.push(queue.read(turn, id));
+        }
+        queue.members.insert(session.member.clone(), (from, session.connection));
+        Ok(id)
+    }
+
+    /// Releases the records of a session of shard `from` that has ended, unless its member has a newer session.
+    pub(crate) fn release_share_session(
+        &mut self,
+        turn: &mut Turn,
+        from: ShardId,
+        session: &ShareSessionKey,
+    ) {
+        self.cancel_share_fetch(from, session.connection);
+        for id in self.shares.queues.of_group(&session.group) {
+            let Some(queue) = self.shares.queues.change(id) else { continue };
+            if queue.members.get(&session.member) == Some(&(from, session.connection)) {
+                queue.members.remove(&session.member);
+                queue
+                    .records
+                    .iter_mut()
+                    .for_each(|records| records.release_all(&session.member, turn.now.monotonic_us));
+                queue.kept_until_us =
+                    if queue.config.settings.retry_delay_ms > 0 { turn.after_ms(DELAYS_KEPT_MS) } else { 0 };
+            }
+        }
+    }
+
+    /// Serves the queues that have changed. Returns true if there were any.
+    pub(super) fn run_queues(&mut self, turn: &mut Turn) -> bool {
+        let changed = self.shares.queues.take_changed();
+        for &id in &changed {
+            if let Err(error) = self.run_queue(turn, id) {
+                self.end_queue(turn, id, error);
+            }
+        }
+        !changed.is_empty()
+    }
+
+    fn run_queue(&mut self, turn: &mut Turn, id: QueueId) -> Result<(), ErrorCode> {
+        let Some(partition_id) = self.shares.queues.get(id).map(|queue| queue.id) else { return Ok(()) };
+        self.shared_partition(&partition_id)?;
+        if let Some((queue, partition)) =
+            self.shares.queues.get(id).zip(self.partitions.get_mut(&partition_id))
+        {
+            queue.advance(partition, turn.now)?;
+        }
+        let has_more = self.serve_share_fetches(turn, id);
+        self.send_dead_letters(turn, id);
+        self.answer_stored_acknowledgements(turn, id);
+        let (Some(queue), now_us) = (self.shares.queues.get(id), turn.now.monotonic_us) else {
+            return Ok(());
+        };
+        if let Some(write) = queue.next_write(turn, id) {
+            self.metrics.shares.state_writes += 1;
+            self.shares.errands.push(write);
+        }
+        if queue.is_unused(now_us) {
+            return Err(ErrorCode::NotLeaderOrFollower);
+        }
+        let deadline_us = if has_more { Some(0) } else { queue.next_deadline(now_us) };
+        self.shares.queues.schedule(id, deadline_us);
+        Ok(())
+    }
+
+    /// Drops a queue. The requests that wait for it get the error.
+    fn end_queue(&mut self, turn: &mut Turn, id: QueueId, error: ErrorCode) {
+        let Some(queue) = self.shares.queues.remove(id) else { return };
+        for (_, part) in queue.acknowledgements {
+            self.settle_acknowledgements(turn, part, queue.id, Err((error, error.message())));
+        }
+        queue.fetches.into_iter().for_each(|part| self.fail_share_fetch(turn, part, queue.id, error));
+    }
+
+    pub(super) fn on_queue_read(&mut self, turn: &mut Turn, id: QueueId, stored: Outcome) {
+        let Some(queue) = self.shares.queues.change(id) else { return };
+        let is_same = stored.state_epoch == queue.state_epoch && stored.start_offset >= 0;
+        match (stored.error, &queue.records) {
+            // Fetches stay empty meanwhile. Kafka's consumer would take this error for a fatal one.
+            (ErrorCode::CoordinatorNotAvailable, _) => self.shares.errands.push(queue.read(turn, id)),
+            (ErrorCode::None, Some(_)) if is_same => queue.phase = Phase::Serving,
+            (ErrorCode::None, Some(_)) => self.end_queue(turn, id, ErrorCode::NotLeaderOrFollower),
+            (ErrorCode::None, None) => {
+                queue.state_epoch = stored.state_epoch;
+                queue.phase = if stored.start_offset < 0 { Phase::Choosing } else { Phase::Serving };
+                let (settings, now_us) = (queue.config.settings, turn.now.monotonic_us);
+                queue.records = (stored.start_offset >= 0)
+                    .then(|| SharePartition::load(settings, stored.start_offset, &stored.batches, now_us));
+            }
+            (error, _) => {
+                let error = self.queue_error(turn, id, error).unwrap_or(ErrorCode::UnknownServerError);
+                self.end_queue(turn, id, error);
+            }
+        }
+    }
+
+    pub(super) fn on_queue_written(&mut self, turn: &mut Turn, id: QueueId, outcome: &Outcome) {
+        let Some(queue) = self.shares.queues.change(id) else { return };
+        queue.records.iter_mut().for_each(|records| records.end_write(!outcome.error.is_error()));
+        if !outcome.error.is_error() {
+            return;
+        }
+        queue.next_write_us = turn.after_ms(RETRY_MS);
+        match self.queue_error(turn, id, outcome.error) {
+            Some(error) => self.end_queue(turn, id, error),
+            None => self.fail_acknowledgements(turn, id),
+        }
+    }
+
+    /// The error for clients if the coordinator's error means that the queue is out of date. Other errors are logged.
+    fn queue_error(&mut self, turn: &mut Turn, id: QueueId, error: ErrorCode) -> Option<ErrorCode> {
+        match error {
+            ErrorCode::FencedLeaderEpoch | ErrorCode::FencedStateEpoch => {
+                Some(ErrorCode::NotLeaderOrFollower)
+            }
+            ErrorCode::UnknownTopicOrPartition => Some(error),
+            // The state was deleted, or the group has never been assigned the partition.
+            ErrorCode::InvalidRequest => Some(ErrorCode::UnknownServerError),
+            _ => {
+                let queue = self.shares.queues.get(id)?;
+                let name = self.partitions.get(&queue.id)?.name();
+                turn.log(
+                    Level::Warning,
+                    format!("{name}: the state of share group {} is unavailable: {error}", queue.group),
+                );
+                None
+            }
+        }
+    }
+}

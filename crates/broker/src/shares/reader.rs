@@ -1,0 +1,250 @@
+//! Lends a log to a share partition. It reads only the headers of batches, and the response has ranges of the log's
+//! files. Records are read only for a group whose delivery times are in their headers.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::sync::{Arc, Weak};
+
+use platform::{File, FileSlice, Time};
+use protocol::{ErrorCode, Records, RecordsPart};
+use records::{HEADER_SIZE, Header, Record};
+use share_partition::{Batch, Log};
+use storage::AbortedTransaction;
+use types::Offset;
+
+use crate::log::ReplicaLog;
+
+/// The header with a record's time, in milliseconds since 1970.
+const DELIVER_AT: &[u8] = b"barnabas.deliver.at";
+/// The header with a record's delay, in milliseconds after its timestamp.
+const DELIVER_AFTER: &[u8] = b"barnabas.deliver.after";
+
+/// The bytes of one read. They hold the headers of many small batches.
+const WINDOW_BYTES: u64 = 8 << 10;
+/// How many reads look ahead for headers.
+const WINDOWS_MAX: usize = 8;
+/// One acquisition looks at no more batches, and at no more bytes of records, so that it cannot block the shard.
+const BATCHES_MAX: usize = 10_000;
+const INSPECTED_BYTES_MAX: usize = 4 << 20;
+/// The largest size of one decompressed batch.
+pub(super) const BATCH_BYTES_MAX: usize = 100 << 20;
+
+/// What a queue remembers of its log from one acquisition to the next.
+#[derive(Default)]
+pub(super) struct Headers {
+    /// The file of `batches`. A queue must not keep it open.
+    file: Option<Weak<dyn File>>,
+    /// Consecutive batches with their positions in the file.
+    batches: VecDeque<(Batch, u64)>,
+    /// The offsets of the batch whose records were read last.
+    inspected: Range<i64>,
+    /// The records of that batch that have a time, by offset. The times are in milliseconds since 1970.
+    times: Vec<(i64, i64)>,
+}
+
+pub(super) struct Reader<'a> {
+    log: &'a mut ReplicaLog,
+    headers: &'a mut Headers,
+    upper_bound: Offset,
+    hides_aborted: bool,
+    now: Time,
+    /// The last batch of `batch_at`.
+    current: Option<(Range<i64>, FileSlice)>,
+    included: Vec<FileSlice>,
+    batch_count: usize,
+    inspected_bytes: usize,
+    error: Option<ErrorCode>,
+}
+
+impl<'a> Reader<'a> {
+    pub fn new(
+        log: &'a mut ReplicaLog,
+        headers: &'a mut Headers,
+        upper_bound: Offset,
+        hides_aborted: bool,
+        now: Time,
+    ) -> Reader<'a> {
+        let (current, included, error) = (None, Vec::new(), None);
+        Reader {
+            log,
+            headers,
+            upper_bound,
+            hides_aborted,
+            now,
+            current,
+            included,
+            batch_count: 0,
+            inspected_bytes: 0,
+            error,
+        }
+    }
+
+    /// The included batches, and the error that has ended the acquisition.
+    pub fn finish(mut self) -> (Records, Option<ErrorCode>) {
+        let records = match self.included.len() {
+            0 | 1 => self.included.pop().map_or(Records::Empty, Records::File),
+            _ => Records::Many(self.included.into_iter().map(RecordsPart::File).collect()),
+        };
+        (records, self.error)
+    }
+
+    fn remembered(&mut self, offset: i64) -> Option<Batch> {
+        let batches = &mut self.headers.batches;
+        batches.front().filter(|(first, _)| first.offsets.start <= offset)?;
+        let (batch, position) =
+            batches.get(batches.partition_point(|(batch, _)| batch.offsets.end <= offset))?;
+        let file = self.headers.file.as_ref()?.upgrade()?;
+        self.current =
+            Some((batch.offsets.clone(), FileSlice { file, position: *position, size: batch.size }));
+        Some(batch.clone())
+    }
+
+    /// Reads the headers of the batches from `offset` on, and returns the first batch.
+    fn read_headers(&mut self, offset: i64) -> Result<Option<Batch>, ErrorCode> {
+        let read = self.log.stored.read(Offset(offset), u64::MAX, self.upper_bound, true);
+        let Some(slice) = read.map_err(|error| error.error_code())?.slice else {
+            return Ok(Some(gap(offset..self.upper_bound.0)));
+        };
+        let found = scan(&slice)?;
+        let end = found.last().map_or(Offset(offset), |(header, _)| parsed(header).next_offset());
+        let aborted = match self.hides_aborted {
+            true => self
+                .log
+                .stored
+                .aborted_transactions(Offset(offset), end)
+                .map_err(|_| ErrorCode::KafkaStorageError)?,
+            false => Vec::new(),
+        };
+        let batches = &mut self.headers.batches;
+        batches.clear();
+        for (header, position) in &found {
+            let (header, next) =
+                (parsed(header), batches.back().map_or(offset, |(last, _)| last.offsets.end));
+            if next < header.base_offset().0 {
+                batches.push_back((gap(next..header.base_offset().0), *position));
+            }
+            let offsets = header.base_offset().0..header.next_offset().0;
+            let is_hidden = header.is_control() || is_aborted(&header, &aborted);
+            batches.push_back((Batch { offsets, size: header.size() as u64, is_hidden }, *position));
+        }
+        self.headers.file = Some(Arc::downgrade(&slice.file));
+        Ok(self.remembered(offset))
+    }
+
+    /// Reads the times of the records in the current batch. A batch that cannot be decoded has none.
+    fn inspect(&mut self, offsets: Range<i64>, slice: &FileSlice) -> Result<(), ErrorCode> {
+        let bytes = slice.read().map_err(|_| ErrorCode::KafkaStorageError)?;
+        (self.headers.inspected, self.headers.times) = (offsets, Vec::new());
+        self.inspected_bytes += bytes.len();
+        if let Ok(batch) = records::Batch::exact(&bytes)
+            && let Ok(data) = batch.data(BATCH_BYTES_MAX)
+        {
+            self.inspected_bytes += data.len();
+            let records = batch.records(&data).map_while(Result::ok);
+            self.headers
+                .times
+                .extend(records.filter_map(|record| Some((record.offset.0, delivery_time(&record)?))));
+        }
+        Ok(())
+    }
+}
+
+impl Log for Reader<'_> {
+    fn batch_at(&mut self, offset: i64) -> Option<Batch> {
+        self.batch_count += 1;
+        if offset >= self.upper_bound.0 || self.batch_count > BATCHES_MAX {
+            return None;
+        }
+        self.remembered(offset)
+            .or_else(|| self.read_headers(offset).map_err(|error| self.error = Some(error)).ok()?)
+    }
+
+    fn delays(&mut self, wanted: Range<i64>) -> Option<Vec<(i64, u64)>> {
+        let (offsets, slice) = self.current.clone()?;
+        if self.headers.inspected != offsets {
+            if self.inspected_bytes > INSPECTED_BYTES_MAX {
+                return None;
+            }
+            self.inspect(offsets, &slice).map_err(|error| self.error = Some(error)).ok()?;
+        }
+        let times = &self.headers.times;
+        let from = &times[times.partition_point(|(offset, _)| *offset < wanted.start)..];
+        let waits =
+            from.iter().take_while(|(offset, _)| *offset < wanted.end).filter_map(|(offset, at_ms)| {
+                let wait_ms =
+                    u64::try_from(at_ms.saturating_sub(self.now.wall_ms)).ok().filter(|ms| *ms > 0)?;
+                // `u64::MAX` is not a time: it stands for the absence of a timer.
+                Some((
+                    *offset,
+                    self.now.monotonic_us.saturating_add(wait_ms.saturating_mul(1000)).min(u64::MAX / 2),
+                ))
+            });
+        Some(waits.collect())
+    }
+
+    fn include(&mut self) {
+        let Some((_, slice)) = self.current.clone() else { return };
+        let is_before = |last: &&mut FileSlice| {
+            Arc::ptr_eq(&last.file, &slice.file) && last.position + last.size == slice.position
+        };
+        match self.included.last_mut().filter(is_before) {
+            Some(last) => last.size += slice.size,
+            None => self.included.push(slice),
+        }
+    }
+}
+
+fn gap(offsets: Range<i64>) -> Batch {
+    Batch { offsets, size: 0, is_hidden: true }
+}
+
+/// The headers of the first batches in a slice, with their positions.
+fn scan(slice: &FileSlice) -> Result<Vec<([u8; HEADER_SIZE], u64)>, ErrorCode> {
+    let (mut found, mut position, end) = (Vec::new(), slice.position, slice.position + slice.size);
+    let (mut buffer, mut last_size) = ([0; WINDOW_BYTES as usize], 0);
+    for _ in 0..WINDOWS_MAX {
+        if position >= end {
+            break;
+        }
+        let wanted = if last_size > WINDOW_BYTES / 2 { HEADER_SIZE as u64 } else { WINDOW_BYTES };
+        let window = &mut buffer[..wanted.min(end - position) as usize];
+        let filled = slice.file.read_at(window, position).map_err(|_| ErrorCode::KafkaStorageError)?;
+        let start = position;
+        while let Some(rest) = window[..filled].get((position - start) as usize..)
+            && let Some(header) = Header::parse(rest).map_err(|_| ErrorCode::CorruptMessage)?
+        {
+            last_size = header.size() as u64;
+            if position + last_size > end {
+                return Err(ErrorCode::CorruptMessage);
+            }
+            found.push((*header.bytes(), position));
+            position += last_size;
+        }
+    }
+    Ok(found)
+}
+
+fn parsed(header: &[u8; HEADER_SIZE]) -> Header<'_> {
+    Header::parse(header).ok().flatten().expect("`scan` has parsed it")
+}
+
+fn is_aborted(header: &Header<'_>, aborted: &[AbortedTransaction]) -> bool {
+    let has_batch = |one: &AbortedTransaction| {
+        one.producer_id == header.producer_id()
+            && (one.first_offset..one.last_offset).contains(&header.base_offset())
+    };
+    header.is_transactional() && aborted.iter().any(has_batch)
+}
+
+/// The latest time that the headers of a record name. A value that is no decimal number is ignored.
+fn delivery_time(record: &Record<'_>) -> Option<i64> {
+    let times = record.headers.iter().filter_map(|header| {
+        let base_ms = match header.key {
+            DELIVER_AT => 0,
+            DELIVER_AFTER => record.timestamp,
+            _ => return None,
+        };
+        Some(std::str::from_utf8(header.value?).ok()?.trim().parse::<i64>().ok()?.saturating_add(base_ms))
+    });
+    times.max()
+}

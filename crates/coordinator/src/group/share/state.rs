@@ -1,0 +1,174 @@
+//! The state of a share group. Each kind of record has one field, and `apply` is the only code that changes these
+//! fields. Commands, the replay of the log and the undoing of a failed write all go through it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem::replace;
+
+use protocol::records::group::*;
+use protocol::{ErrorCode, Str};
+use types::Uuid;
+
+use super::task::RunningTask;
+use crate::group::consumer::{FIRST_EPOCH, Partitions, recount, set};
+use crate::group::entry::Membership;
+use crate::group::groups::Groups;
+use crate::group::journal::{Edit, Undo};
+use crate::group::modern::Refusal;
+use crate::group::topic_hash::metadata_hash;
+use crate::runtime::Topics;
+
+/// The metadata that a member has sent about itself. Its topic names are sorted and distinct.
+pub(crate) type Member = ShareGroupMemberMetadataValue;
+
+/// The epoch of a member and the partitions that it was told.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Current {
+    pub epoch: i32,
+    pub previous_epoch: i32,
+    pub assigned: Partitions,
+}
+
+/// What the share coordinators have for one topic of the group.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct TopicStates {
+    pub name: Str,
+    /// The partitions whose state may exist.
+    pub initializing: BTreeSet<i32>,
+    pub initialized: BTreeSet<i32>,
+    /// True if the states of the topic are to be deleted. Some may be gone already.
+    pub is_deleting: bool,
+}
+
+pub(crate) type States = BTreeMap<Uuid, TopicStates>;
+
+/// A new value for one part of a group's state. A `Str` is a member id, and `None` removes that entry.
+#[derive(Debug)]
+pub(crate) enum Update {
+    Epoch(ShareGroupMetadataValue),
+    TargetEpoch(ShareGroupTargetAssignmentMetadataValue),
+    States(States),
+    Member(Str, Option<Member>),
+    Target(Str, Option<Partitions>),
+    Current(Str, Option<Current>),
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct ShareGroup {
+    pub(super) id: Str,
+    pub(super) metadata: ShareGroupMetadataValue,
+    pub(super) target_metadata: ShareGroupTargetAssignmentMetadataValue,
+    pub(super) states: States,
+    pub(super) members: BTreeMap<Str, Member>,
+    pub(super) targets: BTreeMap<Str, Partitions>,
+    pub(super) currents: BTreeMap<Str, Current>,
+
+    /// When each member's session ends, in monotonic microseconds.
+    pub(super) session_deadlines: BTreeMap<Str, u64>,
+    /// When the group's timer is due. Never later than the end of any session.
+    pub(super) timer_us: Option<u64>,
+    /// How many members subscribe to each topic.
+    pub(super) subscribed_topics: BTreeMap<Str, u32>,
+    /// The `Topics::version` for which the epoch and the states are known to need no change.
+    pub(super) checked_version: Option<i64>,
+    pub(super) task: Option<RunningTask>,
+}
+
+impl ShareGroup {
+    pub(super) fn new(id: &Str) -> Box<ShareGroup> {
+        let mut group = Box::new(ShareGroup { id: id.detached(), ..Default::default() });
+        (group.metadata.epoch, group.target_metadata.assignment_epoch) = (FIRST_EPOCH, FIRST_EPOCH);
+        group
+    }
+
+    pub(super) fn is_assigned(&self) -> bool {
+        self.metadata.epoch <= self.target_metadata.assignment_epoch
+    }
+
+    pub(super) fn raise_epoch(&mut self, edit: &mut Edit, topics: &dyn Topics) {
+        let metadata_hash = metadata_hash(self.subscribed_topics.keys(), topics);
+        let epoch = self.metadata.epoch.saturating_add(1);
+        self.change(Update::Epoch(ShareGroupMetadataValue { epoch, metadata_hash }), edit);
+        edit.rebalances += 1;
+    }
+
+    /// Removes members. Keep the order of the tombstones: Kafka refuses to load them in any other.
+    pub(super) fn remove_members(&mut self, ids: &[Str], edit: &mut Edit, topics: &dyn Topics) {
+        for id in ids {
+            self.change(Update::Current(id.clone(), None), edit);
+            self.change(Update::Target(id.clone(), None), edit);
+            self.change(Update::Member(id.clone(), None), edit);
+        }
+        self.raise_epoch(edit, topics);
+    }
+
+    /// Changes the states, and forgets deleted topics. The share coordinators remove those by themselves.
+    pub(super) fn change_states(
+        &mut self,
+        edit: &mut Edit,
+        topics: &dyn Topics,
+        change: impl FnOnce(&mut States),
+    ) {
+        let mut states = self.states.clone();
+        change(&mut states);
+        states.retain(|id, topic| {
+            let has_states =
+                topic.is_deleting || !topic.initializing.is_empty() || !topic.initialized.is_empty();
+            has_states && topics.name(*id).is_some()
+        });
+        self.change(Update::States(states), edit);
+    }
+
+    /// Applies an update, and adds to `edit` both the record to write and the update that undoes it.
+    pub(super) fn change(&mut self, update: Update, edit: &mut Edit) {
+        edit.records.push(update.record(&self.id));
+        edit.undo.push(Undo::Share(self.apply(update)));
+    }
+
+    /// Applies an update and returns the update that undoes it.
+    pub fn apply(&mut self, update: Update) -> Update {
+        if !matches!(update, Update::Current(..)) {
+            self.checked_version = None;
+        }
+        match update {
+            Update::Epoch(new) => Update::Epoch(replace(&mut self.metadata, new)),
+            Update::TargetEpoch(new) => Update::TargetEpoch(replace(&mut self.target_metadata, new)),
+            Update::States(new) => Update::States(replace(&mut self.states, new)),
+            Update::Member(id, new) => {
+                let old = set(&mut self.members, &id, new);
+                let [old_names, new_names] = [old.as_ref(), self.members.get(&id)]
+                    .map(|member| member.into_iter().flat_map(|member| &member.subscribed_topic_names));
+                recount(&mut self.subscribed_topics, old_names, new_names);
+                Update::Member(id, old)
+            }
+            Update::Target(id, new) => Update::Target(id.clone(), set(&mut self.targets, &id, new)),
+            Update::Current(id, new) => Update::Current(id.clone(), set(&mut self.currents, &id, new)),
+        }
+    }
+}
+
+impl Groups {
+    pub fn share(&mut self, id: &Str) -> Option<&mut ShareGroup> {
+        if let Membership::Share(group) = &mut self.by_id.get_mut(id)?.membership {
+            Some(group)
+        } else {
+            None
+        }
+    }
+
+    /// Finds a share group. With an `edit`, a group that does not exist is created.
+    pub(super) fn find_share(
+        &mut self,
+        id: &Str,
+        edit: Option<&mut Edit>,
+    ) -> Result<&mut ShareGroup, Refusal> {
+        if let Some(edit) = edit.filter(|_| self.by_id.get(id).is_none_or(|group| group.is_unused())) {
+            self.entry(id).replace_membership(id, Membership::Share(ShareGroup::new(id)), edit);
+        }
+        let message = match self.by_id.get_mut(id).map(|entry| &mut entry.membership) {
+            Some(Membership::Share(group)) => return Ok(group),
+            Some(_) => format!("Group {id:.1000} is not a share group."),
+            None => format!("Group {id:.1000} not found."),
+        };
+        Err(Refusal::new(ErrorCode::GroupIdNotFound, message))
+    }
+}

@@ -1,0 +1,36 @@
+//! The configs of dead letters, under the names of Kafka 4.4 (KIP-1191), and of delays. Kafka 4.3 lacks them, so
+//! DescribeConfigs lists them only where they are set.
+
+use crate::configs::definition::*;
+
+pub(crate) static GROUP: &[Definition] = &[
+    string("errors.deadletterqueue.topic.name", Text("")).internal().doc(
+        "Topic that gets a dead letter for each record that a share group gives up. Needs share.version 2.",
+    ),
+    boolean("errors.deadletterqueue.copy.record.enable", Text("false"))
+        .internal()
+        .doc("Whether a dead letter has the key and the value of its record."),
+    long("barnabas.share.retry.delay.ms", Text("0")).at_least(0).internal().doc(
+        "How long a released record waits before its second delivery. The time doubles with each delivery.",
+    ),
+    long("barnabas.share.retry.delay.max.ms", Text("900000"))
+        .at_least(0)
+        .internal()
+        .doc("The time up to which barnabas.share.retry.delay.ms doubles."),
+    boolean("barnabas.share.delivery.times.enable", Text("false"))
+        .internal()
+        .doc("Whether the headers barnabas.deliver.at and barnabas.deliver.after delay a record."),
+];
+
+pub(crate) static TOPIC: &[Definition] = &[boolean("errors.deadletterqueue.group.enable", Text("false"))
+    .internal()
+    .doc("Whether share groups may write their dead letters to this topic.")];
+
+pub(crate) static BROKER: &[Definition] = &[
+    boolean("errors.deadletterqueue.auto.create.topics.enable", Text("false"))
+        .internal()
+        .doc("Whether the broker creates a share group's topic for dead letters if it is missing."),
+    string("errors.deadletterqueue.topic.name.prefix", Text("dlq."))
+        .internal()
+        .doc("The text with which the name of a topic for dead letters must begin."),
+];

@@ -1,0 +1,26 @@
+//! A share partition (KIP-932): what one share group has done with each record of one partition. It is a pure state
+//! machine. The partition's leader lends it the time and the log, and stores its changes at the share coordinator.
+//!
+//! ```text
+//!   Delayed <--> Available --> Acquired --> Complete     (accepted; rejected or at its delivery limit)
+//!      ^             ^            |  |          ^
+//!      +-------------+------------+  +--> Archiving      (the same with dead letters: waits for its letter)
+//!        released, or the lock ends
+//! ```
+//!
+//! A change takes effect in memory at once and is never undone. An acknowledgement is answered when its change is stored.
+
+mod acknowledge;
+mod acquire;
+mod partition;
+mod settings;
+mod spans;
+#[cfg(test)]
+mod tests;
+mod unwritten;
+
+pub use acknowledge::{AcknowledgeType, Acknowledgement, Refusal};
+pub use acquire::{Batch, Demand, Log};
+pub use partition::{DeadLetter, SharePartition, Sizes};
+pub use settings::Settings;
+pub use unwritten::{StateWrite, Version};

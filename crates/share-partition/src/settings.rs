@@ -1,0 +1,63 @@
+//! The configs of a share group that its share partitions follow.
+
+/// The configs of one group. A change applies to the next acquisition or acknowledgement.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Settings {
+    /// `share.record.lock.duration.ms`
+    pub lock_duration_ms: i32,
+    /// `share.delivery.count.limit`
+    pub delivery_limit: i16,
+    /// `share.partition.max.record.locks`
+    pub locks_max: i64,
+    /// `share.renew.acknowledge.enable`
+    pub allows_renewal: bool,
+    /// Whether a record that the group gives up needs a dead letter (KIP-1191).
+    pub has_dead_letters: bool,
+    /// The delay after a record's first delivery. It doubles with each further delivery. 0 means no delay.
+    pub retry_delay_ms: i64,
+    pub retry_delay_ms_max: i64,
+    /// Whether the headers of a record can delay its first delivery.
+    pub has_delivery_times: bool,
+}
+
+impl Default for Settings {
+    fn default() -> Settings {
+        Settings {
+            lock_duration_ms: 30_000,
+            delivery_limit: 5,
+            locks_max: 2_000,
+            allows_renewal: true,
+            has_dead_letters: false,
+            retry_delay_ms: 0,
+            retry_delay_ms_max: 900_000,
+            has_delivery_times: false,
+        }
+    }
+}
+
+impl Settings {
+    pub(crate) fn has_delays(&self) -> bool {
+        self.retry_delay_ms > 0 || self.has_delivery_times
+    }
+
+    pub(crate) fn lock_end_us(&self, now_us: u64) -> u64 {
+        after_ms(now_us, self.lock_duration_ms.into())
+    }
+
+    /// When a record may be delivered again after this many deliveries. `None` means at once.
+    pub(crate) fn retry_at_us(&self, deliveries: i16, now_us: u64) -> Option<u64> {
+        (self.retry_delay_ms > 0 && deliveries > 0).then(|| {
+            let doubled = self.retry_delay_ms.saturating_mul(1 << (deliveries - 1).min(62));
+            after_ms(now_us, doubled.min(self.retry_delay_ms_max.max(self.retry_delay_ms)))
+        })
+    }
+
+    /// A record with this many deliveries may be the one that makes its consumers fail.
+    pub(crate) fn suspect_deliveries(&self) -> i16 {
+        (self.delivery_limit - self.delivery_limit / 2).max(2)
+    }
+}
+
+fn after_ms(now_us: u64, ms: i64) -> u64 {
+    now_us.saturating_add(u64::try_from(ms).unwrap_or(0).saturating_mul(1000))
+}

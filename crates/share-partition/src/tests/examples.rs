@@ -1,0 +1,149 @@
+//! One example for each rule. An acquired range is written as first offset, last offset and delivery count.
+
+use protocol::ErrorCode;
+use protocol::messages::share_acknowledge_request::AcknowledgementBatch;
+
+use super::{TestLog, demand};
+use crate::AcknowledgeType::{self, Accept, Reject, Release, Renew};
+use crate::{Acknowledgement, Demand, Settings, SharePartition};
+
+const SECOND: u64 = 1_000_000;
+
+struct Case {
+    partition: SharePartition,
+    log: TestLog,
+}
+
+impl Case {
+    fn new(settings: Settings, batches: &[i64]) -> Case {
+        Case { partition: SharePartition::load(settings, 0, &[], 0), log: TestLog::of(batches) }
+    }
+
+    fn acquire(&mut self, mut demand: Demand) -> Vec<(i64, i64, i16)> {
+        let now_us = self.log.now_us;
+        let ranges = self.partition.acquire(&"m".into(), &mut demand, &mut self.log, now_us);
+        ranges.iter().map(|range| (range.first_offset, range.last_offset, range.delivery_count)).collect()
+    }
+
+    fn acknowledge(&mut self, first: i64, last: i64, kind: AcknowledgeType) -> ErrorCode {
+        let one = Acknowledgement { offsets: first..last + 1, kind };
+        self.partition
+            .acknowledge("m", &[one], self.log.now_us)
+            .err()
+            .map_or(ErrorCode::None, |(error, _)| error)
+    }
+
+    fn at(&mut self, now_us: u64) -> &mut Case {
+        self.log.now_us = now_us;
+        self.partition.on_timer(now_us);
+        self
+    }
+}
+
+#[test]
+fn the_demand_shapes_the_acquired_ranges() {
+    for (wanted, expected) in [
+        (demand(500, false), vec![(0, 29, 1)]),
+        (demand(11, false), vec![(0, 19, 1)]),
+        (demand(11, true), vec![(0, 10, 1)]),
+        (Demand { range_size: 15, ..demand(500, false) }, vec![(0, 19, 1), (20, 29, 1)]),
+        (Demand { range_size: 1, ..demand(500, true) }, vec![(0, 29, 1)]),
+        (Demand { bytes: 1, ..demand(500, false) }, vec![(0, 9, 1)]),
+        (Demand { bytes: 25, ..demand(500, false) }, vec![(0, 19, 1)]),
+        (Demand { bytes: 9, has_records: true, ..demand(500, false) }, vec![]),
+    ] {
+        assert_eq!(Case::new(Settings::default(), &[10, 10, 10]).acquire(wanted), expected, "{wanted:?}");
+    }
+}
+
+#[test]
+fn the_oldest_record_limits_the_window() {
+    let mut case = Case::new(Settings { locks_max: 100, ..Settings::default() }, &[60, 60, 60]);
+    assert_eq!(case.acquire(demand(500, true)), [(0, 99, 1)]);
+    case.acknowledge(1, 99, Accept);
+    assert_eq!(case.partition.next_offset(), None);
+    case.acknowledge(0, 0, Release);
+    assert_eq!(case.acquire(demand(500, true)), [(0, 0, 2)]);
+    case.acknowledge(0, 0, Reject);
+    assert_eq!(case.acquire(demand(500, true)), [(100, 179, 1)]);
+}
+
+#[test]
+fn suspect_records_come_in_halves_and_at_last_alone() {
+    let mut case = Case::new(Settings::default(), &[10]);
+    for expected in [(0, 9, 1), (0, 9, 2), (0, 9, 3), (0, 4, 4), (0, 0, 5), (1, 1, 5)] {
+        assert_eq!(case.acquire(demand(500, false)), [expected]);
+        case.acknowledge(expected.0, expected.1, Release);
+    }
+    assert_eq!(case.partition.start_offset(), 2);
+}
+
+#[test]
+fn a_renewal_starts_the_lock_again() {
+    let mut case = Case::new(Settings::default(), &[2]);
+    case.acquire(demand(2, true));
+    assert_eq!(case.at(20 * SECOND).acknowledge(1, 1, Renew), ErrorCode::None);
+    assert_eq!(case.at(30 * SECOND).acquire(demand(2, true)), [(0, 0, 2)]);
+    assert_eq!(case.at(50 * SECOND).acknowledge(1, 1, Accept), ErrorCode::InvalidRecordState);
+    assert_eq!(case.acknowledge(0, 2, Accept), ErrorCode::InvalidRequest);
+    case.partition.settings.allows_renewal = false;
+    assert_eq!(case.acknowledge(0, 0, Renew), ErrorCode::InvalidRecordState);
+}
+
+#[test]
+fn the_delay_doubles_up_to_its_limit() {
+    let settings = Settings { retry_delay_ms: 1_000, retry_delay_ms_max: 3_000, ..Settings::default() };
+    let mut case = Case::new(settings, &[1]);
+    for due in [1, 3, 6, 9] {
+        assert_eq!(case.acquire(demand(1, true)).len(), 1);
+        case.acknowledge(0, 0, Release);
+        assert_eq!(case.at(due * SECOND - 1).acquire(demand(1, true)), []);
+        case.at(due * SECOND);
+    }
+}
+
+#[test]
+fn many_delayed_records_do_not_hold_up_one_that_is_due() {
+    let mut case = Case::new(Settings { has_delivery_times: true, ..Settings::default() }, &[1_000; 101]);
+    case.log.due_us.extend((0..100_000).map(|offset| (offset, SECOND + offset as u64 / 10)));
+    assert_eq!(case.acquire(demand(1, true)), [(100_000, 100_000, 1)]);
+    assert_eq!(case.log.included, vec![100_000..101_000; 1]);
+    assert_eq!(case.at(SECOND).acquire(demand(11, true)), [(0, 9, 1), (100_001, 100_001, 1)]);
+}
+
+#[test]
+fn acknowledgements_in_order_write_only_the_start_offset() {
+    let mut case = Case::new(Settings::default(), &[3]);
+    case.acquire(demand(3, true));
+    case.acknowledge(0, 0, Accept);
+    case.acknowledge(1, 1, Accept);
+    let write = case.partition.begin_write().expect("a write");
+    assert_eq!((write.start_offset, write.batches.len()), (2, 0));
+}
+
+#[test]
+fn malformed_batches_are_refused() {
+    let parse = |batches: &[(i64, i64, &[i8])], may_renew| {
+        let batch = |&(first_offset, last_offset, types): &(i64, i64, &[i8])| AcknowledgementBatch {
+            first_offset,
+            last_offset,
+            acknowledge_types: types.to_vec(),
+        };
+        Acknowledgement::parse(&batches.iter().map(batch).collect::<Vec<_>>(), may_renew)
+            .ok()
+            .map(|all| all.len())
+    };
+    assert_eq!(parse(&[(0, 2, &[1, 1, 2]), (3, 9, &[2]), (10, 10, &[4])], true), Some(3));
+    assert_eq!(parse(&[(0, i64::MAX, &[1])], false), Some(1));
+    for batches in [
+        &[(1, 0, &[1i8][..])][..],
+        &[(i64::MIN, i64::MAX, &[1])],
+        &[(0, 5, &[1]), (5, 6, &[1])],
+        &[(0, 0, &[])],
+        &[(0, 2, &[1, 1])],
+        &[(0, 0, &[5])],
+        &[(0, 0, &[4])],
+    ] {
+        assert_eq!(parse(batches, false), None, "{batches:?}");
+    }
+}
