@@ -114,7 +114,6 @@ impl Case {
             share_fetch_request::FetchPartition {
                 partition_index,
                 acknowledgement_batches: batches.collect(),
-                ..Default::default()
             }
         };
         let partitions = (0..self.partitions).map(partition).collect();

@@ -31,6 +31,10 @@ impl Clock {
         Clock { pace, since: 0, shown_us: 0, offset_ms: 0 }
     }
 
+    pub fn pace(&self) -> u64 {
+        self.pace
+    }
+
     fn monotonic_us(&self, now: u64) -> u64 {
         self.shown_us + (now - self.since) * self.pace / NORMAL_PACE
     }

@@ -317,6 +317,9 @@ impl World {
 
     /// Lets a client program run, and carries out its commands.
     pub fn run_program(&mut self, client: usize, run: impl FnOnce(&mut dyn Program, &mut ClientContext<'_>)) {
+        if self.model.queues.is_used {
+            self.machines.iter().for_each(|machine| self.model.queues.note_clock(&machine.clock, self.now));
+        }
         let wall_ms = self.client_wall_ms();
         let one = &mut self.clients[client];
         let link = one.link.and_then(|id| self.network.links.get(&id));

@@ -30,6 +30,7 @@ use crate::invariants::moves::Moves;
 use crate::invariants::ownership::Ownership;
 use crate::invariants::permissions::Permissions;
 use crate::invariants::placement::Placement;
+use crate::invariants::queues::Queues;
 use crate::invariants::quotas::Quotas;
 use crate::invariants::reassignments::Reassignments;
 use crate::invariants::replica_progress::ReplicaProgress;
@@ -148,6 +149,7 @@ pub struct Model {
     pub survival: Survival,
     pub reassignments: Reassignments,
     pub moves: Moves,
+    pub queues: Queues,
     pub quotas: Quotas,
     pub registrations: Registrations,
     /// The broker that is added during the run, if there is one.

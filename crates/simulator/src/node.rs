@@ -9,7 +9,7 @@ use actor::config::{Limits, Listener, LogDirectoryConfig, NodeConfig, Settings};
 use actor::event::{ActorId, Effect, Event, ShardId};
 use broker::{Directories, Shard, ShardLogs, ShardOptions, open_directories, start_directories};
 use metadata::configs::StaticConfig;
-use metadata::features::{ELIGIBLE_LEADER_REPLICAS_VERSION, MetadataVersion};
+use metadata::features::{ELIGIBLE_LEADER_REPLICAS_VERSION, MetadataVersion, SHARE_DEAD_LETTERS, SHARE_VERSION};
 use platform::memory::MemoryFileSystem;
 use platform::{FileSystem, Random, Time};
 use quorum::format::{FormatOptions, InitialVoters, bootstrap, format};
@@ -46,6 +46,8 @@ pub struct Cluster {
     pub metadata_version: MetadataVersion,
     /// Level of `eligible.leader.replicas.version` at the beginning.
     pub eligible_leaders: i16,
+    /// Whether the run has a queue, which needs the level of `share.version` with dead letters.
+    pub has_queue: bool,
     /// How many logs of a directory are synced individually at shutdown. Any further logs are covered by one sync of
     /// the whole directory.
     pub logs_synced_alone: usize,
@@ -226,7 +228,8 @@ impl Machine {
         let named: Vec<(PathBuf, Uuid)> =
             named.map(|(at, path)| (path.clone(), directory_id(index, formats, at))).collect();
         let version = cluster.metadata_version;
-        let levels = [(ELIGIBLE_LEADER_REPLICAS_VERSION.into(), cluster.eligible_leaders)];
+        let mut levels = vec![(ELIGIBLE_LEADER_REPLICAS_VERSION.into(), cluster.eligible_leaders)];
+        levels.extend(cluster.has_queue.then(|| (SHARE_VERSION.into(), SHARE_DEAD_LETTERS)));
         let options = FormatOptions {
             node_id: node_id(index),
             cluster_id: CLUSTER.into(),
@@ -386,6 +389,7 @@ fn properties(index: MachineIndex, paths: &[PathBuf], cluster: &Cluster) -> BTre
         ("broker.heartbeat.interval.ms", "400".into()),
     ];
     given.extend(crate::clients::application::broker_properties());
+    given.extend(crate::clients::queues::broker_properties().filter(|_| cluster.has_queue));
     if let Some(bytes) = cluster.snapshot_bytes {
         given.push(("metadata.log.max.record.bytes.between.snapshots", bytes.to_string()));
         given.push(("metadata.max.retention.bytes", bytes.to_string()));

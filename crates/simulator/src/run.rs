@@ -97,6 +97,7 @@ pub fn run(options: Options) -> Report {
         metadata_version,
         names_voters: may_name && random.one_in(2),
         eligible_leaders: if nodes > 1 && random.one_in(4) || !records_directories { 0 } else { 1 },
+        has_queue: crate::clients::queues::is_used(options.seed),
         logs_synced_alone: [0, 1, 3, 16][random.below(4) as usize],
         open_files: open_files(options.seed),
         snapshot_bytes: (adds_broker && added_broker_random.one_in(2))
@@ -154,6 +155,7 @@ pub fn run(options: Options) -> Report {
     crate::clients::copying::add_clients(&mut world, options.seed);
     crate::clients::application::add_clients(&mut world, options.seed);
     crate::clients::acls::add_clients(&mut world, options.seed);
+    crate::clients::queues::add_clients(&mut world, options.seed);
     world.run();
     Report {
         events: world.events,

@@ -32,7 +32,7 @@ const OPTIONS: &[OptionDefinition] = &[
         "time",
         "time",
         "A timestamp, or -1 or latest, -2 or earliest, -3 or max-timestamp, -4 or earliest-local, -5 or latest-tiered, -6 \
-         or earliest-pending-upload.",
+         or earliest-pending-upload. The last three are for tiered storage. Without it, -4 is the same as -2.",
     )
     .default_value("latest"),
     flag("exclude-internal-topics", "Excludes internal topics."),
@@ -77,6 +77,11 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
         let wanted: Vec<(TopicAndPartition, i64)> =
             topic_partitions.into_iter().map(|topic_partition| (topic_partition, timestamp)).collect();
         let mut found = crate::admin::offsets(&admin, &wanted).await?;
+        if let Some((name, _)) = SENTINELS[4..].iter().find(|(_, value)| *value == timestamp)
+            && found.values().all(|offset| matches!(offset, Ok(..0)))
+        {
+            eprintln!("No partition has an offset for {name}. It needs tiered storage, which Barnabas does not have.");
+        }
         for ((topic, partition), _) in &wanted {
             match found.remove(&(topic.clone(), *partition)) {
                 Some(Ok(offset)) if offset >= 0 => say!("{topic}:{partition}:{offset}"),

@@ -22,6 +22,7 @@ mod new_topic_client;
 mod observer;
 mod offsets;
 mod producer;
+pub mod queues;
 mod quorum_admin;
 mod reassigner;
 mod standalone_consumer;

@@ -28,6 +28,7 @@ pub mod ownership;
 pub mod permissions;
 pub mod placement;
 pub mod producers;
+pub mod queues;
 pub mod quotas;
 pub mod reassignments;
 pub mod replica_progress;

@@ -1,0 +1,65 @@
+//! A queue: the `owner` fills a topic with jobs and reads the dead letters, and the `worker`s of a share group accept,
+//! release, reject or ignore the jobs. `invariants/queues` has the promises.
+
+mod owner;
+mod setup;
+mod worker;
+
+use platform::Random;
+use types::TopicIdPartition;
+
+use super::Program;
+use crate::commands::ClientContext;
+use crate::invariants::queues::{DELIVERY_LIMIT, LOCK_MS, PARTITIONS};
+use crate::world::{Client, MachineIndex, SECOND, World, WorldEvent};
+
+/// How long a client waits for an answer before it closes the connection.
+const REQUEST_TIMEOUT: u64 = 3 * SECOND / 2;
+
+/// Every seventh seed has a queue. The remainder is one that no seed in `tests/seeds.rs` with a found bug has.
+pub fn is_used(seed: u64) -> bool {
+    seed % 7 == 2
+}
+
+pub fn add_clients(world: &mut World, seed: u64) {
+    if !is_used(seed) {
+        return;
+    }
+    let mut random = Random::new(seed ^ 0x09e0_5eed_0000_0000);
+    world.model.queues.is_used = true;
+    world.model.queues.retry_delay_ms = [0, 1500][random.below(2) as usize];
+    let workers = (0..2 * PARTITIONS).map(|index| Box::new(worker::Worker::new(index % PARTITIONS)) as _);
+    for program in workers.chain([Box::<owner::Owner>::default() as Box<dyn Program>]) {
+        world.schedule(1, WorldEvent::Wake { client: world.clients.len(), token: 0 });
+        world.clients.push(Client { program, link: None, random: random.fork(), token: 0 });
+    }
+}
+
+/// Short times, so that a run has expired locks, snapshots of the state, and a pruned log.
+pub fn broker_properties() -> impl Iterator<Item = (&'static str, String)> {
+    let numbers = [
+        ("group.share.record.lock.duration.ms", LOCK_MS),
+        ("group.share.min.record.lock.duration.ms", LOCK_MS),
+        ("group.share.delivery.count.limit", DELIVERY_LIMIT as u64),
+        ("group.share.partition.max.record.locks", 100),
+        ("share.coordinator.snapshot.update.records.per.snapshot", 20),
+        ("share.coordinator.cold.partition.snapshot.interval.ms", 2000),
+        ("share.coordinator.state.topic.prune.interval.ms", 1500),
+        ("share.coordinator.write.timeout.ms", 1000),
+    ];
+    numbers.into_iter().map(|(name, number)| (name, number.to_string()))
+}
+
+fn jobs_partition(api: &ClientContext<'_>, partition: i32) -> Option<TopicIdPartition> {
+    Some(TopicIdPartition { topic_id: api.model.queues.topic_id?, partition })
+}
+
+/// The leader of a partition, or a random node if it has none.
+fn leader_of(api: &mut ClientContext<'_>, partition: Option<TopicIdPartition>) -> MachineIndex {
+    let leader = partition.and_then(|id| api.model.partitions.get(&id)?.leader);
+    leader.unwrap_or_else(|| api.random.below(api.model.nodes as u64) as usize)
+}
+
+fn report(api: &mut ClientContext<'_>, result: Result<(), String>) {
+    api.model.violations.extend(result.err().filter(|_| api.model.queues.is_checked));
+}

@@ -1,0 +1,182 @@
+//! Invariants of a share group that has dead letters and delays.
+//!
+//! - A record whose acceptance or rejection was confirmed is never delivered again.
+//! - While one leader has the partition, a record is not delivered to a second consumer within its lock.
+//! - No record is delivered before its time, or before its retry delay has passed, whatever crashes meanwhile.
+//! - In the end each record is accepted or has one dead letter, never both. A record that no consumer has rejected has
+//!   a letter only after as many deliveries as the limit allows.
+//!
+//! A deposed leader may still deliver from its memory, as in Kafka. So deliveries count only if the node was the newest
+//! leader from the request to the response.
+
+use std::collections::BTreeMap;
+
+use metadata::image::{ConfigResource, MetadataImage};
+use types::{TopicIdPartition, Uuid};
+
+use crate::clock::{Clock, NORMAL_PACE};
+
+pub const GROUP: &str = "workers";
+pub const TOPIC: &str = "jobs";
+pub const DEAD_LETTER_TOPIC: &str = "dlq.jobs";
+pub const PARTITIONS: i32 = 2;
+pub const LOCK_MS: u64 = 1000;
+pub const DELIVERY_LIMIT: i16 = 3;
+
+pub const ACCEPT: i8 = 1;
+pub const RELEASE: i8 = 2;
+pub const REJECT: i8 = 3;
+
+/// A partition and an offset.
+pub type JobId = (i32, i64);
+
+/// A client, and the number of its share session.
+pub type Session = (usize, u64);
+
+#[derive(Clone, Copy, Debug)]
+pub struct Delivery {
+    pub session: Session,
+    pub count: i16,
+    /// When the fetch was sent.
+    pub asked_at: u64,
+    /// The leader epoch and `Model::restarts`, if they were the same from the request to the response.
+    pub leadership: Option<(i32, u64)>,
+}
+
+#[derive(Debug, Default)]
+struct Job {
+    is_delayed: bool,
+    /// The last delivery, until its consumer acknowledges it.
+    holder: Option<Delivery>,
+    may_be_accepted: bool,
+    may_be_rejected: bool,
+    /// The confirmed acceptance or rejection, and when the confirmation arrived.
+    settled: Option<(i8, u64)>,
+    /// The delivery count of the last confirmed release, and when the release was sent.
+    released: Option<(i16, u64)>,
+    /// The offset of the dead letter.
+    letter: Option<i64>,
+}
+
+#[derive(Default)]
+pub struct Queues {
+    pub is_used: bool,
+    /// True if no crash in this run can lose acknowledged records of the topics. Otherwise nothing is checked.
+    pub is_checked: bool,
+    pub retry_delay_ms: u64,
+    pub topic_id: Option<Uuid>,
+    pub dead_letter_partition: Option<TopicIdPartition>,
+    jobs: BTreeMap<JobId, Job>,
+    /// Deliveries within a lock, with their times. They are wrong if the holder's session turns out to be alive.
+    suspicions: Vec<(Session, u64, JobId)>,
+    /// The highest pace that a node's clocks have had, and the lowest and highest sum of their jumps.
+    pace_max: u64,
+    jumps_ms: (i64, i64),
+    /// No node can have believed that it is later.
+    latest_wall_ms: i64,
+}
+
+impl Queues {
+    pub fn update_topics(&mut self, image: &MetadataImage, is_lossless: bool) {
+        let id = |name| image.topics.by_name(name).map(|topic| topic.id);
+        self.topic_id = id(TOPIC);
+        self.dead_letter_partition = id(DEAD_LETTER_TOPIC).map(|topic_id| TopicIdPartition { topic_id, partition: 0 });
+        let offsets = image.properties(&ConfigResource::topic("__consumer_offsets"));
+        self.is_checked = self.topic_id.is_some() && (is_lossless || offsets.contains_key("flush.messages"));
+    }
+
+    pub fn note_clock(&mut self, clock: &Clock, now: u64) {
+        self.pace_max = self.pace_max.max(clock.pace());
+        self.jumps_ms = (self.jumps_ms.0.min(clock.offset_ms), self.jumps_ms.1.max(clock.offset_ms));
+        let wall_ms = clock.time(now).wall_ms - clock.offset_ms + self.jumps_ms.1;
+        self.latest_wall_ms = self.latest_wall_ms.max(wall_ms);
+    }
+
+    /// Whether a clock has been set back so far that a delayed record may not be due by the end of the run.
+    pub fn may_be_late(&self) -> bool {
+        self.jumps_ms.0 < -3000
+    }
+
+    /// The shortest time in which a node's clock can advance by so many milliseconds.
+    fn at_least_us(&self, ms: u64) -> u64 {
+        ms * 990 * NORMAL_PACE / self.pace_max.max(NORMAL_PACE)
+    }
+
+    pub fn on_produced(&mut self, id: JobId, is_delayed: bool) {
+        self.jobs.entry(id).or_default().is_delayed = is_delayed;
+    }
+
+    /// `due_ms` is the time in the record's header, or 0.
+    pub fn on_delivered(&mut self, now: u64, id: JobId, due_ms: i64, new: Delivery) -> Result<(), String> {
+        let (lock_us, delay_us) = (self.at_least_us(LOCK_MS), self.at_least_us(self.retry_delay_ms));
+        let job = self.jobs.entry(id).or_default();
+        if !(1..=DELIVERY_LIMIT).contains(&new.count) {
+            return Err(format!("job {id:?} has the delivery count {}", new.count));
+        }
+        if due_ms > self.latest_wall_ms + 1 {
+            return Err(format!("job {id:?} was delivered {} ms early", due_ms - self.latest_wall_ms));
+        }
+        if new.leadership.is_none() {
+            return Ok(());
+        }
+        if let Some((kind, _)) = job.settled.filter(|(_, at)| *at < new.asked_at) {
+            return Err(format!("job {id:?} was delivered again after an acknowledgement of type {kind}"));
+        }
+        if job.released.is_some_and(|(count, at)| new.count > count && now < at + delay_us) {
+            return Err(format!("job {id:?} was delivered again within its retry delay"));
+        }
+        if let Some(old) = job.holder.replace(new)
+            && old.leadership == new.leadership
+            && old.count <= new.count
+            && now < old.asked_at.min(new.asked_at) + lock_us
+        {
+            self.suspicions.push((old.session, now, id));
+        }
+        Ok(())
+    }
+
+    /// Called when a session has served a request that was sent at `asked_at`.
+    pub fn on_session_alive(&mut self, session: Session, asked_at: u64) -> Result<(), String> {
+        match self.suspicions.iter().find(|(of, at, _)| *of == session && *at <= asked_at) {
+            Some((.., id)) => Err(format!("job {id:?} was delivered twice within its lock")),
+            None => Ok(()),
+        }
+    }
+
+    pub fn on_acknowledging(&mut self, id: JobId, kind: i8) {
+        let job = self.jobs.entry(id).or_default();
+        job.holder = None;
+        job.may_be_accepted |= kind == ACCEPT;
+        job.may_be_rejected |= kind == REJECT;
+    }
+
+    /// Called when an acknowledgement of the delivery `count`, sent at `asked_at`, is confirmed.
+    pub fn on_acknowledged(&mut self, (asked_at, now): (u64, u64), id: JobId, kind: i8, count: i16) {
+        let job = self.jobs.entry(id).or_default();
+        match kind {
+            RELEASE => job.released = Some((count, asked_at)),
+            _ => job.settled = Some((kind, now)),
+        }
+    }
+
+    pub fn on_letter(&mut self, offset: i64, id: JobId, count: i16) -> Result<(), String> {
+        let job = self.jobs.entry(id).or_default();
+        if let Some(other) = job.letter.replace(offset).filter(|other| *other != offset) {
+            return Err(format!("job {id:?} has two dead letters, at {other} and {offset}"));
+        }
+        match job.may_be_rejected || count == DELIVERY_LIMIT {
+            true => Ok(()),
+            false => Err(format!("job {id:?} was given up after {count} deliveries")),
+        }
+    }
+
+    /// The first record that has not come to a proper end.
+    pub fn unfinished(&self) -> Option<String> {
+        let is_finished = |job: &Job| match job.settled {
+            Some((kind, _)) => job.letter.is_some() == (kind == REJECT),
+            None => job.letter.is_some() || job.may_be_accepted || job.is_delayed && self.may_be_late(),
+        };
+        let (id, job) = self.jobs.iter().find(|(_, job)| !is_finished(job))?;
+        Some(format!("job {id:?} must be either accepted or a dead letter: {job:?}"))
+    }
+}
