@@ -10,13 +10,16 @@ use clap::Args;
 
 use crate::shell::{cargo, root};
 
-const STEPS: [&str; 34] = [
+const STEPS: &[&str] = &[
     "sim --planted",
     "sim --nodes 3 --planted",
     "sim --nodes 3 --seeds 15000 --keep-going",
     "sim --nodes 5 --seeds 2000 --keep-going",
     "sim --nodes 7 --seeds 300 --keep-going",
     "sim --seeds 10000 --keep-going",
+    "sim --streams --planted",
+    "sim --streams --nodes 3 --seeds 1000 --keep-going",
+    "sim --nodes 3 --first 1000000 --seeds 1000 --keep-going",
     "fuzz",
     "quorum-referee",
     "group-referee",
@@ -25,6 +28,7 @@ const STEPS: [&str; 34] = [
     "dsl-referee",
     "console-referee",
     "console-bench",
+    "services-bench",
     "schema-registry",
     "schema-registry --broker kafka",
     "quotas",
@@ -43,6 +47,8 @@ const STEPS: [&str; 34] = [
     "exactly-once copy",
     "exactly-once rust-streams mixed-streams --minutes 10",
     "exactly-once rust-streams mixed-streams --minutes 10 --protocol classic",
+    "exactly-once smoke-test",
+    "exactly-once smoke-test --protocol classic",
     "exactly-once rust-streams --minutes 1 --subject kafka",
     "chaos",
 ];
@@ -62,13 +68,13 @@ impl Full {
         let (path, tree) = (root().join("target/full"), tree()?);
         let mut passed = if self.again { Vec::new() } else { passed(&path, &tree) };
         if self.list {
-            for step in STEPS {
+            for &step in STEPS {
                 println!("{} cargo xtask {step}", if has(&passed, step) { "passed" } else { "to do " });
             }
             return Ok(());
         }
         let mut failed = Vec::new();
-        for step in STEPS {
+        for &step in STEPS {
             if has(&passed, step) {
                 println!("==> {step}: passed before for these files");
                 continue;

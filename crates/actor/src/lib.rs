@@ -17,6 +17,7 @@ pub mod metrics;
 pub mod peers;
 pub mod requests;
 pub mod response_error;
+pub mod schemas;
 pub mod served_apis;
 pub mod share_part;
 pub mod turn;

@@ -20,11 +20,15 @@ Look at a cluster in a browser, or reach it with curl:
                                             Plain `barnabas` has them too, and prints their address
 
 Keep the schemas of Avro, Protobuf and JSON records:
-  schema-registry [FILE]                    a registry with Confluent's API and properties, on 127.0.0.1:8081
+  schema-registry [FILE]                    a registry with Confluent's API and properties, on 127.0.0.1:8081.
+                                            `barnabas --schema-registry` runs it inside the node
 
 Try a cluster of several nodes on this machine:
   cluster start|status|stop                 for example: barnabas cluster start --nodes 3
                                             status --watch shows leaders, lag and in-sync replicas every second
+
+Try Kafka Streams for Rust:
+  streams-demo word-count                   counts the words in streams-plaintext-input, as Kafka's own demo does
 
 Short forms for topics and groups:
   topics list|create|describe|alter|delete  for example: barnabas topics create orders --partitions 3
@@ -50,7 +54,7 @@ Kafka's tools, with the same options (the prefix kafka- is optional):
   kafka-metadata-shell  kafka-replica-verification  kafka-transactions  kafka-streams-groups
   kafka-acls  kafka-broker-api-versions  kafka-client-metrics  kafka-delegation-tokens  kafka-producer-perf-test
   kafka-consumer-perf-test  kafka-e2e-latency  kafka-verifiable-producer  kafka-verifiable-consumer
-  kafka-run-class
+  kafka-streams-application-reset  kafka-run-class
 
 Set up your shell:
   links DIR                                 creates kafka-topics.sh and Kafka's other script names in DIR

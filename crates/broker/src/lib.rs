@@ -22,6 +22,7 @@ mod routing;
 pub mod shard;
 mod shares;
 mod transactions;
+mod validation;
 mod watch;
 
 pub use directories::{

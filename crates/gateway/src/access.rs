@@ -7,10 +7,12 @@ use axum::http::header::AUTHORIZATION;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode};
 use barnabas_http::{Credentials, KeepAlive};
-use client::messages::DescribeClusterRequest;
+use barnabas_schema_client::Registry;
+use client::messages::metadata_request::MetadataRequestTopic;
+use client::messages::{DescribeClusterRequest, MetadataRequest};
 use client::{AclOperation, Admin, Cluster};
 
-use crate::logins::{Login, TRUST_TIME};
+use crate::logins::Login;
 use crate::{ApiError, Gateway, Target};
 
 /// A caller's login at the cluster that the path's `{cluster_id}` names, or else at the first cluster.
@@ -31,6 +33,11 @@ impl Access {
 
     pub fn target(&self) -> &Target {
         &self.login.target
+    }
+
+    /// The cluster's schema registry, if one is configured. Its methods block, so call them inside [`Registry::run`].
+    pub fn registry(&self) -> Option<&Registry> {
+        self.login.registry.as_ref()
     }
 
     /// The one value of this type for this login. It is dropped when no request has used the login for five minutes and
@@ -57,11 +64,25 @@ impl Access {
         Ok(operations & 1 << operation as i8 != 0)
     }
 
+    /// Whether the cluster allows the caller to write to at least one of these topics. They need not exist.
+    pub async fn may_write_one_of(&self, topics: &[&str]) -> Result<bool, ApiError> {
+        let topic = |name: &&str| MetadataRequestTopic { name: Some((*name).into()), ..Default::default() };
+        let request = MetadataRequest {
+            topics: Some(topics.iter().map(topic).collect()),
+            allow_auto_topic_creation: false,
+            include_topic_authorized_operations: true,
+            ..Default::default()
+        };
+        // Without a right to describe the topic, the operations are `i32::MIN`, which has no such bit.
+        let topics = self.admin().call(&request).await?.topics;
+        Ok(topics.iter().any(|one| one.topic_authorized_operations & 1 << AclOperation::Write as i8 != 0))
+    }
+
     /// Ends when the cluster refuses the caller's credentials. A response that takes long races with it, because a broker
     /// keeps the connections of a deleted user open.
     pub async fn revoked(self) -> ApiError {
         loop {
-            tokio::time::sleep(TRUST_TIME / 4).await;
+            tokio::time::sleep(self.target().trust_time / 4).await;
             match self.login.confirm().await {
                 Err(error) if error.status == StatusCode::UNAUTHORIZED => return error,
                 _ => {}

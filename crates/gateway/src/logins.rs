@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use aws_lc_rs::digest::{Context, SHA256};
 use barnabas_http::Credentials;
+use barnabas_schema_client::Registry;
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use client::{Cluster, Error, ErrorCode};
@@ -18,8 +19,6 @@ use crate::{ApiError, Target, lock};
 
 /// A login that nobody uses is dropped after this time, with its connections and caches.
 const IDLE_TIME: Duration = Duration::from_secs(300);
-/// A broker keeps the connections of a deleted user open, so the credentials are tried again after this time.
-pub const TRUST_TIME: Duration = Duration::from_secs(45);
 const LOGINS_MAX: usize = 1000;
 /// The number of logins that are tried at the same time.
 const ATTEMPTS_MAX: usize = 8;
@@ -34,6 +33,7 @@ pub struct Login {
     pub cluster_id: String,
     pub principal: String,
     pub shared: Shared,
+    pub registry: Option<Registry>,
     used: Mutex<Instant>,
     accepted: Mutex<Instant>,
 }
@@ -42,7 +42,7 @@ impl Login {
     /// Notes that the login is in use. Tries its credentials again if the cluster has not accepted them lately.
     pub async fn confirm(&self) -> Result<(), ApiError> {
         let now = Instant::now();
-        if self.target.needs_login() && now >= *lock(&self.accepted) + TRUST_TIME {
+        if self.target.needs_login() && now >= *lock(&self.accepted) + self.target.trust_time {
             self.own_connections().any().await.map_err(failure)?;
             *lock(&self.accepted) = now;
         }
@@ -121,6 +121,7 @@ impl Logins {
             cluster_id,
             principal: principal(credentials),
             shared: Shared::default(),
+            registry: target.registry.as_ref().map(|registry| registry.of_caller(credentials)),
             used: Mutex::new(Instant::now()),
             accepted: Mutex::new(Instant::now()),
         });

@@ -1,6 +1,6 @@
 //! What the records of the topic add up to. Every node applies the same records in the same order. No schema is parsed here.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use schemas::wire::Guid;
 
 use crate::config::{Config, Mode};
 use crate::content::Content;
-use crate::record::{Record, Version};
+use crate::record::{Entry, Raw, Record, Version};
 use crate::subject::{self, DEFAULT_CONTEXT, GLOBAL};
 
 /// A subject and the number of a version.
@@ -25,6 +25,8 @@ pub struct State {
     references: BTreeSet<(Place, Place)>,
     pub configs: BTreeMap<String, Config>,
     pub modes: BTreeMap<String, Mode>,
+    /// Pairs of our key and another spelling of it that still has a value in the topic.
+    foreign_keys: BTreeSet<(Vec<u8>, Vec<u8>)>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -32,15 +34,17 @@ pub struct Context {
     pub is_listed: bool,
     /// The highest id that a record has had, also if it is deleted.
     pub id_max: i32,
-    pub schemas: BTreeMap<i32, Registered>,
+    pub schemas: HashMap<i32, Registered>,
     by_guid: BTreeSet<(Guid, i32)>,
 }
 
 /// The schema of an id, as long as a version has it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Registered {
-    pub guid: Guid,
     pub content: Arc<Content>,
+    /// A copy of the version that had the id first, which spares most look-ups a second search. It is current as long as
+    /// `places` has it.
+    pub origin: Version,
     pub places: BTreeSet<Place>,
 }
 
@@ -55,6 +59,10 @@ impl Context {
 impl Version {
     pub fn place(&self) -> Place {
         (self.subject.clone(), self.number)
+    }
+
+    pub fn is_at(&self, place: &Place) -> bool {
+        self.number == place.1 && self.subject == place.0
     }
 
     fn targets(&self) -> impl Iterator<Item = Place> {
@@ -72,7 +80,12 @@ impl State {
     }
 
     /// Refuses a record that would give an id a second schema.
-    pub fn apply(&mut self, record: Record) -> Result<(), String> {
+    pub fn apply(&mut self, Entry { record, foreign_key, is_tombstone }: Entry) -> Result<(), String> {
+        match foreign_key.map(|foreign| (record.key(), foreign)) {
+            Some(pair) if is_tombstone => _ = self.foreign_keys.remove(&pair),
+            Some(pair) => _ = self.foreign_keys.insert(pair),
+            None => {}
+        }
         match record {
             Record::Schema(version) => return self.put(version),
             Record::SchemaTombstone(subject, number) => self.remove(&(subject, number)),
@@ -81,9 +94,10 @@ impl State {
             Record::Mode(subject, Some(mode)) => _ = self.modes.insert(subject, mode),
             Record::Mode(subject, None) => _ = self.modes.remove(&subject),
             Record::DeleteSubject(subject, last) => {
-                let subject: Arc<str> = subject.into();
-                let deleted = self.versions.range_mut((subject.clone(), i32::MIN)..=(subject, last));
-                deleted.for_each(|(_, version)| version.is_deleted = true);
+                let deleted = self.live(&subject).take_while(|version| version.number <= last);
+                let deleted: Vec<Version> =
+                    deleted.map(|each| Version { is_deleted: true, ..each.clone() }).collect();
+                return deleted.into_iter().try_for_each(|version| self.put(version));
             }
             Record::ClearSubject(scope) => {
                 let deleted: Vec<Place> =
@@ -96,26 +110,46 @@ impl State {
         Ok(())
     }
 
+    /// The bytes to write for the records. A tombstone is written with each spelling of its key. Otherwise compaction would
+    /// keep the record of the older spelling, and what was deleted would return.
+    pub fn encode(&self, records: &[Record]) -> Vec<Raw> {
+        let mut encoded = Vec::new();
+        for record in records {
+            let (key, value) = (record.key(), record.value());
+            if value.is_none() {
+                let spellings = self.foreign_keys.range((key.clone(), Vec::new())..);
+                encoded.extend(spellings.take_while(|pair| pair.0 == key).map(|pair| (pair.1.clone(), None)));
+            }
+            encoded.push((key, value));
+        }
+        encoded
+    }
+
     fn put(&mut self, mut version: Version) -> Result<(), String> {
         let (place, id) = (version.place(), version.id);
         let context = subject::context(&place.0);
         let known = self.context(context).and_then(|context| context.schemas.get(&id));
-        if let Some(known) = known {
-            if known.content.schema != version.content.schema {
+        if let Some(Registered { origin: known, .. }) = known {
+            let has_same_text = known.content.schema == version.content.schema;
+            if !has_same_text && !known.content.is_respelled_as(&version.content.schema) {
                 return Err(format!("the id {id} belongs to another schema"));
-            } else if known.content == version.content {
+            } else if !has_same_text || known.content == version.content {
                 version.content = known.content.clone();
             }
+            version.guid = known.guid;
         }
         self.remove(&place);
         let context = self.contexts.entry(context.to_owned()).or_default();
         let registered = context.schemas.entry(id).or_insert_with(|| Registered {
-            guid: version.content.guid(),
             content: version.content.clone(),
+            origin: version.clone(),
             places: BTreeSet::new(),
         });
+        if registered.origin.is_at(&place) {
+            registered.origin = version.clone();
+        }
         registered.places.insert(place.clone());
-        context.by_guid.insert((registered.guid, id));
+        context.by_guid.insert((version.guid, id));
         context.id_max = context.id_max.max(id);
         self.references.extend(version.targets().map(|target| (target, place.clone())));
         self.versions.insert(place, version);
@@ -131,7 +165,7 @@ impl State {
         let Some(registered) = context.schemas.get_mut(&version.id) else { return };
         registered.places.remove(place);
         if registered.places.is_empty() {
-            context.by_guid.remove(&(registered.guid, version.id));
+            context.by_guid.remove(&(version.guid, version.id));
             context.schemas.remove(&version.id);
         }
     }
@@ -191,21 +225,14 @@ impl State {
         self.contexts.iter().map(|(name, context)| (name.as_str(), context))
     }
 
-    pub fn guid(&self, version: &Version) -> Guid {
-        let registered =
-            self.context(subject::context(&version.subject)).and_then(|each| each.schemas.get(&version.id));
-        registered.map_or_else(|| version.content.guid(), |registered| registered.guid)
-    }
-
-    /// A name without a context that the default context lacks means the subject of the first context that has it.
-    pub fn anywhere(&self, name: String) -> String {
-        if subject::context(&name) != DEFAULT_CONTEXT
-            || self.contexts.len() < 2 && self.context(DEFAULT_CONTEXT).is_some()
-        {
-            return name;
+    /// The subject of this name in the first context that has one, if the name has no context and the default one lacks it.
+    pub fn in_other_context(&self, name: &str) -> Option<String> {
+        let has_others = self.contexts.keys().any(|context| context != DEFAULT_CONTEXT);
+        if !has_others || subject::context(name) != DEFAULT_CONTEXT {
+            return None;
         }
-        let candidates = self.contexts.keys().map(|context| subject::join(context, &name));
-        candidates.into_iter().find(|candidate| self.versions(candidate).next().is_some()).unwrap_or(name)
+        let mut candidates = self.contexts.keys().map(|context| subject::join(context, name));
+        candidates.find(|candidate| self.versions(candidate).next().is_some()).filter(|found| found != name)
     }
 
     /// The config that applies: that of the subject, else of its context, else the one above all contexts.

@@ -13,6 +13,7 @@ use crate::invariants::added_broker::{AddedBroker, Registrations};
 use crate::invariants::commits::Commits;
 use crate::invariants::compaction;
 use crate::invariants::confirmed_topics::ConfirmedTopics;
+use crate::invariants::counts::Counts;
 use crate::invariants::deliveries::Deliveries;
 use crate::invariants::exactly_once::ExactlyOnce;
 use crate::invariants::failover::Failover;
@@ -35,6 +36,7 @@ use crate::invariants::quotas::Quotas;
 use crate::invariants::reassignments::Reassignments;
 use crate::invariants::replica_progress::ReplicaProgress;
 use crate::invariants::retention::CommittedEnds;
+use crate::invariants::schema_ids::SchemaIds;
 use crate::invariants::sessions::Sessions;
 use crate::invariants::survival::Survival;
 use crate::invariants::votes::Votes;
@@ -131,6 +133,8 @@ pub struct Model {
     pub logs: BTreeMap<TopicIdPartition, Log>,
     pub commits: Commits,
     pub compaction: compaction::History,
+    pub schema_ids: SchemaIds,
+    pub counts: Counts,
     pub deliveries: Deliveries,
     pub exactly_once: ExactlyOnce,
     pub ownership: Ownership,

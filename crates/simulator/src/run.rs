@@ -49,6 +49,8 @@ pub struct Options {
     pub nodes: Option<usize>,
     /// Number of shards of each node; drawn from the seed if `None`.
     pub shards: Option<u16>,
+    /// Whether a Streams application runs, in place of the copiers and of the application that only holds partitions.
+    pub runs_streams: bool,
     /// Whether to keep a human-readable log of all events.
     pub keeps_log: bool,
     /// With `keeps_log`, the log also has the file system calls on paths that contain this text.
@@ -102,6 +104,7 @@ pub fn run(options: Options) -> Report {
         open_files: open_files(options.seed),
         snapshot_bytes: (adds_broker && added_broker_random.one_in(2))
             .then(|| 2000 + added_broker_random.below(20_000)),
+        has_schema_registry: crate::schema_registry::exists(options.seed),
         settings,
     });
     let machine = |(index, disk): (usize, u64)| {
@@ -152,9 +155,14 @@ pub fn run(options: Options) -> Report {
         _ => add_clients_of_cluster(&mut world, &mut random),
     }
     crate::clients::over_quota::add_clients(&mut world, options.seed);
-    crate::clients::copying::add_clients(&mut world, options.seed);
-    crate::clients::application::add_clients(&mut world, options.seed);
+    if options.runs_streams {
+        crate::clients::counting::add_clients(&mut world, options.seed);
+    } else {
+        crate::clients::copying::add_clients(&mut world, options.seed);
+        crate::clients::application::add_clients(&mut world, options.seed);
+    }
     crate::clients::acls::add_clients(&mut world, options.seed);
+    crate::schema_registry::add_clients(&mut world, options.seed);
     crate::clients::queues::add_clients(&mut world, options.seed);
     world.run();
     Report {
@@ -375,6 +383,7 @@ impl World {
         }
         self.active_machines().into_iter().for_each(|machine| self.check_retention(machine));
         self.active_machines().into_iter().for_each(|machine| self.check_compacted_log(machine));
+        self.active_machines().into_iter().for_each(|machine| self.check_validated_log(machine));
         if self.is_cluster() {
             return self.compare();
         }

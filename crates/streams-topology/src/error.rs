@@ -44,9 +44,22 @@ pub enum Error {
     Failed(#[from] Failed),
 }
 
+/// The error of a serde or a processor whose outside service is down. The record may be right, so `ErrorHandler::Resume`
+/// does not skip it, and it gets no dead letter.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct Outage(#[source] pub BoxError);
+
+impl Outage {
+    /// Whether an outage is among the causes of `error`.
+    pub fn has_caused(error: &(dyn std::error::Error + 'static)) -> bool {
+        std::iter::successors(Some(error), |error| error.source()).take(32).any(|error| error.is::<Outage>())
+    }
+}
+
 /// The error that stopped a task, and where it happened.
 #[derive(Clone, Debug, thiserror::Error)]
-#[error("task {task} failed in {node}{}: {source}", place(metadata.as_ref()))]
+#[error("task {task} failed in {node}{}: {source}{}", place(metadata.as_ref()), self.advice())]
 pub struct Failed {
     /// The task.
     pub task: TaskId,
@@ -60,6 +73,19 @@ pub struct Failed {
     pub source: Arc<dyn std::error::Error + Send + Sync>,
 }
 
-fn place(metadata: Option<&RecordMetadata>) -> String {
+impl Failed {
+    /// A record that a source cannot read stops every later start too, so the message names the way past it.
+    fn advice(&self) -> &'static str {
+        match (self.stage, self.source.downcast_ref()) {
+            (Stage::Deserialization, Some(Error::Serde { .. })) if !Outage::has_caused(&*self.source) => {
+                ". To skip such records, set deserialization.exception.handler=LogAndContinueExceptionHandler"
+            }
+            _ => "",
+        }
+    }
+}
+
+/// Where a record was read, as a part of a sentence.
+pub(crate) fn place(metadata: Option<&RecordMetadata>) -> String {
     metadata.map_or(String::new(), |at| format!(" at offset {} of {}-{}", at.offset, at.topic, at.partition))
 }

@@ -6,15 +6,13 @@
 mod config;
 mod error;
 mod events;
-#[cfg(test)]
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod global;
 mod instance;
 mod lookups;
 mod member;
 mod metrics;
-pub mod rules;
+#[cfg(feature = "http")]
+mod queries;
 mod signal;
 mod streams;
 mod thread;
@@ -23,13 +21,22 @@ mod warnings;
 pub use config::Config;
 pub use error::RunError;
 pub use events::{Reaction, RestoreProgress, RestoreStep, Status};
+pub use instance::Location;
 pub use metrics::{Metrics, TaskRole, TaskStatus, ThreadMetrics};
+#[cfg(feature = "http")]
+pub use queries::{Answer, QueryError, QueryOptions, QueryServer, RemoteQuery, ServedStore};
 pub use rules::handover::{Host, Hosts};
-pub use streams::{Location, Streams, run};
+pub use streams::{Streams, run};
 pub use streams_dsl::*;
+use streams_rules as rules;
 pub use streams_topology::*;
 
 /// Tests the examples in the manual of the Processor API.
 #[cfg(doctest)]
 #[doc = include_str!("../../../docs/STREAMS-PROCESSORS.md")]
 struct ProcessorsManual;
+
+/// Tests the example in the manual of queries.
+#[cfg(all(doctest, feature = "http"))]
+#[doc = include_str!("../../../docs/STREAMS-OPERATING.md")]
+struct OperatingManual;

@@ -1,16 +1,21 @@
 //! The handle of a running instance.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
+use std::task::Poll;
+use std::time::{Duration, Instant};
 
-use client::TopicPartition;
+use futures_util::{Stream, StreamExt, stream};
 use streams_state::State;
 use streams_topology::{Queries, Query, Topology};
 use tokio::signal::unix::{SignalKind, signal};
 
+use crate::config::Settings;
 use crate::instance::Shared;
-use crate::{Config, Host, Hosts, Metrics, RunError, Status, warnings};
+use crate::{Config, Host, Hosts, Location, Metrics, RunError, Status, warnings};
+
+/// A signal that follows the first within this time is a copy of it. `timeout`, for example, signals its child and
+/// then the child's process group.
+const SIGNAL_COPY_TIME: Duration = Duration::from_secs(1);
 
 /// Runs a topology until Ctrl-C or SIGTERM, then commits and leaves the group. A second signal gives that up. Returns
 /// the error if the application fails. The program needs no async runtime.
@@ -23,26 +28,24 @@ pub fn run(topology: Topology, config: Config) -> Result<(), RunError> {
 /// One instance of an application. It runs on threads of its own, and any thread may use this handle. Dropping the
 /// handle stops the instance and waits for it.
 pub struct Streams {
-    shared: Arc<Shared>,
-}
-
-/// The instances that have one partition of a store.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Location {
-    /// The partition of the store.
-    pub partition: i32,
-    /// The instance that runs the task. `None` while the task moves, or if that instance has no `application.server`.
-    pub active: Option<Host>,
-    /// The instances with a copy, which may lag.
-    pub standbys: Vec<Host>,
+    pub(crate) shared: Arc<Shared>,
 }
 
 impl Streams {
     /// Checks the settings, locks the state folder and starts the threads. It does not wait for the cluster.
     pub fn start(topology: &Topology, config: &Config) -> Result<Streams, RunError> {
         let _printing = warnings::print_by_default();
-        Shared::start(topology, config).map(|shared| Streams { shared })
+        let open =
+            |settings: &Settings| State::open(&settings.state_dir, &settings.application_id, settings.state);
+        Shared::start(topology, config, open).map(|shared| Streams { shared })
+    }
+
+    /// Like `start`, without a state folder: all stores are in memory, and each start restores them from their
+    /// changelogs. A program that starts only in this way does not link the storage engine.
+    pub fn start_in_memory(topology: &Topology, config: &Config) -> Result<Streams, RunError> {
+        let _printing = warnings::print_by_default();
+        let open = |settings: &Settings| Ok(State::in_memory(settings.state));
+        Shared::start(topology, config, open).map(|shared| Streams { shared })
     }
 
     /// Removes the local state of an application that does not run. The next start restores it from the changelogs.
@@ -78,8 +81,8 @@ impl Streams {
         self.wait()
     }
 
-    /// Makes Ctrl-C and SIGTERM stop the instance. A second signal makes it fail without waiting for the cluster. From
-    /// this call on, the two signals no longer end the process.
+    /// Makes Ctrl-C and SIGTERM stop the instance. Another signal, a second or more later, makes it fail without waiting
+    /// for the cluster. From this call on, the two signals no longer end the process.
     pub fn stop_on_signal(&self) -> Result<(), RunError> {
         let _entered = self.shared.background.enter();
         let [interrupt, terminate] = [SignalKind::interrupt(), SignalKind::terminate()].map(signal);
@@ -92,10 +95,14 @@ impl Streams {
             }
         };
         let shared = Arc::clone(&self.shared);
+        let mut signals = stream::poll_fn(move |cx| match interrupt.poll_recv(cx) {
+            Poll::Pending => terminate.poll_recv(cx),
+            ready => ready,
+        });
         self.shared.background.spawn(async move {
-            tokio::select! { _ = interrupt.recv() => {}, _ = terminate.recv() => {} }
+            signals.next().await;
             shared.stop();
-            tokio::select! { _ = interrupt.recv() => {}, _ = terminate.recv() => {} }
+            next_signal_after(SIGNAL_COPY_TIME, signals).await;
             shared.give_up(RunError::Lifecycle(
                 "The instance was interrupted before its last commit.".to_owned(),
             ));
@@ -158,36 +165,38 @@ impl Streams {
 
     /// The number of partitions of a store.
     pub fn partition_count(&self, store: &str) -> Option<i32> {
-        self.shared.task_count(self.shared.plan.subtopology_of_store(store)?.id)
+        self.shared.partition_count(store)
     }
 
     /// Like `locate`, for programs whose topics have a partitioner of their own.
     pub fn locate_partition(&self, store: &str, partition: i32) -> Option<Location> {
-        let subtopology = self.shared.plan.subtopology_of_store(store)?.id;
-        self.shared.task_count(subtopology).filter(|count| (0..*count).contains(&partition))?;
-        let is_input = |input: &TopicPartition| {
-            input.partition == partition
-                && self
-                    .shared
-                    .plan
-                    .subtopology_of_topic(&input.topic)
-                    .is_some_and(|one| one.id == subtopology)
-        };
-        let holders = |hosts: &BTreeMap<Host, BTreeSet<TopicPartition>>| -> Vec<Host> {
-            hosts
-                .iter()
-                .filter(|(_, inputs)| inputs.iter().any(is_input))
-                .map(|(host, _)| host.clone())
-                .collect()
-        };
-        let (mut active, standbys) =
-            self.shared.with_hosts(|hosts| (holders(&hosts.active), holders(&hosts.standby)));
-        Some(Location { partition, active: active.pop(), standbys })
+        self.shared.locate(store, partition)
     }
 }
 
 impl Drop for Streams {
     fn drop(&mut self) {
         let _ = self.close();
+    }
+}
+
+/// Waits for the first signal that comes after `delay`.
+async fn next_signal_after(delay: Duration, mut signals: impl Stream<Item = ()> + Unpin) {
+    let start = Instant::now();
+    while signals.next().await.is_some() && start.elapsed() < delay {}
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+
+    use super::*;
+
+    #[test]
+    fn only_a_later_signal_gives_up_the_last_commit() {
+        for (delay, gives_up) in [(Duration::MAX, false), (Duration::ZERO, true)] {
+            let signals = stream::iter([()]).chain(stream::pending());
+            assert_eq!(next_signal_after(delay, signals).now_or_never().is_some(), gives_up);
+        }
     }
 }

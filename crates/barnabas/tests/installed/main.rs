@@ -3,7 +3,9 @@
 mod commands;
 mod console;
 mod outage;
+mod schemas;
 mod secrets;
 mod secured;
 mod starts;
+mod streams;
 mod user;

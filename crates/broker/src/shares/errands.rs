@@ -346,6 +346,7 @@ fn local_part(errand: &Errand, target: TopicIdPartition) -> Part {
                 acks: -1,
                 timeout_ms: PRODUCE_TIMEOUT_MS,
                 api_version,
+                connection: Default::default(),
                 producer: None,
                 items,
             })

@@ -16,8 +16,17 @@ pub fn schema_not_found(id: impl Display) -> ApiError {
     ApiError::new(40403, format!("Schema {id} not found"))
 }
 
+pub fn no_matching_schema() -> ApiError {
+    ApiError::new(40403, "Schema not found")
+}
+
 pub fn invalid_schema(reason: impl Display) -> ApiError {
     ApiError::new(42201, format!("Invalid schema: {reason}"))
+}
+
+pub fn no_schema_tags(field: &str) -> ApiError {
+    let advice = "Write the tags into the text of the schema, or into metadata.tags";
+    ApiError::new(42201, format!("This registry does not support {field}. {advice}."))
 }
 
 pub fn not_permitted(reason: impl Into<String>) -> ApiError {

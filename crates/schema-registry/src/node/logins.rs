@@ -1,12 +1,9 @@
 //! With `authentication.method=BASIC`, the cluster checks each caller's password or token, and its ACLs decide about changes.
-//! Every user may read. Who may write to a topic may register its key and value. All else needs the right to write to `_schemas`.
+//! Every user may read. A user with the right to write to a topic may register its key and value. All else needs the right to write to `_schemas`.
 
 use std::sync::Arc;
 
 use axum::http::HeaderMap;
-use client::AclOperation;
-use client::messages::MetadataRequest;
-use client::messages::metadata_request::MetadataRequestTopic;
 use gateway::{Access, ApiError, Gateway, Options, Target};
 
 use super::Node;
@@ -20,6 +17,7 @@ impl Logins {
         // Callers trust what the registry trusts, and get nothing of its own login.
         let mut properties = settings.client.clone();
         properties.retain(|name, _| !name.starts_with("sasl."));
+        let properties = settings.callers.clone().unwrap_or(properties);
         let target = Target::new("kafkastore", properties).map_err(|error| error.to_string())?;
         Ok(Logins(Gateway::new(vec![target], Options::default())))
     }
@@ -32,29 +30,13 @@ impl Logins {
 impl Node {
     pub async fn authorize(&self, access: &Access, request: &Request) -> Result<(), ApiError> {
         let is_alias =
-            |name: &String| self.state().configs.get(name).is_some_and(|config| config.alias.is_some());
+            |name: &String| self.state.read().configs.get(name).is_some_and(|config| config.alias.is_some());
         let subject = request
             .registers_in()
             .filter(|name| subject::context(name) == subject::DEFAULT_CONTEXT && !is_alias(name));
-        let own_topic = subject
-            .as_deref()
-            .and_then(|name| name.strip_suffix("-value").or_else(|| name.strip_suffix("-key")));
+        let own_topic = subject.as_deref().and_then(gateway::topic_of_subject);
         let names: Vec<&str> = own_topic.into_iter().chain([self.settings.topic.as_str()]).collect();
-        let topics = names
-            .iter()
-            .map(|name| MetadataRequestTopic { name: Some((*name).into()), ..Default::default() });
-        let question = MetadataRequest {
-            topics: Some(topics.collect()),
-            allow_auto_topic_creation: false,
-            include_topic_authorized_operations: true,
-            ..Default::default()
-        };
-        let answer = access.admin().call(&question).await?;
-        if answer
-            .topics
-            .iter()
-            .any(|topic| topic.topic_authorized_operations & 1 << AclOperation::Write as i8 != 0)
-        {
+        if access.may_write_one_of(&names).await? {
             return Ok(());
         }
         Err(ApiError::forbidden(format!(

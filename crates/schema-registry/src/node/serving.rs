@@ -3,6 +3,7 @@
 use std::io;
 use std::net::TcpListener;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use axum::Router;
@@ -12,7 +13,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use barnabas_http::{Accounts, Attempt, Certificates, KeepAlive, Limits, Security, Service};
-use gateway::ApiError;
+use gateway::{Access, ApiError};
 use serde_json::json;
 use tokio::time::timeout;
 
@@ -23,11 +24,12 @@ use crate::api::{self, Answer, Outcome, Request};
 use crate::settings::Listener;
 use crate::state::State;
 
+const NO_COORDINATOR: &str = "The change has timed out, because the cluster has no coordinator of transactions. With fewer \
+    than three brokers, lower transaction.state.log.replication.factor and transaction.state.log.min.isr on each.";
 const MEDIA_TYPES: [&str; 3] =
     ["application/vnd.schemaregistry.v1+json", "application/vnd.schemaregistry+json", "application/json"];
 /// Marks a request that another node has passed on. It is not passed on again.
 const FORWARDED: &str = "x-forward";
-const CATCH_UP_TIME: Duration = Duration::from_secs(5);
 
 pub fn security(settings: &Settings, listener: &Listener) -> Result<Option<Security>, String> {
     let certificates = listener
@@ -104,7 +106,7 @@ impl Node {
         }
         let mut access = None;
         if let Some(logins) = &self.logins {
-            access = Some(logins.check(&head.headers).await?);
+            access = Some(Box::pin(logins.check(&head.headers)).await?);
             head.extensions.get::<KeepAlive>().inspect(|connection| connection.grant());
         }
         let body = if head.method.is_safe() {
@@ -113,51 +115,78 @@ impl Node {
             gateway::read_body(body, schemas::TEXT_BYTES_MAX).await?
         };
         let request = Arc::new(Request::new(head.method.clone(), &head.uri, body));
-        if !request.may_change() {
-            return self.read(&request).await.map(response);
+        if request.may_change() {
+            // The future of a change is large, and each look-up would copy it.
+            Box::pin(self.handle_change(head, access, &request)).await
+        } else if request.method == Method::GET && request.path() == ["v1", "metadata", "id"] {
+            Ok(self.identity())
+        } else {
+            self.read(&request).await.map(response)
         }
-        if let Some(outcome) = self.work(&request, api::answer_without_change).await? {
+    }
+
+    async fn handle_change(
+        self: &Arc<Node>,
+        head: &Parts,
+        access: Option<Access>,
+        request: &Arc<Request>,
+    ) -> Result<Response, ApiError> {
+        if let Some(outcome) = self.registered_before(request).await? {
             return Ok(response(outcome));
         }
         if let Some(access) = &access {
-            self.authorize(access, &request).await?;
+            self.authorize(access, request).await?;
         }
         if !self.settings.modes_may_change && request.path().first() == Some(&"mode") {
             return Err(ApiError::new(42205, "Modes cannot change, because of mode.mutability=false"));
         }
-        timeout(self.settings.write_time, self.at_leader(head, &request)).await.unwrap_or_else(|_| {
-            match &*self.leader.borrow() {
+        timeout(self.settings.write_time, self.at_leader(head, request)).await.unwrap_or_else(
+            |_| match &*self.leader.borrow() {
                 Leader::Unknown => Err(ApiError::new(50004, "No leader was elected in time.")),
                 Leader::Missing(reason) => Err(ApiError::new(50004, format!("There is no leader: {reason}"))),
+                Leader::Own(_) if self.lacks_coordinator.load(Ordering::Relaxed) => {
+                    tracing::warn!("schema registry: {NO_COORDINATOR}");
+                    Err(ApiError::new(50002, NO_COORDINATOR))
+                }
                 _ => Err(ApiError::new(50002, "The change has timed out. It may still take effect.")),
-            }
-        })
+            },
+        )
+    }
+
+    fn identity(&self) -> Response {
+        let clusters =
+            json!({"kafka-cluster": self.cluster_id.get(), "schema-registry-cluster": self.settings.group});
+        Response::new(json!({"scope": {"path": [], "clusters": clusters}, "id": ""}).to_string().into())
     }
 
     /// What another node has just registered is found here too: a miss is answered only from the end of the topic.
     async fn read(self: &Arc<Node>, request: &Arc<Request>) -> Answer {
         let applied = *self.applied.borrow();
-        match self.read_now(request).await {
-            Err(error) if (40401..40500).contains(&error.code) => {
-                self.try_to_catch_up(CATCH_UP_TIME).await;
-                if *self.applied.borrow() == applied { Err(error) } else { self.read_now(request).await }
+        let answer = self.read_now(request).await;
+        let is_miss = match &answer {
+            Ok(outcome) => outcome.is_from_other_context,
+            Err(error) => (40401..40500).contains(&error.code),
+        };
+        if is_miss && self.has_news_after(applied).await { self.read_now(request).await } else { answer }
+    }
+
+    /// Another node may just have deleted the version that a request repeats, so this too is answered from the end of the topic.
+    async fn registered_before(
+        self: &Arc<Node>,
+        request: &Arc<Request>,
+    ) -> Result<Option<Outcome>, ApiError> {
+        let applied = *self.applied.borrow();
+        match self.work(request, api::answer_without_change).await? {
+            Some(_) if self.has_news_after(applied).await => {
+                self.work(request, api::answer_without_change).await
             }
-            Err(error)
-                if error.code == 404
-                    && request.method == Method::GET
-                    && request.path() == ["v1", "metadata", "id"] =>
-            {
-                let clusters = json!({"kafka-cluster": self.cluster_id.get(), "schema-registry-cluster": self.settings.group});
-                let body = json!({"scope": {"path": [], "clusters": clusters}, "id": ""});
-                Ok(Outcome { body: body.to_string().into_bytes(), records: Vec::new() })
-            }
-            answer => answer,
+            outcome => Ok(outcome),
         }
     }
 
     async fn read_now(self: &Arc<Node>, request: &Arc<Request>) -> Answer {
         if request.is_quick() {
-            api::answer(&self.state(), request)
+            api::answer(&self.state.read(), request)
         } else {
             self.work(request, api::answer).await?
         }
@@ -171,7 +200,10 @@ impl Node {
     ) -> Result<T, ApiError> {
         let (permit, node, request) =
             (Arc::clone(&self.workers).acquire_owned().await, Arc::clone(self), Arc::clone(request));
-        let done = tokio::task::spawn_blocking(move || (work(&node.state(), &request), drop(permit)).0);
+        let done = tokio::task::spawn_blocking(move || {
+            let _permit = permit;
+            work(&node.state.snapshot(), &request)
+        });
         done.await.map_err(|error| ApiError::new(500, error.to_string()))
     }
 
@@ -190,8 +222,7 @@ impl Node {
                 Leader::Other(url) if !head.headers.contains_key(FORWARDED) => url,
                 _ => return Err(ApiError::new(50004, "This node is not the leader.")),
             };
-            // A request that is harmless twice follows a new leader. Deleting the latest version twice is not.
-            let may_repeat = request.method != Method::DELETE;
+            let may_repeat = request.may_repeat();
             let forwarded = tokio::select! {
                 forwarded = self.forward(&url, head, request) => forwarded,
                 _ = changes.changed(), if may_repeat => continue,
@@ -205,6 +236,12 @@ impl Node {
     }
 
     async fn forward(&self, url: &str, head: &Parts, request: &Request) -> Result<Response, ApiError> {
+        // Any member of the group can claim to lead, but only a node with a trusted certificate may get a caller's password.
+        if self.own.url().starts_with("https:") && !url.starts_with("https:") {
+            let text =
+                format!("The leader at {url} has no TLS. Give all nodes the same inter.instance.protocol.");
+            return Err(ApiError::new(50003, text));
+        }
         let mut outgoing = axum::extract::Request::new(Body::from(request.body.clone()));
         *outgoing.method_mut() = head.method.clone();
         let headers = outgoing.headers_mut();
@@ -222,7 +259,7 @@ impl Node {
             .await
             .map_err(|error| failed(error.message))?;
         if status.is_success() {
-            self.try_to_catch_up(CATCH_UP_TIME).await;
+            self.try_to_catch_up().await;
         }
         Ok((status, body).into_response())
     }

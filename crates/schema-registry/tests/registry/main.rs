@@ -29,9 +29,14 @@ fn start(node: &TestNode, more: &[(&str, &str)]) -> Registry {
 
 /// Sends a POST if there is a body, and otherwise a GET.
 fn send_as(user: Option<&str>, registry: &Registry, path: &str, body: Option<Value>) -> Value {
+    send(if body.is_some() { "POST" } else { "GET" }, user, registry, path, body)
+}
+
+fn send(method: &str, user: Option<&str>, registry: &Registry, path: &str, body: Option<Value>) -> Value {
     let config = ureq::Agent::config_builder().http_status_as_error(false).proxy(None);
     let agent = config.timeout_global(Some(Duration::from_secs(120))).build().new_agent();
-    let mut request = ureq::http::Request::builder().uri(format!("{}{path}", registry.urls()[0]));
+    let mut request =
+        ureq::http::Request::builder().method(method).uri(format!("{}{path}", registry.urls()[0]));
     if let Some(user) = user {
         request = request.header(
             "authorization",
@@ -39,7 +44,7 @@ fn send_as(user: Option<&str>, registry: &Registry, path: &str, body: Option<Val
         );
     }
     let response = match body {
-        Some(body) => agent.run(request.method("POST").body(body.to_string()).unwrap()),
+        Some(body) => agent.run(request.body(body.to_string()).unwrap()),
         None => agent.run(request.body(()).unwrap()),
     };
     let mut response = response.unwrap();
@@ -111,6 +116,18 @@ fn two_leaders_never_give_a_schema_two_ids_or_an_id_two_schemas() {
     }
 }
 
+/// The deletion is acknowledged by one node while the other may not have read it yet.
+#[test]
+fn a_schema_that_another_node_has_just_deleted_is_registered_again() {
+    let node = TestNode::start_with(&QUICK_GROUPS);
+    let nodes = [start(&node, &[]), start(&node, &[("leader.eligibility", "false")])];
+    register(&nodes[0], "s", 1);
+    for version in 1..=30 {
+        assert_eq!(send("DELETE", None, &nodes[0], "/subjects/s", None), json!([version]));
+        register(&nodes[1], "s", 1);
+    }
+}
+
 #[test]
 fn a_topic_that_would_lose_schemas_is_refused() {
     let node = TestNode::start();
@@ -149,4 +166,16 @@ fn the_cluster_checks_logins_and_rights() {
     assert_eq!(register("ann", "orders-value")["id"], 1);
     assert_eq!(register("ann", "other-key")["error_code"], 40301);
     assert_eq!(send_as(Some("bob"), &registry, "/subjects", None), json!(["orders-value", "other-value"]));
+}
+
+#[test]
+fn a_cluster_that_is_too_small_for_transactions_is_named_as_the_cause() {
+    let node = TestNode::start_with(&[QUICK_GROUPS[0], ("transaction.state.log.replication.factor", "3")]);
+    let registry = start(&node, &[("kafkastore.timeout.ms", "500")]);
+    // The first requests may end before the election does.
+    let mut answers = (0..200)
+        .map(|_| send_as(None, &registry, "/subjects/a/versions", Some(json!({"schema": schema(1)}))));
+    assert!(answers.any(|answer| {
+        answer["message"].as_str().unwrap().contains("transaction.state.log.replication.factor")
+    }));
 }

@@ -9,6 +9,7 @@ mod broker_operator;
 mod consuming;
 mod coordinator;
 pub mod copying;
+pub mod counting;
 mod exchange;
 mod fetch_checks;
 mod fetcher;
@@ -25,6 +26,7 @@ mod producer;
 pub mod queues;
 mod quorum_admin;
 mod reassigner;
+mod schema_producer;
 mod standalone_consumer;
 pub mod stray_batches;
 
@@ -46,6 +48,7 @@ pub use observer::Observer;
 pub use producer::{Producer, over_quota};
 pub use quorum_admin::QuorumAdmin;
 pub use reassigner::Reassigner;
+pub use schema_producer::SchemaProducer;
 pub use standalone_consumer::StandaloneConsumer;
 pub use stray_batches::StrayBatchClient;
 

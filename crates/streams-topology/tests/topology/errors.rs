@@ -53,6 +53,7 @@ fn by_default_the_task_fails_for_good_and_sends_its_dead_letter() {
         let Err(Error::Failed(failed)) = pipe(&driver, value) else { panic!("{stage:?}") };
         assert_eq!((failed.stage, &*failed.node), (stage, node));
         assert!(failed.to_string().contains("at offset 0 of in-0"), "{failed}");
+        assert_eq!(failed.to_string().contains("To skip such records"), stage == Stage::Deserialization);
 
         let [letter] = &driver.read_raw("dead")[..] else { panic!("{stage:?}") };
         assert_eq!((letter.key.as_deref(), letter.value.as_deref()), (Some(&b"k"[..]), Some(value)));
@@ -128,5 +129,24 @@ fn a_store_must_be_connected_and_of_the_right_kind() {
         let error =
             TestDriver::new(&topology).unwrap().input_topic("in").pipe_record(text(name, "", 0)).unwrap_err();
         assert!(error.to_string().contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn the_handler_decides_for_a_global_store_only_if_that_is_enabled() {
+    let mut topology = Topology::new();
+    let refuse = |_: &mut Context<String, String>, _: Record<String, String>| Err("refused".into());
+    let (store, source) =
+        (KeyValueStore::<String, String>::in_memory("all"), Source::new::<String, String>("in"));
+    let node = streams_topology::ProcessorNode::new(move || from_fn(refuse));
+    topology.add_global_store(store, "source", source, "fill", node).unwrap();
+    for handles_global_errors in [false, true] {
+        let config = TaskConfig {
+            on_processing_error: ErrorHandler::Resume,
+            handles_global_errors,
+            ..Default::default()
+        };
+        let driver = TestDriver::with_config(&topology, "app", config, 0).unwrap();
+        assert_eq!(driver.input_topic::<String, String>("in").pipe("k", "v").is_ok(), handles_global_errors);
     }
 }

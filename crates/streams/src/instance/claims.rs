@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use super::Shared;
 use crate::TaskId;
+use crate::rules::handover::Assignment;
 use crate::rules::user_data::RUNNING;
 use crate::signal::{duration, lock, now_ms};
 
@@ -15,6 +16,8 @@ const CLEANUP_INTERVAL_MIN_MS: i64 = 1000;
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Use {
     Open,
+    /// The task does not run, but its stores have reached the end of their changelogs since they were opened.
+    CaughtUp,
     Running,
     ClosedAt(i64),
 }
@@ -30,7 +33,16 @@ pub struct Claim {
 
 impl Claim {
     pub fn set_running(&self, is_running: bool) {
-        lock(&self.claims.0).insert(self.task, if is_running { Use::Running } else { Use::Open });
+        lock(&self.claims.0).entry(self.task).and_modify(|now| match *now {
+            _ if is_running => *now = Use::Running,
+            Use::Running => *now = Use::CaughtUp,
+            _ => {}
+        });
+    }
+
+    /// For a standby whose stores have reached the end of their changelogs.
+    pub fn set_caught_up(&self) {
+        lock(&self.claims.0).insert(self.task, Use::CaughtUp);
     }
 }
 
@@ -44,17 +56,29 @@ impl Shared {
     /// `None` while another thread has the task.
     pub fn claim(&self, task: TaskId) -> Option<Claim> {
         let mut uses = lock(&self.claims.0);
-        if matches!(uses.get(&task), Some(Use::Open | Use::Running)) {
+        if matches!(uses.get(&task), Some(Use::Open | Use::CaughtUp | Use::Running)) {
             return None;
         }
         uses.insert(task, Use::Open);
         Some(Claim { claims: Arc::clone(&self.claims), task })
     }
 
-    /// For the assignor: how much of each task's changelogs this instance has.
-    pub fn offset_sums(&self) -> BTreeMap<TaskId, i64> {
+    /// Whether the task is open and its stores are complete, though perhaps old.
+    #[cfg(feature = "http")]
+    pub fn has_caught_up(&self, task: TaskId) -> bool {
+        matches!(lock(&self.claims.0).get(&task), Some(Use::CaughtUp | Use::Running))
+    }
+
+    /// For the assignor: how much of each task's changelogs this instance has. The open tasks of other threads
+    /// are left out, so that the assignor knows which thread has a standby.
+    pub fn offset_sums(&self, own: &Assignment) -> BTreeMap<TaskId, i64> {
         let mut sums = self.state().map(|state| state.stored_tasks()).unwrap_or_default();
         let uses = lock(&self.claims.0);
+        sums.retain(|task, _| {
+            own.active.contains_key(task)
+                || own.standby.contains(task)
+                || matches!(uses.get(task), None | Some(Use::ClosedAt(_)))
+        });
         sums.iter_mut()
             .filter(|(task, _)| uses.get(task) == Some(&Use::Running))
             .for_each(|(_, sum)| *sum = RUNNING);

@@ -2,6 +2,8 @@
 
 mod failures;
 mod groups;
+mod queries;
+mod security;
 mod setup;
 mod sources;
 mod word_count;

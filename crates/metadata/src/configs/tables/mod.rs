@@ -10,11 +10,12 @@ mod client_metrics;
 mod extra;
 mod group;
 mod queues;
+mod schemas;
 mod topic;
 
 use super::definition::Definition;
 
-pub(crate) static TOPIC: &[&[Definition]] = &[topic::ROWS, queues::TOPIC];
+pub(crate) static TOPIC: &[&[Definition]] = &[topic::ROWS, queues::TOPIC, schemas::TOPIC];
 pub(crate) static GROUP: &[&[Definition]] = &[group::ROWS, queues::GROUP];
 pub(crate) static CLIENT_METRICS: &[&[Definition]] = &[client_metrics::ROWS];
 pub(crate) static BROKER: &[&[Definition]] = &[
@@ -26,5 +27,6 @@ pub(crate) static BROKER: &[&[Definition]] = &[
     broker_security::ROWS,
     broker_remote::ROWS,
     extra::ROWS,
+    schemas::BROKER,
 ];
 pub(crate) static DYNAMIC_ONLY: &[Definition] = extra::QUOTAS;
