@@ -9,7 +9,7 @@ use crate::quorum_nodes::{Nodes, Voters};
 use crate::shell::{cargo, root};
 use crate::subject::{self, Kind};
 
-const TESTS: [&str; 6] = ["test", "--package", "console", "--test", "api", "--features=test-share-groups"];
+const TESTS: [&str; 5] = ["test", "--package", "console", "--test", "api"];
 const PROPERTIES: &[(&str, &str)] = &[
     ("group.initial.rebalance.delay.ms", "0"),
     ("group.streams.initial.rebalance.delay.ms", "0"),

@@ -1,6 +1,7 @@
 //! The Apache Kafka scripts that Barnabas does not implement. Running one prints which feature is missing.
 
-const SHARE_GROUPS: &str = "Barnabas has no tools for share groups yet. Run Apache Kafka's script against this cluster";
+const SHARE_GROUPS: &str =
+    "Barnabas has no tools for share groups yet. Run Apache Kafka's script against this cluster";
 const CONNECT: &str =
     "Barnabas has no Kafka Connect of its own yet. Run Apache Kafka's script against this cluster";
 

@@ -65,7 +65,12 @@ impl Driver {
         act(&mut self.coordinator, &mut context, &mut effects);
         for write in std::mem::take(&mut effects.writes) {
             if self.fails_writes {
-                self.coordinator.on_failed(write.id, ErrorCode::NotEnoughReplicas, &mut context, &mut effects);
+                self.coordinator.on_failed(
+                    write.id,
+                    ErrorCode::NotEnoughReplicas,
+                    &mut context,
+                    &mut effects,
+                );
                 continue;
             }
             self.coordinator.on_committed(write.id, self.end, &mut context, &mut effects);
@@ -81,8 +86,11 @@ impl Driver {
     /// The command and its reply pass through their forms on the wire.
     fn ask(&mut self, partition: usize, operation: Operation) -> Outcome {
         let id = TopicIdPartition { topic_id: TOPIC, partition: partition as i32 };
-        let command =
-            Command { api_key: operation.api_key(), group: "workers".into(), operations: vec![(id, operation)] };
+        let command = Command {
+            api_key: operation.api_key(),
+            group: "workers".into(),
+            operations: vec![(id, operation)],
+        };
         let command = Command::from_request(&command.to_request()).unwrap();
         let caller = Caller {
             token: Token(1),
@@ -182,7 +190,11 @@ fn run(seed: u64) -> Driver {
             let mut found =
                 Model { state_epoch: read.state_epoch, start_offset: read.start_offset, ..Model::default() };
             found.add(&read.batches);
-            assert_eq!((!read.error.is_error()).then_some(&found), model.as_ref(), "seed {seed}, step {step}");
+            assert_eq!(
+                (!read.error.is_error()).then_some(&found),
+                model.as_ref(),
+                "seed {seed}, step {step}"
+            );
         }
     }
     driver

@@ -210,6 +210,20 @@ pub enum Planted {
     LaggingInputNotAwaited,
     /// A stream thread saves its stores before its transaction is committed.
     StoreSavedBeforeCommit,
+    /// A share partition that is loaded takes its accepted records for new ones.
+    AcceptedRecordsForgotten,
+    /// An acknowledgement is confirmed before the share coordinator has it.
+    AcknowledgedBeforeStored,
+    /// A record is given up one delivery before the limit.
+    GivenUpEarly,
+    /// The lock of a record ends at once.
+    LockEndsEarly,
+    /// A share partition that is loaded archives records whose dead letters may be missing.
+    DeadLetterForgotten,
+    /// A dead letter that is sent again has another producer.
+    DeadLetterDoubled,
+    /// A share partition that is loaded ignores the retry delays of its records.
+    DelayForgotten,
 }
 
 impl Planted {
@@ -218,7 +232,7 @@ impl Planted {
         [Planted::RestoreEndsEarly, Planted::LaggingInputNotAwaited, Planted::StoreSavedBeforeCommit];
 
     /// The planted bugs that apply to a single node.
-    pub const ALONE: [Planted; 42] = [
+    pub const ALONE: [Planted; 49] = [
         Planted::AckBeforeFlush,
         Planted::TornBatchKept,
         Planted::RecoveredUnwritten,
@@ -261,10 +275,17 @@ impl Planted {
         Planted::ClosedSegmentUnsynced,
         Planted::VerdictsKept,
         Planted::WaitingFetchStaysAllowed,
+        Planted::AcceptedRecordsForgotten,
+        Planted::AcknowledgedBeforeStored,
+        Planted::GivenUpEarly,
+        Planted::LockEndsEarly,
+        Planted::DeadLetterForgotten,
+        Planted::DeadLetterDoubled,
+        Planted::DelayForgotten,
     ];
 
     /// The planted bugs that apply to a cluster of several nodes.
-    pub const AMONG_NODES: [Planted; 75] = [
+    pub const AMONG_NODES: [Planted; 82] = [
         Planted::WakeLost,
         Planted::AckBeforeInSync,
         Planted::HighWatermarkAlone,
@@ -340,6 +361,13 @@ impl Planted {
         Planted::VerdictsKept,
         Planted::WaitingFetchStaysAllowed,
         Planted::AclChangeAnsweredEarly,
+        Planted::AcceptedRecordsForgotten,
+        Planted::AcknowledgedBeforeStored,
+        Planted::GivenUpEarly,
+        Planted::LockEndsEarly,
+        Planted::DeadLetterForgotten,
+        Planted::DeadLetterDoubled,
+        Planted::DelayForgotten,
     ];
 }
 

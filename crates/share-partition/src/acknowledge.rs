@@ -54,7 +54,9 @@ impl Acknowledgement {
                     3 => AcknowledgeType::Reject,
                     4 if may_renew => AcknowledgeType::Renew,
                     _ => {
-                        return invalid("The acknowledge type is unknown, or it is RENEW without IsRenewAck.");
+                        return invalid(
+                            "The acknowledge type is unknown, or it is RENEW without IsRenewAck.",
+                        );
                     }
                 };
                 let offsets = first + index..first + index + step;

@@ -3,6 +3,7 @@
 
 use std::ops::Range;
 
+use platform::{Planted, is_planted};
 use protocol::Str;
 use protocol::messages::share_fetch_response::AcquiredRecords;
 
@@ -85,7 +86,7 @@ impl SharePartition {
         while let Some(next) = self.choose(from, &mut choice, demand, log) {
             from = next;
         }
-        let until_us = self.settings.lock_end_us(now_us);
+        let until_us = self.settings.lock_end_us(if is_planted(Planted::LockEndsEarly) { 0 } else { now_us });
         let mut ranges = choice.ranges.iter().peekable();
         for (part, mut status) in choice.parts {
             while ranges.next_if(|range| range.last_offset < part.start).is_some() {}

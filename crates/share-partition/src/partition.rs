@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use platform::{Planted, is_planted};
 use protocol::records::share::share_update_value::StateBatch;
 
 use crate::settings::Settings;
@@ -50,8 +51,11 @@ impl SharePartition {
             let deliveries = batch.delivery_count.max(0);
             let stored = Status { state: State::Archiving, deliveries, first_delivery: range.clone() };
             let status = match batch.delivery_state {
+                ACKNOWLEDGED if is_planted(Planted::AcceptedRecordsForgotten) => Status::NEW,
                 ACKNOWLEDGED | ARCHIVED => Status::COMPLETE,
+                ARCHIVING if is_planted(Planted::DeadLetterForgotten) => Status::COMPLETE,
                 ARCHIVING => stored,
+                _ if is_planted(Planted::DelayForgotten) => stored.with(State::Available),
                 _ => stored.with(partition.state_before_retry(deliveries, now_us)),
             };
             partition.spans.set(range, status);
@@ -190,7 +194,7 @@ impl SharePartition {
 
     /// Ends a delivery that has failed.
     pub(crate) fn release(&mut self, range: Range<i64>, status: &Status, now_us: u64) {
-        if status.deliveries >= self.settings.delivery_limit {
+        if status.deliveries >= self.settings.delivery_limit - i16::from(is_planted(Planted::GivenUpEarly)) {
             return self.give_up(range, status);
         }
         self.unwritten.add(range.clone(), AVAILABLE, status.deliveries);

@@ -9,7 +9,9 @@ use actor::config::{Limits, Listener, LogDirectoryConfig, NodeConfig, Settings};
 use actor::event::{ActorId, Effect, Event, ShardId};
 use broker::{Directories, Shard, ShardLogs, ShardOptions, open_directories, start_directories};
 use metadata::configs::StaticConfig;
-use metadata::features::{ELIGIBLE_LEADER_REPLICAS_VERSION, MetadataVersion, SHARE_DEAD_LETTERS, SHARE_VERSION};
+use metadata::features::{
+    ELIGIBLE_LEADER_REPLICAS_VERSION, MetadataVersion, SHARE_DEAD_LETTERS, SHARE_VERSION,
+};
 use platform::memory::MemoryFileSystem;
 use platform::{FileSystem, Random, Time};
 use quorum::format::{FormatOptions, InitialVoters, bootstrap, format};

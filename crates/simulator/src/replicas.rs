@@ -92,7 +92,6 @@ impl World {
         });
         self.model.violations.extend(found.err());
         self.model.exactly_once.update_topics(image);
-        self.model.queues.update_topics(image, self.model.is_lossless);
         let offsets = image.topics.by_name("__consumer_offsets");
         self.model.offsets_topic = offsets.map(|topic| (topic.id, topic.partitions.len() as i32));
         let found = self.model.registrations.check_image(

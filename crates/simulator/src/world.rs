@@ -341,6 +341,9 @@ impl World {
                     self.log_line(|| {
                         format!("node {machine}: actor {actor} gets the image of offset {offset}")
                     });
+                    if self.model.queues.is_used && self.model.images.is_newest(offset) {
+                        self.model.queues.update_topics(image, self.model.is_lossless);
+                    }
                     if self.model.is_cluster && self.model.images.is_newest(offset) {
                         self.update_partitions(image);
                         self.model.violations.extend(Images::check_in_sync(image));

@@ -80,7 +80,9 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
         if let Some((name, _)) = SENTINELS[4..].iter().find(|(_, value)| *value == timestamp)
             && found.values().all(|offset| matches!(offset, Ok(..0)))
         {
-            eprintln!("No partition has an offset for {name}. It needs tiered storage, which Barnabas does not have.");
+            eprintln!(
+                "No partition has an offset for {name}. It needs tiered storage, which Barnabas does not have."
+            );
         }
         for ((topic, partition), _) in &wanted {
             match found.remove(&(topic.clone(), *partition)) {

@@ -10,6 +10,7 @@
 use actor::event::Level;
 use actor::message::RequestContext;
 use bytes::Bytes;
+use platform::{Planted, is_planted};
 use protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use protocol::{ErrorCode, Str};
 use records::{BatchBuilder, BatchOptions, Batches, RecordHeader};
@@ -226,7 +227,10 @@ fn build(queue: &Queue, source: &mut Partition, letter: Letter, now_ms: i64) -> 
         .each_ref()
         .map(|(key, text)| RecordHeader { key: key.as_bytes(), value: Some(text.as_bytes()) });
     let [key, value] = if letter.has_copy { copy(source, Offset(offset))? } else { [None, None] };
-    let (producer_id, producer_epoch) = producer(queue, letter);
+    let (mut producer_id, producer_epoch) = producer(queue, letter);
+    if is_planted(Planted::DeadLetterDoubled) {
+        producer_id.0 ^= now_ms;
+    }
     let mut batch = BatchBuilder::new(BatchOptions {
         producer_id,
         producer_epoch,

@@ -109,6 +109,8 @@ impl Shard {
     pub(crate) fn run_share_timers(&mut self, turn: &mut Turn) {
         self.shares.errands.on_tick(turn);
         self.shares.queues.on_tick(turn.now.monotonic_us);
+        // A fetch that ends now gets the records that have become available by now.
+        self.run_queues(turn);
         self.expire_share_fetches(turn);
         self.answer_refused_sessions(turn);
     }

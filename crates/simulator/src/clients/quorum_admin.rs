@@ -1,7 +1,9 @@
 //! A simulated quorum administrator. Concurrently with the other clients, it describes the quorum, removes and re-adds
 //! voters, and changes feature levels.
 
-use metadata::features::{ELIGIBLE_LEADER_REPLICAS_VERSION, FEATURES, GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION};
+use metadata::features::{
+    ELIGIBLE_LEADER_REPLICAS_VERSION, FEATURES, GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION,
+};
 use protocol::messages::add_raft_voter_request::Listener;
 use protocol::messages::describe_quorum_request::TopicData;
 use protocol::messages::describe_quorum_response::ReplicaState;
@@ -93,7 +95,9 @@ impl QuorumAdmin {
         let drawn = api.random.below(FEATURES.len() as u64 + 2) as usize;
         let (name, level) = match FEATURES.get(drawn) {
             // A lower level gives records up without dead letters.
-            Some(feature) if feature.name == SHARE_VERSION && api.model.queues.is_used => return self.describe(api),
+            Some(feature) if feature.name == SHARE_VERSION && api.model.queues.is_used => {
+                return self.describe(api);
+            }
             Some(feature) => (feature.name, api.random.below(feature.max as u64 + 1) as i16),
             None if drawn == FEATURES.len() => (KRAFT_VERSION, 1),
             // Leave `metadata.version` unchanged in runs whose metadata does not record each replica's log directory.

@@ -80,7 +80,8 @@ impl Queues {
     pub fn update_topics(&mut self, image: &MetadataImage, is_lossless: bool) {
         let id = |name| image.topics.by_name(name).map(|topic| topic.id);
         self.topic_id = id(TOPIC);
-        self.dead_letter_partition = id(DEAD_LETTER_TOPIC).map(|topic_id| TopicIdPartition { topic_id, partition: 0 });
+        self.dead_letter_partition =
+            id(DEAD_LETTER_TOPIC).map(|topic_id| TopicIdPartition { topic_id, partition: 0 });
         let offsets = image.properties(&ConfigResource::topic("__consumer_offsets"));
         self.is_checked = self.topic_id.is_some() && (is_lossless || offsets.contains_key("flush.messages"));
     }

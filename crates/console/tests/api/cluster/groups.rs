@@ -158,7 +158,6 @@ fn streams_and_connect_groups_have_members() {
 }
 
 #[test]
-#[cfg(feature = "test-share-groups")]
 fn a_share_group_is_reset_and_deleted() {
     use client::messages::ShareGroupHeartbeatRequest;
 

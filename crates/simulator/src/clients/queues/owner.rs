@@ -79,7 +79,9 @@ impl Owner {
             Step::CreateTopics => setup::create_topics(api, false),
             Step::Beat => self.beat(api),
             Step::Produce(partition) => self.produce(api, partition),
-            Step::ReadLetters => _ = api.send(12, committed_fetch(DEAD_LETTER_TOPIC, 0, self.next_letter, 1 << 20)),
+            Step::ReadLetters => {
+                _ = api.send(12, committed_fetch(DEAD_LETTER_TOPIC, 0, self.next_letter, 1 << 20))
+            }
             Step::Describe => {
                 let group = DescribeShareGroupOffsetsRequestGroup { group_id: GROUP.into(), topics: None };
                 api.send(1, DescribeShareGroupOffsetsRequest { groups: vec![group] });
@@ -113,8 +115,11 @@ impl Owner {
             let longest_ms = if api.model.faults_ended { 500 } else { 3000 };
             let due_ms = if is_delayed { api.wall_ms + api.random.below(longest_ms) as i64 } else { 0 };
             let text = due_ms.to_string();
-            let header = is_delayed.then_some(RecordHeader { key: b"barnabas.deliver.at", value: Some(text.as_bytes()) });
-            batch.append(api.wall_ms, None, Some(&due_ms.to_be_bytes()), header.as_slice()).expect("a small record");
+            let header = is_delayed
+                .then_some(RecordHeader { key: b"barnabas.deliver.at", value: Some(text.as_bytes()) });
+            batch
+                .append(api.wall_ms, None, Some(&due_ms.to_be_bytes()), header.as_slice())
+                .expect("a small record");
         }
         let partition_data = vec![PartitionProduceData { index, records: batch.build().ok() }];
         let topic_data = vec![TopicProduceData { name: TOPIC.into(), partition_data, ..Default::default() }];
@@ -143,7 +148,8 @@ impl Owner {
     fn on_letters(&mut self, api: &mut ClientContext<'_>, response: &FetchResponse) {
         let data = response.responses.iter().flat_map(|topic| &topic.partitions).next();
         let bytes = data.and_then(|data| data.records.bytes()).unwrap_or_default();
-        for batch in Batches::new(&bytes).map_while(Result::ok).take_while(|batch| batch.verify_crc().is_ok()) {
+        for batch in Batches::new(&bytes).map_while(Result::ok).take_while(|batch| batch.verify_crc().is_ok())
+        {
             for record in batch.records(batch.payload()).flatten() {
                 let number = |name: &str| -> i64 {
                     let header = record.headers.iter().find(|header| header.key == name.as_bytes());
@@ -177,7 +183,8 @@ impl Program for Owner {
         let exists = |code| matches!(ErrorCode::from(code), ErrorCode::None | ErrorCode::TopicAlreadyExists);
         match &reply.response {
             Response::CreateTopics(response) => {
-                self.steps_set_up += usize::from(response.topics.iter().all(|topic| exists(topic.error_code)));
+                self.steps_set_up +=
+                    usize::from(response.topics.iter().all(|topic| exists(topic.error_code)));
             }
             Response::IncrementalAlterConfigs(response) => {
                 self.steps_set_up += usize::from(response.responses.iter().all(|one| one.error_code == 0));
@@ -191,7 +198,9 @@ impl Program for Owner {
                 let lags = Vec::from_iter(known.map(|one| one.lag));
                 self.lag = (lags.len() == PARTITIONS as usize).then(|| lags.iter().sum()).or(self.lag);
             }
-            _ => api.model.violation("the owner of the queue got an answer to a request that it did not send"),
+            _ => {
+                api.model.violation("the owner of the queue got an answer to a request that it did not send")
+            }
         }
         api.wake_in_about(if self.steps_set_up < SETUP.len() { 3_000 } else { 15_000 });
     }
@@ -207,7 +216,9 @@ impl Program for Owner {
             _ if !model.queues.is_checked => return Progress::Good,
             _ if self.assigned != PARTITIONS as usize => format!("it has {} partitions", self.assigned),
             Some(why) => why,
-            None if self.lag != Some(0) && !model.queues.may_be_late() => format!("the lag is {:?}", self.lag),
+            None if self.lag != Some(0) && !model.queues.may_be_late() => {
+                format!("the lag is {:?}", self.lag)
+            }
             None => return Progress::Good,
         };
         Progress::Stuck(why)

@@ -20,9 +20,16 @@ pub fn configure_group(api: &mut ClientContext<'_>) {
         ("barnabas.share.retry.delay.ms", &delay_ms.to_string()),
         ("barnabas.share.retry.delay.max.ms", &delay_ms.max(1).to_string()),
     ]
-    .map(|(name, value)| AlterableConfig { name: name.into(), config_operation: 0, value: Some(value.into()) });
-    let resource =
-        AlterConfigsResource { resource_type: OF_GROUP, resource_name: GROUP.into(), configs: configs.into() };
+    .map(|(name, value)| AlterableConfig {
+        name: name.into(),
+        config_operation: 0,
+        value: Some(value.into()),
+    });
+    let resource = AlterConfigsResource {
+        resource_type: OF_GROUP,
+        resource_name: GROUP.into(),
+        configs: configs.into(),
+    };
     api.send(1, IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false });
 }
 
@@ -36,8 +43,10 @@ pub fn create_topics(api: &mut ClientContext<'_>, are_internal: bool) {
             ("internal.segment.bytes", if api.random.one_in(3) { "1000000" } else { "8000" }),
         ];
         configs.extend((!api.model.is_lossless).then_some(("flush.messages", "1")));
-        let config =
-            |(name, value): (&str, &str)| CreatableTopicConfig { name: name.into(), value: Some(value.into()) };
+        let config = |(name, value): (&str, &str)| CreatableTopicConfig {
+            name: name.into(),
+            value: Some(value.into()),
+        };
         CreatableTopic {
             name: name.into(),
             num_partitions,

@@ -75,16 +75,24 @@ impl Worker {
     }
 
     fn send(&mut self, api: &mut ClientContext<'_>, topic_id: types::Uuid) {
-        let (group_id, member_id) = (Some(GROUP.into()), Some(format!("{}-{}", api.client, self.session).into()));
+        let (group_id, member_id) =
+            (Some(GROUP.into()), Some(format!("{}-{}", api.client, self.session).into()));
         let (version, share_session_epoch) = (1 + api.random.below(2) as i16, self.epoch);
         self.epoch += 1;
-        self.acknowledgements.iter().for_each(|(id, (kind, _))| api.model.queues.on_acknowledging(*id, *kind));
+        self.acknowledgements
+            .iter()
+            .for_each(|(id, (kind, _))| api.model.queues.on_acknowledging(*id, *kind));
         if !self.acknowledgements.is_empty() && api.random.one_in(3) {
             let has_some = |index: &i32| self.acknowledgements.keys().any(|id| id.0 == *index);
             let partitions = partitions!(self, share_acknowledge_request::AcknowledgePartition, has_some);
             let topics = vec![share_acknowledge_request::AcknowledgeTopic { topic_id, partitions }];
-            let request =
-                ShareAcknowledgeRequest { group_id, member_id, share_session_epoch, topics, ..Default::default() };
+            let request = ShareAcknowledgeRequest {
+                group_id,
+                member_id,
+                share_session_epoch,
+                topics,
+                ..Default::default()
+            };
             api.send(version, request);
             return;
         }
@@ -115,9 +123,15 @@ impl Worker {
         }
     }
 
-    fn on_records(&mut self, api: &mut ClientContext<'_>, data: &share_fetch_response::PartitionData, like: Delivery) {
+    fn on_records(
+        &mut self,
+        api: &mut ClientContext<'_>,
+        data: &share_fetch_response::PartitionData,
+        like: Delivery,
+    ) {
         let (bytes, mut times) = (data.records.bytes().unwrap_or_default(), BTreeMap::new());
-        for batch in Batches::new(&bytes).map_while(Result::ok).take_while(|batch| batch.verify_crc().is_ok()) {
+        for batch in Batches::new(&bytes).map_while(Result::ok).take_while(|batch| batch.verify_crc().is_ok())
+        {
             for record in batch.records(batch.payload()).flatten() {
                 let value = record.value.and_then(|value| value.try_into().ok()).expect("the owner wrote it");
                 times.insert(record.offset.0, i64::from_be_bytes(value));
@@ -127,7 +141,9 @@ impl Worker {
             for offset in range.first_offset..=range.last_offset {
                 let (id, count) = ((data.partition_index, offset), range.delivery_count);
                 let result = match times.get(&offset) {
-                    Some(due_ms) => api.model.queues.on_delivered(api.now, id, *due_ms, Delivery { count, ..like }),
+                    Some(due_ms) => {
+                        api.model.queues.on_delivered(api.now, id, *due_ms, Delivery { count, ..like })
+                    }
                     None => Err(format!("job {id:?} is acquired, but the response does not have it")),
                 };
                 report(api, result);
@@ -137,9 +153,15 @@ impl Worker {
     }
 
     /// Returns false if the session should end.
-    fn on_fetched(&mut self, api: &mut ClientContext<'_>, reply: &Reply, response: &ShareFetchResponse) -> bool {
+    fn on_fetched(
+        &mut self,
+        api: &mut ClientContext<'_>,
+        reply: &Reply,
+        response: &ShareFetchResponse,
+    ) -> bool {
         let all = Vec::from_iter(response.responses.iter().flat_map(|topic| &topic.partitions));
-        let confirmed = all.iter().filter(|one| one.acknowledge_error_code == 0).map(|one| one.partition_index);
+        let confirmed =
+            all.iter().filter(|one| one.acknowledge_error_code == 0).map(|one| one.partition_index);
         self.on_acknowledged(api, reply, &Vec::from_iter(confirmed));
         let (before, after) = (self.asked.unwrap_or_default(), leaderships(api));
         for data in &all {
@@ -172,7 +194,9 @@ impl Program for Worker {
 
     fn on_reply(&mut self, api: &mut ClientContext<'_>, reply: Reply) {
         let goes_on = match &reply.response {
-            Response::ShareFetch(response) if response.error_code == 0 => self.on_fetched(api, &reply, response),
+            Response::ShareFetch(response) if response.error_code == 0 => {
+                self.on_fetched(api, &reply, response)
+            }
             Response::ShareAcknowledge(response) if response.error_code == 0 => {
                 let all = response.responses.iter().flat_map(|topic| &topic.partitions);
                 let confirmed = all.filter(|one| one.error_code == 0).map(|one| one.partition_index);
