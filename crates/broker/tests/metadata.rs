@@ -135,7 +135,7 @@ fn api_versions_lists_served_apis_and_answers_unknown_versions() {
         (22, Some((0, 5))),
         (24, Some((0, 5))),
         (68, Some((0, 1))),
-        (76, None),
+        (76, Some((1, 1))),
     ] {
         assert_eq!(range(key), expected, "{key}");
     }
@@ -150,6 +150,7 @@ fn api_versions_lists_served_apis_and_answers_unknown_versions() {
         ("group.version", 0, 1),
         ("kraft.version", 0, 1),
         ("metadata.version", 7, 30),
+        ("share.version", 0, 1),
         ("streams.version", 0, 1),
         ("transaction.version", 0, 2),
     ];

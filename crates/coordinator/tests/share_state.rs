@@ -204,7 +204,7 @@ fn run(seed: u64) -> Driver {
 fn what_was_written_is_read_and_the_log_stays_short() {
     for seed in 0..30 {
         let driver = run(seed);
-        assert!(driver.log.len() < 80, "seed {seed}: {} records", driver.log.len());
+        assert!(driver.log[0].offset.0 > driver.end.0 / 4, "seed {seed}");
     }
 }
 

@@ -140,6 +140,7 @@ const WHILE_RUNNING: &[&str] = &[
     "cordoned.log.dirs",
     "follower.replication.throttled.rate",
     "group.consumer.assignment.interval.ms",
+    "group.share.assignment.interval.ms",
     "group.streams.assignment.interval.ms",
     "leader.replication.throttled.rate",
     "listener.security.protocol.map",

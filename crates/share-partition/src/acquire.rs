@@ -21,6 +21,9 @@ pub struct Batch {
     pub size: u64,
     /// True for offsets that no consumer gets: markers, aborted records, and offsets that compaction has removed.
     pub is_hidden: bool,
+    /// True for the marker that ends hidden records. Kafka's consumers expect to acknowledge it as a gap, so it is
+    /// delivered although it is hidden, but only once: it must never reach the delivery limit.
+    pub is_abort_marker: bool,
 }
 
 /// The records that the group may read.
@@ -117,7 +120,7 @@ impl SharePartition {
         let allowed = self.allowance(&status, choice)?;
         let batch = log.batch_at(available.start)?;
         let mut part = available.start..available.end.min(batch.offsets.end);
-        if batch.is_hidden {
+        if batch.is_hidden && !(batch.is_abort_marker && status.deliveries == 0) {
             self.complete(part.clone(), ARCHIVED, status.deliveries);
             return Some(part.end);
         }

@@ -125,7 +125,12 @@ impl<'a> Reader<'a> {
             }
             let offsets = header.base_offset().0..header.next_offset().0;
             let is_hidden = header.is_control() || is_aborted(&header, &aborted);
-            batches.push_back((Batch { offsets, size: header.size() as u64, is_hidden }, *position));
+            let is_abort_marker =
+                header.is_control() && aborted.iter().any(|one| one.last_offset == header.base_offset());
+            batches.push_back((
+                Batch { offsets, size: header.size() as u64, is_hidden, is_abort_marker },
+                *position,
+            ));
         }
         self.headers.file = Some(Arc::downgrade(&slice.file));
         Ok(self.remembered(offset))
@@ -195,7 +200,7 @@ impl Log for Reader<'_> {
 }
 
 fn gap(offsets: Range<i64>) -> Batch {
-    Batch { offsets, size: 0, is_hidden: true }
+    Batch { offsets, size: 0, is_hidden: true, is_abort_marker: false }
 }
 
 /// The headers of the first batches in a slice, with their positions.

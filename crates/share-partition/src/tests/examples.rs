@@ -147,3 +147,13 @@ fn malformed_batches_are_refused() {
         assert_eq!(parse(batches, false), None, "{batches:?}");
     }
 }
+
+#[test]
+fn an_abort_marker_is_delivered_once() {
+    let mut case = Case::new(Settings { has_dead_letters: true, ..Settings::default() }, &[]);
+    [3, 1].into_iter().for_each(|count| case.log.append(count, true));
+    case.log.batches[1].is_abort_marker = true;
+    assert_eq!(case.acquire(demand(500, false)), [(3, 3, 1)]);
+    case.acknowledge(3, 3, Release);
+    assert_eq!((case.acquire(demand(500, false)), case.partition.start_offset()), (vec![], 4));
+}

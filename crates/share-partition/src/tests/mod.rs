@@ -31,7 +31,12 @@ impl TestLog {
     }
 
     fn append(&mut self, count: i64, is_hidden: bool) {
-        self.batches.push(Batch { offsets: self.end()..self.end() + count, size: count as u64, is_hidden });
+        self.batches.push(Batch {
+            offsets: self.end()..self.end() + count,
+            size: count as u64,
+            is_hidden,
+            is_abort_marker: false,
+        });
     }
 }
 
