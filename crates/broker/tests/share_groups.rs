@@ -3,12 +3,15 @@
 
 mod support;
 
+use actor::authorizer::{Operation, Resource};
 use actor::event::ConnectionId;
+use actor::response_error::first_error;
 use bytes::Bytes;
 use protocol::messages::*;
 use protocol::records::metadata::{ConfigRecord, FeatureLevelRecord, MetadataRecord};
 use protocol::{ErrorCode, Response};
 use records::{BatchBuilder, BatchOptions, RecordHeader};
+use support::acls::{AUTHORIZER, allow_all_except};
 use support::{Node, batch, values};
 use types::Uuid;
 
@@ -37,6 +40,7 @@ impl Case {
     fn new(partitions: i32, properties: &[(&str, &str)]) -> Case {
         let properties = [properties, &[("share.coordinator.state.topic.num.partitions", "2")]].concat();
         let mut node = Node::with_properties(3, &properties);
+        allow_all_except(&mut node, &[]);
         let topic = node.create_topic("t", partitions, &[]);
         node.create_topic("__consumer_offsets", 1, &[]);
         let mut case = Case { node, topic, partitions };
@@ -402,4 +406,50 @@ fn a_header_delays_its_record_also_over_a_restart() {
     assert_eq!(case.fetch(&mut a, 9, &[]), [(0, 1, 1, 1)]);
     case.node.pass(10_000);
     assert_eq!(case.fetch(&mut a, 9, &[]), [(0, 0, 0, 1)]);
+}
+
+#[test]
+fn records_need_the_permission_for_the_group_and_the_topic() {
+    use ErrorCode::{GroupAuthorizationFailed, TopicAuthorizationFailed};
+    let mut case = Case::new(1, AUTHORIZER);
+    let mut a = case.consumer("a", 0);
+    case.send(&mut a, 9, &[]);
+    // The waiting fetch was allowed when it arrived.
+    allow_all_except(&mut case.node, &[(Operation::Read, Resource::Topic("t"))]);
+    case.produce(0, batch(&["secret"]));
+    for response in [case.reply(&a).unwrap(), case.ask(&mut a, 9, &[])] {
+        let one = &response.responses[0].partitions[0];
+        assert_eq!((one.error_code, one.records.size()), (TopicAuthorizationFailed.code(), 0));
+    }
+    let refused = case.ask(&mut a, 0, &[(0, 0, 0, ACCEPT)]);
+    assert_eq!(refused.responses[0].partitions[0].acknowledge_error_code, TopicAuthorizationFailed.code());
+
+    allow_all_except(&mut case.node, &[(Operation::Read, Resource::Group("g"))]);
+    let codes = [case.ask(&mut a, 9, &[]).error_code, case.beat("a", 0).error_code, case.alter(0)];
+    assert_eq!(codes, [GroupAuthorizationFailed.code(); 3]);
+    allow_all_except(&mut case.node, &[(Operation::Describe, Resource::Topic("t"))]);
+    assert_eq!((case.beat("a", 0).error_code, case.offsets()), (TopicAuthorizationFailed.code(), vec![]));
+}
+
+#[test]
+fn requests_about_a_group_and_its_state_need_their_permissions() {
+    use ErrorCode::{ClusterAuthorizationFailed, GroupAuthorizationFailed};
+    let mut case = Case::new(1, AUTHORIZER);
+    let describe = ShareGroupDescribeRequest { group_ids: vec!["g".into()], ..Default::default() };
+    let delete = DeleteShareGroupOffsetsRequest { group_id: "g".into(), topics: Vec::new() };
+    let id = types::TopicIdPartition { topic_id: case.topic, partition: 0 };
+    let operations = vec![(id, coordinator::share::Operation::Delete)];
+    let state = coordinator::share::Command {
+        api_key: protocol::ApiKey::DeleteShareGroupState,
+        group: "g".into(),
+        operations,
+    };
+    for (refused, version, request, expected) in [
+        ((Operation::Describe, Resource::Group("g")), 1, describe.into(), GroupAuthorizationFailed),
+        ((Operation::Delete, Resource::Group("g")), 0, delete.into(), GroupAuthorizationFailed),
+        ((Operation::ClusterAction, Resource::Cluster), 0, state.to_request(), ClusterAuthorizationFailed),
+    ] {
+        allow_all_except(&mut case.node, &[refused]);
+        assert_eq!(first_error(&case.call(version, request)), expected, "{refused:?}");
+    }
 }
