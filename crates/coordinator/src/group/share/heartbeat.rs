@@ -105,18 +105,18 @@ impl ShareGroup {
             self.remove_members(std::slice::from_ref(id), edit, turn.topics);
             return Reply { member_id: Some(id.clone()), member_epoch: LEAVE_EPOCH, ..Default::default() };
         }
-        let has_resubscribed = self.subscribe(caller, request, edit);
+        let mut has_other_topics = self.subscribe(caller, request, edit);
         if self.checked_version != Some(turn.topics.version()) {
-            let has_new_topics =
+            has_other_topics |=
                 metadata_hash(self.subscribed_topics.keys(), turn.topics) != self.metadata.metadata_hash;
-            if has_resubscribed || has_new_topics || self.has_unassigned_partitions(turn.topics) {
+            if has_other_topics || self.has_unassigned_partitions(turn.topics) {
                 self.raise_epoch(edit, turn.topics);
             }
             self.prepare_states(edit, turn);
             self.checked_version = Some(turn.topics.version());
         }
         self.assign_if_due(edit, turn);
-        let has_new_assignment = self.reconcile(id, has_resubscribed, edit, turn.topics);
+        let has_new_assignment = self.reconcile(id, has_other_topics, edit, turn.topics);
         self.restart_session(id, turn);
         let (current, interval_ms) =
             (&self.currents[id], turn.config.share.of(&self.id).heartbeat_interval_ms);
@@ -232,10 +232,11 @@ impl ShareGroup {
         targets
     }
 
-    /// Gives a member its target, without topics that it has left since. Returns whether its partitions have changed.
-    fn reconcile(&mut self, id: &Str, has_resubscribed: bool, edit: &mut Edit, topics: &dyn Topics) -> bool {
+    /// Gives a member its target, without topics that it has left or that were deleted since. Returns whether its
+    /// partitions have changed.
+    fn reconcile(&mut self, id: &Str, has_other_topics: bool, edit: &mut Edit, topics: &dyn Topics) -> bool {
         let (old, epoch) = (self.currents.get(id), self.target_metadata.assignment_epoch);
-        if !has_resubscribed && old.is_some_and(|old| old.epoch == epoch) {
+        if !has_other_topics && old.is_some_and(|old| old.epoch == epoch) {
             return false;
         }
         let names = &self.members[id].subscribed_topic_names;
