@@ -19,4 +19,5 @@ pub mod requests;
 pub mod response_error;
 pub mod schemas;
 pub mod served_apis;
+pub mod share_part;
 pub mod turn;

@@ -89,10 +89,10 @@ fn metadata_request_creates_a_missing_topic() {
     for shards in [1, 3] {
         let mut node = Node::new(shards);
         let connection = node.connect(0);
-        let asked = ["new", "no body", "__share_group_state", "__cluster_metadata"];
+        let asked = ["new", "no body", "__cluster_metadata"];
         let response = metadata(&mut node, connection, 9, wanted(&asked, true));
         let errors: Vec<i16> = response.topics.iter().map(|topic| topic.error_code).collect();
-        assert_eq!(errors, [3, 17, 3, 3]);
+        assert_eq!(errors, [3, 17, 3]);
         node.run();
         let response = metadata(&mut node, connection, 9, wanted(&asked, false));
         assert_eq!(summary(&response)[0], ("new".to_owned(), 0, 1));
@@ -135,7 +135,7 @@ fn api_versions_lists_served_apis_and_answers_unknown_versions() {
         (22, Some((0, 5))),
         (24, Some((0, 5))),
         (68, Some((0, 1))),
-        (76, None),
+        (76, Some((1, 1))),
     ] {
         assert_eq!(range(key), expected, "{key}");
     }
@@ -150,6 +150,7 @@ fn api_versions_lists_served_apis_and_answers_unknown_versions() {
         ("group.version", 0, 1),
         ("kraft.version", 0, 1),
         ("metadata.version", 7, 30),
+        ("share.version", 0, 1),
         ("streams.version", 0, 1),
         ("transaction.version", 0, 2),
     ];

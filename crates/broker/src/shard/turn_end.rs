@@ -45,6 +45,7 @@ impl Shard {
         self.run_coordinator_timers(turn);
         self.advance_validation(turn);
         self.run_transaction_timers(turn);
+        self.run_share_timers(turn);
         self.run_timers(turn);
         self.wake_at = u64::MAX;
     }
@@ -58,6 +59,7 @@ impl Shard {
             self.requests.authenticator.next_deadline(),
             self.coordinators.next_deadline(),
             self.transactions.next_deadline(),
+            self.shares.next_deadline(),
             self.validation.next_deadline(),
             // Ask for an immediate wake-up if the last requests of this turn changed partitions again.
             self.partitions.has_changed().then_some(0),

@@ -68,10 +68,10 @@ mod tests {
     #[test]
     fn names_are_unique_and_defaults_parse() {
         for (scope, count) in [
-            (Scope::Topic, 34 + 4),
-            (Scope::Group, 17),
+            (Scope::Topic, 34 + 4 + 1),
+            (Scope::Group, 17 + 5),
             (Scope::ClientMetrics, 3),
-            (Scope::Broker, 360 + 4 + 27 + 15),
+            (Scope::Broker, 360 + 4 + 27 + 15 + 2),
         ] {
             assert_eq!(all(scope).count(), count, "{scope:?}");
             for row in all(scope) {

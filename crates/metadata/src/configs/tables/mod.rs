@@ -9,19 +9,21 @@ mod broker_security;
 mod client_metrics;
 mod extra;
 mod group;
+mod queues;
 mod schemas;
 mod topic;
 
 use super::definition::Definition;
 
-pub(crate) static TOPIC: &[&[Definition]] = &[topic::ROWS, schemas::TOPIC];
-pub(crate) static GROUP: &[&[Definition]] = &[group::ROWS];
+pub(crate) static TOPIC: &[&[Definition]] = &[topic::ROWS, queues::TOPIC, schemas::TOPIC];
+pub(crate) static GROUP: &[&[Definition]] = &[group::ROWS, queues::GROUP];
 pub(crate) static CLIENT_METRICS: &[&[Definition]] = &[client_metrics::ROWS];
 pub(crate) static BROKER: &[&[Definition]] = &[
     broker_network::ROWS,
     broker_log::ROWS,
     broker_cluster::ROWS,
     broker_coordinators::ROWS,
+    queues::BROKER,
     broker_security::ROWS,
     broker_remote::ROWS,
     extra::ROWS,
