@@ -1,0 +1,1 @@
+//! What a connector, a converter and a transform are written against.

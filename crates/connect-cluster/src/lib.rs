@@ -1,0 +1,1 @@
+//! Decides which worker runs which connector, and keeps their configs and states.

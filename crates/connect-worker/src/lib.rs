@@ -1,0 +1,1 @@
+//! Runs Connect's connectors and tasks.

@@ -1,0 +1,1 @@
+//! Kafka Connect: its REST API, its plugins and how a worker starts.
