@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use coordinator::group::{Command, GroupConfig, GroupCoordinator, Response};
+use coordinator::group::{Command, GroupConfig, GroupCoordinator, Response, ShareTask};
 use coordinator::runtime::{self, Caller, Context, Coordinator, Effects, NoProducerIds, Token};
 use platform::{Random, Time};
 use protocol::Str;
@@ -50,7 +50,8 @@ pub struct Broker {
     pub replies: BTreeMap<Token, Response>,
 }
 
-type Turn<'a> = &'a dyn Fn(&mut GroupCoordinator, &mut Context<'_, GroupConfig>, &mut Effects<Response>);
+type Turn<'a> =
+    &'a dyn Fn(&mut GroupCoordinator, &mut Context<'_, GroupConfig>, &mut Effects<Response, ShareTask>);
 
 impl Broker {
     pub fn new(counts: Counts, session_timeout_ms: i32, standbys: i32, random: Random) -> Broker {
