@@ -42,7 +42,8 @@ async fn admit(
     request: Request<Incoming>,
 ) -> Result<(Request<Body>, Caller), Response> {
     let (head, body) = request.into_parts();
-    if cross_site::is_forged(&head.method, &head.headers) {
+    let is_allowed = || server.cross_site.get().is_some_and(|is_allowed| is_allowed(&head));
+    if cross_site::is_forged(&head.method, &head.headers) && !is_allowed() {
         return Err(refusal(StatusCode::FORBIDDEN, "a page of another site may not change anything here"));
     }
     let mut caller = Caller::anonymous(client.address);
@@ -53,7 +54,7 @@ async fn admit(
         let is_foreign = |hosts: &Vec<String>| cross_site::has_foreign_host(&head.headers, hosts);
         if !has_tls && server.hosts.as_ref().is_some_and(is_foreign) {
             let text = "this server does not know that host name: name it localhost, or by its address, or add the \
-                        name to its hosts (barnabas.console.hosts)";
+                        name to its hosts (barnabas.console.hosts, or rest.advertised.host.name for Connect)";
             return Err(refusal(StatusCode::MISDIRECTED_REQUEST, text));
         }
         if let Some(security) = security {

@@ -2,11 +2,12 @@
 //! runtime.
 
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 use std::time::Duration;
 use std::{io, thread};
 
 use axum::Router;
+use axum::http::request::Parts;
 use tokio::sync::Semaphore;
 
 use crate::{Security, connection};
@@ -66,9 +67,17 @@ pub struct Server {
     /// The names under which the server may be asked without TLS, beside `localhost` and addresses. `None` allows all.
     pub(crate) hosts: Option<Vec<String>>,
     security: RwLock<Option<Arc<Security>>>,
+    pub(crate) cross_site: OnceLock<Box<CrossSiteRule>>,
 }
 
+type CrossSiteRule = dyn Fn(&Parts) -> bool + Send + Sync;
+
 impl Server {
+    /// Lets a page of another site change something if `is_allowed` accepts its request. Only the first call counts.
+    pub fn allow_cross_site(&self, is_allowed: impl Fn(&Parts) -> bool + Send + Sync + 'static) {
+        let _ = self.cross_site.set(Box::new(is_allowed));
+    }
+
     /// Replaces the certificates and the logins. Open connections keep their TLS session, and their next request needs
     /// one of the new logins.
     pub fn replace_security(&self, security: Security) {
@@ -93,7 +102,8 @@ pub fn start_with_hosts(
     security: Option<Security>,
     hosts: Option<Vec<String>>,
 ) -> io::Result<Arc<Server>> {
-    let server = Arc::new(Server { service, hosts, security: RwLock::new(security.map(Arc::new)) });
+    let security = RwLock::new(security.map(Arc::new));
+    let server = Arc::new(Server { service, hosts, security, cross_site: OnceLock::new() });
     let serving = Arc::clone(&server);
     thread::Builder::new().name("http".to_owned()).spawn(move || {
         loop {

@@ -16,7 +16,7 @@ mod server;
 
 pub use client::{Exchange, Login, user_info};
 pub use error::Error;
-pub use jaas::{java_options, java_options_from_environment};
+pub use jaas::{java_options, java_options_from_environment, login_modules};
 pub use kerberos::KerberosRules;
 pub use mechanism::MECHANISMS;
 pub use oauth::{KeySet, KeySource, http_agent};

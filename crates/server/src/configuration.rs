@@ -243,7 +243,10 @@ impl ConfigurationValues {
         if self.refuse_zookeeper().is_err() {
             return Vec::new();
         }
-        let unknown = unknown_names(&self.values()).into_iter().map(|(name, meant)| {
+        // The node's Connect worker judges its own settings.
+        let unknown =
+            unknown_names(&self.values()).into_iter().filter(|(name, _)| !name.starts_with("connect."));
+        let unknown = unknown.map(|(name, meant)| {
             let place = self.values.get(&name).map_or_else(String::new, |(_, place)| place.to_string());
             let hint = meant.map_or_else(String::new, |meant| format!(" (did you mean {meant}?)"));
             format!("{place}: unknown configuration {name}{hint}")

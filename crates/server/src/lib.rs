@@ -42,4 +42,4 @@ mod slab;
 pub mod start_check;
 mod transport;
 
-pub use logging::start as start_logging;
+pub use logging::{set_further_directives, start as start_logging};

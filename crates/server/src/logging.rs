@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io::IsTerminal;
-use std::sync::OnceLock;
+use std::sync::{Mutex, OnceLock, PoisonError};
 
 use actor::event::{ActorId, Level};
 use actor::loggers::{Levels, ROOT};
@@ -26,6 +26,9 @@ const TARGETS: &[(&str, &str)] = &[
 
 /// The function that replaces the current filter. `start` sets it.
 static RELOAD: OnceLock<Box<dyn Fn(EnvFilter) + Send + Sync>> = OnceLock::new();
+
+/// The directives of the node, if they have changed since the start, and those of a Connect worker, which take precedence.
+static DIRECTIVES: Mutex<(Option<String>, String)> = Mutex::new((None, String::new()));
 
 /// Starts logging. `BARNABAS_LOG` sets the filter (`info`, `debug`, `server=debug`). `BARNABAS_LOG_FORMAT=json`
 /// writes one JSON object a line.
@@ -55,8 +58,20 @@ pub fn start() {
 
 /// Changes the log levels at runtime. Each level applies to the named logger and its descendants.
 pub fn set_levels(levels: &Levels) {
+    reload(|(own, _)| *own = Some(filter_of(levels)));
+}
+
+/// Replaces the directives that take precedence over the node's own levels, such as `connect=debug,client=info`.
+pub fn set_further_directives(directives: &str) {
+    reload(|(_, further)| directives.clone_into(further));
+}
+
+fn reload(change: impl FnOnce(&mut (Option<String>, String))) {
+    let mut directives = DIRECTIVES.lock().unwrap_or_else(PoisonError::into_inner);
+    change(&mut directives);
+    let own = directives.0.clone().unwrap_or_else(|| filter_of(&initial_levels()));
     if let Some(reload) = RELOAD.get() {
-        reload(EnvFilter::new(filter_of(levels)));
+        reload(EnvFilter::new(format!("{own},{}", directives.1).trim_end_matches(',')));
     }
 }
 

@@ -37,25 +37,44 @@ pub fn java_options_from_environment() -> Result<Properties, Error> {
 pub fn java_options(options: &str) -> Result<Properties, Error> {
     let mut system = system_properties(options);
     let mut found = Properties::new();
+    for (name, modules) in sections(&system, &is_of_kafka)? {
+        found.insert(section_key(&name), modules.iter().map(line).collect::<Vec<_>>().join(" "));
+    }
+    found.extend(PASSED_ON.iter().filter_map(|key| system.remove_entry(*key)));
+    Ok(found)
+}
+
+/// The class and the options of each login module in one section of the JAAS file that the options of a JVM name.
+pub fn login_modules(options: &str, section: &str) -> Result<Vec<(String, Properties)>, Error> {
+    let found = sections(&system_properties(options), &|name| name == section)?;
+    Ok(found.into_iter().flat_map(|(_, modules)| modules).map(|it| (it.class, it.options)).collect())
+}
+
+/// The wanted sections of the JAAS file, with their variables replaced. Without a file there are none.
+fn sections(
+    system: &Properties,
+    is_wanted: &dyn Fn(&str) -> bool,
+) -> Result<Vec<(String, Vec<Module>)>, Error> {
     // A second equals sign tells Java to read no other file.
-    if let Some(location) = system.get(FILE).map(|value| value.trim_start_matches('=')) {
-        let path = location.strip_prefix("file://").or(location.strip_prefix("file:")).unwrap_or(location);
-        let text = read_text(&format!("-D{FILE} in KAFKA_OPTS"), path)?;
-        let sections =
-            parser::sections(&text).map_err(|fault| Error::Config(format!("JAAS file {path}, {fault}")))?;
-        for (name, modules) in sections.iter().filter(|(name, _)| is_of_kafka(name)) {
-            let lines: Option<Vec<String>> = modules.iter().map(|module| line(module, &system)).collect();
-            let lines = lines.ok_or_else(|| {
+    let Some(location) = system.get(FILE).map(|value| value.trim_start_matches('=')) else {
+        return Ok(Vec::new());
+    };
+    let path = location.strip_prefix("file://").or(location.strip_prefix("file:")).unwrap_or(location);
+    let text = read_text(&format!("-D{FILE} in KAFKA_OPTS"), path)?;
+    let mut sections =
+        parser::sections(&text).map_err(|fault| Error::Config(format!("JAAS file {path}, {fault}")))?;
+    sections.retain(|(name, _)| is_wanted(name));
+    for (name, modules) in &mut sections {
+        for value in modules.iter_mut().flat_map(|module| module.options.values_mut()) {
+            *value = expand(value, system).ok_or_else(|| {
                 Error::Config(format!(
                     "JAAS file {path}: a value in the section {name} has a ${{variable}} that is not set. Add \
                      -Dvariable=value to KAFKA_OPTS"
                 ))
             })?;
-            found.insert(section_key(name), lines.join(" "));
         }
     }
-    found.extend(PASSED_ON.iter().filter_map(|key| system.remove_entry(*key)));
-    Ok(found)
+    Ok(sections)
 }
 
 /// Applies Kafka's list of allowed `urls` or `files` to the setting `key`. Kafka demands the list; here it is optional.
@@ -91,13 +110,13 @@ fn system_properties(options: &str) -> Properties {
     of_java.chain([("/".to_owned(), "/".to_owned())]).chain(given).collect()
 }
 
-/// Writes a module as a JAAS line. None if one of its variables is not set.
-fn line(module: &Module, system: &Properties) -> Option<String> {
+/// Writes a module as a JAAS line.
+fn line(module: &Module) -> String {
     let mut line = format!("{} required", quote(&module.class));
     for (key, value) in &module.options {
-        line.push_str(&format!(" {}={}", quote(key), quote(&expand(value, system)?)));
+        line.push_str(&format!(" {}={}", quote(key), quote(value)));
     }
-    Some(line + ";")
+    line + ";"
 }
 
 /// Replaces each `${name}` by the system property, as Java does in a file but not in `sasl.jaas.config`.

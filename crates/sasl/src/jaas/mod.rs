@@ -9,7 +9,7 @@ mod tokens;
 use std::collections::BTreeMap;
 
 pub(crate) use file::{check_allowed, is_section_key, section_key};
-pub use file::{java_options, java_options_from_environment};
+pub use file::{java_options, java_options_from_environment, login_modules};
 
 use crate::Error;
 use crate::mechanism::Mechanism;
