@@ -1,0 +1,10 @@
+//! A plugin's configuration: its keys ([`ConfigDef`]), and their parsed values ([`Config`]).
+
+mod definition;
+mod key;
+mod parsed;
+mod table;
+
+pub use definition::{CheckedKey, ConfigDef, Refusal, UnknownKey};
+pub use key::{Key, Width};
+pub use parsed::Config;

@@ -1,0 +1,37 @@
+//! A plugin's keys as the table in its documentation. Tests compare the two, so the docs cannot fall behind.
+
+use super::ConfigDef;
+
+impl ConfigDef {
+    /// A Markdown table with a row for each key, pattern and refusal. `testing::assert_documented` checks a page.
+    pub fn markdown(&self) -> String {
+        let mut table = "| Key | State | Default | Meaning |\n|---|---|---|---|\n".to_owned();
+        let mut row = |name: &str, state: &str, default: &str, meaning: &str| {
+            let cells = [&code(name), state, default, meaning]
+                .map(|cell| cell.replace('|', "\\|").replace('\n', " "));
+            table += &format!("| {} |\n", cells.join(" | "));
+        };
+        for key in self.keys() {
+            let unset = if key.required { "required" } else { "none" };
+            row(&key.name, "works", &key.default.as_deref().map_or(unset.to_owned(), code), &key.doc);
+        }
+        for (pattern, doc) in &self.patterns {
+            row(pattern, "works", "none", doc);
+        }
+        for refusal in self.refusals() {
+            let accepted: Vec<String> = refusal.accepted.iter().map(|value| code(value)).collect();
+            let unless = if accepted.is_empty() { "" } else { " unless " };
+            row(
+                &refusal.pattern,
+                &format!("refused{unless}{}", accepted.join(" or ")),
+                "none",
+                refusal.reason,
+            );
+        }
+        table
+    }
+}
+
+fn code(text: &str) -> String {
+    if text.is_empty() { "empty".to_owned() } else { format!("`{text}`") }
+}

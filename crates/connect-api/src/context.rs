@@ -1,0 +1,161 @@
+//! What the worker lends to a connector or a task. The worker and the test kit build these; plugins use them.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::LocalBoxFuture;
+
+use crate::{Error, Metrics, Result, SinkRecord, SourceOffset, SourcePartition, TopicPartition};
+
+/// The stored offsets of one connector. The worker implements it.
+pub trait OffsetStore {
+    /// The last committed offset of each partition, in the same order.
+    fn read<'a>(
+        &'a self,
+        partitions: &'a [SourcePartition],
+    ) -> LocalBoxFuture<'a, Result<Vec<Option<SourceOffset>>>>;
+}
+
+/// Tells a source where to resume.
+#[derive(Clone)]
+pub struct OffsetReader(Rc<dyn OffsetStore>);
+
+impl OffsetReader {
+    /// A reader of this store.
+    pub fn new(store: impl OffsetStore + 'static) -> OffsetReader {
+        OffsetReader(Rc::new(store))
+    }
+
+    /// The last committed offset, or `None` if the partition is new.
+    pub async fn get(&self, partition: &SourcePartition) -> Result<Option<SourceOffset>> {
+        Ok(self.0.read(std::slice::from_ref(partition)).await?.pop().flatten())
+    }
+
+    /// The same for many partitions with one request, in the same order.
+    pub async fn get_all(&self, partitions: &[SourcePartition]) -> Result<Vec<Option<SourceOffset>>> {
+        self.0.read(partitions).await
+    }
+}
+
+/// A connector's way to the worker.
+#[derive(Clone)]
+pub struct ConnectorContext {
+    /// The connector's name.
+    pub connector: Arc<str>,
+    /// The offsets of a source's tasks. A sink has none.
+    pub offsets: Option<OffsetReader>,
+    /// The worker's side of [`ConnectorContext::request_task_reconfiguration`].
+    pub on_reconfiguration: Arc<dyn Fn() + Send + Sync>,
+    /// The worker's side of [`ConnectorContext::fail`].
+    pub on_failure: Arc<dyn Fn(Error) + Send + Sync>,
+}
+
+impl ConnectorContext {
+    /// Makes the worker ask for the task configs again, for example because a table is new.
+    pub fn request_task_reconfiguration(&self) {
+        (self.on_reconfiguration)();
+    }
+
+    /// Puts the connector into the state FAILED.
+    pub fn fail(&self, error: Error) {
+        (self.on_failure)(error);
+    }
+}
+
+/// A source task's way to the worker.
+#[derive(Clone)]
+pub struct SourceContext {
+    /// The connector's name.
+    pub connector: Arc<str>,
+    /// The task's number, from 0.
+    pub task: u32,
+    /// Where to resume.
+    pub offsets: OffsetReader,
+    /// True with exactly-once delivery and `transaction.boundary=connector`: the task must end its transactions.
+    pub defines_transactions: bool,
+    /// The task's own metrics.
+    pub metrics: Metrics,
+}
+
+/// What a sink task has asked of the worker.
+#[derive(Debug)]
+pub enum SinkRequest {
+    /// Read this partition from this offset.
+    Seek(TopicPartition, i64),
+    /// Stop reading these partitions.
+    Pause(Vec<TopicPartition>),
+    /// Read these partitions again.
+    Resume(Vec<TopicPartition>),
+    /// Wait this long before a `put` is repeated.
+    RetryAfter(Duration),
+    /// Commit soon.
+    Commit,
+    /// Handle this record as `errors.*` says, before its offset is committed.
+    Report(Box<SinkRecord>, Error),
+}
+
+/// A sink task's way to the worker. Requests take effect when the task's current call returns.
+#[derive(Clone)]
+pub struct SinkContext {
+    /// The connector's name.
+    pub connector: Arc<str>,
+    /// The task's number, from 0.
+    pub task: u32,
+    /// The task's own metrics.
+    pub metrics: Metrics,
+    can_report: bool,
+    requests: Rc<RefCell<Vec<SinkRequest>>>,
+}
+
+impl SinkContext {
+    /// `can_report` is true if the connector has a dead letter topic or logs errors.
+    pub fn new(connector: Arc<str>, task: u32, metrics: Metrics, can_report: bool) -> SinkContext {
+        SinkContext { connector, task, metrics, can_report, requests: Rc::default() }
+    }
+
+    /// The next record of the partition will be the one at `offset`.
+    pub fn seek(&self, partition: TopicPartition, offset: i64) {
+        self.request(SinkRequest::Seek(partition, offset));
+    }
+
+    /// No records of these partitions come until they are resumed.
+    pub fn pause(&self, partitions: &[TopicPartition]) {
+        self.request(SinkRequest::Pause(partitions.to_vec()));
+    }
+
+    /// Undoes [`SinkContext::pause`].
+    pub fn resume(&self, partitions: &[TopicPartition]) {
+        self.request(SinkRequest::Resume(partitions.to_vec()));
+    }
+
+    /// How long the worker waits after the retriable error that `put` is about to return.
+    pub fn retry_after(&self, delay: Duration) {
+        self.request(SinkRequest::RetryAfter(delay));
+    }
+
+    /// Asks for a commit before `offset.flush.interval.ms` has passed.
+    pub fn request_commit(&self) {
+        self.request(SinkRequest::Commit);
+    }
+
+    /// Hands over a record that the other system refuses, for the dead letter topic and the error log. If the connector
+    /// has neither, this returns `error`, so that `context.report(record, error)?` fails the task.
+    pub fn report(&self, record: &SinkRecord, error: Error) -> Result<()> {
+        if !self.can_report {
+            return Err(error);
+        }
+        self.request(SinkRequest::Report(Box::new(record.clone()), error));
+        Ok(())
+    }
+
+    /// For the worker: the requests since the last call, in order.
+    pub fn take_requests(&self) -> Vec<SinkRequest> {
+        self.requests.take()
+    }
+
+    fn request(&self, request: SinkRequest) {
+        self.requests.borrow_mut().push(request);
+    }
+}
