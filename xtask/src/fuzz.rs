@@ -35,6 +35,7 @@ const TARGETS: &[(&str, &[&str])] = &[
     ("console", &["--lib", "fuzz::"]),
     ("rest", &["--lib", "fuzz::"]),
     ("schema-registry", &["--lib", "fuzz::"]),
+    ("connectors", &["--lib", "fuzz::"]),
     ("schemas", &["--test", "schemas", "fuzz::"]),
 ];
 

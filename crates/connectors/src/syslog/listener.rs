@@ -1,0 +1,142 @@
+//! The socket of a syslog task, and its connections. They all end when the listener is dropped.
+
+use std::net::IpAddr;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use bytes::Bytes;
+use connect_api::{Config, Error, Result, Str};
+use tls::{Authority, Properties, ServerTls, Validity};
+use tokio::io::{AsyncRead, AsyncReadExt};
+use tokio::net::{TcpListener, TcpStream, UdpSocket};
+use tokio::sync::mpsc::Sender;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+use tokio_rustls::TlsAcceptor;
+
+use super::frames::{Frames, MESSAGE_BYTES_MAX};
+use crate::lines::decode_utf_8;
+
+const CONNECTIONS_MAX: usize = 4096;
+const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(10);
+/// The pause after a socket's error, such as a lack of file descriptors.
+const BACKOFF: Duration = Duration::from_millis(100);
+
+pub struct Received {
+    pub text: Str,
+    pub sender: IpAddr,
+    pub at_ms: i64,
+}
+
+pub struct Listener {
+    _serving: JoinSet<()>,
+}
+
+impl Listener {
+    pub async fn start(config: &Config, queue: Sender<Received>) -> Result<Listener> {
+        let address @ (host, port) =
+            (config.string("syslog.listen.address"), config.integer("syslog.port") as u16);
+        let failed = |error| Error::failed(format_args!("cannot listen on {host}:{port}: {error}"));
+        let mut serving = JoinSet::new();
+        if config.string("syslog.listener").eq_ignore_ascii_case("UDP") {
+            serving.spawn_local(receive(UdpSocket::bind(address).await.map_err(failed)?, queue));
+        } else {
+            serving.spawn_local(accept(
+                TcpListener::bind(address).await.map_err(failed)?,
+                acceptor(config)?,
+                queue,
+            ));
+        }
+        Ok(Listener { _serving: serving })
+    }
+}
+
+/// The TLS of a `TCPSSL` listener.
+pub fn acceptor(config: &Config) -> Result<Option<TlsAcceptor>> {
+    let files = [
+        ("ssl.keystore.key", "syslog.ssl.key.path"),
+        ("ssl.keystore.certificate.chain", "syslog.ssl.cert.chain.path"),
+    ];
+    let is_self_signed = config.boolean("syslog.ssl.self.signed.certificate.enable");
+    if !config.string("syslog.listener").eq_ignore_ascii_case("TCPSSL") {
+        if is_self_signed || files.iter().any(|(_, key)| !config.string(key).is_empty()) {
+            return Err(Error::config(
+                "a certificate needs syslog.listener=TCPSSL. TCP and UDP are not encrypted",
+            ));
+        }
+        return Ok(None);
+    }
+    let mut store = Properties::from([("ssl.keystore.type".into(), "PEM".into())]);
+    if is_self_signed {
+        let issued = Authority::new("syslog")
+            .and_then(|own| own.issue("CN=syslog", &["localhost"], Validity::days(3650)));
+        store.extend(issued.map_err(Error::config)?.properties());
+    } else {
+        for (setting, key) in files {
+            store.insert(setting.into(), crate::read_text(key, config.string(key))?);
+        }
+        store.insert("ssl.key.password".into(), config.string("syslog.ssl.key.password").into());
+    }
+    Ok(Some(ServerTls::load(&store).map_err(Error::config)?.config.into()))
+}
+
+async fn receive(socket: UdpSocket, queue: Sender<Received>) {
+    // The kernel drops what does not fit while the task sends a batch. It may grant less.
+    let _ = rustix::net::sockopt::set_socket_recv_buffer_size(&socket, 8 << 20);
+    let mut buffer = vec![0; MESSAGE_BYTES_MAX];
+    loop {
+        match socket.recv_from(&mut buffer).await {
+            Ok((size, sender)) => deliver(&buffer[..size], sender.ip(), &queue).await,
+            Err(_) => sleep(BACKOFF).await,
+        }
+    }
+}
+
+async fn accept(listener: TcpListener, tls: Option<TlsAcceptor>, queue: Sender<Received>) {
+    let mut connections = JoinSet::new();
+    loop {
+        while connections.try_join_next().is_some() {}
+        if connections.len() >= CONNECTIONS_MAX {
+            tracing::warn!("syslog has {CONNECTIONS_MAX} connections. Further senders wait");
+            connections.join_next().await;
+        }
+        match listener.accept().await {
+            Ok((stream, sender)) => {
+                drop(connections.spawn_local(serve(stream, sender.ip(), tls.clone(), queue.clone())))
+            }
+            Err(_) => sleep(BACKOFF).await,
+        }
+    }
+}
+
+async fn serve(stream: TcpStream, sender: IpAddr, tls: Option<TlsAcceptor>, queue: Sender<Received>) {
+    // A sender may be silent for days, so only the kernel can tell that it is gone.
+    let _ = rustix::net::sockopt::set_socket_keepalive(&stream, true);
+    let Some(tls) = tls else { return read(stream, sender, &queue).await };
+    match timeout(HANDSHAKE_TIME_MAX, tls.accept(stream)).await {
+        Ok(Ok(stream)) => read(stream, sender, &queue).await,
+        Ok(Err(error)) => tracing::info!("the TLS handshake of the syslog sender {sender} failed: {error}"),
+        Err(_) => tracing::info!("the syslog sender {sender} did not finish its TLS handshake"),
+    }
+}
+
+async fn read(mut stream: impl AsyncRead + Unpin, sender: IpAddr, queue: &Sender<Received>) {
+    let mut frames = Frames::default();
+    loop {
+        while let Some(message) = frames.next() {
+            deliver(&message, sender, queue).await;
+        }
+        frames.buffer.reserve(4096);
+        if !stream.read_buf(&mut frames.buffer).await.is_ok_and(|size| size > 0) {
+            return deliver(&frames.buffer, sender, queue).await;
+        }
+    }
+}
+
+/// Copies the message, so that it keeps no buffer of a connection in memory.
+async fn deliver(message: &[u8], sender: IpAddr, queue: &Sender<Received>) {
+    let Some(last) = message.iter().rposition(|byte| !b"\r\n\0".contains(byte)) else { return };
+    let at_ms = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_millis() as i64);
+    let text = decode_utf_8(Bytes::copy_from_slice(&message[..=last]));
+    // The queue closes only when the task ends.
+    let _ = queue.send(Received { text, sender: sender.to_canonical(), at_ms }).await;
+}

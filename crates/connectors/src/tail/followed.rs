@@ -1,0 +1,164 @@
+//! One open log file. Its source partition is its folder and inode, so a rename changes nothing. Its offset holds a hash
+//! of its first bytes, which tells a truncated file, or a new one with a reused inode, from the old one.
+
+use std::fs::File;
+use std::io::{self, Seek, SeekFrom};
+use std::os::unix::fs::{FileExt, MetadataExt};
+use std::path::Path;
+use std::time::Instant;
+
+use connect_api::{Result, SourceOffset, SourcePartition, Str};
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::entries::{Entries, Rules};
+use crate::lines::{Line, Lines};
+
+const POSITION: &str = "position";
+const HEAD_BYTES: &str = "head_bytes";
+const HEAD_HASH: &str = "head_hash";
+const HEAD_BYTES_MAX: usize = 1024;
+/// The most lines, and about the most bytes, of one turn. Then the next file is read.
+const TURN_LINES_MAX: usize = 2000;
+const TURN_BYTES_MAX: u64 = 1 << 20;
+
+pub fn partition(path: &Path, file: &File) -> io::Result<SourcePartition> {
+    let path = std::path::absolute(path)?;
+    let folder = path.parent().unwrap_or(&path).to_string_lossy().into_owned();
+    Ok(SourcePartition::new([("folder", folder), ("inode", file.metadata()?.ino().to_string())]))
+}
+
+pub struct Followed {
+    /// The path at the time of opening.
+    pub path: Str,
+    pub partition: SourcePartition,
+    /// When the file last had new bytes.
+    pub active_at: Instant,
+    /// The last turn has reached the end of the file.
+    pub is_at_end: bool,
+    file: File,
+    head: Vec<u8>,
+    /// The members of an offset that describe `head`.
+    identity: SourceOffset,
+    /// The position after the last entry that was given out.
+    position: u64,
+    lines: Lines,
+    entries: Entries,
+}
+
+impl Followed {
+    /// Resumes at `stored` if that offset belongs to the file's content, and else reads the file from its start.
+    pub fn new(
+        path: Str,
+        mut file: File,
+        partition: SourcePartition,
+        stored: Option<&SourceOffset>,
+        rules: &Rules,
+    ) -> io::Result<Followed> {
+        let (head, size) = (read_head(&file)?, file.metadata()?.len());
+        let resumed = stored.and_then(|offset| {
+            let hashed = head.get(..offset.get_i64(HEAD_BYTES)?.try_into().ok()?)?;
+            let position = u64::try_from(offset.get_i64(POSITION)?).ok()?;
+            (offset.get_i64(HEAD_HASH)? == hash(hashed) && position <= size).then_some(position)
+        });
+        let position = file.seek(SeekFrom::Start(resumed.unwrap_or(0)))?;
+        Ok(Followed {
+            identity: identity(&path, &head),
+            lines: Lines::new(&head, position, rules.bytes_max),
+            entries: Entries::default(),
+            active_at: Instant::now(),
+            is_at_end: false,
+            path,
+            partition,
+            file,
+            head,
+            position,
+        })
+    }
+
+    /// Where to resume after the entries that were given out.
+    pub fn offset(&self) -> SourceOffset {
+        self.identity.with_number(POSITION, self.position as i64)
+    }
+
+    /// The size of the file, as far as it has been read.
+    pub fn read_position(&self) -> u64 {
+        self.lines.read_position()
+    }
+
+    /// Reads for one turn. Returns the whole entries, each with its offset.
+    pub fn read(&mut self, rules: &Rules, now: Instant) -> Result<Vec<(Str, SourceOffset)>> {
+        if self.was_rewritten()? {
+            tracing::info!("{} was truncated, and is read from its start", self.path);
+            let rest = self.finish(true, rules, now)?;
+            *self = Followed::new(
+                self.path.clone(),
+                self.file.try_clone()?,
+                self.partition.clone(),
+                None,
+                rules,
+            )?;
+            return Ok(rest);
+        }
+        let (mut whole, before) = (Vec::new(), self.read_position());
+        self.is_at_end = false;
+        while whole.len() < TURN_LINES_MAX && self.read_position() < before + TURN_BYTES_MAX {
+            let Some(line) = self.lines.next(&mut self.file)? else {
+                self.is_at_end = true;
+                whole.extend(self.entries.expire(rules, now));
+                break;
+            };
+            whole.extend(self.entries.push(line, rules, now)?);
+        }
+        if self.read_position() > before {
+            self.active_at = now;
+        }
+        Ok(self.with_offsets(whole))
+    }
+
+    /// Gives out the unfinished entry. If the content `is_gone`, a last line without a line end belongs to it.
+    pub fn finish(&mut self, is_gone: bool, rules: &Rules, now: Instant) -> Result<Vec<(Str, SourceOffset)>> {
+        let mut whole = Vec::new();
+        while is_gone && let Some(line) = self.lines.next(&mut io::empty())?.or_else(|| self.lines.rest()) {
+            whole.extend(self.entries.push(line, rules, now)?);
+        }
+        whole.extend(self.entries.finish());
+        Ok(self.with_offsets(whole))
+    }
+
+    fn with_offsets(&mut self, entries: Vec<Line>) -> Vec<(Str, SourceOffset)> {
+        let with_offset = |entry: Line| {
+            self.position = entry.end;
+            (entry.text, self.offset())
+        };
+        entries.into_iter().map(with_offset).collect()
+    }
+
+    /// Whether the file has lost bytes that were read. It also lets `head` grow with the file.
+    fn was_rewritten(&mut self) -> io::Result<bool> {
+        let head = read_head(&self.file)?;
+        if self.file.metadata()?.len() < self.read_position() || !head.starts_with(&self.head) {
+            return Ok(true);
+        }
+        if head.len() > self.head.len() {
+            (self.identity, self.head) = (identity(&self.path, &head), head);
+        }
+        Ok(false)
+    }
+}
+
+fn read_head(file: &File) -> io::Result<Vec<u8>> {
+    let mut head = vec![0; HEAD_BYTES_MAX];
+    let size = file.read_at(&mut head, 0)?;
+    head.truncate(size);
+    Ok(head)
+}
+
+/// The hash has 53 bits, so that it survives JSON tools that read numbers as doubles.
+fn hash(head: &[u8]) -> i64 {
+    (xxh3_64(head) >> 11) as i64
+}
+
+fn identity(path: &str, head: &[u8]) -> SourceOffset {
+    let offset = SourceOffset::new([("file", path)]).with_number(HEAD_BYTES, head.len() as i64);
+    offset.with_number(HEAD_HASH, hash(head)).with_number(POSITION, 0)
+}

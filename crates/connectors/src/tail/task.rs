@@ -1,0 +1,223 @@
+//! Finds the files that match, keeps the active ones open, and reads them in turn.
+
+use std::collections::{HashMap, HashSet, VecDeque};
+use std::fs::{File, Metadata};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, Instant, SystemTime};
+
+use connect_api::{
+    Config, Error, OffsetReader, Record, Regex, Result, SourceContext, SourceOffset, SourceRecord,
+    SourceTask, Str,
+};
+use glob::Pattern;
+
+use super::entries::Rules;
+use super::followed::{self, Followed};
+use crate::idle::Idle;
+
+/// More files wait until an open one is read to its end.
+const OPEN_FILES_MAX: usize = 256;
+const MATCHES_MAX: usize = 100_000;
+
+/// A device and an inode.
+type FileId = (u64, u64);
+
+/// A file that matches and is not open.
+struct Closed {
+    offset: SourceOffset,
+    size: u64,
+    at: SystemTime,
+}
+
+pub struct TailTask {
+    config: Config,
+    topic: Arc<str>,
+    host: Str,
+    exclude: Vec<Pattern>,
+    rules: Rules,
+    offsets: OffsetReader,
+    open: VecDeque<(FileId, Followed)>,
+    closed: HashMap<FileId, Closed>,
+    /// The warnings of the last scan. A warning is logged when it is new.
+    warnings: HashSet<String>,
+    scan_at: Instant,
+    idle: Idle,
+}
+
+impl SourceTask for TailTask {
+    async fn start(config: Config, context: SourceContext) -> Result<TailTask> {
+        let exclude =
+            config.list("exclude").iter().map(|pattern| Pattern::new(pattern).map_err(Error::config));
+        let start = config.optional_string("multiline.start.pattern").filter(|pattern| !pattern.is_empty());
+        let rules = Rules {
+            start: start.map(Regex::new).transpose()?,
+            timeout: duration(&config, "multiline.timeout.ms"),
+            bytes_max: config.integer("record.max.bytes") as usize,
+        };
+        Ok(TailTask {
+            topic: config.string("topic").into(),
+            host: rustix::system::uname().nodename().to_string_lossy().into_owned().into(),
+            exclude: exclude.collect::<Result<_>>()?,
+            offsets: context.offsets,
+            open: VecDeque::new(),
+            closed: HashMap::new(),
+            warnings: HashSet::new(),
+            scan_at: Instant::now(),
+            idle: Idle::default(),
+            rules,
+            config,
+        })
+    }
+
+    async fn poll(&mut self) -> Result<Vec<SourceRecord>> {
+        let now = Instant::now();
+        let mut records = self.read(now)?;
+        if now >= self.scan_at {
+            records.extend(self.scan(now).await?);
+            self.scan_at = Instant::now() + duration(&self.config, "scan.interval.ms");
+        }
+        let is_drained = self.open.iter().all(|(_, file)| file.is_at_end);
+        self.idle.after_poll(records.is_empty() && is_drained).await;
+        Ok(records)
+    }
+}
+
+impl TailTask {
+    /// Gives the files a turn each, until one has entries.
+    fn read(&mut self, now: Instant) -> Result<Vec<SourceRecord>> {
+        for _ in 0..self.open.len() {
+            let Some((id, mut file)) = self.open.pop_front() else { break };
+            let entries = file.read(&self.rules, now).map_err(|error| error.context(&file.path))?;
+            let records = self.records(&file, entries);
+            self.open.push_back((id, file));
+            if !records.is_empty() {
+                return Ok(records);
+            }
+        }
+        Ok(Vec::new())
+    }
+
+    fn records(&self, file: &Followed, entries: Vec<(Str, SourceOffset)>) -> Vec<SourceRecord> {
+        let record = |(text, offset)| {
+            let record = Record::new(self.topic.clone(), text).with_key(file.path.clone());
+            record.with_header("host", self.host.clone()).at(&file.partition, offset)
+        };
+        entries.into_iter().map(record).collect()
+    }
+
+    /// Closes quiet files, and opens new and changed ones. Returns the last entries of the closed files.
+    async fn scan(&mut self, now: Instant) -> Result<Vec<SourceRecord>> {
+        let mut warnings = HashSet::new();
+        let mut found = self.matches(&mut warnings)?;
+        let ids: HashSet<FileId> = found.iter().map(|(_, metadata)| id_of(metadata)).collect();
+        found.retain(|(_, metadata)| self.needs_opening(metadata));
+        found.sort_by_key(|(_, metadata)| metadata.modified().ok());
+        let is_crowded = self.open.len() + found.len() > OPEN_FILES_MAX;
+        let records = self.close_quiet_files(&ids, is_crowded, now)?;
+        for (path, _) in found {
+            if self.open.len() < OPEN_FILES_MAX {
+                warnings.extend(self.open_file(&path).await?);
+            }
+        }
+        for warning in warnings.difference(&self.warnings) {
+            tracing::warn!("{warning}");
+        }
+        self.warnings = warnings;
+        Ok(records)
+    }
+
+    fn matches(&self, warnings: &mut HashSet<String>) -> Result<Vec<(PathBuf, Metadata)>> {
+        let mut found = Vec::new();
+        for pattern in self.config.list("paths") {
+            let before = found.len();
+            for (count, path) in glob::glob(pattern).map_err(Error::config)?.enumerate() {
+                if count >= MATCHES_MAX {
+                    return Err(Error::config(format_args!("more than {MATCHES_MAX} paths match {pattern}")));
+                }
+                let Ok(path) = path.map_err(|error| warnings.insert(error.to_string())) else { continue };
+                if !self.exclude.iter().any(|pattern| pattern.matches_path(&path))
+                    && let Some(metadata) = path.metadata().ok().filter(Metadata::is_file)
+                {
+                    found.push((path, metadata));
+                }
+            }
+            if found.len() == before {
+                warnings.insert(format!("no file matches {pattern} yet"));
+            }
+        }
+        Ok(found)
+    }
+
+    fn is_open(&self, id: FileId) -> bool {
+        self.open.iter().any(|(open, _)| *open == id)
+    }
+
+    fn needs_opening(&self, metadata: &Metadata) -> bool {
+        let is_unchanged = |closed: &Closed| {
+            closed.size == metadata.len() && metadata.modified().is_ok_and(|at| at < closed.at)
+        };
+        !self.closed.get(&id_of(metadata)).is_some_and(is_unchanged) && !self.is_open(id_of(metadata))
+    }
+
+    /// A file that no longer matches stays open for the whole idle time, because its writer may not have moved on yet.
+    fn close_quiet_files(
+        &mut self,
+        matching: &HashSet<FileId>,
+        is_crowded: bool,
+        now: Instant,
+    ) -> Result<Vec<SourceRecord>> {
+        let (mut records, idle) = (Vec::new(), duration(&self.config, "close.idle.ms"));
+        for (id, mut file) in std::mem::take(&mut self.open) {
+            let is_gone = !matching.contains(&id);
+            if file.is_at_end && (now >= file.active_at + idle || is_crowded && !is_gone) {
+                // The file may have grown since its last turn.
+                let entries = file.read(&self.rules, now)?;
+                records.extend(self.records(&file, entries));
+                if file.is_at_end && (now > file.active_at || !is_gone) {
+                    let entries = file.finish(is_gone, &self.rules, now)?;
+                    records.extend(self.records(&file, entries));
+                    let (offset, size) = (file.offset(), file.read_position());
+                    self.closed.insert(id, Closed { offset, size, at: SystemTime::now() });
+                    continue;
+                }
+            }
+            self.open.push_back((id, file));
+        }
+        self.closed.retain(|id, _| matching.contains(id));
+        Ok(records)
+    }
+
+    /// Returns a warning if the file cannot be read. One such file does not stop the others.
+    async fn open_file(&mut self, path: &Path) -> Result<Option<String>> {
+        let open = || -> io::Result<_> {
+            let file = File::open(path)?;
+            Ok((id_of(&file.metadata()?), followed::partition(path, &file)?, file))
+        };
+        let (id, partition, file) = match open() {
+            Ok((id, ..)) if self.is_open(id) => return Ok(None),
+            Ok(opened) => opened,
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+            Err(error) => return Ok(Some(format!("cannot read {}: {error}", path.display()))),
+        };
+        let offset = match self.closed.remove(&id) {
+            Some(closed) => Some(closed.offset),
+            // A retriable error would lose the entries that this poll has read, so the task starts again instead.
+            None => self.offsets.get(&partition).await.map_err(Error::failed)?,
+        };
+        let name = path.to_string_lossy().into_owned().into();
+        self.open.push_back((id, Followed::new(name, file, partition, offset.as_ref(), &self.rules)?));
+        Ok(None)
+    }
+}
+
+fn id_of(metadata: &Metadata) -> FileId {
+    (metadata.dev(), metadata.ino())
+}
+
+/// At most a year, so that adding it to a time cannot overflow.
+fn duration(config: &Config, name: &str) -> Duration {
+    Duration::from_millis(config.integer(name) as u64).min(Duration::from_secs(365 * 86_400))
+}
