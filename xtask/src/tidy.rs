@@ -195,7 +195,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "sasl",
         ],
     ),
-    ("connectors", &["connect-api", "connect-converters", "platform", "text", "tls", "schemas"]),
+    ("connectors", &["connect-api", "platform", "text", "tls", "schemas"]),
     ("connect-mirror", &["connect-api", "client", "records", "protocol", "text", "settings"]),
     (
         "connect",

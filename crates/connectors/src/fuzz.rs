@@ -4,7 +4,9 @@ use std::io::Read;
 
 use platform::Random;
 
-use crate::fuzzing::{each_seed, mutate, pick};
+use crate::datagen::plan::Plan;
+use crate::datagen::quickstart;
+use crate::fuzzing::{each_seed, mutate, mutate_text, pick};
 use crate::lines::{Line, Lines};
 use crate::syslog::frames::{Frames, MESSAGE_BYTES_MAX};
 use crate::syslog::listener::Received;
@@ -130,5 +132,32 @@ fn any_syslog_message_gives_a_valid_record_with_its_text() {
         let value = record.value.value.as_struct().unwrap();
         value.validate().unwrap();
         assert_eq!(value.get("rawMessage").unwrap().as_str(), Some(&*text));
+    });
+}
+
+#[test]
+fn a_schema_is_refused_or_gives_valid_records() {
+    let strange = [
+        "0",
+        "-1",
+        "9223372036854775807",
+        "1e308",
+        "null",
+        "[]",
+        "{}",
+        "\"\"",
+        "\"int\"",
+        "\"double\"",
+        "\"address\"",
+    ];
+    quickstart::ALL
+        .iter()
+        .for_each(|quickstart| assert!(Plan::of(quickstart.schema).is_ok(), "{}", quickstart.name));
+    each_seed(500, |random| {
+        let damaged = mutate_text(pick(&quickstart::ALL, random).schema, &strange, random);
+        let Ok(plan) = Plan::of(&String::from_utf8_lossy(&damaged)) else { return };
+        for iteration in [0, 7, i64::MAX] {
+            plan.maker.make(iteration, random).as_struct().unwrap().validate().unwrap();
+        }
     });
 }

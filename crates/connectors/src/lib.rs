@@ -1,5 +1,6 @@
 //! The connectors that need no other system. `docs/CONNECTORS.md` describes them.
 
+mod datagen;
 mod file;
 mod idle;
 mod lines;
@@ -10,6 +11,7 @@ use std::io::Read;
 
 use connect_api::{Error, Plugins, Result};
 
+pub use datagen::DatagenSource;
 pub use file::{FileSink, FileSource};
 pub use syslog::SyslogSource;
 pub use tail::TailSource;
@@ -18,6 +20,7 @@ pub use tail::TailSource;
 pub fn register(plugins: &mut Plugins) {
     plugins.add_source::<FileSource>();
     plugins.add_sink::<FileSink>();
+    plugins.add_source::<DatagenSource>();
     plugins.add_source::<SyslogSource>();
     plugins.add_source::<TailSource>();
 }

@@ -1,5 +1,6 @@
 //! Each connector in the test kit, on real files and sockets.
 
+mod datagen;
 mod file;
 mod syslog;
 mod tail;
