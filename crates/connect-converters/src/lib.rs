@@ -1,1 +1,25 @@
-//! Connect's converters between values and bytes.
+//! Connect's converters between values and bytes: Kafka's own, and Confluent's three that use a schema registry.
+//! `docs/CONNECT-CONVERTERS.md` is the manual.
+
+pub mod avro;
+mod budget;
+mod cache;
+mod charset;
+mod json;
+mod json_schema;
+mod names;
+mod plain;
+mod protobuf;
+mod registry;
+
+use connect_api::Plugins;
+
+pub use json::JsonConverter;
+
+/// Adds all converters and header converters to the catalog.
+pub fn register(plugins: &mut Plugins) {
+    plain::register(plugins);
+    avro::register(plugins);
+    protobuf::register(plugins);
+    json_schema::register(plugins);
+}

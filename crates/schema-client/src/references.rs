@@ -26,7 +26,7 @@ pub(crate) fn parse(registry: &Registry, subject: &str, definition: Definition) 
     let mut imports = Imports { registry, names: HashSet::new(), found: Vec::new(), bytes };
     imports.add(subject, &definition.references)?;
     let schema = Schema::parse(definition.format, &definition.text, &imports.found)?;
-    Ok(Stored { definition, schema, bytes: imports.bytes })
+    Ok(Stored { definition, schema, imports: imports.found, bytes: imports.bytes })
 }
 
 impl Imports<'_> {

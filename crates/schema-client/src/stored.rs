@@ -62,6 +62,8 @@ pub struct Stored {
     pub definition: Definition,
     /// Encodes and decodes values.
     pub schema: Schema,
+    /// The texts of its direct and indirect references.
+    pub imports: Vec<schemas::Import>,
     /// The size of its text and of the imported ones.
     pub(crate) bytes: usize,
 }

@@ -13,6 +13,7 @@ mod schema;
 mod search;
 pub mod wire;
 
+pub use avro::varint;
 pub use compatibility::{Level, Policy, Refusal};
 pub use schema::{Format, IMPORTS_MAX, Import, Schema, TEXT_BYTES_MAX};
 pub use search::Difference;

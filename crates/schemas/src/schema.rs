@@ -146,6 +146,14 @@ impl Schema {
         }
     }
 
+    /// The Protobuf message at the indexes `message`, for callers that convert its values themselves.
+    pub fn message_descriptor(&self, message: &[u32]) -> Result<prost_reflect::MessageDescriptor, Error> {
+        match &self.0 {
+            Parsed::Protobuf(protobuf) => protobuf.message(message).map_err(Error::Value),
+            _ => Err(Error::Schema(format!("the schema is {}, not PROTOBUF", self.format().name()))),
+        }
+    }
+
     /// The names of the fields of all records and messages, and of the properties of all objects, without the imports.
     pub fn field_names(&self) -> Vec<&str> {
         match &self.0 {

@@ -96,6 +96,18 @@ impl Serializer {
         Ok(())
     }
 
+    /// The bytes of a key or a value, if the topic's schema is already known. It never waits for the registry. Like
+    /// [`Serializer::set`], it sets or removes the header with the schema id.
+    pub fn write_if_known(
+        &self,
+        (topic, part): (&str, Part),
+        value: &(impl Encode + ?Sized),
+        headers: &mut Vec<Header>,
+    ) -> Option<Result<Vec<u8>, Error>> {
+        let (target, mut bytes) = (self.known(topic, part)?, Vec::new());
+        Some(target.write(part, value, self.has_id_in_header(), headers, &mut bytes).map(|()| bytes))
+    }
+
     pub(crate) fn has_id_in_header(&self) -> bool {
         self.0.options.id_in_header
     }

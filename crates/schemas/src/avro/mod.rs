@@ -9,7 +9,7 @@ mod encode;
 mod parse;
 mod resolve;
 mod text;
-pub(crate) mod varint;
+pub mod varint;
 
 use serde_json::{Map, Value};
 

@@ -1,0 +1,235 @@
+//! Parsed JSON to values. As in Kafka, a primitive of the wrong JSON type reads as 0, false or null.
+
+use base64::Engine;
+use base64::engine::{GeneralPurpose, GeneralPurposeConfig};
+use connect_api::{Bytes, Decimal, Error, Logical, Map, Result, Schema, Struct, Type, Value};
+
+use super::Style;
+use super::parse::Node;
+use crate::budget::Budget;
+use crate::json_schema::is_union;
+
+const BASE64: GeneralPurpose = GeneralPurpose::new(
+    &base64::alphabet::STANDARD,
+    GeneralPurposeConfig::new().with_decode_allow_trailing_bits(true),
+);
+
+pub(crate) struct Reader {
+    style: Style,
+    budget: Budget,
+}
+
+impl Reader {
+    pub fn new(style: Style, encoded_bytes: usize) -> Reader {
+        Reader { style, budget: Budget::for_bytes(encoded_bytes) }
+    }
+
+    /// `node` is `None` for a member that the object lacks.
+    pub fn value(&mut self, schema: Option<&Schema>, node: Option<&Node<'_>>) -> Result<Value> {
+        self.budget.spend_values(1)?;
+        let Some(schema) = schema else { return self.schemaless(node.unwrap_or(&Node::Null)) };
+        let node = match (node, schema.default_value()) {
+            (None | Some(Node::Null), Some(default)) if self.style.replaces_null => {
+                return self.budget.copy(default);
+            }
+            (None | Some(Node::Null), _) if schema.is_optional() => return Ok(Value::Null),
+            (None, _) if self.style.is_json_schema => return Ok(Value::Null),
+            (None | Some(Node::Null), _) => {
+                return Err(Error::data(format_args!(
+                    "Invalid null value for required {} field",
+                    schema.kind()
+                )));
+            }
+            (Some(node), _) => node,
+        };
+        if let Some(logical) = schema.logical() {
+            return read_logical(logical, schema, node);
+        }
+        Ok(match schema.kind() {
+            Type::Boolean => matches!(node, Node::Boolean(true)).into(),
+            Type::Int8 => (integer(node)? as i8).into(),
+            Type::Int16 => (integer(node)? as i16).into(),
+            Type::Int32 => (integer(node)? as i32).into(),
+            Type::Int64 => integer(node)?.into(),
+            Type::Float32 => float::<f32>(node).into(),
+            Type::Float64 => float::<f64>(node).into(),
+            Type::String => node.as_str().into(),
+            Type::Bytes => {
+                node.as_str().map(base64).transpose().map_err(|_| Error::data("Invalid bytes field"))?.into()
+            }
+            Type::Array => self.array(schema.value_schema(), node)?,
+            Type::Map => self.map(schema, node)?,
+            Type::Struct if self.style.is_json_schema && is_union(schema) => self.union(schema, node)?,
+            Type::Struct => self.structure(schema, node)?,
+        })
+    }
+
+    fn schemaless(&mut self, node: &Node<'_>) -> Result<Value> {
+        Ok(match node {
+            Node::Missing | Node::Null => Value::Null,
+            Node::Boolean(value) => (*value).into(),
+            Node::Integer(_) => integer(node)?.into(),
+            Node::Fraction(_) => float::<f64>(node).into(),
+            Node::String(text) => Value::from(&**text),
+            Node::Array(_) => self.array(None, node)?,
+            Node::Object(_) => self.object(None, node)?,
+        })
+    }
+
+    /// An object gives its values, and a primitive gives no items.
+    fn array(&mut self, schema: Option<&Schema>, node: &Node<'_>) -> Result<Value> {
+        let items = if let Node::Array(items) = node { &items[..] } else { &[] };
+        let items = items.iter().chain(node.members().iter().map(|(_, node)| node));
+        items.map(|item| self.value(schema, Some(item))).collect::<Result<_>>().map(Value::Array)
+    }
+
+    fn object(&mut self, schema: Option<&Schema>, node: &Node<'_>) -> Result<Value> {
+        let mut map = Map::new();
+        map.reserve(node.members().len());
+        for (name, member) in node.members() {
+            map.put(&**name, self.value(schema, Some(member))?);
+        }
+        map.sort_as_java();
+        Ok(map.into())
+    }
+
+    fn map(&mut self, schema: &Schema, node: &Node<'_>) -> Result<Value> {
+        let found = |expected: &str| Error::data(format_args!("{expected}, but found {}", node.type_name()));
+        let entries = match (self.style.has_object_form(schema)?, node) {
+            (true, Node::Object(_)) => return self.object(schema.value_schema(), node),
+            (true, _) => return Err(found("Maps with string fields should be encoded as JSON objects")),
+            (false, Node::Array(entries)) => entries,
+            (false, _) => {
+                return Err(found("Maps with non-string fields should be encoded as JSON array of tuples"));
+            }
+        };
+        let mut map = Map::new();
+        for entry in entries {
+            let (key, value) = match entry {
+                Node::Object(_) if self.style.is_json_schema => (entry.get("key"), entry.get("value")),
+                Node::Array(pair) if pair.len() == 2 => (pair.first(), pair.last()),
+                Node::Array(other) => {
+                    return Err(Error::data(format!(
+                        "Found invalid map entry, expected length 2 but found :{}",
+                        other.len()
+                    )));
+                }
+                _ => {
+                    return Err(Error::data(format!(
+                        "Found invalid map entry instead of array tuple: {}",
+                        entry.type_name()
+                    )));
+                }
+            };
+            map.put(self.value(schema.key_schema(), key)?, self.value(schema.value_schema(), value)?);
+        }
+        map.sort_as_java();
+        Ok(map.into())
+    }
+
+    fn structure(&mut self, schema: &Schema, node: &Node<'_>) -> Result<Value> {
+        let Node::Object(members) = node else {
+            return Err(Error::data(format!(
+                "Structs should be encoded as JSON objects, but found {}",
+                node.type_name()
+            )));
+        };
+        let mut nodes = vec![None; schema.fields().len()];
+        for (index, (name, member)) in members.iter().enumerate() {
+            let in_place =
+                schema.fields().get(index).filter(|field| field.name.as_bytes_ref() == name.as_bytes());
+            if let Some(field) = in_place.or_else(|| schema.field(name)) {
+                nodes[field.index] = Some(member);
+            }
+        }
+        let mut values = Vec::with_capacity(nodes.len());
+        for (field, node) in schema.fields().iter().zip(nodes) {
+            let value = self.value(Some(&field.schema), node)?;
+            // Only a null can break the schema here, and a nested struct has checked its own.
+            if node.is_some()
+                && matches!(value, Value::Null | Value::Array(_) | Value::Map(_))
+                && !self.style.is_json_schema
+            {
+                field.validate(&value)?;
+            }
+            values.push(value);
+        }
+        Ok(Struct::from_values(schema.clone(), values).into())
+    }
+
+    /// Sets the branch of the node's type. Among structs, the one that knows the most members wins.
+    fn union(&mut self, schema: &Schema, node: &Node<'_>) -> Result<Value> {
+        self.budget.spend_values(schema.fields().len())?;
+        let fitting =
+            schema.fields().iter().rev().filter_map(|field| Some((fit(&field.schema, node)?, field)));
+        let no_branch =
+            || Error::data(format_args!("No branch of the oneOf takes a JSON {}", node.type_name()));
+        let (_, field) = fitting.max_by_key(|(fit, _)| *fit).ok_or_else(no_branch)?;
+        let mut union = Struct::new(schema.clone());
+        union.values_mut()[field.index] = self.value(Some(&field.schema), Some(node))?;
+        Ok(union.into())
+    }
+}
+
+fn fit(schema: &Schema, node: &Node<'_>) -> Option<usize> {
+    match (schema.kind(), node) {
+        _ if is_union(schema) => schema.fields().iter().filter_map(|field| fit(&field.schema, node)).max(),
+        (Type::Struct, Node::Object(members)) => {
+            Some(members.iter().filter(|(name, _)| schema.field(name).is_some()).count())
+        }
+        (Type::Int8, Node::Integer(text)) => text.parse::<i8>().ok().map(|_| 1),
+        (Type::Int16, Node::Integer(text)) => text.parse::<i16>().ok().map(|_| 1),
+        (Type::Int32, Node::Integer(text)) => text.parse::<i32>().ok().map(|_| 1),
+        (Type::Int64, Node::Integer(_)) | (Type::String, Node::String(_)) | (Type::Array, Node::Array(_)) => {
+            Some(1)
+        }
+        (Type::Float32 | Type::Float64, Node::Integer(_) | Node::Fraction(_))
+        | (Type::Boolean, Node::Boolean(_))
+        | (Type::Bytes, Node::String(_))
+        | (Type::Map, Node::Object(_) | Node::Array(_)) => Some(0),
+        (Type::Bytes, Node::Integer(_) | Node::Fraction(_)) => schema.logical().map(|_| 0),
+        _ => None,
+    }
+}
+
+fn read_logical(logical: Logical, schema: &Schema, node: &Node<'_>) -> Result<Value> {
+    let int = if let Node::Integer(text) = node { text.parse::<i32>().ok() } else { None };
+    let expected = match (logical, node, int) {
+        (Logical::Decimal, Node::Integer(text) | Node::Fraction(text), _) => {
+            return text.parse().map(Value::Decimal);
+        }
+        (Logical::Decimal, Node::String(text), _) => {
+            let decimal = base64(text).and_then(|bytes| Decimal::from_bytes(&bytes, schema.scale()?));
+            return decimal
+                .map(Value::Decimal)
+                .map_err(|error| error.context("Invalid bytes for Decimal field"));
+        }
+        (Logical::Date, _, Some(days)) => return Ok(Value::Date(days)),
+        (Logical::Time, _, Some(millis)) => return Value::time(millis),
+        (Logical::Timestamp, Node::Integer(_), _) => return integer(node).map(Value::Timestamp),
+        (Logical::Decimal, ..) => "numeric or bytes",
+        (Logical::Timestamp, ..) => "integral",
+        _ => "integer",
+    };
+    let found = node.type_name();
+    Err(Error::data(format!(
+        "Invalid type for {logical:?}, underlying representation should be {expected} but was {found}"
+    )))
+}
+
+/// The low 64 bits of the whole part.
+pub(super) fn integer(node: &Node<'_>) -> Result<i64> {
+    let (Node::Integer(text) | Node::Fraction(text)) = node else { return Ok(0) };
+    text.parse().or_else(|_| Ok(text.parse::<Decimal>()?.to_i64()))
+}
+
+/// Kafka reads a decimal first, which has no negative zero.
+fn float<T: std::str::FromStr + Default + PartialEq>(node: &Node<'_>) -> T {
+    let (Node::Integer(text) | Node::Fraction(text)) = node else { return T::default() };
+    text.parse().ok().filter(|number| *number != T::default()).unwrap_or_default()
+}
+
+fn base64(text: &str) -> Result<Bytes> {
+    let joined = || text.split_ascii_whitespace().collect::<String>();
+    BASE64.decode(text).or_else(|_| BASE64.decode(joined())).map(Bytes::from).map_err(Error::data)
+}

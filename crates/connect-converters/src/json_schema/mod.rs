@@ -1,0 +1,106 @@
+//! Confluent's `JsonSchemaConverter`: plain JSON after a schema id. The values are those of `JsonConverter`.
+
+mod schema;
+mod text;
+
+use std::rc::Rc;
+use std::sync::Arc;
+
+use barnabas_schema_client::{Format, Stored};
+use connect_api::{Config, ConfigDef, Data, Error, Plugins, Result, Schema, Value};
+
+use crate::json::parse::{Parser, text_of};
+use crate::json::read::Reader;
+use crate::json::write::Writer;
+use crate::json::{Style, decimal_format, has_numeric_decimals};
+use crate::registry::keys::{self, switch};
+use crate::registry::{self, Decoder, Mapping, Translation};
+
+/// The name of a struct with one field for each branch of a `oneOf`.
+const ONE_OF: &str = "io.confluent.connect.json.OneOf";
+/// The parameter of an enum. With a dot and a symbol, it is the parameter of that symbol.
+const ENUM: &str = "io.confluent.connect.json.Enum";
+
+#[derive(Clone, Copy)]
+struct Settings {
+    style: Style,
+    allows_other_members: bool,
+    has_optional_properties: bool,
+    validates: bool,
+}
+
+pub(crate) fn register(plugins: &mut Plugins) {
+    registry::add(plugins, "io.confluent.connect.json.JsonSchemaConverter", config_def, mapping);
+}
+
+pub(crate) fn is_union(schema: &Schema) -> bool {
+    schema.name() == Some(ONE_OF)
+}
+
+fn config_def() -> ConfigDef {
+    keys::common()
+        .key(decimal_format())
+        .key(switch(
+            "object.additional.properties",
+            true,
+            "Whether the schema of a struct allows other members.",
+        ))
+        .key(switch(
+            "use.optional.for.nonrequired",
+            false,
+            "Whether a property that is not required is an optional field.",
+        ))
+        .key(switch(
+            "ignore.default.for.nullables",
+            false,
+            "Whether a null stays null although its field has a default.",
+        ))
+        .key(switch("json.fail.invalid.schema", false, "Whether each record is checked against its schema."))
+        .refuse_unless("flatten.singleton.unions", &["true"], "A `oneOf` of one type is read as that type.")
+}
+
+fn mapping(config: &Config) -> Box<dyn Mapping> {
+    let replaces_null = !config.boolean("ignore.default.for.nullables");
+    Box::new(Settings {
+        style: Style {
+            has_numeric_decimals: has_numeric_decimals(config),
+            replaces_null,
+            is_json_schema: true,
+        },
+        allows_other_members: config.boolean("object.additional.properties"),
+        has_optional_properties: config.boolean("use.optional.for.nonrequired"),
+        validates: config.boolean("json.fail.invalid.schema"),
+    })
+}
+
+impl Mapping for Settings {
+    fn format(&self) -> Format {
+        Format::Json
+    }
+
+    fn translate(&self, schema: Option<&Schema>) -> Result<Translation> {
+        let (text, schema, style) = (text::write(schema, *self)?.to_string(), schema.cloned(), self.style);
+        let encoder = move |value: &Value| {
+            let mut out = Vec::with_capacity(128);
+            Writer { out: &mut out, style }.value(schema.as_ref(), value).map(|()| out)
+        };
+        Ok(Translation { text, message: None, encoder: Box::new(encoder) })
+    }
+
+    fn decoder(&self, stored: &Arc<Stored>, _: &[u32], version: Option<i32>) -> Result<Decoder> {
+        let (settings, schema, stored) = (*self, schema::read(stored, *self, version)?, Arc::clone(stored));
+        Ok(Rc::new(move |payload| {
+            if settings.validates {
+                stored.schema.decode_as(&stored.schema, payload, &[]).map_err(Error::data)?;
+            }
+            let text = text_of(payload)?;
+            let value = Reader::new(settings.style, payload.len())
+                .value(schema.as_ref(), Some(&Parser::new(&text).value()?))?;
+            Ok(Data { schema: schema.clone(), value })
+        }))
+    }
+
+    fn validates(&self) -> bool {
+        self.validates
+    }
+}

@@ -1,0 +1,205 @@
+//! Kafka's own converters. They need no registry, and serve keys, values and headers alike.
+
+use connect_api::{
+    Bytes, Config, ConfigDef, ConfigError, Converted, Converter, Data, Error, HeaderConverter, KAFKA_VERSION,
+    Key, Plugins, Result, Schema, SchemaBuilder, Type, Value, Width, values,
+};
+
+use crate::JsonConverter;
+use crate::charset::Charset;
+
+/// A converter that needs neither the topic nor the headers.
+pub(crate) trait Codec: 'static {
+    fn write(&mut self, data: &Data) -> Result<Option<Bytes>>;
+    fn read(&mut self, bytes: Option<&Bytes>) -> Result<Data>;
+}
+
+struct Plain<C>(C);
+
+impl<C: Codec> Converter for Plain<C> {
+    fn encode<'a>(
+        &'a mut self,
+        _: &str,
+        _: &mut Vec<client::Header>,
+        data: &Data,
+    ) -> Converted<'a, Option<Bytes>> {
+        Converted::now(self.0.write(data))
+    }
+
+    fn decode<'a>(&'a mut self, _: &str, _: &[client::Header], bytes: Option<&Bytes>) -> Converted<'a, Data> {
+        Converted::now(self.0.read(bytes))
+    }
+}
+
+impl<C: Codec> HeaderConverter for Plain<C> {
+    fn encode_header(&mut self, _: &str, _: &str, data: &Data) -> Result<Option<Bytes>> {
+        self.0.write(data)
+    }
+
+    fn decode_header(&mut self, _: &str, _: &str, bytes: Option<&Bytes>) -> Result<Data> {
+        self.0.read(bytes)
+    }
+}
+
+pub(crate) fn register(plugins: &mut Plugins) {
+    add(plugins, "json.JsonConverter", JsonConverter::config_def, JsonConverter::new);
+    add(plugins, "storage.StringConverter", Text::config_def, Text::new);
+    let binaries = [
+        ("Boolean", Type::Boolean),
+        ("ByteArray", Type::Bytes),
+        ("Short", Type::Int16),
+        ("Integer", Type::Int32),
+        ("Long", Type::Int64),
+        ("Float", Type::Float32),
+        ("Double", Type::Float64),
+    ];
+    for (name, kind) in binaries {
+        let make = move |_: &Config| Ok(Binary { name, schema: own_schema(kind) });
+        add(plugins, &format!("converters.{name}Converter"), common_keys, make);
+    }
+    let class = "org.apache.kafka.connect.storage.SimpleHeaderConverter";
+    plugins.add_header_converter(class, KAFKA_VERSION, ConfigDef::new, |_| Ok(Box::new(Plain(Guessing))));
+}
+
+fn add<C: Codec>(
+    plugins: &mut Plugins,
+    name: &str,
+    keys: fn() -> ConfigDef,
+    make: impl Fn(&Config) -> Result<C> + Copy + Send + Sync + 'static,
+) {
+    let class = format!("org.apache.kafka.connect.{name}");
+    plugins.add_converter(&class, KAFKA_VERSION, keys, move |config, _| Ok(Box::new(Plain(make(config)?))));
+    plugins
+        .add_header_converter(&class, KAFKA_VERSION, keys, move |config| Ok(Box::new(Plain(make(config)?))));
+}
+
+pub(crate) fn common_keys() -> ConfigDef {
+    let doc = "What the converter serves. The worker knows it, so it need not be set.";
+    ConfigDef::new()
+        .key(Key::string("converter.type").optional().one_of(&["key", "value", "header"]).low().doc(doc))
+}
+
+/// Each record counts a reference to its schema. A converter with its own schema shares no counter with other threads.
+fn own_schema(kind: Type) -> Schema {
+    SchemaBuilder::new(kind).optional().build()
+}
+
+/// `StringConverter`
+struct Text {
+    charset: Charset,
+    schema: Schema,
+}
+
+impl Text {
+    fn config_def() -> ConfigDef {
+        let encoding =
+            Key::string("converter.encoding").default("UTF-8").high().display("Encoding", Width::Medium);
+        let encoding = encoding.validator(|name, value| match value.and_then(|value| value.as_str()) {
+            Some(text) if Charset::named(text).is_none() => {
+                Err(ConfigError::invalid(name, text, format_args!("The encoding must be {}", Charset::NAMES)))
+            }
+            _ => Ok(()),
+        });
+        common_keys().key(encoding.doc(format!("The character set of the bytes: {}.", Charset::NAMES)))
+    }
+
+    fn new(config: &Config) -> Result<Text> {
+        let charset = Charset::named(config.string("converter.encoding")).unwrap_or(Charset::Utf8);
+        Ok(Text { charset, schema: own_schema(Type::String) })
+    }
+}
+
+impl Codec for Text {
+    fn write(&mut self, data: &Data) -> Result<Option<Bytes>> {
+        Ok(match &data.value {
+            Value::Null => None,
+            Value::String(text) => Some(self.charset.encode(text)),
+            other => Some(self.charset.encode(&other.to_string().into())),
+        })
+    }
+
+    fn read(&mut self, bytes: Option<&Bytes>) -> Result<Data> {
+        Ok(Data::new(self.schema.clone(), bytes.map(|bytes| self.charset.decode(bytes))))
+    }
+}
+
+/// The converters of bytes, booleans and numbers. A number is big endian.
+struct Binary {
+    name: &'static str,
+    schema: Schema,
+}
+
+impl Codec for Binary {
+    fn write(&mut self, Data { schema, value }: &Data) -> Result<Option<Bytes>> {
+        let (name, kind) = (self.name, self.schema.kind());
+        let is_number = !matches!(kind, Type::Boolean | Type::Bytes);
+        if let Some(other) = schema.as_ref().map(Schema::kind).filter(|other| *other != kind && !is_number) {
+            return Err(Error::data(format_args!("Invalid schema type for {name}Converter: {other}")));
+        }
+        Ok(Some(match (kind, value) {
+            (_, Value::Null) => return Ok(None),
+            (Type::Bytes, Value::Bytes(bytes)) => bytes.clone(),
+            (Type::Boolean, Value::Boolean(value)) => Bytes::from_static(if *value { &[1] } else { &[0] }),
+            (Type::Int16, Value::Int16(number)) => Bytes::copy_from_slice(&number.to_be_bytes()),
+            (Type::Int32, Value::Int32(number)) => Bytes::copy_from_slice(&number.to_be_bytes()),
+            (Type::Int64, Value::Int64(number)) => Bytes::copy_from_slice(&number.to_be_bytes()),
+            (Type::Float32, Value::Float32(number)) => Bytes::copy_from_slice(&number.to_be_bytes()),
+            (Type::Float64, Value::Float64(number)) => Bytes::copy_from_slice(&number.to_be_bytes()),
+            _ => {
+                let class = value.java_class();
+                return Err(Error::data(format!(
+                    "{name}Converter is not compatible with objects of type class {class}"
+                )));
+            }
+        }))
+    }
+
+    fn read(&mut self, bytes: Option<&Bytes>) -> Result<Data> {
+        let value = match (self.schema.kind(), bytes) {
+            (_, None) => Value::Null,
+            (Type::Int16, Some(bytes)) => i16::from_be_bytes(self.exactly(bytes)?).into(),
+            (Type::Int32, Some(bytes)) => i32::from_be_bytes(self.exactly(bytes)?).into(),
+            (Type::Int64, Some(bytes)) => i64::from_be_bytes(self.exactly(bytes)?).into(),
+            (Type::Float32, Some(bytes)) => f32::from_be_bytes(self.exactly(bytes)?).into(),
+            (Type::Float64, Some(bytes)) => f64::from_be_bytes(self.exactly(bytes)?).into(),
+            (Type::Boolean, Some(bytes)) => match self.exactly(bytes)? {
+                [byte @ (0 | 1)] => (byte == 1).into(),
+                [byte] => {
+                    return Err(Error::data(format!(
+                        "Failed to deserialize boolean: the byte {byte} is not 0 or 1"
+                    )));
+                }
+            },
+            (_, Some(bytes)) => bytes.clone().into(),
+        };
+        Ok(Data::new(self.schema.clone(), value))
+    }
+}
+
+impl Binary {
+    fn exactly<const SIZE: usize>(&self, bytes: &[u8]) -> Result<[u8; SIZE]> {
+        bytes.try_into().map_err(|_| {
+            let (name, size) = (self.name.to_lowercase(), bytes.len());
+            Error::data(format_args!(
+                "Failed to deserialize {name}: the data has {size} bytes instead of {SIZE}"
+            ))
+        })
+    }
+}
+
+/// `SimpleHeaderConverter`: writes text, and guesses the type when it reads.
+struct Guessing;
+
+impl Codec for Guessing {
+    fn write(&mut self, data: &Data) -> Result<Option<Bytes>> {
+        Ok(match &data.value {
+            Value::Null => None,
+            Value::String(text) => Some(text.as_bytes_ref().clone()),
+            other => Some(values::to_text(other).into()),
+        })
+    }
+
+    fn read(&mut self, bytes: Option<&Bytes>) -> Result<Data> {
+        Ok(bytes.map_or(Data::NULL, |bytes| values::parse(&String::from_utf8_lossy(bytes))))
+    }
+}

@@ -1,0 +1,123 @@
+//! Confluent's `ProtobufConverter`. `prost-reflect` reads and writes the bytes.
+
+mod decode;
+mod encode;
+mod schema;
+mod text;
+
+use std::rc::Rc;
+use std::sync::Arc;
+
+use barnabas_schema_client::{Format, Stored};
+use connect_api::{Config, ConfigDef, Data, Error, Plugins, Result, Schema, Value};
+use prost_reflect::DynamicMessage;
+use prost_reflect::prost::Message;
+
+use crate::budget::Budget;
+use crate::registry::keys::{self, switch};
+use crate::registry::{self, Decoder, Mapping, Translation};
+
+/// The start of the name of a struct that stands for a `oneof`.
+const UNION: &str = "io.confluent.connect.protobuf.Union.";
+/// The parameter with an enum's name. With a dot and a symbol, it has that symbol's number.
+const ENUM: &str = "io.confluent.connect.protobuf.Enum";
+/// The parameter with a field's number.
+const TAG: &str = "io.confluent.connect.protobuf.Tag";
+/// The parameter with an integer's encoding, such as `sint32`.
+const TYPE: &str = "io.confluent.connect.protobuf.Type";
+
+const DECIMAL: &str = "confluent.type.Decimal";
+const DATE: &str = "google.type.Date";
+const TIME: &str = "google.type.TimeOfDay";
+const TIMESTAMP: &str = "google.protobuf.Timestamp";
+
+/// The messages of `google/protobuf/wrappers.proto` in their order, each with the type of its value.
+const WRAPPERS: [(&str, &str); 9] = [
+    ("DoubleValue", "double"),
+    ("FloatValue", "float"),
+    ("Int64Value", "int64"),
+    ("UInt64Value", "uint64"),
+    ("Int32Value", "int32"),
+    ("UInt32Value", "uint32"),
+    ("BoolValue", "bool"),
+    ("StringValue", "string"),
+    ("BytesValue", "bytes"),
+];
+
+#[derive(Clone, Copy)]
+struct Settings {
+    has_full_names: bool,
+    scrubs_names: bool,
+    replaces_null: bool,
+    has_integer_enums: bool,
+    labels_nullables: bool,
+    wraps_nullables: bool,
+    unwraps_root: bool,
+    has_proto2_optionals: bool,
+}
+
+pub(crate) fn register(plugins: &mut Plugins) {
+    registry::add(plugins, "io.confluent.connect.protobuf.ProtobufConverter", config_def, mapping);
+}
+
+fn config_def() -> ConfigDef {
+    keys::common()
+        .key(switch("enhanced.protobuf.schema.support", false, "Whether the names of schemas keep their package."))
+        .key(switch("scrub.invalid.names", false, "Whether characters that a name may not have are replaced."))
+        .key(switch("ignore.default.for.nullables", false, "Whether a null in an optional field stays unset although the field has a default."))
+        .key(switch("int.for.enums", false, "Whether an enum is read as its number instead of its symbol."))
+        .key(switch("optional.for.nullables", false, "Whether optional fields have the label `optional`. Without it or a wrapper, a null is read back as 0 or empty."))
+        .key(switch("wrapper.for.nullables", false, "Whether optional primitives are messages such as `google.protobuf.StringValue`."))
+        .key(switch("wrapper.for.raw.primitives", true, "Whether a record that is such a wrapper is read as its primitive."))
+        .key(switch("optional.for.proto2", true, "Whether an unset `optional` field of proto2 is read as null."))
+        .refuse_unless("flatten.unions", &["false"], "A `oneof` is read as a struct. Use the transform Flatten.")
+        .refuse_unless("generate.index.for.unions", &["true"], "The field of a `oneof` ends with its index. Use the transform ReplaceField.")
+        .refuse_unless("generate.struct.for.nulls", &["false"], "An unset message is read as null.")
+}
+
+fn mapping(config: &Config) -> Box<dyn Mapping> {
+    Box::new(Settings {
+        has_full_names: config.boolean("enhanced.protobuf.schema.support"),
+        scrubs_names: config.boolean("scrub.invalid.names"),
+        replaces_null: !config.boolean("ignore.default.for.nullables"),
+        has_integer_enums: config.boolean("int.for.enums"),
+        labels_nullables: config.boolean("optional.for.nullables"),
+        wraps_nullables: config.boolean("wrapper.for.nullables"),
+        unwraps_root: config.boolean("wrapper.for.raw.primitives"),
+        has_proto2_optionals: config.boolean("optional.for.proto2"),
+    })
+}
+
+impl Mapping for Settings {
+    fn format(&self) -> Format {
+        Format::Protobuf
+    }
+
+    fn translate(&self, schema: Option<&Schema>) -> Result<Translation> {
+        let no_schema =
+            || Error::data("ProtobufConverter needs records with a schema. Use JsonConverter for others.");
+        let (settings, schema) = (*self, schema.ok_or_else(no_schema)?.clone());
+        let (text, name) = text::write(&schema, settings)?;
+        let file = schemas::Schema::parse(Format::Protobuf, &text, &[]).map_err(Error::data)?;
+        let descriptor =
+            file.message_descriptor(&file.message_indexes(&name).unwrap_or_default()).map_err(Error::data)?;
+        let encoder =
+            move |value: &Value| Ok(encode::root(&descriptor, &schema, value, settings)?.encode_to_vec());
+        Ok(Translation { text, message: Some(name), encoder: Box::new(encoder) })
+    }
+
+    fn decoder(&self, stored: &Arc<Stored>, message: &[u32], version: Option<i32>) -> Result<Decoder> {
+        let (settings, descriptor) = (*self, stored.schema.message_descriptor(message).map_err(Error::data)?);
+        let schema = schema::read(&descriptor, settings, version)?;
+        Ok(Rc::new(move |payload| {
+            let message = DynamicMessage::decode(descriptor.clone(), payload.clone()).map_err(Error::data)?;
+            let value = decode::Decoder { settings, budget: Budget::for_bytes(payload.len()) }
+                .message(&schema, &message)?;
+            Ok(Data::new(schema.clone(), value))
+        }))
+    }
+}
+
+fn is_union(schema: &Schema) -> bool {
+    schema.name().is_some_and(|name| name.starts_with(UNION))
+}

@@ -1,0 +1,268 @@
+//! What Confluent's three converters share: the registry, the schema id in a record, and the caches. A [`Mapping`] has
+//! the rules of one format. Only the first record of a schema and topic waits for the registry.
+
+pub(crate) mod keys;
+
+use std::rc::Rc;
+use std::sync::Arc;
+
+use barnabas_schema_client::wire::{Framed, KEY_HEADER, VALUE_HEADER};
+use barnabas_schema_client::{SchemaId, Stored};
+use barnabas_serdes::{Choice, Definition, Encode, Format, Options, Part, Registry, Serializer, Strategy};
+use client::{Header, ProducerRecord};
+use connect_api::{
+    BARNABAS_VERSION, Bytes, Config, ConfigDef, Converted, Converter, Data, Error, Plugins, Result, Role,
+    Schema, Value,
+};
+
+use crate::cache::Cache;
+
+type RegistryError = barnabas_serdes::Error;
+
+/// Turns values of one Connect schema into payloads.
+pub(crate) type Encoder = Box<dyn Fn(&Value) -> Result<Vec<u8>>>;
+
+/// Turns payloads of one registered schema into values.
+pub(crate) type Decoder = Rc<dyn Fn(&Bytes) -> Result<Data>>;
+
+/// A Connect schema in a format.
+pub(crate) struct Translation {
+    pub text: String,
+    /// The full name of the Protobuf message.
+    pub message: Option<String>,
+    pub encoder: Encoder,
+}
+
+/// The rules of one format, with the converter's settings.
+pub(crate) trait Mapping {
+    fn format(&self) -> Format;
+
+    fn translate(&self, schema: Option<&Schema>) -> Result<Translation>;
+
+    /// `message` has the indexes of a Protobuf message, and `version` is the schema's version in the topic's subject.
+    fn decoder(&self, stored: &Arc<Stored>, message: &[u32], version: Option<i32>) -> Result<Decoder>;
+
+    /// Whether a payload is checked against the registry's schema before it is written.
+    fn validates(&self) -> bool {
+        false
+    }
+}
+
+/// Adds a converter to the catalog.
+pub(crate) fn add(
+    plugins: &mut Plugins,
+    class: &str,
+    keys: fn() -> ConfigDef,
+    mapping: fn(&Config) -> Box<dyn Mapping>,
+) {
+    plugins.add_converter(class, BARNABAS_VERSION, keys, move |config, role| {
+        Ok(Box::new(RegistryConverter::new(config, role, mapping(config))?))
+    });
+}
+
+struct RegistryConverter {
+    mapping: Box<dyn Mapping>,
+    registry: Registry,
+    options: Options,
+    part: Part,
+    writers: Cache<Option<Schema>, Rc<Writer>>,
+    /// By topic, schema and message.
+    decoders: Cache<(String, SchemaId, Vec<u32>), Decoder>,
+}
+
+struct Writer {
+    encoder: Encoder,
+    serializer: Serializer,
+    /// The translated schema, if a payload must pass through the schema that the registry has.
+    own: Option<(schemas::Schema, Vec<u32>)>,
+}
+
+/// A payload in the translated schema.
+struct Payload<'a>(Vec<u8>, &'a Writer);
+
+impl Encode for Payload<'_> {
+    fn encode(&self, target: &schemas::Schema, message: &[u32]) -> Result<Vec<u8>, RegistryError> {
+        let Payload(bytes, writer) = self;
+        let Some((own, own_message)) = &writer.own else { return Ok(bytes.clone()) };
+        let encoded = target.encode(&own.decode_plain(bytes, own_message)?, message)?;
+        // The way through `serde_json` would round a long decimal.
+        Ok(if own.format() == Format::Json && target.format() == Format::Json {
+            bytes.clone()
+        } else {
+            encoded
+        })
+    }
+}
+
+impl RegistryConverter {
+    fn new(config: &Config, role: Role, mapping: Box<dyn Mapping>) -> Result<RegistryConverter> {
+        let part = if role == Role::Key { Part::Key } else { Part::Value };
+        let registry = Registry::from_properties(config.originals()).map_err(failure)?;
+        registry.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
+        let options = Options::from_properties(config.originals(), part).map_err(failure)?;
+        let entries_max = config.integer(if config.is_set("schemas.cache.config") {
+            "schemas.cache.config"
+        } else {
+            "schemas.cache.size"
+        });
+        let (writers, decoders) = (Cache::new(entries_max), Cache::new(entries_max));
+        Ok(RegistryConverter { mapping, registry, options, part, writers, decoders })
+    }
+
+    fn writer(&mut self, schema: &Option<Schema>) -> Result<Rc<Writer>> {
+        let make = || {
+            let Translation { text, message, encoder } = self.mapping.translate(schema.as_ref())?;
+            let (format, bytes) = (self.mapping.format(), text.len());
+            let is_chosen = matches!(self.options.choice, Choice::Latest | Choice::Id(_));
+            let own = if is_chosen || self.mapping.validates() {
+                let own = schemas::Schema::parse(format, &text, &[]).map_err(Error::data)?;
+                let indexes = message.as_ref().and_then(|name| own.message_indexes(name));
+                Some((own, indexes.unwrap_or_default()))
+            } else {
+                None
+            };
+            // Without the check, the chosen schema may have other names than the translated one.
+            let serializer = if is_chosen
+                && self.options.skip_compatibility_check
+                && self.options.strategy == Strategy::Topic
+            {
+                Serializer::without_schema(&self.registry, self.options.clone()).map_err(failure)?
+            } else {
+                Serializer::new(
+                    &self.registry,
+                    Definition::new(format, text),
+                    Options { message, ..self.options.clone() },
+                )
+            };
+            Ok((Rc::new(Writer { encoder, serializer, own }), bytes))
+        };
+        self.writers.get_or_make(schema, make).cloned()
+    }
+
+    fn try_encode<'a>(
+        &mut self,
+        topic: &'a str,
+        headers: &'a mut Vec<Header>,
+        data: &Data,
+    ) -> Result<Converted<'a, Option<Bytes>>> {
+        let value = data.schema.as_ref().map_or(&data.value, |schema| schema.or_default(&data.value));
+        if value.is_null() {
+            data.schema.iter().try_for_each(|schema| schema.validate(value))?;
+            return Ok(Converted::now(Ok(None)));
+        }
+        let (writer, part) = (self.writer(&data.schema)?, self.part);
+        let payload = Payload((writer.encoder)(value)?, &writer);
+        if let Some(bytes) = writer.serializer.write_if_known((topic, part), &payload, headers) {
+            return Ok(Converted::now(Ok(Some(bytes.map_err(failure)?.into()))));
+        }
+        let bytes = payload.0;
+        Ok(Converted::later(async move {
+            let mut record =
+                ProducerRecord { topic: topic.into(), headers: headers.clone(), ..ProducerRecord::default() };
+            writer.serializer.set(&mut record, part, &Payload(bytes, &writer)).await.map_err(failure)?;
+            *headers = record.headers;
+            Ok(record.key.or(record.value))
+        }))
+    }
+
+    fn try_decode<'a>(
+        &'a mut self,
+        topic: &str,
+        headers: &[Header],
+        bytes: &Bytes,
+    ) -> Result<Converted<'a, Data>> {
+        let name = if self.part == Part::Key { KEY_HEADER } else { VALUE_HEADER };
+        let header =
+            headers.iter().rfind(|header| header.key == name).and_then(|header| header.value.as_deref());
+        let format = self.mapping.format();
+        let unframed = |error| {
+            Error::data(format_args!(
+                "Failed to deserialize data for topic {topic} as {}: {error}",
+                format.name()
+            ))
+        };
+        let framed = Framed::read(header, bytes).map_err(unframed)?;
+        let (message, payload) = framed.payload(format).map_err(unframed)?;
+        let payload = bytes.slice_ref(payload);
+        let is_same =
+            |key: &(String, SchemaId, Vec<u32>)| key.1 == framed.id && key.0 == topic && key.2 == message;
+        if let Some((_, decoder)) = self.decoders.last().filter(|(key, _)| is_same(key)) {
+            return Ok(Converted::now(decoder(&payload)));
+        }
+        let key = (topic.to_owned(), framed.id, message);
+        if let Some(decoder) = self.decoders.get(&key) {
+            return Ok(Converted::now(decoder(&payload)));
+        }
+        Ok(Converted::later(async move {
+            let (stored, version) = self.look_up(key.clone()).await?;
+            // A schema that cannot be mapped is remembered too, so that each of its records fails at once.
+            let decoder = self
+                .mapping
+                .decoder(&stored, &key.2, version)
+                .unwrap_or_else(|error| Rc::new(move |_| Err(error.clone())));
+            self.decoders.insert(key, decoder, stored.definition.text.len())(&payload)
+        }))
+    }
+
+    /// The schema of an id, and its version in the topic's subject if it has one there.
+    async fn look_up(
+        &self,
+        (topic, id, message): (String, SchemaId, Vec<u32>),
+    ) -> Result<(Arc<Stored>, Option<i32>)> {
+        let (format, strategy, is_key) =
+            (self.mapping.format(), self.options.strategy, self.part == Part::Key);
+        let calls = move |registry: &Registry| {
+            let stored = registry.schema(id, "")?;
+            if stored.schema.format() != format {
+                let (found, wanted) = (stored.schema.format().name(), format.name());
+                return Err(RegistryError::Value(format!(
+                    "The record's schema is {found}, and this converter reads {wanted}"
+                )));
+            }
+            let subject = strategy.subject(&topic, is_key, stored.schema.record_name(&message).as_deref());
+            match subject.and_then(|subject| registry.look_up(&subject, &stored.definition, false)) {
+                Err(error) if error.is_retriable() => Err(error),
+                registered => Ok((stored, registered.ok().and_then(|registered| registered.version))),
+            }
+        };
+        self.registry.run(calls).await.map_err(failure)
+    }
+}
+
+impl Converter for RegistryConverter {
+    fn encode<'a>(
+        &'a mut self,
+        topic: &'a str,
+        headers: &'a mut Vec<Header>,
+        data: &'a Data,
+    ) -> Converted<'a, Option<Bytes>> {
+        self.try_encode(topic, headers, data).unwrap_or_else(|error| Converted::now(Err(error)))
+    }
+
+    fn decode<'a>(
+        &'a mut self,
+        topic: &'a str,
+        headers: &'a [Header],
+        bytes: Option<&'a Bytes>,
+    ) -> Converted<'a, Data> {
+        let Some(bytes) = bytes else { return Converted::now(Ok(Data::NULL)) };
+        self.try_decode(topic, headers, bytes).unwrap_or_else(|error| Converted::now(Err(error)))
+    }
+}
+
+/// A registry that is down, or refuses the login, says nothing about the record.
+fn failure(error: RegistryError) -> Error {
+    match error {
+        RegistryError::Unavailable(_) => Error::retriable(error),
+        RegistryError::Config(_) => Error::config(error),
+        RegistryError::Refused { status: 401 | 403, .. } => Error::failed(error),
+        _ => Error::data(error),
+    }
+}
+
+/// Sets an attribute of a schema's JSON, if there is a value.
+pub(crate) fn set(object: &mut serde_json::Value, name: &str, value: Option<impl Into<serde_json::Value>>) {
+    if let Some(value) = value {
+        object[name] = value.into();
+    }
+}
