@@ -8,6 +8,7 @@ mod fetched;
 mod fetcher;
 mod group;
 mod group_offsets;
+mod idle;
 mod membership;
 mod offsets;
 mod ownership;
@@ -93,6 +94,8 @@ pub struct Consumer {
     refreshing: JoinSet<Result<(), Error>>,
     /// When the consumer last checked for leaderless partitions in order to warn the user about them.
     leaders_checked: Instant,
+    /// The configured `fetch.max.wait.ms`, while `set_idle` has replaced it.
+    busy_fetch_max_wait: Option<Duration>,
 }
 
 /// How long `poll` waits for an event before it checks the group, the positions and the fetched records again.
@@ -147,6 +150,7 @@ impl Consumer {
             refreshed: Instant::now(),
             refreshing: JoinSet::new(),
             leaders_checked: Instant::now(),
+            busy_fetch_max_wait: None,
         }
     }
 
@@ -318,11 +322,12 @@ impl Consumer {
                     None => std::future::pending().await,
                 }
             };
+            let pause = self.pause_between_checks();
             tokio::select! {
                 errors = self.fetcher.wait(&self.config) => self.handle_errors(errors?)?,
                 Some(ended) = self.lookups.join_next_with_id() => self.handle_lookup(ended)?,
                 () = changes => {}
-                () = sleep(PAUSE) => {}
+                () = sleep(pause) => {}
             }
         }
     }

@@ -65,6 +65,8 @@ struct Inner {
     idle: Notify,
     requesting_identity: AtomicBool,
     refreshing: AtomicBool,
+    /// Whether unsent records are dropped when the runtime ends.
+    ends_with_runtime: AtomicBool,
     random: Random,
 }
 
@@ -189,6 +191,7 @@ impl Inner {
             idle: Notify::new(),
             requesting_identity: AtomicBool::new(false),
             refreshing: AtomicBool::new(false),
+            ends_with_runtime: AtomicBool::new(false),
             random: Random::new(),
         }
     }

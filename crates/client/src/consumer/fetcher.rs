@@ -77,6 +77,13 @@ impl Fetcher {
         }
     }
 
+    /// Whether a request is in flight, and no broker waits for a retry.
+    pub fn is_fetching(&self) -> bool {
+        let now = Instant::now();
+        self.nodes.values().any(|node| node.busy)
+            && self.nodes.values().all(|node| node.not_before.is_none_or(|time| time <= now))
+    }
+
     /// Sends a fetch for these positions to every broker that has no request in flight. Returns the topics whose
     /// leaders are unknown.
     pub fn send(

@@ -5,6 +5,7 @@
 //! When the runtime is dropped, its tasks are cancelled, so a separate thread sends the remaining records. Dropping the
 //! runtime blocks until that thread has finished.
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 use std::thread;
 
@@ -15,8 +16,16 @@ use types::NodeId;
 
 use super::accumulator::Accumulator;
 use super::sender::{self, Sent};
-use super::{Acks, Inner, ProducerConfig};
+use super::{Acks, Inner, Producer, ProducerConfig};
 use crate::{Cluster, Error};
+
+impl Producer {
+    /// Makes the producer drop its unsent records when its runtime ends, instead of sending them from a new thread.
+    /// This suits a program that reads its unacknowledged records from their source again.
+    pub fn end_with_runtime(&self) {
+        self.inner().ends_with_runtime.store(true, Ordering::Relaxed);
+    }
+}
 
 /// Shared by all clones of a producer. When the last clone is dropped, the sending task finishes its work and exits.
 pub(super) struct Handle(pub Arc<Inner>);
@@ -71,7 +80,7 @@ impl Drop for Inner {
     /// the task's runtime must have shut down, so they are sent from a new thread.
     fn drop(&mut self) {
         let state = std::mem::take(self.state.get_mut().unwrap_or_else(PoisonError::into_inner));
-        if state.incomplete.is_empty() {
+        if state.incomplete.is_empty() || *self.ends_with_runtime.get_mut() {
             return;
         }
         let (cluster, config) = (self.cluster.with_own_connections(), self.config.clone());
