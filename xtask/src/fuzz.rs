@@ -34,6 +34,7 @@ const TARGETS: &[(&str, &[&str])] = &[
     ("streams-topology", &["--test", "topology"]),
     ("console", &["--lib", "fuzz::"]),
     ("rest", &["--lib", "fuzz::"]),
+    ("connect-worker", &["--lib"]),
     ("schema-registry", &["--lib", "fuzz::"]),
     ("connectors", &["--lib", "fuzz::"]),
     ("schemas", &["--test", "schemas", "fuzz::"]),

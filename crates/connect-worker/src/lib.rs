@@ -1,1 +1,48 @@
-//! Runs Connect's connectors and tasks.
+//! Runs the connectors and tasks of one Kafka Connect worker: `docs/CONNECT-TASKS.md`. A herder tells the [`Worker`]
+//! what to run, and hears from it through [`Event`]s. This crate knows nothing of other workers.
+//!
+//! Every connector and every task has a thread of its own, so one that hangs holds up no other. The interface takes
+//! configs with their `${variables}`, and never gives out their values.
+
+#![deny(missing_docs)]
+
+mod clients;
+mod config;
+mod connector;
+mod error;
+mod event;
+#[cfg(test)]
+#[path = "../../../fuzz/fuzzing.rs"]
+mod fuzzing;
+mod instance;
+mod metrics;
+mod offsets;
+mod pipeline;
+mod secrets;
+mod sink;
+mod source;
+mod supervisor;
+mod task;
+#[cfg(test)]
+mod testing;
+mod threads;
+mod tolerance;
+mod topic_log;
+mod topics;
+mod worker;
+mod worker_settings;
+
+pub use client::Properties;
+pub use config::ConfigInfos;
+pub use error::Error;
+pub use event::{ConnectorType, Event, Events, State, Status, TargetState, TaskId, WriteCheck};
+pub use metrics::{FailedRecord, TaskGauge, TaskMetrics};
+pub use offsets::ConnectorOffset;
+pub use topic_log::{InternalTopic, TopicLog};
+pub use worker::Worker;
+pub use worker_settings::{ExactlyOnce, Mode, WorkerSettings};
+
+/// Locks a mutex, also if a plugin has panicked while its thread held it.
+fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+}

@@ -22,7 +22,9 @@ impl Consumer {
     }
 
     pub(super) fn pause_between_checks(&self) -> Duration {
-        match self.busy_fetch_max_wait.is_some() && self.fetcher.is_fetching() {
+        let is_waiting =
+            || self.fetcher.is_fetching() || self.positions.values().all(|position| position.paused);
+        match self.busy_fetch_max_wait.is_some() && is_waiting() {
             true => IDLE_WAIT.min(self.config.max_poll_interval / 4).max(PAUSE),
             false => PAUSE,
         }

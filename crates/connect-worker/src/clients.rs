@@ -1,0 +1,165 @@
+//! The properties of the clients of connectors. Later layers win: the worker's defaults, the worker's connection
+//! settings, `producer.*` and its like, and the connector's `producer.override.*` as far as the policy allows them.
+
+use std::cell::RefCell;
+
+use client::{ClientKind, Cluster, ClusterOptions, Producer, ProducerConfig, Properties};
+
+use crate::secrets::Secrets;
+use crate::{Error, WorkerSettings};
+
+/// The longest time that Kafka's settings can hold. A task waits for brokers instead of failing.
+const FOR_EVER_MS: &str = "2147483647";
+
+/// `connector.client.config.override.policy`.
+#[derive(Clone, Debug)]
+pub struct OverridePolicy {
+    name: &'static str,
+    /// None allows every setting.
+    allowed: Option<Vec<String>>,
+}
+
+impl OverridePolicy {
+    /// `class` is Kafka's class name or its alias.
+    pub fn new(class: &str, allowlist: &[String]) -> Result<OverridePolicy, Error> {
+        let name = class.strip_prefix("org.apache.kafka.connect.connector.policy.").unwrap_or(class);
+        let of_login = ["sasl.jaas.config", "sasl.mechanism", "security.protocol"].map(String::from);
+        let (name, allowed) = match name.strip_suffix("ConnectorClientConfigOverridePolicy").unwrap_or(name) {
+            "Allowlist" => ("Allowlist", Some(allowlist.to_vec())),
+            _ if !allowlist.is_empty() => {
+                let text = "connector.client.config.override.allowlist needs connector.client.config.override.policy=Allowlist.";
+                return Err(Error::Invalid(text.to_owned()));
+            }
+            "All" => ("All", None),
+            "None" => ("None", Some(Vec::new())),
+            "Principal" => ("Principal", Some(of_login.to_vec())),
+            _ => {
+                return Err(Error::Invalid(format!(
+                    "Invalid value {class} for configuration connector.client.config.override.policy: String must be one of: All, Allowlist, None, Principal"
+                )));
+            }
+        };
+        Ok(OverridePolicy { name, allowed })
+    }
+
+    /// Why a connector may not override this client setting.
+    pub fn refusal(&self, name: &str) -> Option<String> {
+        let is_allowed = self.allowed.as_ref().is_none_or(|allowed| allowed.iter().any(|one| one == name));
+        (!is_allowed).then(|| {
+            format!(
+                "The '{}' policy does not allow '{name}' to be overridden in the connector configuration.",
+                self.name
+            )
+        })
+    }
+}
+
+/// The prefix of a client's settings in the worker's properties. A connector adds `override.` to it.
+pub fn prefix(kind: ClientKind) -> &'static str {
+    match kind {
+        ClientKind::Producer => "producer.",
+        ClientKind::Consumer => "consumer.",
+        _ => "admin.",
+    }
+}
+
+/// The properties that start with the prefix, without it.
+pub fn with_prefix(properties: &Properties, prefix: &str) -> Properties {
+    let found = properties.iter().filter_map(|(name, value)| Some((name.strip_prefix(prefix)?, value)));
+    found.map(|(name, value)| (name.to_owned(), value.clone())).collect()
+}
+
+/// The overrides of a connector for one kind of client.
+pub fn overrides(connector: &Properties, kind: ClientKind) -> Properties {
+    with_prefix(connector, &format!("{}override.", prefix(kind)))
+}
+
+/// The properties of one client of a connector.
+pub fn of_connector(
+    settings: &WorkerSettings,
+    connector: &Properties,
+    kind: ClientKind,
+    client_id: &str,
+) -> Result<Properties, Error> {
+    let overrides = overrides(connector, kind);
+    if let Some(refusal) = overrides.keys().find_map(|name| settings.override_policy.refusal(name)) {
+        return Err(Error::Invalid(refusal));
+    }
+    // Only admin clients inherit the worker's login, as in Kafka. Producers and consumers would get its rights.
+    let mut properties = settings.client_properties(ClientKind::Admin, "");
+    properties.retain(|name, _| kind == ClientKind::Admin || name == "bootstrap.servers");
+    properties.insert("client.id".to_owned(), client_id.to_owned());
+    properties.extend(with_prefix(&settings.properties, prefix(kind)));
+    properties.extend(overrides);
+    properties.retain(|name, _| !name.starts_with("config.providers") && name != "listeners");
+    Ok(properties)
+}
+
+/// Adds the worker's defaults to the properties of a producer. It retries for ever and keeps the order of records.
+pub fn with_producer_defaults(mut properties: Properties) -> Properties {
+    properties.remove("transactional.id");
+    let request_bytes = properties.get("max.request.size").and_then(|size| size.trim().parse::<u32>().ok());
+    let buffer_bytes = (2 * u64::from(request_bytes.unwrap_or(0))).max(4 << 20).to_string();
+    let defaults = [
+        ("max.block.ms", FOR_EVER_MS),
+        ("delivery.timeout.ms", FOR_EVER_MS),
+        ("batch.size", "131072"),
+        ("buffer.memory", &buffer_bytes),
+    ];
+    for (name, value) in defaults {
+        properties.entry(name.to_owned()).or_insert_with(|| value.to_owned());
+    }
+    if ProducerConfig::from_properties(&properties).is_ok_and(|config| !config.idempotence) {
+        properties
+            .entry("max.in.flight.requests.per.connection".to_owned())
+            .or_insert_with(|| "1".to_owned());
+    }
+    properties
+}
+
+/// A producer that sends nothing after its runtime has ended.
+pub fn producer(properties: &Properties) -> Result<Producer, Error> {
+    let producer = Producer::from_properties(cluster(properties)?, properties)?;
+    producer.end_with_runtime();
+    Ok(producer)
+}
+
+thread_local! {
+    /// The secrets of the connector or task that runs on this thread.
+    static SECRETS: RefCell<Secrets> = RefCell::default();
+}
+
+/// Keeps these secrets out of the warnings of this thread's clients.
+pub fn hide_in_warnings(secrets: &Secrets) {
+    SECRETS.set(secrets.clone());
+}
+
+pub fn cluster_options(properties: &Properties) -> Result<ClusterOptions, Error> {
+    let mut options = ClusterOptions::from_properties(properties)?;
+    options.config.warn = |text| tracing::warn!("{}", SECRETS.with_borrow(|secrets| secrets.scrub(text)));
+    Ok(options)
+}
+
+pub fn cluster(properties: &Properties) -> Result<Cluster, Error> {
+    cluster_options(properties).map(Cluster::with_options)
+}
+
+/// Calls `attempt` until it succeeds or its error is not retriable. Warns once if that takes long.
+pub async fn with_retries<T, F: Future<Output = Result<T, client::Error>>>(
+    cluster: &Cluster,
+    action: &str,
+    attempt: impl Fn() -> F,
+) -> Result<T, client::Error> {
+    let mut tries = 0u32;
+    loop {
+        match attempt().await {
+            Err(error) if error.is_retriable() && tries == 5 => {
+                (cluster.config().warn)(&format!("Could not {action} yet, and keeps trying: {error}"));
+            }
+            Err(error) if error.is_retriable() => {}
+            outcome => return outcome,
+        }
+        tokio::time::sleep(cluster.config().backoff(tries)).await;
+        tries = tries.saturating_add(1);
+    }
+}

@@ -1,0 +1,138 @@
+//! Finds the secrets in a config: by the type of the key, by its name, and by passwords inside the value.
+
+use client::Properties;
+use connect_api::{ConfigType, Key, Plugins};
+
+use crate::pipeline::{CONVERTER_KEYS, converter_kind};
+use crate::secrets::{HIDDEN, pieces};
+
+/// The ends of the names of secrets, for keys of clients and of plugins that are not built in.
+const SECRET_ENDINGS: [&str; 15] = [
+    "password",
+    "passwd",
+    ".pass",
+    "pwd",
+    "passphrase",
+    "secret",
+    "token",
+    "credentials",
+    "jaas.config",
+    "user.info",
+    "keystore.key",
+    "private.key",
+    "secret.key",
+    "access.key",
+    "api.key",
+];
+/// Parameters of URLs and connection strings whose values are secrets.
+const SECRET_PARAMETERS: [&str; 4] = ["password=", "pwd=", "secret=", "token="];
+
+pub fn masked(plugins: &Plugins, connector: &Properties, config: &Properties) -> Properties {
+    let is_hidden = |name: &str, value: &str| {
+        let is_literal = pieces(value).any(|(piece, is_variable)| !is_variable && !piece.trim().is_empty());
+        is_literal && is_secret(plugins, connector, name, value)
+    };
+    // A connector may copy a secret to a key of its task's config.
+    let copies: Vec<&String> =
+        connector.iter().filter(|(name, value)| is_hidden(name, value)).map(|one| one.1).collect();
+    let mut config = config.clone();
+    for (name, value) in &mut config {
+        let is_copy = !connector.contains_key(name) && copies.iter().any(|secret| value.contains(*secret));
+        if is_copy || is_hidden(name, value) {
+            *value = HIDDEN.to_owned();
+        }
+    }
+    config
+}
+
+pub fn unmasked(new: &Properties, old: &Properties) -> Properties {
+    let restored = |(name, value): (&String, &String)| {
+        (name.clone(), old.get(name).filter(|_| value == HIDDEN).unwrap_or(value).clone())
+    };
+    new.iter().map(restored).collect()
+}
+
+pub fn is_secret(plugins: &Plugins, connector: &Properties, name: &str, value: &str) -> bool {
+    match definition(plugins, connector, name).map(|key| key.kind) {
+        Some(ConfigType::Password) => true,
+        Some(ConfigType::String | ConfigType::List) | None => {
+            let name = name.to_lowercase().replace(['_', '-'], ".");
+            let is_switch = ["true", "false"].contains(&value);
+            (!is_switch && SECRET_ENDINGS.iter().any(|ending| name.ends_with(ending)))
+                || inner_secrets(value).next().is_some()
+        }
+        Some(_) => false,
+    }
+}
+
+fn definition<'a>(plugins: &'a Plugins, connector: &Properties, name: &str) -> Option<&'a Key> {
+    let converter = CONVERTER_KEYS.into_iter().find_map(|key| {
+        let rest = name.strip_prefix(key)?.strip_prefix('.')?;
+        plugins.find(converter_kind(key), connector.get(key)?).ok()?.config_def().get(rest)
+    });
+    let aliased = || {
+        let is_aliased = name.starts_with("transforms.") || name.starts_with("predicates.");
+        name.match_indices('.').filter(|_| is_aliased).find_map(|(at, _)| {
+            plugins
+                .find_any(connector.get(&format!("{}.type", &name[..at]))?)?
+                .config_def()
+                .get(&name[at + 1..])
+        })
+    };
+    converter
+        .or_else(aliased)
+        .or_else(|| plugins.find_any(connector.get("connector.class")?)?.config_def().get(name))
+}
+
+/// A secret value, and the parts of it that an error may quote alone.
+pub fn parts(value: &str) -> impl Iterator<Item = &str> {
+    std::iter::once(value).chain(inner_secrets(value))
+}
+
+/// The passwords in `scheme://user:password@host` and in `password=...`, unless they are variables.
+fn inner_secrets(value: &str) -> impl Iterator<Item = &str> {
+    let of_urls = value.split("://").skip(1).filter_map(|rest| {
+        let (login, _) = rest.split(['/', '?', ' ']).next()?.rsplit_once('@')?;
+        Some(login.split_once(':')?.1).filter(|_| !login.ends_with('}'))
+    });
+    let lowercase = value.to_ascii_lowercase();
+    let starts = SECRET_PARAMETERS
+        .iter()
+        .flat_map(|name| lowercase.match_indices(name).map(|(at, name)| at + name.len()));
+    let of_parameters: Vec<&str> = starts
+        .filter_map(|start| match value[start..].strip_prefix(['"', '\'']) {
+            Some(quoted) => quoted.split(['"', '\'']).next(),
+            None => value[start..].split(['&', ';', ' ']).next(),
+        })
+        .collect();
+    of_urls.chain(of_parameters).filter(|secret| !secret.is_empty() && !secret.starts_with("${"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn secrets_are_found_by_names_and_inside_values() {
+        for (name, value, is_hidden) in [
+            ("connection.password", "x", true),
+            ("DB_PASSWORD", "x", true),
+            ("producer.override.sasl.jaas.config", "a required user=\"${env:U}\";", true),
+            ("value.converter.basic.auth.user.info", "ann:x", true),
+            ("aws.secret.access.key", "x", true),
+            ("url", "postgres://ann:x@host/db", true),
+            ("url", "jdbc:postgresql://host/db?user=ann&Password=x", true),
+            ("url", "jdbc:postgresql://host/db?user=ann&password=${env:P}", false),
+            ("url", "http://ann@host:80/a:b@c", false),
+            ("connection.password", "${file:/a:b}", false),
+            ("connection.password", "", false),
+            ("key.converter", "Json", false),
+            ("use.token", "true", false),
+        ] {
+            let config = Properties::from([(name.to_owned(), value.to_owned())]);
+            let shown = masked(&Plugins::default(), &config, &config);
+            assert_eq!(shown[name], if is_hidden { HIDDEN } else { value }, "{name}={value}");
+            assert_eq!(unmasked(&shown, &config), config);
+        }
+    }
+}

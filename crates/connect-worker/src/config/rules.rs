@@ -1,0 +1,208 @@
+//! The rules of the worker's keys that involve more than one value, and the warnings for keys without effect.
+
+use client::{ClientKind, check_properties};
+use connect_api::{ConfigError, Regex};
+use settings::value::split_list;
+
+use super::keys::aliases;
+use super::{Unchecked, connector_type, topic_creation};
+use crate::pipeline::{self, CONVERTER_KEYS, converter_kind};
+use crate::secrets::HIDDEN;
+use crate::{ConnectorType, ExactlyOnce, clients};
+
+const GROUP_KEY: &str = "consumer.override.group.id";
+const DEAD_LETTER_KEY: &str = "errors.deadletterqueue.topic.name";
+
+impl Unchecked {
+    /// The value without blanks around it, or the empty text.
+    pub(super) fn text(&self, name: &str) -> &str {
+        self.values.get(name).map_or("", |value| value.trim())
+    }
+
+    pub(super) fn is_source(&self) -> bool {
+        connector_type(&self.plugin) == ConnectorType::Source
+    }
+
+    /// The kinds of client that the connector's tasks and offsets need.
+    pub(super) fn client_kinds(&self) -> Vec<ClientKind> {
+        let mut kinds = vec![ClientKind::Producer, ClientKind::Admin, ClientKind::Consumer];
+        kinds.retain(|kind| {
+            *kind != ClientKind::Producer || self.is_source() || !self.text(DEAD_LETTER_KEY).is_empty()
+        });
+        kinds
+    }
+}
+
+pub fn group_id(config: &Unchecked) -> String {
+    let set = config.values.get(GROUP_KEY).or(config.shared.settings.properties.get("consumer.group.id"));
+    set.cloned().unwrap_or_else(|| format!("connect-{}", config.text("name")))
+}
+
+/// Each error names its key.
+pub fn errors(config: &Unchecked) -> Vec<ConfigError> {
+    let mut errors = unknown_classes(config);
+    errors.extend(
+        aliases(&config.values, "transforms").iter().filter_map(|alias| predicate_error(config, alias)),
+    );
+    for (name, value) in &config.values {
+        let text = if name.ends_with(".config.providers") {
+            format!(
+                "The configuration {name} is not allowed: only the worker's config.providers resolve variables."
+            )
+        } else if value == HIDDEN {
+            format!(
+                "The configuration {name} has the value {HIDDEN}, which stands for a secret. Send the secret itself."
+            )
+        } else {
+            continue;
+        };
+        errors.push(ConfigError::about(name, text));
+    }
+    if !config.is_source() {
+        errors.extend(topic_errors(config));
+        errors.extend(group_error(config));
+    } else if config.text("exactly.once.support").eq_ignore_ascii_case("required")
+        && config.shared.settings.exactly_once != ExactlyOnce::Enabled
+    {
+        let text = "This worker does not have exactly-once source support enabled.";
+        errors.push(ConfigError::about("exactly.once.support", text));
+    }
+    errors
+}
+
+fn unknown_classes(config: &Unchecked) -> Vec<ConfigError> {
+    let plugins = &config.shared.plugins;
+    let converters = CONVERTER_KEYS
+        .map(|key| (key.to_owned(), plugins.find(converter_kind(key), config.text(key)).is_ok()));
+    let aliased = ["transforms", "predicates"].into_iter().flat_map(|list| {
+        aliases(&config.values, list).into_iter().map(move |alias| {
+            (format!("{list}.{alias}.type"), pipeline::aliased(plugins, &config.values, list, &alias).is_ok())
+        })
+    });
+    let unknown = converters
+        .into_iter()
+        .chain(aliased)
+        .filter(|(key, is_known)| !is_known && config.values.contains_key(key));
+    let error = |(key, _): (String, bool)| {
+        let class = config.text(&key);
+        ConfigError::invalid(&key, class, format_args!("Class {class} could not be found."))
+    };
+    unknown.map(error).collect()
+}
+
+fn predicate_error(config: &Unchecked, alias: &str) -> Option<ConfigError> {
+    let key = |name| format!("transforms.{alias}.{name}");
+    let (predicate, negate) = (key("predicate"), key("negate"));
+    match config.values.get(&predicate).map(|name| name.trim()) {
+        None if config.text(&negate).eq_ignore_ascii_case("true") => Some(ConfigError::about(
+            &key("type"),
+            format!(
+                "Config '{negate}' was provided but there is no config '{predicate}' defining a predicate to be negated."
+            ),
+        )),
+        Some(name) if !aliases(&config.values, "predicates").iter().any(|known| known == name) => {
+            Some(ConfigError::invalid(&predicate, name, "The list 'predicates' does not have this alias."))
+        }
+        _ => None,
+    }
+}
+
+fn topic_errors(config: &Unchecked) -> Vec<ConfigError> {
+    let (topics, regex) = (split_list(config.text("topics")), config.text("topics.regex"));
+    let both =
+        |text: &str| vec![ConfigError::about("topics", text), ConfigError::about("topics.regex", text)];
+    let mut errors = match (topics.is_empty(), regex.is_empty()) {
+        (false, false) => both("topics and topics.regex are mutually exclusive options, but both are set."),
+        (true, true) => both("Must configure one of topics or topics.regex"),
+        _ => Vec::new(),
+    };
+    let dead = config.text(DEAD_LETTER_KEY);
+    if !dead.is_empty() && topics.iter().any(|topic| topic == dead) {
+        let topics = topics.join(", ");
+        errors.push(ConfigError::about("topics", format!(
+            "The DLQ topic '{dead}' may not be included in the list of topics ('topics=[{topics}]') consumed by the connector"
+        )));
+    }
+    if !dead.is_empty() && Regex::new(regex).and_then(|regex| regex.matches(dead)).unwrap_or(false) {
+        errors.push(ConfigError::about("topics.regex", format!(
+            "The DLQ topic '{dead}' may not be matched by the regex for the topics ('topics.regex={regex}') consumed by the connector"
+        )));
+    }
+    errors
+}
+
+fn group_error(config: &Unchecked) -> Option<ConfigError> {
+    let group = config.shared.settings.group_id.as_ref().filter(|group| **group == group_id(config))?;
+    let conflict = format!("conflicts with Connect worker group {group}");
+    Some(match config.values.contains_key(GROUP_KEY) {
+        true => ConfigError::about(GROUP_KEY, format!("Consumer group {group} {conflict}")),
+        false => ConfigError::about(
+            "name",
+            format!("Consumer group for sink connector named {} {conflict}", config.text("name")),
+        ),
+    })
+}
+
+pub fn warnings(config: &Unchecked) -> Vec<String> {
+    let mut warnings = config.unresolved.clone();
+    let mut known = config.definition.clone().embed("", config.plugin.config_def());
+    for key in CONVERTER_KEYS.into_iter().filter(|key| config.values.contains_key(*key)) {
+        if let Ok(plugin) = config.shared.plugins.find(converter_kind(key), config.text(key)) {
+            known = known.embed(&format!("{key}."), plugin.config_def());
+        }
+    }
+    for kind in config.client_kinds() {
+        let prefix = format!("{}override.*", clients::prefix(kind));
+        let found = check_properties(&[kind], &clients::overrides(&config.values, kind)).unwrap_or_default();
+        warnings.extend(found.into_iter().map(|warning| format!("{prefix}: {warning}")));
+        known = known.pattern(prefix, "");
+    }
+    let reason = |name: &str| Some(format!("The key {name:?} has no effect: {}.", why_idle(config, name)?));
+    warnings.extend(config.values.keys().filter_map(|name| reason(name)));
+    let unknown = known.unknown(&config.values).into_iter().filter(|key| reason(&key.name).is_none());
+    warnings.extend(unknown.map(|key| key.to_string()));
+    warnings.iter().map(|warning| config.secrets.scrub(warning)).collect()
+}
+
+/// Why a key that the worker knows takes no effect in this config.
+fn why_idle(config: &Unchecked, name: &str) -> Option<String> {
+    let settings = &config.shared.settings;
+    let is_default =
+        config.definition.get(name).and_then(|key| key.default.as_deref()) == Some(config.text(name));
+    let converter = CONVERTER_KEYS
+        .into_iter()
+        .find(|key| name.strip_prefix(key).is_some_and(|rest| rest.starts_with('.')));
+    let has_rules = !topic_creation::group_names(&config.values).is_empty();
+    let why = match name {
+        _ if is_default => return None,
+        _ if name.ends_with(".plugin.version") => "one version of each plugin is built in",
+        _ if name.starts_with("config.providers") => "only the worker's config.providers resolve variables",
+        _ if converter.is_some_and(|key| !config.values.contains_key(key)) => {
+            return converter.map(|key| {
+                format!("the connector does not set {key}, so the worker's converter and its settings apply")
+            });
+        }
+        "consumer.override.enable.auto.commit" if config.text(name).eq_ignore_ascii_case("true") => {
+            "the worker commits only what the sink has stored"
+        }
+        "producer.override.transactional.id" => "the worker chooses transactional ids",
+        _ if !config.is_source() => return None,
+        _ if name.starts_with("errors.deadletterqueue.") => "only sinks have a dead letter topic",
+        _ if name.starts_with("topic.creation.") && has_rules && !settings.creates_topics => {
+            "the worker has topic.creation.enable=false"
+        }
+        "topic.creation.default.include" | "topic.creation.default.exclude" => {
+            "the default group takes every topic"
+        }
+        _ if name.starts_with("transaction.boundary") && settings.exactly_once != ExactlyOnce::Enabled => {
+            "the worker does not have exactly.once.source.support=enabled"
+        }
+        "transaction.boundary.interval.ms"
+            if !config.text("transaction.boundary").eq_ignore_ascii_case("interval") =>
+        {
+            "transaction.boundary is not interval"
+        }
+        _ => return None,
+    };
+    Some(why.to_owned())
+}

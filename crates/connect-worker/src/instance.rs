@@ -1,0 +1,190 @@
+//! One connector or task, as the worker and its thread share it: what the herder wishes, and the way back for events.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use tokio::sync::{mpsc, watch};
+use tokio::time::{Instant, sleep_until};
+
+use crate::metrics::Meter;
+use crate::secrets::Secrets;
+use crate::{Event, State, Status, TargetState, TaskId, TaskMetrics, clients, lock};
+
+/// What an instance runs.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Subject {
+    Connector(String),
+    Task(TaskId),
+}
+
+impl Subject {
+    pub fn connector(&self) -> &str {
+        match self {
+            Subject::Connector(connector) | Subject::Task(TaskId { connector, .. }) => connector,
+        }
+    }
+}
+
+impl fmt::Display for Subject {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Subject::Connector(name) => write!(f, "Connector {name}"),
+            Subject::Task(id) => write!(f, "Task {id}"),
+        }
+    }
+}
+
+/// What the thread must do.
+#[derive(Clone, Copy, Debug)]
+pub struct Wish {
+    pub target: TargetState,
+    /// When the thread was told to end.
+    pub stop: Option<Instant>,
+    /// The thread has missed its time to end. It must not write, commit or report any more.
+    pub is_abandoned: bool,
+}
+
+pub struct Instance {
+    pub subject: Subject,
+    pub wish: watch::Sender<Wish>,
+    pub state: watch::Sender<State>,
+    /// True once the thread has ended.
+    pub has_ended: watch::Sender<bool>,
+    /// True once the thread has ended or is abandoned, and `Unassigned` is reported.
+    pub is_released: watch::Sender<bool>,
+    pub meter: Meter,
+    graceful_timeout: Duration,
+    version: Option<String>,
+    /// None after the last event.
+    events: Mutex<Option<mpsc::UnboundedSender<Event>>>,
+    secrets: Mutex<Secrets>,
+    used_topics: Mutex<BTreeSet<Arc<str>>>,
+}
+
+impl Instance {
+    pub fn new(
+        subject: Subject,
+        plugin: Option<&connect_api::Plugin>,
+        target: TargetState,
+        graceful_timeout: Duration,
+        events: mpsc::UnboundedSender<Event>,
+    ) -> Instance {
+        let totals = TaskMetrics {
+            connector: subject.connector().to_owned(),
+            task: if let Subject::Task(id) = &subject { id.task } else { 0 },
+            r#type: plugin.map_or("", |plugin| plugin.kind().name()).to_owned(),
+            ..Default::default()
+        };
+        Instance {
+            subject,
+            wish: watch::Sender::new(Wish { target, stop: None, is_abandoned: false }),
+            state: watch::Sender::new(State::Unassigned),
+            has_ended: watch::Sender::new(false),
+            is_released: watch::Sender::new(false),
+            meter: Meter::new(totals),
+            graceful_timeout,
+            version: plugin.map(|plugin| plugin.version.to_owned()),
+            events: Mutex::new(Some(events)),
+            secrets: Mutex::default(),
+            used_topics: Mutex::default(),
+        }
+    }
+
+    pub fn wish(&self) -> Wish {
+        *self.wish.borrow()
+    }
+
+    pub fn is_stopping(&self) -> bool {
+        self.wish().stop.is_some()
+    }
+
+    /// Waits until the wish meets the condition, and returns it.
+    pub async fn wished(&self, condition: impl Fn(&Wish) -> bool) -> Wish {
+        self.wish.subscribe().wait_for(condition).await.map(|wish| *wish).unwrap_or_else(|_| self.wish())
+    }
+
+    pub async fn stopping(&self) {
+        self.wished(|wish| wish.stop.is_some()).await;
+    }
+
+    pub async fn released(&self) {
+        let _ = self.is_released.subscribe().wait_for(|is_released| *is_released).await;
+    }
+
+    /// Runs `work`. After a stop it may go on until this share of `task.shutdown.graceful.timeout.ms` has passed.
+    pub async fn within_grace<T>(&self, percent: u32, work: impl Future<Output = T>) -> Option<T> {
+        let limit = async {
+            let since = self.wished(|wish| wish.stop.is_some()).await.stop.unwrap_or_else(Instant::now);
+            sleep_until(since + self.graceful_timeout / 100 * percent).await;
+        };
+        tokio::select! {
+            biased;
+            done = work => Some(done),
+            () = limit => None,
+        }
+    }
+
+    /// Reports `Paused` and waits, unless the target state is `Started`. Returns false if the thread must end.
+    pub async fn wait_while_paused(&self) -> bool {
+        let wish = self.wish();
+        if wish.target != TargetState::Started && wish.stop.is_none() {
+            self.report(State::Paused);
+        }
+        self.wished(|wish| wish.stop.is_some() || wish.target == TargetState::Started).await.stop.is_none()
+    }
+
+    pub fn send(&self, event: Event) {
+        if let Some(events) = &*lock(&self.events) {
+            let _ = events.send(event);
+        }
+    }
+
+    /// Sends an event if the state is new.
+    pub fn report(&self, state: State) {
+        if *self.state.borrow() != state {
+            self.report_status(state, None);
+        }
+    }
+
+    pub fn report_status(&self, state: State, trace: Option<String>) {
+        let mut events = lock(&self.events);
+        let Some(sender) = &*events else { return };
+        self.state.send_replace(state);
+        let status = Status { state, trace, version: self.version.clone() };
+        let _ = sender.send(match self.subject.clone() {
+            Subject::Connector(name) => Event::Connector { name, status },
+            Subject::Task(id) => Event::Task { id, status },
+        });
+        if state == State::Unassigned {
+            *events = None;
+        }
+    }
+
+    /// Returns true for the first use of a topic.
+    pub fn is_new_topic(&self, topic: &Arc<str>) -> bool {
+        let mut used = lock(&self.used_topics);
+        !used.contains(topic) && used.insert(Arc::clone(topic))
+    }
+
+    pub fn forget_topics(&self) {
+        lock(&self.used_topics).clear();
+    }
+
+    /// Keeps these secrets out of traces, metrics and the log. Must be called on the instance's thread.
+    pub fn hide(&self, secrets: &Secrets) {
+        let mut all = lock(&self.secrets);
+        all.extend(secrets);
+        clients::hide_in_warnings(&all);
+    }
+
+    pub fn scrub(&self, text: impl fmt::Display) -> String {
+        let text = text.to_string();
+        lock(&self.secrets).scrub(&text)
+    }
+
+    pub fn warn(&self, text: impl fmt::Display) {
+        tracing::warn!("{}: {}", self.subject, self.scrub(text));
+    }
+}

@@ -1,0 +1,52 @@
+//! Offsets. Those of sources are in a file or in compacted topics, and those of a sink are its consumer group's.
+
+#[cfg(test)]
+mod fuzz;
+mod java_file;
+mod sinks;
+mod sources;
+mod store;
+mod table;
+
+use connect_api::JsonMap;
+use serde::{Deserialize, Serialize};
+
+pub use sources::{Reader, SourceOffsets};
+pub use store::WorkerOffsets;
+
+use crate::config::ConnectorConfig;
+use crate::{ConnectorType, Error};
+
+/// One offset, as in Kafka's REST API.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ConnectorOffset {
+    /// A source's partition, or a sink's `kafka_topic` and `kafka_partition`.
+    pub partition: Option<JsonMap>,
+    /// A source's offset, or a sink's `kafka_offset`. None deletes the offset.
+    pub offset: Option<JsonMap>,
+}
+
+pub async fn list(config: &ConnectorConfig) -> Result<Vec<ConnectorOffset>, Error> {
+    match config.connector_type() {
+        ConnectorType::Source => SourceOffsets::new(config)?.list().await,
+        ConnectorType::Sink => sinks::list(config).await,
+    }
+}
+
+/// Sets offsets, or deletes all of them. Returns Kafka's message.
+pub async fn change(
+    config: &ConnectorConfig,
+    offsets: Option<Vec<ConnectorOffset>>,
+) -> Result<String, Error> {
+    let done = if offsets.is_some() { "altered" } else { "reset" };
+    let is_complete = match config.connector_type() {
+        ConnectorType::Source => sources::change(config, offsets).await?,
+        ConnectorType::Sink => sinks::change(config, offsets).await?,
+    };
+    Ok(match is_complete {
+        true => format!("The offsets for this connector have been {done} successfully"),
+        false => format!(
+            "The Connect framework-managed offsets for this connector have been {done} successfully. However, if this connector manages offsets externally, they will need to be manually {done} in the system that the connector uses."
+        ),
+    })
+}

@@ -1,0 +1,181 @@
+//! Reads and changes the offsets of a sink, which are those of its consumer group.
+
+use std::collections::BTreeMap;
+
+use client::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
+use client::messages::{DeleteGroupsRequest, OffsetDeleteRequest, OffsetFetchRequest};
+use client::{
+    ClientKind, Cluster, Committed, CoordinatorKind, ErrorCode, GroupMetadata, GroupOffsets, TopicPartition,
+};
+use connect_api::{SinkOffsetChanges, SinkOffsets};
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
+
+use super::ConnectorOffset;
+use crate::Error;
+use crate::clients::{self, with_retries};
+use crate::config::ConnectorConfig;
+
+/// The last version of OffsetFetch that asks for one group.
+const ONE_GROUP_VERSION: i16 = 7;
+
+struct Group {
+    cluster: Cluster,
+    id: String,
+}
+
+pub async fn list(config: &ConnectorConfig) -> Result<Vec<ConnectorOffset>, Error> {
+    let offset = |(at, offset): (TopicPartition, i64)| ConnectorOffset {
+        partition: json!({"kafka_partition": at.partition, "kafka_topic": &*at.topic}).as_object().cloned(),
+        offset: json!({"kafka_offset": offset}).as_object().cloned(),
+    };
+    Ok(Group::new(config)?.offsets().await?.into_iter().map(offset).collect())
+}
+
+/// Returns whether the connector has handled the change too.
+pub async fn change(config: &ConnectorConfig, wanted: Option<Vec<ConnectorOffset>>) -> Result<bool, Error> {
+    let group = Group::new(config)?;
+    let changes: SinkOffsetChanges = match &wanted {
+        Some(wanted) => wanted.iter().map(parse).collect::<Result<_, _>>()?,
+        None => group.offsets().await?.into_keys().map(|partition| (partition, None)).collect(),
+    };
+    for partition in changes.keys().filter(|_| wanted.is_some()) {
+        group.check_exists(partition).await?;
+    }
+    let (own, Some(class)) = (config.of_plugin()?, config.plugin.sink()) else { return Ok(false) };
+    let is_complete =
+        class.alter_offsets(&own, &changes).await.map_err(|error| Error::Failed(error.to_string()))?;
+    let attempt =
+        || async { if wanted.is_some() { group.alter(&changes).await } else { group.delete().await } };
+    // The connector's tasks may still be leaving the group.
+    let deadline = Instant::now() + config.shared.settings.graceful_timeout;
+    loop {
+        let Err(error) = with_retries(&group.cluster, "change the offsets of a sink", attempt).await else {
+            return Ok(is_complete);
+        };
+        let failed = format!("Failed to change consumer group offsets for connector {}", config.name);
+        use ErrorCode::{GroupSubscribedToTopic, NonEmptyGroup, UnknownMemberId};
+        match error.code() {
+            Some(UnknownMemberId | NonEmptyGroup | GroupSubscribedToTopic) if Instant::now() >= deadline => {
+                let id = &group.id;
+                return Err(Error::Failed(format!(
+                    "{failed}: the group {id} still has members. Try again when they have left."
+                )));
+            }
+            Some(UnknownMemberId | NonEmptyGroup | GroupSubscribedToTopic) => {
+                sleep(group.cluster.config().retry_backoff).await
+            }
+            _ => return Err(Error::from(error).during(failed)),
+        }
+    }
+}
+
+fn parse(one: &ConnectorOffset) -> Result<(TopicPartition, Option<i64>), Error> {
+    let invalid = |text: &str| Error::Invalid(text.to_owned());
+    let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    let unparsed = |what: &str, title: &str, value: &Value| {
+        Error::Invalid(format!(
+            "Failed to parse the following Kafka {what} value in the provided offsets: '{}'. {title} values for sink connectors need to be integers.",
+            text(value)
+        ))
+    };
+    let members = one.partition.as_ref();
+    let members = members
+        .ok_or_else(|| invalid("The partition for a sink connector offset cannot be null or missing"))?;
+    let partition = match (members.get("kafka_topic"), members.get("kafka_partition")) {
+        (None, _) | (_, None) => {
+            return Err(invalid(
+                "The partition for a sink connector offset must contain the keys 'kafka_topic' and 'kafka_partition'",
+            ));
+        }
+        (Some(Value::Null), _) => {
+            return Err(invalid("Kafka topic names must be valid strings and may not be null"));
+        }
+        (_, Some(Value::Null)) => {
+            return Err(invalid("Kafka partitions must be valid numbers and may not be null"));
+        }
+        (Some(topic), Some(number)) => TopicPartition {
+            topic: text(topic).into(),
+            partition: text(number).parse().map_err(|_| unparsed("partition", "Partition", number))?,
+        },
+    };
+    let Some(members) = &one.offset else { return Ok((partition, None)) };
+    let value = members.get("kafka_offset");
+    let value = value.ok_or_else(|| {
+        invalid("The offset for a sink connector should either be null or contain the key 'kafka_offset'")
+    })?;
+    match text(value).parse().map_err(|_| unparsed("offset", "Offset", value))? {
+        ..0i64 => Err(invalid("Invalid negative offset")),
+        offset => Ok((partition, Some(offset))),
+    }
+}
+
+impl Group {
+    fn new(config: &ConnectorConfig) -> Result<Group, Error> {
+        let properties =
+            config.client(ClientKind::Admin, &format!("connector-worker-adminclient-{}", config.name))?;
+        Ok(Group { cluster: clients::cluster(&properties)?, id: config.group_id() })
+    }
+
+    async fn check_exists(&self, wanted: &TopicPartition) -> Result<(), Error> {
+        match self.cluster.topic(&wanted.topic).await {
+            Ok(topic) if topic.partition(wanted.partition).is_some() => Ok(()),
+            Err(error) if error.code() != Some(ErrorCode::UnknownTopicOrPartition) => Err(error.into()),
+            _ => Err(Error::Invalid(format!("The partition {wanted} does not exist."))),
+        }
+    }
+
+    async fn offsets(&self) -> Result<SinkOffsets, Error> {
+        let request =
+            OffsetFetchRequest { group_id: self.id.as_str().into(), topics: None, ..Default::default() };
+        let attempt = || async {
+            let coordinator = self.cluster.coordinator(CoordinatorKind::Group, &self.id).await?;
+            let version = coordinator.version(client::ApiKey::OffsetFetch)?.min(ONE_GROUP_VERSION);
+            let response = coordinator.call_version(&request, version).await?;
+            client::Error::check(response.error_code, None).map(|()| response.topics)
+        };
+        let mut offsets = SinkOffsets::new();
+        for topic in with_retries(&self.cluster, "read the offsets of a sink", attempt).await? {
+            for row in topic.partitions.iter().filter(|row| row.committed_offset >= 0) {
+                let partition =
+                    TopicPartition { topic: topic.name.as_str().into(), partition: row.partition_index };
+                offsets.insert(partition, row.committed_offset);
+            }
+        }
+        Ok(offsets)
+    }
+
+    async fn alter(&self, changes: &SinkOffsetChanges) -> Result<(), client::Error> {
+        let committed = |offset| Committed { offset, leader_epoch: None, metadata: String::new() };
+        let set: BTreeMap<_, _> =
+            changes.iter().filter_map(|(at, offset)| Some((at.clone(), committed((*offset)?)))).collect();
+        if !set.is_empty() {
+            let outsider = GroupMetadata::new(&self.id, "", -1, None);
+            GroupOffsets::new(self.cluster.clone(), &self.id).commit(&set, &outsider).await?;
+        }
+        let topic = |(at, _): (&TopicPartition, _)| OffsetDeleteRequestTopic {
+            name: (*at.topic).into(),
+            partitions: vec![OffsetDeleteRequestPartition { partition_index: at.partition }],
+        };
+        for topic in changes.iter().filter(|(_, offset)| offset.is_none()).map(topic) {
+            let request = OffsetDeleteRequest { group_id: self.id.as_str().into(), topics: vec![topic] };
+            let response =
+                self.cluster.coordinator(CoordinatorKind::Group, &self.id).await?.call(&request).await?;
+            let of_partitions =
+                response.topics.iter().flat_map(|topic| &topic.partitions).map(|row| row.error_code);
+            [response.error_code].into_iter().chain(of_partitions).try_for_each(check_deleted)?;
+        }
+        Ok(())
+    }
+
+    async fn delete(&self) -> Result<(), client::Error> {
+        let request = DeleteGroupsRequest { groups_names: vec![self.id.as_str().into()] };
+        let response =
+            self.cluster.coordinator(CoordinatorKind::Group, &self.id).await?.call(&request).await?;
+        response.results.iter().try_for_each(|result| check_deleted(result.error_code))
+    }
+}
+
+fn check_deleted(code: i16) -> Result<(), client::Error> {
+    if code == ErrorCode::GroupIdNotFound.code() { Ok(()) } else { client::Error::check(code, None) }
+}

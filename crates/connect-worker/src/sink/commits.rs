@@ -1,0 +1,75 @@
+//! Commits the offsets of a sink.
+
+use client::{Committed, TopicPartition};
+use connect_api::{Result, SinkOffsets};
+use tokio::time::timeout;
+
+use super::{Sink, after};
+use crate::FailedRecord;
+use crate::tolerance::Stage;
+
+impl Sink<'_> {
+    /// Has the sink make its records durable, and commits what it confirms. A commit that Kafka refuses only causes
+    /// records to be put again, so it does not fail the task.
+    pub(super) async fn commit(&mut self, partitions: &[TopicPartition], is_closing: bool) -> Result<()> {
+        self.commit_at = after(self.run.settings.flush_interval);
+        let mut positions = self.consumer.positions();
+        positions.retain(|partition, _| partitions.contains(partition));
+        let read: SinkOffsets =
+            positions.iter().map(|(partition, at)| (partition.clone(), at.offset)).collect();
+        let current = self.progress.current(&read);
+        if current.is_empty() {
+            return Ok(());
+        }
+        let wanted = match self.task.pre_commit(current).await {
+            Ok(wanted) => wanted,
+            Err(error) => {
+                self.rewind(error, is_closing);
+                return Ok(());
+            }
+        };
+        self.serve_requests().await?;
+        if let Some(dead_letters) = &self.dead_letters {
+            dead_letters.flush().await?;
+        }
+        let offsets = self.progress.to_commit(&wanted, &read);
+        let committed = |(partition, offset): (&TopicPartition, &i64)| {
+            let leader_epoch =
+                positions.get(partition).filter(|at| at.offset == *offset).and_then(|at| at.leader_epoch);
+            (partition.clone(), Committed { offset: *offset, leader_epoch, metadata: String::new() })
+        };
+        if offsets.is_empty() {
+            return Ok(());
+        }
+        let request = offsets.iter().map(committed).collect();
+        let late = |_| client::Error::TimedOut("offset.flush.timeout.ms has passed".to_owned());
+        let outcome = timeout(self.run.settings.flush_timeout, self.consumer.commit(&request))
+            .await
+            .map_err(late)
+            .flatten();
+        self.run.instance.meter.count_commit(outcome.is_ok());
+        match outcome {
+            Ok(()) => self.progress.on_commit(&offsets),
+            Err(error) => self.run.instance.warn(format_args!("Could not commit offsets: {error}")),
+        }
+        Ok(())
+    }
+
+    /// The sink may have lost its buffer, so it gets everything since the last commit again. That holds for all
+    /// partitions, also if the commit was for those that the task gives up.
+    fn rewind(&mut self, error: connect_api::Error, is_closing: bool) {
+        let next = if is_closing { "The next owner of the partitions" } else { "The task" };
+        self.run
+            .instance
+            .warn(format_args!("The sink could not store its records. {next} reads them again: {error}"));
+        self.run
+            .tolerance
+            .note(&Stage::TaskPut.failure(&self.run.connector.plugin.class, error), FailedRecord::default());
+        self.run.instance.meter.count_commit(false);
+        for (partition, offset) in self.progress.rewind() {
+            self.consumer.seek(&partition, offset);
+        }
+        self.batch.clear();
+        self.retry_at = None;
+    }
+}

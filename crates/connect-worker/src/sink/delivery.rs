@@ -1,0 +1,153 @@
+//! Takes the records of one poll through converters and transforms to the sink, and handles those that fail.
+
+use std::sync::Arc;
+
+use client::{ConsumerRecord, TopicPartition};
+use connect_api::{Error, Origin, Outcome, Record, Result, SinkRecord};
+
+use super::{Sink, after};
+use crate::FailedRecord;
+use crate::tolerance::{Failure, Retries, Stage};
+
+fn partition_of(raw: &ConsumerRecord) -> TopicPartition {
+    TopicPartition { topic: Arc::clone(&raw.topic), partition: raw.partition }
+}
+
+impl Sink<'_> {
+    pub(super) async fn deliver(&mut self, records: Vec<ConsumerRecord>) -> Result<()> {
+        if records.is_empty() {
+            return Ok(());
+        }
+        self.hold(&records);
+        let bytes = records
+            .iter()
+            .flat_map(|raw| [&raw.key, &raw.value])
+            .flatten()
+            .map(|bytes| bytes.len() as u64)
+            .sum::<u64>();
+        let count = records.len() as u64;
+        self.run.instance.meter.update(|totals| {
+            (totals.records_in, totals.bytes) = (totals.records_in + count, totals.bytes + bytes)
+        });
+        for (index, raw) in records.iter().enumerate() {
+            let origin = Origin {
+                partition: partition_of(raw),
+                offset: raw.offset,
+                timestamp_type: raw.timestamp_type,
+            };
+            match self.convert(raw, &origin).await {
+                Ok(Some(record)) => {
+                    let raw = self.dead_letters.is_some().then(|| Arc::new(raw.clone()));
+                    self.batch.push(SinkRecord { record, origin, raw });
+                }
+                Ok(None) => {}
+                Err(error) => {
+                    // The earlier records are put and committed, so that a restart begins at the bad record.
+                    let _ = self.put().await;
+                    self.hold(&records[index..]);
+                    return Err(error);
+                }
+            }
+        }
+        self.put().await
+    }
+
+    /// Keeps commits before these records.
+    fn hold(&mut self, records: &[ConsumerRecord]) {
+        let is_same = |a: &ConsumerRecord, b: &ConsumerRecord| {
+            a.partition == b.partition && Arc::ptr_eq(&a.topic, &b.topic)
+        };
+        for first in records.chunk_by(is_same).filter_map(<[_]>::first) {
+            self.progress.hold(&partition_of(first), first.offset);
+            self.run.track(&first.topic);
+        }
+    }
+
+    /// None if the record is filtered or skipped.
+    #[inline]
+    async fn convert(&mut self, raw: &ConsumerRecord, origin: &Origin) -> Result<Option<Record>> {
+        let (tolerance, mut retries, mut next) = (&self.run.tolerance, Retries::default(), 0);
+        let mut record = loop {
+            match self.pipeline.decode(raw).await {
+                Ok(record) => break record,
+                Err(failure) if tolerance.wait_to_retry(&failure, &mut retries).await => {}
+                Err(failure) => {
+                    return Box::pin(self.give_up(&failure, origin, Some(raw))).await.map(|()| None);
+                }
+            }
+        };
+        loop {
+            match self.pipeline.transform(&mut record, Some(origin), &mut next) {
+                Ok(Outcome::Keep) => return Ok(Some(record)),
+                Ok(Outcome::Drop) => {
+                    self.run.instance.meter.update(|totals| totals.records_filtered += 1);
+                    return Ok(None);
+                }
+                Err(failure) if tolerance.wait_to_retry(&failure, &mut retries).await => {}
+                Err(failure) => {
+                    return Box::pin(self.give_up(&failure, origin, Some(raw))).await.map(|()| None);
+                }
+            }
+        }
+    }
+
+    /// Gives the batch to the sink. After a retriable error the batch stays, and `retry_at` is set.
+    pub(super) async fn put(&mut self) -> Result<()> {
+        let outcome = if self.batch.is_empty() { Ok(()) } else { self.task.put(&self.batch).await };
+        let Err(error) = outcome else {
+            self.run.instance.meter.update(|totals| totals.records_out += self.batch.len() as u64);
+            self.batch.clear();
+            self.progress.release();
+            (self.retry_at, self.retries) = (None, Retries::default());
+            return self.serve_requests().await;
+        };
+        let first = self.batch.first().map(|first| self.describe(&first.origin, None)).unwrap_or_default();
+        let failure = Stage::TaskPut.failure(&self.run.connector.plugin.class, error);
+        if !failure.error.is_retriable() {
+            self.run.tolerance.note(&failure, first);
+            return Err(failure.error);
+        }
+        let delay = self.run.tolerance.note_retry(&failure, first, &mut self.retries);
+        self.serve_requests().await?;
+        self.retry_at = Some(after(self.retry_delay.take().unwrap_or(delay)));
+        Ok(())
+    }
+
+    /// Handles a record that the sink has accepted and then found bad.
+    pub(super) async fn on_report(&mut self, record: &SinkRecord, error: Error) -> Result<()> {
+        let failure = Stage::TaskPut.failure(&self.run.connector.plugin.class, error);
+        let outcome = self.give_up(&failure, &record.origin, record.raw.as_deref()).await;
+        outcome.inspect_err(|_| self.progress.hold(&record.origin.partition, record.origin.offset))
+    }
+
+    /// `Ok` skips the record. As in Kafka, a record that fails the task goes to the dead letter topic too.
+    async fn give_up(&self, failure: &Failure, origin: &Origin, raw: Option<&ConsumerRecord>) -> Result<()> {
+        let record = self.describe(origin, raw);
+        let is_same = |last: &FailedRecord| {
+            (&last.topic, last.partition, last.offset) == (&record.topic, record.partition, record.offset)
+        };
+        // Each automatic restart meets such a record again.
+        let is_repeated = !self.run.tolerance.skips
+            && self.run.instance.meter.update(|totals| totals.last_failure.as_ref().is_some_and(is_same));
+        let outcome = self.run.tolerance.give_up(failure, record, true);
+        if let (Some(dead_letters), Some(raw), false) = (&self.dead_letters, raw, is_repeated) {
+            dead_letters.send(raw, failure).await?;
+        }
+        outcome
+    }
+
+    fn describe(&self, origin: &Origin, raw: Option<&ConsumerRecord>) -> FailedRecord {
+        let tolerance = &self.run.tolerance;
+        let content = |bytes: Option<&client::Bytes>| {
+            tolerance.content(|| Some(String::from_utf8_lossy(bytes?).into_owned()))
+        };
+        FailedRecord {
+            topic: Some(tolerance.text(&origin.partition.topic)),
+            partition: Some(origin.partition.partition),
+            offset: Some(origin.offset),
+            key: content(raw.and_then(|raw| raw.key.as_ref())),
+            value: content(raw.and_then(|raw| raw.value.as_ref())),
+            ..Default::default()
+        }
+    }
+}

@@ -1,0 +1,273 @@
+//! A sink task: read, convert, transform, put. The task commits every `offset.flush.interval.ms`, and when it loses
+//! partitions, pauses, stops or fails.
+
+mod commits;
+mod dead_letters;
+mod delivery;
+mod progress;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use client::{ClientKind, Consumer, ConsumerOptions, ConsumerRecord, Pattern, Rebalance, TopicPartition};
+use connect_api::erased::AnySinkTask;
+use connect_api::{Error, Regex, Result, SinkContext, SinkRecord, SinkRequest};
+use tokio::time::{Instant, sleep, timeout};
+
+use dead_letters::DeadLetters;
+use progress::Progress;
+
+use crate::pipeline::Pipeline;
+use crate::task::TaskRun;
+use crate::tolerance::Retries;
+use crate::{State, TargetState, clients};
+
+/// After this time without records the consumer saves its work.
+const IDLE_AFTER: Duration = Duration::from_secs(10);
+/// The share of the time for a stop, in percent, that the sink gets. The rest is for leaving the group.
+const WORK_ENDS: u32 = 90;
+/// The longest wait. It keeps instants from overflowing.
+const WAIT_MAX: Duration = Duration::from_secs(86_400);
+
+struct Sink<'a> {
+    run: &'a TaskRun<'a>,
+    task: Box<dyn AnySinkTask>,
+    context: SinkContext,
+    consumer: Consumer,
+    pipeline: Pipeline,
+    dead_letters: Option<DeadLetters<'a>>,
+    progress: Progress,
+    /// The records that the sink has not accepted yet.
+    batch: Vec<SinkRecord>,
+    /// The delay that the sink has asked for.
+    retry_delay: Option<Duration>,
+    retries: Retries,
+    /// When `batch` is put again.
+    retry_at: Option<Instant>,
+    commit_at: Instant,
+    paused_by_sink: BTreeSet<TopicPartition>,
+    /// The partitions that are paused in the consumer.
+    paused: BTreeSet<TopicPartition>,
+}
+
+pub async fn run(run: &TaskRun<'_>) -> Result<()> {
+    let Some(mut sink) = run.instance.within_grace(0, Sink::start(run)).await.transpose()? else {
+        return Ok(());
+    };
+    let work = async {
+        let outcome = sink.work().await;
+        // Also after a failure, so that a restart does not put the earlier records again.
+        let partitions = sink.progress.partitions();
+        let closing = sink.give_up_partitions(&partitions, true);
+        let closed = match &outcome {
+            Ok(()) => closing.await,
+            Err(_) => timeout(run.settings.graceful_timeout, closing).await.unwrap_or(Ok(())),
+        };
+        outcome.and(closed)
+    };
+    let outcome = run.instance.within_grace(WORK_ENDS, work).await;
+    let Sink { mut task, consumer, .. } = sink;
+    // A member that does not leave keeps its partitions until its session times out.
+    let _ =
+        tokio::join!(timeout(run.settings.graceful_timeout, consumer.close()), run.stop_plugin(task.stop()));
+    outcome.unwrap_or_else(|| {
+        Err(Error::failed("The sink has not finished its work in time, so its offsets are not committed."))
+    })
+}
+
+fn subscribe(run: &TaskRun<'_>) -> Result<Consumer> {
+    let (config, group) = (run.connector, run.connector.group_id());
+    run.instance.meter.update(|totals| totals.consumer_group = Some(run.instance.scrub(&group)));
+    let mut properties = config.client(ClientKind::Consumer, &format!("connector-consumer-{}", run.id))?;
+    properties.entry("auto.offset.reset".to_owned()).or_insert_with(|| "earliest".to_owned());
+    properties.insert("enable.auto.commit".to_owned(), "false".to_owned());
+    properties.insert("group.id".to_owned(), group);
+    let mut consumer = Consumer::with_options(
+        clients::cluster(&properties)?,
+        ConsumerOptions::from_properties(&properties)?,
+    );
+    match config.common.list("topics") {
+        [] => {
+            let regex = Regex::new(config.common.string("topics.regex"))?;
+            consumer.subscribe_pattern(Pattern::new(move |topic| regex.matches(topic).unwrap_or(false)))?;
+        }
+        topics => consumer.subscribe(topics.to_vec())?,
+    }
+    // From now on a poll returns at each rebalance, before the group gives partitions to another member.
+    consumer.take_rebalances();
+    Ok(consumer)
+}
+
+fn after(delay: Duration) -> Instant {
+    Instant::now() + delay.min(WAIT_MAX)
+}
+
+impl<'a> Sink<'a> {
+    async fn start(run: &'a TaskRun<'a>) -> Result<Sink<'a>> {
+        let class =
+            run.connector.plugin.sink().ok_or_else(|| Error::config("The connector is not a sink."))?;
+        let (pipeline, consumer) = (Pipeline::new(run.connector)?, subscribe(run)?);
+        let dead_letters = DeadLetters::open(run).await?;
+        let can_report = dead_letters.is_some() || run.tolerance.logs;
+        let (name, gauges) = (run.id.connector.as_str().into(), run.instance.meter.new_gauges());
+        let context = SinkContext::new(name, run.id.task, gauges, can_report);
+        Ok(Sink {
+            run,
+            task: class.start_task(&run.config, context.clone()).await?,
+            context,
+            consumer,
+            pipeline,
+            dead_letters,
+            progress: Progress::default(),
+            batch: Vec::new(),
+            retry_delay: None,
+            retries: Retries::default(),
+            retry_at: None,
+            commit_at: after(run.settings.flush_interval),
+            paused_by_sink: BTreeSet::new(),
+            paused: BTreeSet::new(),
+        })
+    }
+
+    /// Returns when the task must stop. A paused task stays in its group.
+    async fn work(&mut self) -> Result<()> {
+        let instance = self.run.instance;
+        let tick_interval = self.task.tick_interval().map(|interval| interval.max(Duration::from_millis(1)));
+        let (mut tick_at, mut active_at) = (tick_interval.map(after), Instant::now());
+        let mut was_paused = false;
+        loop {
+            let wish = instance.wish();
+            let is_paused = wish.target != TargetState::Started;
+            if wish.stop.is_some() {
+                return Ok(());
+            }
+            let now = Instant::now();
+            let is_due = |time: Option<Instant>| !is_paused && time.is_some_and(|time| time <= now);
+            if is_due(self.retry_at) {
+                self.put().await?;
+            }
+            if is_due(tick_at) {
+                self.task.tick().await?;
+                tick_at = tick_interval.map(after);
+            }
+            self.serve_requests().await?;
+            if is_due(Some(self.commit_at)) || (is_paused && !was_paused) {
+                self.commit(&self.progress.partitions(), false).await?;
+            }
+            if std::mem::replace(&mut was_paused, is_paused) != is_paused {
+                active_at = now;
+            }
+            instance.report(if is_paused { State::Paused } else { State::Running });
+            self.pause_consumer(is_paused);
+            let idle_at = Some(active_at + IDLE_AFTER).filter(|time| *time > now);
+            self.consumer.set_idle(idle_at.is_none());
+            let times = [self.retry_at, tick_at, Some(self.commit_at), idle_at].into_iter().flatten();
+            let wait = times
+                .filter(|_| !is_paused)
+                .min()
+                .map_or(WAIT_MAX, |time| time.saturating_duration_since(now));
+            let records = tokio::select! {
+                biased;
+                records = self.poll(wait) => records?,
+                _ = instance.wished(|new| new.stop.is_some() || new.target != wish.target) => Vec::new(),
+            };
+            let rebalances = self.consumer.take_rebalances();
+            if !records.is_empty() || !rebalances.is_empty() {
+                active_at = Instant::now();
+            }
+            self.on_rebalances(rebalances).await?;
+            self.deliver(records).await?;
+        }
+    }
+
+    async fn poll(&mut self, wait: Duration) -> Result<Vec<ConsumerRecord>> {
+        // The next fetch and the heartbeats run on this thread, and a consumer with records at hand never yields it.
+        tokio::task::yield_now().await;
+        match self.consumer.poll(wait.max(Duration::from_millis(1))).await {
+            Err(error) if error.is_retriable() => {
+                self.run.instance.warn(format_args!("Could not read from Kafka, and tries again: {error}"));
+                sleep(Duration::from_millis(500)).await;
+                Ok(Vec::new())
+            }
+            outcome => Ok(outcome?),
+        }
+    }
+
+    async fn on_rebalances(&mut self, rebalances: Vec<Rebalance>) -> Result<()> {
+        for rebalance in rebalances {
+            match rebalance {
+                Rebalance::Assigned(partitions) if partitions.is_empty() => {}
+                Rebalance::Assigned(partitions) => {
+                    self.progress.assign(&partitions);
+                    self.task.open(&partitions).await?;
+                    self.serve_requests().await?;
+                }
+                Rebalance::Revoked(partitions) => self.give_up_partitions(&partitions, true).await?,
+                Rebalance::Lost(partitions) => self.give_up_partitions(&partitions, false).await?,
+            }
+        }
+        Ok(())
+    }
+
+    async fn give_up_partitions(&mut self, partitions: &[TopicPartition], may_commit: bool) -> Result<()> {
+        if partitions.is_empty() {
+            return Ok(());
+        }
+        let committed = if may_commit { self.commit(partitions, true).await } else { Ok(()) };
+        self.progress.remove(partitions);
+        self.drop_from_batch(|partition| partitions.contains(partition));
+        self.paused.retain(|partition| !partitions.contains(partition));
+        committed.and(self.task.close(partitions).await)
+    }
+
+    fn drop_from_batch(&mut self, is_dropped: impl Fn(&TopicPartition) -> bool) {
+        self.batch.retain(|record| !is_dropped(&record.origin.partition));
+    }
+
+    /// Nothing is read while the task is paused or a batch waits for its retry.
+    fn pause_consumer(&mut self, is_paused: bool) {
+        let wanted = match is_paused || self.retry_at.is_some() {
+            true => self.consumer.assignment().cloned().collect(),
+            false => self.paused_by_sink.iter().filter(|one| self.progress.has(one)).cloned().collect(),
+        };
+        for partition in self.paused.symmetric_difference(&wanted) {
+            let is_paused = wanted.contains(partition);
+            self.consumer.pause(partition, is_paused);
+            // The consumer would still return the rest of the batch that it has begun to read.
+            if let Some(position) = self.consumer.position(partition).filter(|_| is_paused) {
+                self.consumer.seek(partition, position);
+            }
+        }
+        self.paused = wanted;
+    }
+
+    /// Serves all requests, also after a report that fails the task, because each report holds back a commit.
+    async fn serve_requests(&mut self) -> Result<()> {
+        let mut outcome = Ok(());
+        for request in self.context.take_requests() {
+            match request {
+                SinkRequest::Seek(partition, offset @ 0..) => {
+                    self.consumer.seek(&partition, offset);
+                    self.progress.seek(&partition, offset);
+                    self.drop_from_batch(|other| *other == partition);
+                }
+                SinkRequest::Seek(partition, offset) => {
+                    self.run
+                        .instance
+                        .warn(format_args!("The sink cannot go to the offset {offset} of {partition}."));
+                }
+                SinkRequest::Pause(partitions) => self.paused_by_sink.extend(partitions),
+                SinkRequest::Resume(partitions) => {
+                    self.paused_by_sink.retain(|one| !partitions.contains(one))
+                }
+                SinkRequest::RetryAfter(delay) => self.retry_delay = Some(delay),
+                SinkRequest::Commit => self.commit_at = Instant::now(),
+                SinkRequest::Report(record, _) if outcome.is_err() => {
+                    self.progress.hold(&record.origin.partition, record.origin.offset)
+                }
+                SinkRequest::Report(record, error) => outcome = self.on_report(&record, error).await,
+            }
+        }
+        outcome.and_then(|()| self.dead_letters.as_ref().map_or(Ok(()), DeadLetters::check))
+    }
+}

@@ -1,0 +1,341 @@
+//! Packs a source's records into batches, sends them, and follows their outcomes. Whole batches spare the producer a
+//! lock, a clock and a callback for each record.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use client::{
+    BatchCompletion, BatchOutcome, ClientKind, Cluster, ErrorCode, Producer, ProducerBatch, ProducerConfig,
+    ProducerRecord, RecordMetadata, TopicPartition, Transaction,
+};
+use connect_api::{Error, Position, Record, Result, SourceOffset, SourcePartition};
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+
+use super::submitted::{BatchId, Submitted};
+use super::topic::Topic;
+use super::transaction_error;
+use crate::config::TopicCreation;
+use crate::pipeline::Encoded;
+use crate::task::TaskRun;
+use crate::tolerance::{Failure, Stage};
+use crate::{FailedRecord, clients};
+
+/// The most bytes that a record needs beside its key, value and headers, and that a header needs beside its texts.
+const RECORD_OVERHEAD: usize = 31;
+const HEADER_OVERHEAD: usize = 10;
+const BATCH_OVERHEAD: usize = 61;
+
+/// Where batches go.
+pub enum Target<'a, 'b> {
+    Producer(&'a Producer),
+    Transaction(&'a mut Transaction<'b>),
+}
+
+pub struct Output<'a> {
+    run: &'a TaskRun<'a>,
+    cluster: Cluster,
+    config: ProducerConfig,
+    creation: TopicCreation,
+    /// The offsets topic of an exactly-once task. Its records would keep the task's successor from reading offsets.
+    pub forbidden_topic: Option<Arc<str>>,
+    topics: Vec<Topic>,
+    topic_numbers: BTreeMap<Arc<str>, usize>,
+    last_topic: usize,
+    /// By the number of the topic and the partition.
+    open: BTreeMap<(usize, i32), (ProducerBatch, Flight)>,
+    open_bytes: usize,
+    /// When `linger.ms` ends for the open batches.
+    pub due: Option<Instant>,
+    flights: BTreeMap<BatchId, Flight>,
+    outcomes: mpsc::UnboundedReceiver<(BatchId, BatchOutcome)>,
+    report: mpsc::UnboundedSender<(BatchId, BatchOutcome)>,
+    pub submitted: Submitted<SourcePartition, SourceOffset>,
+    /// The records with a known fate. None if the task does not want them.
+    pub acknowledgements: Option<Vec<(Option<Position>, Option<RecordMetadata>)>>,
+}
+
+/// What is kept of a batch until its outcome is known.
+struct Flight {
+    id: BatchId,
+    partition: i32,
+    /// The records without an outcome. A batch that was split has several outcomes.
+    remaining: usize,
+    /// The position and the timestamp of each of them, if the task wants acknowledgements.
+    records: VecDeque<(Option<Position>, i64)>,
+}
+
+impl<'a> Output<'a> {
+    pub fn new(run: &'a TaskRun<'a>, cluster: Cluster, mut config: ProducerConfig) -> Result<Output<'a>> {
+        config.max_request_bytes = config.max_request_bytes.min(config.buffer_bytes_max);
+        config.batch_bytes = config.batch_bytes.min(config.max_request_bytes);
+        let (report, outcomes) = mpsc::unbounded_channel();
+        Ok(Output {
+            run,
+            cluster,
+            config,
+            creation: TopicCreation::new(run.connector)?,
+            forbidden_topic: None,
+            topics: Vec::new(),
+            topic_numbers: BTreeMap::new(),
+            last_topic: 0,
+            open: BTreeMap::new(),
+            open_bytes: 0,
+            due: None,
+            flights: BTreeMap::new(),
+            outcomes,
+            report,
+            submitted: Submitted::default(),
+            acknowledgements: None,
+        })
+    }
+
+    /// The most bytes that the record takes in a batch, or why Kafka cannot take it.
+    #[inline]
+    pub fn measure(&self, record: &Record, encoded: &Encoded) -> Result<usize, Box<Failure>> {
+        let length = |bytes: &Option<client::Bytes>| bytes.as_ref().map_or(0, |bytes| bytes.len());
+        let headers =
+            encoded.headers.iter().map(|header| HEADER_OVERHEAD + header.key.len() + length(&header.value));
+        let size = RECORD_OVERHEAD + length(&encoded.key) + length(&encoded.value) + headers.sum::<usize>();
+        let text = match (record.partition, record.timestamp) {
+            (Some(partition @ ..0), _) => format!("Invalid partition: {partition}"),
+            (_, Some(timestamp @ ..0)) => format!("Invalid timestamp: {timestamp}"),
+            _ if size + BATCH_OVERHEAD <= self.config.max_request_bytes => return Ok(size),
+            _ => format!(
+                "The message is {} bytes when serialized which is larger than {}. Raise producer.override.max.request.size.",
+                size + BATCH_OVERHEAD,
+                self.config.max_request_bytes
+            ),
+        };
+        Err(produce_failure(text))
+    }
+
+    /// Counts a record that is not sent.
+    pub fn skip(&mut self, position: Option<Position>) {
+        if let Some(acknowledgements) = &mut self.acknowledgements {
+            acknowledgements.push((position.clone(), None));
+        }
+        if let Some(Position { partition, offset }) = position {
+            self.submitted.push(partition, offset, None);
+        }
+    }
+
+    /// Chooses the record's topic and partition. Returns None if `prepare` must run first.
+    #[inline]
+    pub fn place(&mut self, record: &Record, encoded: &Encoded) -> Option<(usize, i32)> {
+        let is_last = |topic: &Topic| Arc::ptr_eq(&topic.name, &record.topic) || topic.name == record.topic;
+        if !self.topics.get(self.last_topic).is_some_and(is_last) {
+            self.last_topic = *self.topic_numbers.get(&record.topic)?;
+        }
+        let topic = &mut self.topics[self.last_topic];
+        let partition =
+            record.partition.unwrap_or_else(|| topic.choose_partition(encoded.key.as_deref(), &self.config));
+        (partition < topic.partitions).then_some((self.last_topic, partition))
+    }
+
+    /// Creates or finds the record's topic, and waits for its partition.
+    pub async fn prepare(&mut self, record: &Record, target: &mut Target<'_, '_>) -> Result<()> {
+        let name = &record.topic;
+        if self.forbidden_topic.as_ref() == Some(name) {
+            let text = "Source tasks may not produce to their own offsets topics when exactly-once support is enabled";
+            return Err(Error::failed(text));
+        }
+        // The wait may be long, and the earlier records need not share it.
+        self.send_open(target).await?;
+        if let Some(settings) = self.creation.settings_of(name) {
+            let id = format!("connector-adminclient-{}", self.run.id);
+            settings
+                .ensure(&clients::cluster(&self.run.connector.client(ClientKind::Admin, &id)?)?, name)
+                .await?;
+        }
+        let topic = Topic::look_up(&self.cluster, name, record.partition.unwrap_or(0)).await?;
+        match self.topic_numbers.get(name) {
+            Some(number) => self.topics[*number] = topic,
+            None => {
+                self.topic_numbers.insert(Arc::clone(name), self.topics.len());
+                self.topics.push(topic);
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds a record to the open batch of its place. Returns false and does nothing if that batch is full.
+    #[inline]
+    pub fn append(
+        &mut self,
+        place: (usize, i32),
+        (encoded, size): (&Encoded, usize),
+        timestamp: i64,
+        position: &mut Option<Position>,
+        is_transactional: bool,
+    ) -> Result<bool> {
+        let (batch, flight) = self.open.entry(place).or_insert_with(|| {
+            let (topic, partition) = (&self.topics[place.0], place.1);
+            self.due.get_or_insert_with(|| Instant::now() + self.config.linger);
+            let at = TopicPartition { topic: Arc::clone(&topic.name), partition };
+            let capacity = topic.batch_bytes.min(self.config.buffer_bytes_max / topic.partitions as usize);
+            let flight =
+                Flight { id: self.submitted.new_batch(), partition, remaining: 0, records: VecDeque::new() };
+            (ProducerBatch::new(at, self.config.compression, is_transactional, capacity), flight)
+        });
+        if flight.remaining > 0 && batch.size() + size > self.config.batch_bytes {
+            return Ok(false);
+        }
+        batch.append(timestamp, encoded.key.as_deref(), encoded.value.as_deref(), &encoded.headers)?;
+        flight.remaining += 1;
+        self.open_bytes += size;
+        if self.acknowledgements.is_some() {
+            flight.records.push_back((position.clone(), timestamp));
+        }
+        if let Some(Position { partition, offset }) = position.take() {
+            self.submitted.push(partition, offset, Some(flight.id));
+        }
+        Ok(true)
+    }
+
+    /// Whether the open batches have lingered long enough, or hold too much memory.
+    pub fn must_send(&self) -> bool {
+        self.open_bytes > self.config.buffer_bytes_max || self.due.is_some_and(|due| due <= Instant::now())
+    }
+
+    pub async fn send_open(&mut self, target: &mut Target<'_, '_>) -> Result<()> {
+        while let Some((place, _)) = self.open.first_key_value() {
+            self.send(*place, target).await?;
+        }
+        Ok(())
+    }
+
+    /// Sends the open batch of one place. Waits while the producer's memory is full.
+    pub async fn send(&mut self, place: (usize, i32), target: &mut Target<'_, '_>) -> Result<()> {
+        let Some((batch, flight)) = self.open.remove(&place) else { return Ok(()) };
+        if self.open.is_empty() {
+            (self.due, self.open_bytes) = (None, 0);
+        }
+        let topic = &mut self.topics[place.0];
+        topic.on_batch(place.1, batch.size(), &self.cluster);
+        self.run.track(&topic.name);
+        let (id, report) = (flight.id, self.report.clone());
+        let completion: BatchCompletion = Arc::new(move |outcome| drop(report.send((id, outcome))));
+        match target {
+            Target::Producer(producer) => producer.send_batch(batch, completion).await?,
+            Target::Transaction(transaction) => {
+                transaction
+                    .send_batch(batch, completion)
+                    .await
+                    .map_err(|error| transaction_error(error.reason()))?;
+            }
+        }
+        self.flights.insert(id, flight);
+        if topic.looked_up.elapsed() > self.cluster.config().metadata_max_age {
+            *topic = Topic::look_up(&self.cluster, &topic.name, 0).await?;
+        }
+        Ok(())
+    }
+
+    /// Drops the records that an aborted transaction has not sent.
+    pub fn discard_open(&mut self) {
+        let unsent = std::mem::take(&mut self.open).into_values().map(|(_, flight)| flight);
+        let records =
+            std::mem::take(&mut self.flights).into_values().chain(unsent).flat_map(|flight| flight.records);
+        if let Some(acknowledgements) = &mut self.acknowledgements {
+            acknowledgements.iter_mut().for_each(|(_, metadata)| *metadata = None);
+            acknowledgements.extend(records.map(|(position, _)| (position, None)));
+        }
+        (self.due, self.open_bytes) = (None, 0);
+    }
+
+    /// Takes in the outcomes that have arrived, or waits for all of them. Without
+    /// a producer, a record that has failed is never skipped.
+    pub async fn take_outcomes(&mut self, producer: Option<&Producer>, waits: bool) -> Result<()> {
+        while !self.flights.is_empty() {
+            let next = if waits { self.outcomes.recv().await } else { self.outcomes.try_recv().ok() };
+            let Some((id, outcome)) = next else { break };
+            match outcome {
+                _ if !self.flights.contains_key(&id) => {}
+                BatchOutcome::Written { records, next_offset } => {
+                    self.settle(id, records, Some(next_offset.map_or(-1, |next| next - records as i64)));
+                }
+                BatchOutcome::Failed { error, records } => {
+                    let handled = self.on_failure(id, &error, records, producer).await;
+                    handled.inspect_err(|_| drop(self.flights.remove(&id)))?;
+                }
+            }
+        }
+        self.submitted.advance();
+        Ok(())
+    }
+
+    /// The next `count` records of a batch are written from `first_offset` on, or are skipped.
+    fn settle(&mut self, id: BatchId, count: usize, first_offset: Option<i64>) {
+        let Some(flight) = self.flights.get_mut(&id) else { return };
+        if let Some(acknowledgements) = &mut self.acknowledgements {
+            let records = flight.records.drain(..count.min(flight.records.len())).zip(0..);
+            acknowledgements.extend(records.map(|((position, timestamp), index)| {
+                let offset = first_offset.map(|first| if first < 0 { first } else { first + index });
+                (
+                    position,
+                    offset.map(|offset| RecordMetadata { partition: flight.partition, offset, timestamp }),
+                )
+            }));
+        }
+        if first_offset.is_some() {
+            self.run.instance.meter.update(|totals| totals.records_out += count as u64);
+        }
+        flight.remaining = flight.remaining.saturating_sub(count);
+        if flight.remaining == 0 {
+            self.flights.remove(&id);
+            self.submitted.settle(id);
+        }
+    }
+
+    /// A broker refuses a whole batch for one bad record. If bad records may be skipped, each is sent again alone.
+    async fn on_failure(
+        &mut self,
+        id: BatchId,
+        error: &client::Error,
+        records: Vec<(ProducerRecord, client::Error)>,
+        producer: Option<&Producer>,
+    ) -> Result<()> {
+        let tolerance = &self.run.tolerance;
+        let give_up = |record: Option<&ProducerRecord>, error: &client::Error, may_skip| {
+            let text = |bytes: &Option<client::Bytes>| {
+                bytes.as_ref().map(|bytes| String::from_utf8_lossy(bytes).into_owned())
+            };
+            let record = record.map_or_else(FailedRecord::default, |record| FailedRecord {
+                topic: Some(tolerance.text(&record.topic)),
+                partition: record.partition,
+                key: tolerance.content(|| text(&record.key)),
+                value: tolerance.content(|| text(&record.value)),
+                ..Default::default()
+            });
+            let error = format!(
+                "Could not write to the topic '{}': {error}",
+                record.topic.as_deref().unwrap_or_default()
+            );
+            tolerance.give_up(&produce_failure(error), record, may_skip)
+        };
+        let Some(producer) =
+            producer.filter(|_| tolerance.skips && is_of_record(error) && !records.is_empty())
+        else {
+            return give_up(records.first().map(|(record, _)| record), error, false);
+        };
+        for (record, _) in records {
+            let written = async { producer.send(record.clone()).await?.wait().await }.await;
+            if let Err(error) = &written {
+                give_up(Some(&record), error, is_of_record(error))?;
+            }
+            self.settle(id, 1, written.ok().map(|metadata| metadata.offset));
+        }
+        Ok(())
+    }
+}
+
+/// Whether other records can be written in spite of this error.
+fn is_of_record(error: &client::Error) -> bool {
+    use ErrorCode::{InvalidRecord, InvalidTimestamp, MessageTooLarge, RecordListTooLarge};
+    matches!(error.code(), Some(InvalidRecord | InvalidTimestamp | MessageTooLarge | RecordListTooLarge))
+}
+
+fn produce_failure(text: String) -> Box<Failure> {
+    Stage::KafkaProduce.failure(&"org.apache.kafka.clients.producer.KafkaProducer".into(), Error::data(text))
+}

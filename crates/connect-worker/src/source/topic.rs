@@ -1,0 +1,84 @@
+//! A topic that a source writes: its creation, its partitions, and the choice of a partition for a record.
+
+use std::sync::Arc;
+
+use client::{Cluster, ErrorCode, Partitioning, ProducerConfig, partition_of_key};
+use tokio::time::Instant;
+
+use crate::Error;
+use crate::clients::with_retries;
+
+/// Records without a key go to one partition until it has got this many bytes, as with Kafka's default `batch.size`.
+const STICKY_BYTES: usize = 16 << 10;
+
+pub struct Topic {
+    pub name: Arc<str>,
+    pub partitions: i32,
+    pub looked_up: Instant,
+    /// The partition of the next record without a key.
+    current: i32,
+    current_bytes: usize,
+    /// The size of the last batch, with which the next one is allocated.
+    pub batch_bytes: usize,
+}
+
+impl Topic {
+    /// Waits until the topic exists and has more than `above` partitions. The broker may create it.
+    pub async fn look_up(cluster: &Cluster, name: &Arc<str>, above: i32) -> Result<Topic, Error> {
+        let attempt = || async {
+            let response = cluster.refresh_or_create(&[name]).await?;
+            let topic = response.topics.iter().find(|topic| topic.name.as_deref() == Some(name));
+            topic.map_or(Ok(()), |topic| client::Error::check(topic.error_code, None))?;
+            let count = topic.map_or(0, |topic| topic.partitions.len() as i32);
+            let missing = || Some(format!("it has no partition {above}"));
+            if count > above {
+                Ok(count)
+            } else {
+                Err(client::Error::Broker(ErrorCode::UnknownTopicOrPartition, missing()))
+            }
+        };
+        let partitions = with_retries(cluster, &format!("find the topic {name}"), attempt).await;
+        let partitions = partitions.map_err(|error| {
+            Error::from(error).during(format_args!("Could not write to the topic '{name}'"))
+        })?;
+        let current = (crate::metrics::now_ms() % i64::from(partitions)) as i32;
+        Ok(Topic {
+            name: Arc::clone(name),
+            partitions,
+            looked_up: Instant::now(),
+            current,
+            current_bytes: 0,
+            batch_bytes: 0,
+        })
+    }
+
+    #[inline]
+    pub fn choose_partition(&mut self, key: Option<&[u8]>, config: &ProducerConfig) -> i32 {
+        match (config.partitioning, key) {
+            (Partitioning::RoundRobin, _) => self.current = (self.current + 1) % self.partitions,
+            (_, Some(key)) if !config.ignore_keys => return partition_of_key(key, self.partitions),
+            _ => {}
+        }
+        self.current
+    }
+
+    /// Moves on to the next partition that has a leader, once the current one has had its share.
+    pub fn on_batch(&mut self, partition: i32, bytes: usize, cluster: &Cluster) {
+        self.batch_bytes = bytes;
+        if partition != self.current {
+            return;
+        }
+        self.current_bytes += bytes;
+        if self.current_bytes >= STICKY_BYTES {
+            let known = cluster.known_topic(&self.name);
+            let has_leader = |number: &i32| {
+                known
+                    .as_ref()
+                    .is_none_or(|topic| topic.partition(*number).is_some_and(|one| one.leader.is_some()))
+            };
+            let next =
+                (1..=self.partitions).map(|step| (self.current + step) % self.partitions).find(has_leader);
+            (self.current, self.current_bytes) = (next.unwrap_or(self.current), 0);
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! What the run of a source task and that of a sink task have in common.
+
+use std::sync::Arc;
+
+use client::Properties;
+use connect_api::Result;
+
+use crate::config::ConnectorConfig;
+use crate::instance::Instance;
+use crate::tolerance::Tolerance;
+use crate::worker::Shared;
+use crate::{ConnectorType, Event, TaskId, WorkerSettings, sink, source};
+
+/// One run of a task, from its start to a stop or a failure.
+pub struct TaskRun<'a> {
+    pub id: &'a TaskId,
+    pub instance: &'a Instance,
+    pub settings: &'a WorkerSettings,
+    pub connector: &'a ConnectorConfig,
+    /// The task's own config, with the values of its variables.
+    pub config: Properties,
+    pub tolerance: Tolerance<'a>,
+}
+
+pub async fn run(
+    shared: &Arc<Shared>,
+    instance: &Instance,
+    id: &TaskId,
+    connector_config: &Properties,
+    task_config: &Properties,
+) -> Result<()> {
+    if !instance.wait_while_paused().await {
+        return Ok(());
+    }
+    let connector = &ConnectorConfig::load(shared, &id.connector, connector_config)?;
+    instance.hide(&connector.secrets);
+    connector.check_task_count(id.task as usize + 1)?;
+    let resolved = shared.settings.providers.resolve(task_config)?;
+    instance.hide(&resolved.secrets);
+    let tolerance = Tolerance::new(instance, &connector.common);
+    let run =
+        TaskRun { id, instance, settings: &shared.settings, connector, config: resolved.values, tolerance };
+    match connector.connector_type() {
+        ConnectorType::Source => Box::pin(source::run(&run)).await,
+        ConnectorType::Sink => Box::pin(sink::run(&run)).await,
+    }
+}
+
+impl TaskRun<'_> {
+    /// Tells the herder of the first use of a topic.
+    pub fn track(&self, topic: &Arc<str>) {
+        if self.settings.tracks_topics && self.instance.is_new_topic(topic) {
+            self.instance.send(Event::TopicUsed { id: self.id.clone(), topic: topic.to_string() });
+        }
+    }
+
+    /// Gives a plugin's `stop` its time, also after a failure.
+    pub async fn stop_plugin(&self, stop: impl Future<Output = ()>) {
+        if tokio::time::timeout(self.settings.graceful_timeout, stop).await.is_err() {
+            self.instance
+                .warn("The connector's task has not stopped within task.shutdown.graceful.timeout.ms.");
+        }
+    }
+}

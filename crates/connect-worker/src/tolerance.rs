@@ -1,0 +1,184 @@
+//! `errors.*`: whether a failed step is repeated, and whether its record is skipped.
+
+use std::fmt::Display;
+use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
+use std::time::Duration;
+
+use connect_api::{Config, Error, Result};
+use tokio::time::{Instant, sleep};
+
+use crate::FailedRecord;
+use crate::instance::Instance;
+use crate::metrics::now_ms;
+
+const FIRST_DELAY: Duration = Duration::from_millis(300);
+/// The most characters of a key, a value or a message in the metrics, the log and the headers of dead letters.
+const SHOWN_MAX: usize = 1000;
+
+/// A step in the handling of a record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Stage {
+    TaskPoll,
+    TaskPut,
+    Transformation,
+    KeyConverter,
+    ValueConverter,
+    HeaderConverter,
+    KafkaProduce,
+}
+
+impl Stage {
+    /// Kafka's name.
+    pub fn name(self) -> &'static str {
+        match self {
+            Stage::TaskPoll => "TASK_POLL",
+            Stage::TaskPut => "TASK_PUT",
+            Stage::Transformation => "TRANSFORMATION",
+            Stage::KeyConverter => "KEY_CONVERTER",
+            Stage::ValueConverter => "VALUE_CONVERTER",
+            Stage::HeaderConverter => "HEADER_CONVERTER",
+            Stage::KafkaProduce => "KAFKA_PRODUCE",
+        }
+    }
+
+    /// The failure of a plugin of this class in this stage.
+    pub fn failure(self, class: &Arc<str>, error: Error) -> Box<Failure> {
+        Box::new(Failure { stage: self, class: Arc::clone(class), error })
+    }
+}
+
+/// An error with the place where it occurred.
+#[derive(Clone, Debug)]
+pub struct Failure {
+    pub stage: Stage,
+    pub class: Arc<str>,
+    pub error: Error,
+}
+
+/// The retries of one record so far.
+#[derive(Default)]
+pub struct Retries {
+    count: u32,
+    since: Option<Instant>,
+}
+
+pub struct Tolerance<'a> {
+    instance: &'a Instance,
+    /// None retries for ever.
+    retry_timeout: Option<Duration>,
+    delay_max: Duration,
+    /// `errors.tolerance=all`.
+    pub skips: bool,
+    pub logs: bool,
+    /// `errors.log.include.messages`.
+    shows_records: bool,
+}
+
+impl Tolerance<'_> {
+    pub fn new<'a>(instance: &'a Instance, config: &Config) -> Tolerance<'a> {
+        let time = |name| u64::try_from(config.integer(name)).ok().map(Duration::from_millis);
+        Tolerance {
+            instance,
+            retry_timeout: time("errors.retry.timeout"),
+            delay_max: time("errors.retry.delay.max.ms").unwrap_or_default(),
+            skips: config.string("errors.tolerance") == "all",
+            logs: config.boolean("errors.log.enable"),
+            shows_records: config.boolean("errors.log.include.messages"),
+        }
+    }
+
+    /// Waits and returns true if the step of a converter or a transform must be repeated.
+    pub async fn wait_to_retry(&self, failure: &Failure, retries: &mut Retries) -> bool {
+        let spent = retries.since.get_or_insert_with(Instant::now).elapsed();
+        let left = self.retry_timeout.map_or(Duration::MAX, |timeout| timeout.saturating_sub(spent));
+        if !failure.error.is_retriable() || left.is_zero() {
+            return false;
+        }
+        sleep(self.note_retry(failure, FailedRecord::default(), retries).min(left)).await;
+        true
+    }
+
+    /// Counts and logs an error after which the worker tries again. Returns the delay before that.
+    pub fn note_retry(&self, failure: &Failure, record: FailedRecord, retries: &mut Retries) -> Duration {
+        if retries.count.is_power_of_two() || retries.count == 0 {
+            self.instance.warn(format_args!("{} will be retried: {}", failure.stage.name(), failure.error));
+        }
+        self.note(failure, record);
+        self.instance.meter.update(|totals| totals.retries += 1);
+        let delay = FIRST_DELAY.saturating_mul(1 << retries.count.min(20));
+        retries.count = retries.count.saturating_add(1);
+        // The random share keeps tasks that have failed together from retrying together.
+        let share = 500 + (RandomState::new().hash_one(()) % 501) as u32;
+        if delay <= self.delay_max {
+            delay
+        } else {
+            (self.delay_max / 1000 * share).max(Duration::from_millis(1))
+        }
+    }
+
+    /// Makes an error the task's last failure. Returns it as users see it.
+    pub fn note(&self, failure: &Failure, record: FailedRecord) -> FailedRecord {
+        let record = FailedRecord {
+            time_ms: now_ms(),
+            stage: failure.stage.name().to_owned(),
+            class: failure.class.to_string(),
+            error: self.text(&failure.error),
+            source_partition: record.source_partition.map(|json| self.scrub_json(json)),
+            source_offset: record.source_offset.map(|json| self.scrub_json(json)),
+            ..record
+        };
+        let last = Some(record.clone());
+        self.instance.meter.update(|totals| (totals.errors, totals.last_failure) = (totals.errors + 1, last));
+        record
+    }
+
+    fn scrub_json(&self, mut json: serde_json::Value) -> serde_json::Value {
+        for member in json.as_object_mut().into_iter().flat_map(|members| members.values_mut()) {
+            if let serde_json::Value::String(text) = member {
+                *text = self.instance.scrub(&text);
+            }
+        }
+        json
+    }
+
+    /// Decides about a record that has failed for good. `Ok` skips it, and the error fails the task.
+    pub fn give_up(&self, failure: &Failure, record: FailedRecord, may_skip: bool) -> Result<()> {
+        let record = self.note(failure, record);
+        let place = match &record {
+            FailedRecord { topic: Some(topic), partition: Some(partition), offset: Some(offset), .. } => {
+                format!(" for the record at offset {offset} of {topic}-{partition}")
+            }
+            FailedRecord { source_partition: Some(partition), source_offset: Some(offset), .. } => {
+                format!(" for the record at {offset} of {partition}")
+            }
+            _ => String::new(),
+        };
+        let text = format!(
+            "Executing stage '{}' with class '{}'{place}: {}",
+            record.stage, record.class, record.error
+        );
+        if self.logs {
+            let content = [("key", &record.key), ("value", &record.value)];
+            let content =
+                content.map(|(part, text)| text.as_ref().map(|text| format!(" The {part} is {text:?}.")));
+            let content: String = content.into_iter().flatten().collect();
+            tracing::error!("Error encountered in {}. {text}{content}", self.instance.subject);
+        }
+        if !(self.skips && may_skip) {
+            return Err(Error::failed(format_args!("Tolerance exceeded in error handler. {text}")));
+        }
+        self.instance.meter.update(|totals| totals.records_skipped += 1);
+        Ok(())
+    }
+
+    /// A key or a value as users may see it.
+    pub fn content(&self, content: impl FnOnce() -> Option<String>) -> Option<String> {
+        self.shows_records.then(content).flatten().map(|text| self.text(text))
+    }
+
+    /// The start of a text, without secrets.
+    pub fn text(&self, text: impl Display) -> String {
+        self.instance.scrub(text).chars().take(SHOWN_MAX).collect()
+    }
+}

@@ -1,0 +1,318 @@
+//! The worker as its herder sees it. No method blocks, and none runs the code of a connector on the caller's thread.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use client::Properties;
+use connect_api::{Plugin, Plugins};
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, timeout};
+
+use crate::connector::{self, TaskConfigsRequest};
+use crate::instance::{Instance, Subject};
+use crate::offsets::{self, WorkerOffsets};
+use crate::threads::{Background, REQUEST_TIME_MAX};
+use crate::{
+    ConfigInfos, ConnectorOffset, ConnectorType, Error, Event, Events, State, TargetState, TaskId,
+    TaskMetrics, WorkerSettings, config, lock, pipeline, supervisor, task,
+};
+
+/// What all threads of a worker use.
+pub struct Shared {
+    pub settings: WorkerSettings,
+    pub plugins: Arc<Plugins>,
+    pub offsets: WorkerOffsets,
+    pub background: Background,
+}
+
+/// Runs connectors and tasks. Clones are handles to the same worker. Dropping the last one abandons everything that
+/// still runs, without a commit.
+#[derive(Clone)]
+pub struct Worker {
+    shared: Arc<Shared>,
+    running: Arc<Running>,
+    events: mpsc::UnboundedSender<Event>,
+}
+
+/// The latest instance of each subject. An instance stays here while it stops, so that its successor can wait for it.
+#[derive(Default)]
+struct Running(Mutex<BTreeMap<Subject, Entry>>);
+
+#[derive(Clone)]
+struct Entry {
+    instance: Arc<Instance>,
+    /// Only connectors have this.
+    requests: Option<mpsc::UnboundedSender<TaskConfigsRequest>>,
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        for entry in lock(&self.0).values() {
+            entry
+                .instance
+                .wish
+                .send_modify(|wish| (wish.stop, wish.is_abandoned) = (Some(Instant::now()), true));
+        }
+    }
+}
+
+impl Worker {
+    /// Checks the worker's converters, and reads the offsets file of a standalone worker. Needs no broker and no runtime.
+    pub fn new(settings: WorkerSettings, plugins: Arc<Plugins>) -> Result<(Worker, Events), Error> {
+        pipeline::check_worker_converters(&settings, &plugins)
+            .map_err(|error| settings.secrets.scrub_error(error))?;
+        let offsets = WorkerOffsets::new(&settings)?;
+        let shared = Arc::new(Shared { settings, plugins, offsets, background: Background::start()? });
+        let (events, receiver) = mpsc::unbounded_channel();
+        Ok((Worker { shared, running: Arc::default(), events }, receiver))
+    }
+
+    /// Creates and reads the offsets topic. A standalone worker is always ready.
+    pub async fn wait_until_ready(&self) -> Result<(), Error> {
+        self.shared.offsets.store(&self.shared).await.map(drop)
+    }
+
+    /// The worker's settings.
+    pub fn settings(&self) -> &WorkerSettings {
+        &self.shared.settings
+    }
+
+    /// The worker's plugins.
+    pub fn plugins(&self) -> &Arc<Plugins> {
+        &self.shared.plugins
+    }
+
+    /// Starts a connector, or restarts it if it runs. The outcome is an event.
+    pub fn start_connector(&self, name: &str, config: &Properties, target: TargetState) {
+        let (requests, mut received) = mpsc::unbounded_channel();
+        let (instance, predecessor) =
+            self.add(Subject::Connector(name.to_owned()), config, target, Some(requests));
+        let (shared, config) = (Arc::clone(&self.shared), config.clone());
+        supervisor::start(&instance, predecessor, self.settings().restart_delays, async move |instance| {
+            connector::run(&shared, instance, &config, &mut received).await
+        });
+    }
+
+    /// Starts a task, or restarts it if it runs. The outcome is an event.
+    pub fn start_task(
+        &self,
+        id: &TaskId,
+        connector_config: &Properties,
+        task_config: &Properties,
+        target: TargetState,
+    ) {
+        let (instance, predecessor) = self.add(Subject::Task(id.clone()), connector_config, target, None);
+        let (shared, id) = (Arc::clone(&self.shared), id.clone());
+        let (connector_config, task_config) = (connector_config.clone(), task_config.clone());
+        supervisor::start(&instance, predecessor, self.settings().restart_delays, async move |instance| {
+            task::run(&shared, instance, &id, &connector_config, &task_config).await
+        });
+    }
+
+    /// Registers a new instance. Returns it with its predecessor, which is stopping.
+    fn add(
+        &self,
+        subject: Subject,
+        config: &Properties,
+        target: TargetState,
+        requests: Option<mpsc::UnboundedSender<TaskConfigsRequest>>,
+    ) -> (Arc<Instance>, Option<Arc<Instance>>) {
+        let (limit, events) = (self.settings().graceful_timeout, self.events.clone());
+        let instance = Arc::new(Instance::new(subject.clone(), self.plugin(config), target, limit, events));
+        let old = lock(&self.running.0).insert(subject, Entry { instance: Arc::clone(&instance), requests });
+        let predecessor = old.map(|entry| entry.instance);
+        predecessor.iter().for_each(|predecessor| self.begin_stop(predecessor));
+        (instance, predecessor)
+    }
+
+    fn plugin(&self, config: &Properties) -> Option<&Plugin> {
+        self.plugins().connector(config.get("connector.class")?).ok()
+    }
+
+    fn instances(&self) -> Vec<Arc<Instance>> {
+        lock(&self.running.0).values().map(|entry| Arc::clone(&entry.instance)).collect()
+    }
+
+    fn active(&self) -> impl Iterator<Item = Arc<Instance>> + use<> {
+        self.instances().into_iter().filter(|instance| !instance.is_stopping())
+    }
+
+    /// Sets the target state of the connector and of its tasks, as far as they run here. `Stopped` pauses tasks.
+    pub fn set_target_state(&self, connector: &str, target: TargetState) {
+        for instance in self.active().filter(|instance| instance.subject.connector() == connector) {
+            instance.wish.send_if_modified(|wish| std::mem::replace(&mut wish.target, target) != target);
+        }
+    }
+
+    /// The stop begins with the call. The future ends within `task.shutdown.graceful.timeout.ms`.
+    pub fn stop_connector(&self, name: &str) -> impl Future<Output = ()> + Send + use<> {
+        self.stop(&Subject::Connector(name.to_owned()))
+    }
+
+    /// The stop begins with the call. The future ends within `task.shutdown.graceful.timeout.ms`.
+    pub fn stop_task(&self, id: &TaskId) -> impl Future<Output = ()> + Send + use<> {
+        self.stop(&Subject::Task(id.clone()))
+    }
+
+    /// Stops all tasks and connectors side by side.
+    pub async fn stop_all(&self) {
+        let instances = self.instances();
+        instances.iter().for_each(|instance| self.begin_stop(instance));
+        for instance in instances {
+            instance.released().await;
+        }
+    }
+
+    fn stop(&self, subject: &Subject) -> impl Future<Output = ()> + Send + use<> {
+        let instance = lock(&self.running.0).get(subject).map(|entry| Arc::clone(&entry.instance));
+        instance.iter().for_each(|instance| self.begin_stop(instance));
+        async move {
+            if let Some(instance) = instance {
+                instance.released().await;
+            }
+        }
+    }
+
+    fn begin_stop(&self, instance: &Arc<Instance>) {
+        if !instance
+            .wish
+            .send_if_modified(|wish| wish.stop.is_none() && wish.stop.replace(Instant::now()).is_none())
+        {
+            return;
+        }
+        let (instance, running, shared) =
+            (Arc::clone(instance), Arc::clone(&self.running), Arc::clone(&self.shared));
+        self.shared.background.runtime.spawn(async move {
+            supervisor::release(&instance, shared.settings.graceful_timeout).await;
+            let mut running = lock(&running.0);
+            if running.get(&instance.subject).is_some_and(|entry| Arc::ptr_eq(&entry.instance, &instance)) {
+                running.remove(&instance.subject);
+            }
+        });
+    }
+
+    /// The connectors on this worker, also the failed ones.
+    pub fn connectors(&self) -> Vec<String> {
+        let name = |one: Arc<Instance>| {
+            if let Subject::Connector(name) = &one.subject { Some(name.clone()) } else { None }
+        };
+        self.active().filter_map(name).collect()
+    }
+
+    /// The tasks on this worker, also the failed ones.
+    pub fn tasks(&self) -> Vec<TaskId> {
+        let id =
+            |one: Arc<Instance>| if let Subject::Task(id) = &one.subject { Some(id.clone()) } else { None };
+        self.active().filter_map(id).collect()
+    }
+
+    /// The metrics of all tasks on this worker.
+    pub fn metrics(&self) -> Vec<TaskMetrics> {
+        let tasks = self.active().filter(|instance| matches!(instance.subject, Subject::Task(_)));
+        tasks
+            .map(|task| TaskMetrics { state: task.state.borrow().name().to_owned(), ..task.meter.read() })
+            .collect()
+    }
+
+    /// Asks a running connector for the configs of its tasks. They have variables instead of their values. A later call
+    /// may succeed, unless the error is `Error::Invalid`.
+    pub async fn task_configs(&self, connector: &str) -> Result<Vec<Properties>, Error> {
+        let not_running = || Error::Invalid(format!("Connector {connector} is not running on this worker."));
+        let entry = lock(&self.running.0).get(&Subject::Connector(connector.to_owned())).cloned();
+        let Some(Entry { instance, requests: Some(requests) }) = entry else { return Err(not_running()) };
+        let (answer, answered) = oneshot::channel();
+        requests.send(answer).map_err(|_| not_running())?;
+        let mut state = instance.state.subscribe();
+        tokio::select! {
+            biased;
+            answer = timeout(REQUEST_TIME_MAX, answered) => match answer {
+                Ok(answer) => answer.map_err(|_| not_running())?,
+                Err(_) => Err(Error::TimedOut(format!("Connector {connector} has not configured its tasks in time."))),
+            },
+            _ = state.wait_for(|state| *state != State::Running) => Err(not_running()),
+        }
+    }
+
+    /// Makes the tasks of a connector report their topics again.
+    pub fn forget_topics(&self, connector: &str) {
+        self.active().filter(|one| one.subject.connector() == connector).for_each(|one| one.forget_topics());
+    }
+
+    /// None if the class is missing or unknown.
+    pub fn connector_type(&self, config: &Properties) -> Option<ConnectorType> {
+        self.plugin(config).map(config::connector_type)
+    }
+
+    /// The answer of `GET /connector-plugins/{name}/config`.
+    pub fn config_keys(&self, plugin: &Plugin) -> serde_json::Value {
+        config::plugin_keys(self.plugins(), plugin)
+    }
+
+    /// Checks a whole connector config. Fails only if its class is missing or unknown, or a provider fails.
+    pub async fn validate(&self, config: &Properties) -> Result<ConfigInfos, Error> {
+        let (shared, config) = (Arc::clone(&self.shared), config.clone());
+        let work = move || async move { config::validate(&shared, &config).await };
+        self.shared.background.request("validating the connector's configuration", work).await
+    }
+
+    /// Replaces secrets by `[hidden]`. `config` is the connector's own config, or that of one of its tasks.
+    pub fn masked(&self, connector_config: &Properties, config: &Properties) -> Properties {
+        config::masked(self.plugins(), connector_config, config)
+    }
+
+    /// Gives each `[hidden]` in `new` its value from `old`, so that users can send back what they have read.
+    pub fn unmasked(&self, new: &Properties, old: &Properties) -> Properties {
+        config::unmasked(new, old)
+    }
+
+    /// The committed offsets of a source or a sink.
+    pub async fn offsets(&self, connector: &str, config: &Properties) -> Result<Vec<ConnectorOffset>, Error> {
+        self.with_config("reading offsets", connector, config, offsets::list).await
+    }
+
+    /// Sets or deletes offsets of a stopped connector. Returns the message for the user.
+    pub async fn alter_offsets(
+        &self,
+        connector: &str,
+        config: &Properties,
+        offsets: Vec<ConnectorOffset>,
+    ) -> Result<String, Error> {
+        let alter =
+            async move |config: &config::ConnectorConfig| offsets::change(config, Some(offsets)).await;
+        self.with_config("altering offsets", connector, config, alter).await
+    }
+
+    /// Deletes all offsets of a stopped connector. Returns the message for the user.
+    pub async fn reset_offsets(&self, connector: &str, config: &Properties) -> Result<String, Error> {
+        let reset = async |config: &config::ConnectorConfig| offsets::change(config, None).await;
+        self.with_config("resetting offsets", connector, config, reset).await
+    }
+
+    /// Fences the transactional producers of the first `task_count` tasks, and aborts their open transactions.
+    pub async fn fence_zombies(
+        &self,
+        connector: &str,
+        config: &Properties,
+        task_count: u32,
+    ) -> Result<(), Error> {
+        let fence =
+            async move |config: &config::ConnectorConfig| crate::source::fence(config, task_count).await;
+        self.with_config("fencing former tasks", connector, config, fence).await
+    }
+
+    async fn with_config<T: Send + 'static>(
+        &self,
+        action: &str,
+        name: &str,
+        raw: &Properties,
+        work: impl AsyncFnOnce(&config::ConnectorConfig) -> Result<T, Error> + Send + 'static,
+    ) -> Result<T, Error> {
+        let (shared, name, raw) = (Arc::clone(&self.shared), name.to_owned(), raw.clone());
+        let work = move || async move {
+            let config = config::ConnectorConfig::load(&shared, &name, &raw)?;
+            crate::clients::hide_in_warnings(&config.secrets);
+            work(&config).await.map_err(|error| config.secrets.scrub_error(error))
+        };
+        self.shared.background.request(action, work).await
+    }
+}
