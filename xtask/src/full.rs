@@ -31,6 +31,7 @@ const STEPS: &[&str] = &[
     "services-bench",
     "schema-registry",
     "schema-registry --broker kafka",
+    "connect-cluster",
     "quotas",
     "torture",
     "upgrade",

@@ -22,6 +22,7 @@ const TARGETS: &[(&str, &[&str])] = &[
     ("coordinator", &["--test", "fuzz", "--test", "transaction_fuzz", "--test", "transaction_random"]),
     ("coordinator", &["--test", "consumer_random", "--test", "streams"]),
     ("streams-rules", &["--lib"]),
+    ("connect-cluster", &["--lib", "rules::"]),
     ("streams-dsl", &["--test", "dsl", "fuzz::"]),
     ("quota", &["--test", "rules"]),
     ("telemetry", &["--test", "pushes"]),

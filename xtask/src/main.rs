@@ -9,6 +9,7 @@ mod chaos;
 mod ci;
 mod codegen;
 mod compat;
+mod connect_cluster;
 mod console;
 mod console_bench;
 mod console_referee;
@@ -75,6 +76,8 @@ enum Command {
     ConsoleBench(console_bench::ConsoleBench),
     /// Measure the console's search, live view and history, and the REST API
     ServicesBench(services_bench::ServicesBench),
+    /// Replace Kafka Connect's workers one by one, and kill a worker among 500 connectors
+    ConnectCluster(connect_cluster::ConnectCluster),
     /// Run the tests of the console's API against Apache Kafka
     ConsoleReferee,
     /// Test GSSAPI with a real KDC: clients of Kafka and Barnabas log in, and nodes log in to each other
@@ -131,6 +134,7 @@ fn main() -> Result<()> {
         Command::Compat(compat) => compat.run(),
         Command::ConsoleBench(bench) => bench.run(),
         Command::ServicesBench(bench) => bench.run(),
+        Command::ConnectCluster(proof) => proof.run(),
         Command::ConsoleReferee => console_referee::run(),
         Command::Kerberos => kerberos::run(),
         Command::Library(library) => library.run(),

@@ -1,1 +1,34 @@
-//! Decides which worker runs which connector, and keeps their configs and states.
+//! Decides which worker runs which connector, and keeps their configs and states. `Herder` is the handle behind the
+//! REST API, in standalone and in distributed mode. `rules` has the formats and the decisions, without I/O. The other
+//! modules carry the decisions out.
+
+#![deny(missing_docs)]
+
+mod answers;
+mod config;
+mod error;
+mod events;
+mod fencing;
+#[cfg(test)]
+#[path = "../../../fuzz/fuzzing.rs"]
+mod fuzzing;
+mod group;
+mod herder;
+mod leader;
+mod lifecycle;
+mod local;
+mod publisher;
+mod rules;
+mod shared;
+mod surroundings;
+
+pub use answers::{
+    ConnectorInfo, ConnectorStatus, ConnectorType, GroupInfo, Health, InstanceStatus, TaskInfo, TaskName,
+};
+pub use config::DistributedConfig;
+pub use connect_worker::{State, TargetState};
+pub use error::Error;
+pub use herder::Herder;
+pub use surroundings::{
+    InternalAnswer, InternalRequest, SIGNATURE_ALGORITHM_HEADER, SIGNATURE_HEADER, Signature, Surroundings,
+};

@@ -1,0 +1,118 @@
+//! Handles what the worker reports about its jobs, and keeps the status topic true.
+
+use std::sync::Arc;
+
+use connect_worker::{Event, State};
+
+use crate::fencing;
+use crate::local::Local;
+use crate::publisher::Publisher;
+use crate::rules::job::Job;
+use crate::rules::status::{Status, StatusRecord};
+use crate::shared::{Shared, wall_clock_ms};
+
+/// A longer trace is cut, so that the broker accepts the record.
+const TRACE_BYTES_MAX: usize = 32 << 10;
+
+pub fn on_event(shared: &Arc<Shared>, event: Event) {
+    shared.update(|local| match event {
+        Event::Connector { name, status } => local.on_status(Job::instance(&name), status),
+        Event::Task { id, status } => local.on_status(Job::task(&id.connector, id.task), status),
+        Event::Reconfigure { connector } => {
+            if let Some(run) = local.runs.get_mut(&Job::instance(&connector)) {
+                run.publisher = Some(Publisher::start(Arc::clone(shared), connector));
+            }
+        }
+        Event::TopicUsed { id, topic } if local.configs.contains(&id.connector) => {
+            let found = Some((id.task, wall_clock_ms()));
+            local.write_status(StatusRecord::Topic { connector: id.connector, topic, found });
+        }
+        Event::TopicUsed { .. } => {}
+        Event::MayWrite { id, check, answer } => {
+            let job = Job::task(&id.connector, id.task);
+            let offset = local.runs.get(&job).map(|run| run.offset);
+            tokio::spawn(fencing::answer_task(Arc::clone(shared), job, offset, check, answer));
+        }
+    });
+}
+
+impl Local {
+    fn on_status(&mut self, job: Job, status: connect_worker::Status) {
+        let has_ended = status.state == State::Unassigned;
+        match self.runs.get_mut(&job) {
+            // The job is being restarted.
+            Some(_) if has_ended => {}
+            Some(run) => {
+                run.reported = Some(status.clone());
+                self.report(&job, status);
+            }
+            None if !has_ended => {}
+            None if self.configs.config_of(&job).is_some() => self.report(&job, status),
+            None => self.write_status(StatusRecord::Job(job, None)),
+        }
+    }
+
+    /// Writes the status of one of this worker's jobs.
+    pub fn report(&mut self, job: &Job, status: connect_worker::Status) {
+        let connect_worker::Status { state, mut trace, version } = status;
+        trace.iter_mut().for_each(|trace| trace.truncate(trace.floor_char_boundary(TRACE_BYTES_MAX)));
+        let (worker_id, generation) = (self.worker_id.clone(), self.rounds.generation);
+        let status = Status { state, trace, worker_id, generation, version };
+        if !self.statuses.is_late(job, &status) {
+            self.write_status(StatusRecord::Job(job.clone(), Some(status)));
+        }
+    }
+
+    fn write_status(&mut self, record: StatusRecord) {
+        let Some(log) = &self.status_log else { return self.on_status_record(record) };
+        let (key, value) = record.encode();
+        let written = log.write(key.clone().into(), value.map(Into::into));
+        tokio::spawn(async move {
+            if let Err(error) = written.await {
+                tracing::warn!("Cannot write {key} to the status topic: {error}");
+            }
+        });
+    }
+
+    pub fn on_status_record(&mut self, record: StatusRecord) {
+        if let StatusRecord::Topic { connector, found: None, .. } = &record {
+            self.worker.forget_topics(connector);
+        }
+        self.statuses.replay(record);
+    }
+
+    pub fn reset_topics(&mut self, connector: &str) {
+        for topic in self.statuses.topics.get(connector).cloned().unwrap_or_default() {
+            self.write_status(StatusRecord::Topic { connector: connector.to_owned(), topic, found: None });
+        }
+    }
+
+    /// Writes the status of each job again if another worker has overwritten it.
+    pub fn correct_own_statuses(&mut self) {
+        let is_foreign =
+            |job: &Job| self.statuses.jobs.get(job).is_some_and(|known| known.worker_id != self.worker_id);
+        let wrong = self.runs.iter().filter(|(job, _)| is_foreign(job));
+        let wrong: Vec<_> =
+            wrong.filter_map(|(job, run)| Some((job.clone(), run.reported.clone()?))).collect();
+        wrong.into_iter().for_each(|(job, status)| self.report(&job, status));
+    }
+
+    /// The leader removes the statuses of deleted jobs, and marks the jobs that wait for a worker that has left.
+    pub fn sweep_statuses(&mut self) {
+        let is_waiting =
+            |job: &Job| self.member.as_ref().is_some_and(|member| member.waiting().contains(job));
+        let mut records = Vec::new();
+        for (job, status) in &self.statuses.jobs {
+            if self.configs.config_of(job).is_none() {
+                records.push(StatusRecord::Job(job.clone(), None));
+            } else if is_waiting(job) && status.state != State::Unassigned {
+                let generation = self.rounds.generation;
+                let status = Status { state: State::Unassigned, trace: None, generation, ..status.clone() };
+                records.push(StatusRecord::Job(job.clone(), Some(status)));
+            }
+        }
+        records.into_iter().for_each(|record| self.write_status(record));
+        let deleted = self.statuses.topics.keys().filter(|name| !self.configs.contains(name));
+        deleted.cloned().collect::<Vec<String>>().iter().for_each(|name| self.reset_topics(name));
+    }
+}

@@ -1,0 +1,211 @@
+//! What this worker knows and runs. After each change of the configs or of the assignment, `reconcile` starts and stops
+//! jobs so that exactly the owned ones run, with their latest configs. It never waits for a job.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Weak};
+
+use connect_worker::{State, TargetState, TaskId, TopicLog, Worker};
+
+use crate::Error;
+use crate::publisher::Publisher;
+use crate::rules::config_record::{ConfigRecord, Restart};
+use crate::rules::config_state::{ConfigState, Versioned};
+use crate::rules::job::Job;
+use crate::rules::member::Member;
+use crate::rules::status::StatusState;
+use crate::shared::{Distributed, Shared};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Phase {
+    Starting,
+    Ready,
+    Failed(Error),
+    Stopping,
+}
+
+/// A job that the worker has been told to run.
+pub struct Run {
+    /// The offset of the job's config.
+    pub offset: i64,
+    pub target: TargetState,
+    /// The last state that the job has reported since it was started.
+    pub reported: Option<connect_worker::Status>,
+    /// Only a connector instance has one.
+    pub publisher: Option<Publisher>,
+}
+
+pub struct Local {
+    shared: Weak<Shared>,
+    pub worker: Worker,
+    /// `host:port`
+    pub worker_id: String,
+    pub phase: Phase,
+    /// Whether all jobs have stopped and the worker has left its group.
+    pub has_ended: bool,
+    pub configs: ConfigState,
+    pub statuses: StatusState,
+    /// `None` in standalone mode, where statuses stay in memory.
+    pub status_log: Option<TopicLog>,
+    /// `None` in standalone mode, where the worker owns all jobs.
+    pub member: Option<Member>,
+    pub rounds: Rounds,
+    pub runs: BTreeMap<Job, Run>,
+    /// The jobs that have been told to stop and have not stopped yet. A job may be in here twice.
+    pub stopping: Vec<Job>,
+    /// One lock for each connector whose earlier tasks the leader is fencing.
+    pub fencing_turns: BTreeMap<String, Arc<tokio::sync::Mutex<()>>>,
+}
+
+/// The history of this worker in its group.
+#[derive(Default)]
+pub struct Rounds {
+    pub generation: i32,
+    pub completed: u64,
+    pub is_joining: bool,
+    /// How often this worker has become the leader.
+    pub term: u64,
+    /// A transaction has failed, perhaps because there is a new leader. The next round will tell.
+    pub is_fenced: bool,
+    /// Why the worker is outside its group.
+    pub trouble: Option<String>,
+}
+
+impl Local {
+    pub fn new(shared: Weak<Shared>, worker: Worker, url: &str, distributed: Option<&Distributed>) -> Local {
+        let address = url.split_once("://").map_or(url, |(_, rest)| rest);
+        let config = distributed.map(|distributed| &distributed.config);
+        Local {
+            shared,
+            worker,
+            worker_id: address.split('/').next().unwrap_or_default().to_owned(),
+            phase: Phase::Starting,
+            has_ended: false,
+            configs: ConfigState::default(),
+            statuses: StatusState::default(),
+            status_log: None,
+            member: config.map(|config| Member::new(url.to_owned(), config.protocol, config.delay_ms_max)),
+            rounds: Rounds::default(),
+            runs: BTreeMap::new(),
+            stopping: Vec::new(),
+            fencing_turns: BTreeMap::new(),
+        }
+    }
+
+    pub fn become_ready(&mut self) {
+        if self.phase == Phase::Starting {
+            self.phase = Phase::Ready;
+        }
+    }
+
+    pub fn is_leader(&self) -> bool {
+        self.member.as_ref().is_none_or(Member::is_leader)
+    }
+
+    pub fn to_leader(&self) -> Error {
+        Error::Forward(self.member.as_ref().and_then(Member::leader_url).map(str::to_owned))
+    }
+
+    pub fn is_stopping(&self, connector: &str) -> bool {
+        self.stopping.iter().any(|job| job.connector == connector)
+    }
+
+    pub fn on_config_record(&mut self, offset: i64, record: ConfigRecord) {
+        let connector = record.connector().map(str::to_owned);
+        let restart = if let ConfigRecord::Restart(_, restart) = record { Some(restart) } else { None };
+        self.configs.replay(offset, record);
+        match (connector, restart) {
+            (Some(connector), Some(restart)) => self.on_restart_request(&connector, restart),
+            (Some(connector), None) => {
+                self.reconcile(&connector);
+                let instance = self.runs.get(&Job::instance(&connector));
+                instance.iter().flat_map(|run| &run.publisher).for_each(Publisher::compare_again);
+            }
+            (None, _) => {}
+        }
+    }
+
+    pub fn reconcile_all(&mut self) {
+        let names = self.configs.names().chain(self.runs.keys().map(|job| &job.connector));
+        for name in names.cloned().collect::<BTreeSet<String>>() {
+            self.reconcile(&name);
+        }
+    }
+
+    fn wanted(&self, name: &str) -> BTreeMap<Job, Versioned> {
+        let owned: Vec<Job> = match &self.member {
+            _ if matches!(self.phase, Phase::Stopping | Phase::Failed(_)) => Vec::new(),
+            Some(member) => member.owned().range(Job::all_of(name)).cloned().collect(),
+            None => {
+                let tasks = (0..self.configs.tasks(name).len() as u32).map(|task| Job::task(name, task));
+                tasks.chain([Job::instance(name)]).collect()
+            }
+        };
+        owned.into_iter().filter_map(|job| self.configs.config_of(&job).map(|config| (job, config))).collect()
+    }
+
+    fn reconcile(&mut self, name: &str) {
+        let (wanted, target) = (self.wanted(name), self.configs.target(name));
+        let running = self.runs.range(Job::all_of(name)).map(|(job, _)| job);
+        for job in running.filter(|job| !wanted.contains_key(job)).cloned().collect::<Vec<Job>>() {
+            self.stop(job);
+        }
+        let mut has_new_target = false;
+        for (job, config) in wanted {
+            match self.runs.get_mut(&job).filter(|run| run.offset == config.offset) {
+                Some(run) => has_new_target |= std::mem::replace(&mut run.target, target) != target,
+                None => self.start(&job),
+            }
+        }
+        if has_new_target {
+            self.worker.set_target_state(name, target);
+        }
+    }
+
+    /// Starts the job, or restarts it if it runs.
+    pub fn start(&mut self, job: &Job) {
+        let name = &job.connector;
+        let (Some(own), Some(connector)) = (self.configs.config_of(job), self.configs.connector(name)) else {
+            return;
+        };
+        let target = self.configs.target(name);
+        match task_id(job) {
+            Some(id) => self.worker.start_task(&id, &connector.config, &own.config, target),
+            None => self.worker.start_connector(name, &own.config, target),
+        }
+        self.runs.insert(job.clone(), Run { offset: own.offset, target, reported: None, publisher: None });
+    }
+
+    fn stop(&mut self, job: Job) {
+        let stopped = match task_id(&job) {
+            Some(id) => tokio::spawn(self.worker.stop_task(&id)),
+            None => tokio::spawn(self.worker.stop_connector(&job.connector)),
+        };
+        self.runs.remove(&job);
+        self.stopping.push(job.clone());
+        let shared = self.shared.clone();
+        tokio::spawn(async move {
+            let _ = stopped.await;
+            let Some(shared) = shared.upgrade() else { return };
+            shared.update(|local| {
+                let at = local.stopping.iter().position(|stopping| *stopping == job);
+                at.map(|at| local.stopping.swap_remove(at))
+            });
+        });
+    }
+
+    fn on_restart_request(&mut self, name: &str, restart: Restart) {
+        let has_failed =
+            |run: &Run| run.reported.as_ref().is_some_and(|status| status.state == State::Failed);
+        let covered =
+            self.runs.range(Job::all_of(name)).filter(|(job, run)| restart.covers(job, has_failed(run)));
+        let version = |run: &Run| run.reported.as_ref().and_then(|status| status.version.clone());
+        for (job, version) in covered.map(|(job, run)| (job.clone(), version(run))).collect::<Vec<_>>() {
+            self.report(&job, connect_worker::Status { state: State::Restarting, trace: None, version });
+            self.start(&job);
+        }
+    }
+}
+
+fn task_id(job: &Job) -> Option<TaskId> {
+    job.task.map(|task| TaskId { connector: job.connector.clone(), task })
+}

@@ -1,0 +1,156 @@
+//! The records of the status topic in Kafka's format, and the result of replaying them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use connect_worker::State;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::config_record::{Unreadable, parse_value};
+use super::job::Job;
+
+/// A state by its name, for serde.
+pub mod state_name {
+    use connect_worker::State;
+    use serde::de::Error;
+    use serde::{Deserialize, Deserializer, Serializer};
+
+    pub fn serialize<S: Serializer>(state: &State, out: S) -> Result<S::Ok, S::Error> {
+        out.serialize_str(state.name())
+    }
+
+    pub fn deserialize<'a, D: Deserializer<'a>>(input: D) -> Result<State, D::Error> {
+        use State::{Failed, Paused, Restarting, Running, Stopped, Unassigned};
+        let name = String::deserialize(input)?;
+        let mut all = [Unassigned, Running, Paused, Stopped, Failed, Restarting].into_iter();
+        all.find(|state| state.name() == name).ok_or_else(|| D::Error::custom("unknown state"))
+    }
+}
+
+/// The value of a job's record. The fields are in Kafka's order.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Status {
+    #[serde(with = "state_name")]
+    pub state: State,
+    pub trace: Option<String>,
+    pub worker_id: String,
+    pub generation: i32,
+    pub version: Option<String>,
+}
+
+/// One record. `None` is a tombstone.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum StatusRecord {
+    Job(Job, Option<Status>),
+    /// A connector has used a topic (KIP-558). `found` has the number of the task and the time.
+    Topic {
+        connector: String,
+        topic: String,
+        found: Option<(u32, i64)>,
+    },
+}
+
+impl StatusRecord {
+    pub fn encode(&self) -> (String, Option<Vec<u8>>) {
+        let (key, value) = match self {
+            StatusRecord::Job(job, status) => {
+                let kind = if job.task.is_some() { "task" } else { "connector" };
+                (format!("status-{kind}-{job}"), status.as_ref().map(|status| json!(status)))
+            }
+            StatusRecord::Topic { connector, topic, found } => (
+                format!("status-topic-{topic}:connector-{connector}"),
+                found.map(|(task, time)| {
+                    json!({ "topic": { "name": topic, "connector": connector, "task": task, "discoverTimestamp": time } })
+                }),
+            ),
+        };
+        (key, value.map(|value| value.to_string().into_bytes()))
+    }
+
+    pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<StatusRecord, Unreadable> {
+        let (key, value) = (String::from_utf8_lossy(key), parse_value(value)?);
+        let read = || {
+            if let Some(rest) = key.strip_prefix("status-topic-") {
+                let (topic, connector) = rest.split_once(":connector-")?;
+                let (task, time) = (&value["topic"]["task"], &value["topic"]["discoverTimestamp"]);
+                let found = match value.is_null() {
+                    true => None,
+                    false => Some((u32::try_from(task.as_u64()?).ok()?, time.as_i64()?)),
+                };
+                return Some(StatusRecord::Topic { connector: connector.into(), topic: topic.into(), found });
+            }
+            let job = match key.strip_prefix("status-task-") {
+                Some(task) => Job::parse_task(task)?,
+                None => Job::instance(key.strip_prefix("status-connector-")?),
+            };
+            Some(StatusRecord::Job(job, Option::deserialize(&value).ok()?))
+        };
+        read().ok_or(Unreadable::Format)
+    }
+}
+
+#[derive(Default)]
+pub struct StatusState {
+    pub jobs: BTreeMap<Job, Status>,
+    /// The topics that each connector has used.
+    pub topics: BTreeMap<String, BTreeSet<String>>,
+}
+
+impl StatusState {
+    /// The records of a connector and of its tasks are in different partitions and arrive in any order. So a tombstone
+    /// removes only its own key.
+    pub fn replay(&mut self, record: StatusRecord) {
+        match record {
+            StatusRecord::Job(job, Some(status)) if self.is_late(&job, &status) => {}
+            StatusRecord::Job(job, Some(status)) => _ = self.jobs.insert(job, status),
+            StatusRecord::Job(job, None) => _ = self.jobs.remove(&job),
+            StatusRecord::Topic { connector, topic, found: Some(_) } => {
+                self.topics.entry(connector).or_default().insert(topic);
+            }
+            StatusRecord::Topic { connector, topic, found: None } => {
+                if self
+                    .topics
+                    .get_mut(&connector)
+                    .is_some_and(|topics| topics.remove(&topic) && topics.is_empty())
+                {
+                    self.topics.remove(&connector);
+                }
+            }
+        }
+    }
+
+    /// Whether a former owner reports the end of a job that its next owner has already started.
+    pub fn is_late(&self, job: &Job, status: &Status) -> bool {
+        let is_newer = |known: &Status| match known.worker_id == status.worker_id {
+            true => known.generation > status.generation,
+            false => known.generation >= status.generation,
+        };
+        status.state == State::Unassigned && self.jobs.get(job).is_some_and(is_newer)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_late_report_of_a_former_owner_is_ignored() {
+        let record = |state, worker: &str, generation| {
+            let status = Status { state, trace: None, worker_id: worker.into(), generation, version: None };
+            StatusRecord::Job(Job::task("a", 0), Some(status))
+        };
+        for (state, worker, generation, expected) in [
+            (State::Unassigned, "old", 4, State::Running),
+            (State::Unassigned, "old", 5, State::Running),
+            (State::Unassigned, "new", 4, State::Running),
+            (State::Unassigned, "new", 5, State::Unassigned),
+            // The generations start again at 1 after the coordinator has deleted an empty group.
+            (State::Failed, "other", 1, State::Failed),
+        ] {
+            let mut statuses = StatusState::default();
+            statuses.replay(record(State::Running, "new", 5));
+            statuses.replay(record(state, worker, generation));
+            assert_eq!(statuses.jobs[&Job::task("a", 0)].state, expected, "{worker} {generation}");
+        }
+    }
+}
