@@ -1,0 +1,11 @@
+#!/bin/sh
+# Writes the fixtures of crate connect-transforms with Java 17. The argument is the number of random patterns.
+set -eu
+cd "$(dirname "$0")"
+work=$(mktemp -d)
+trap 'rm -r "$work"' EXIT
+mvn -q -B dependency:copy-dependencies -DoutputDirectory="$work"
+javac -proc:none -encoding UTF-8 -cp "$work/*" -d "$work" src/*.java
+run() { java -Dfile.encoding=UTF-8 -cp "$work:$work/*" "$@"; }
+run TransformCases cases.txt > ../../crates/connect-transforms/testdata/transforms.jsonl
+run PatternCases "${1:-300}" > ../../crates/connect-transforms/testdata/patterns.jsonl

@@ -1,0 +1,55 @@
+//! Debezium's transforms of change events. An event is a struct whose schema's name ends in `.Envelope`, with the row
+//! `before` and `after` the change, the `source`, and the operation `op`. Other records pass unchanged.
+
+mod json;
+mod metadata;
+mod outbox;
+mod unwrap;
+
+use connect_api::{Error, Plugins, Record, Result, Schema, Struct, Type, Value};
+
+use crate::shape::Defaults;
+
+/// The version of Debezium whose results these are.
+const VERSION: &str = "3.3.1.Final";
+
+pub fn register(plugins: &mut Plugins) {
+    plugins.add_transform(
+        "io.debezium.transforms.ExtractNewRecordState",
+        VERSION,
+        unwrap::keys,
+        unwrap::make,
+    );
+    plugins.add_transform("io.debezium.transforms.outbox.EventRouter", VERSION, outbox::keys, outbox::make);
+}
+
+fn is_event(record: &Record) -> bool {
+    record.value.schema.as_ref().and_then(Schema::name).is_some_and(|name| name.ends_with(".Envelope"))
+}
+
+/// The schema of a field, and its value or its default.
+fn field<'a>(row: &'a Struct, name: &str) -> Result<(&'a Schema, &'a Value)> {
+    let field = row
+        .schema()
+        .field(name)
+        .ok_or_else(|| Error::data(format_args!("{name} is not a valid field name")))?;
+    Ok((&field.schema, field.schema.or_default(&row.values()[field.index])))
+}
+
+/// A field that must have this type, unless it is null. As in Java, its default does not count.
+fn typed<'a>(row: &'a Struct, name: &str, kind: Type) -> Result<&'a Value> {
+    let value =
+        Some(row.get_without_default(name)?).filter(|value| value.is_null() || value.kind() == Some(kind));
+    value.ok_or_else(|| Error::data(format_args!("Field '{name}' is not of type {kind}")))
+}
+
+/// Moves `before` or `after` out of an event.
+fn take_row(event: &mut Struct, name: &str) -> Result<(Schema, Value)> {
+    let field = event
+        .schema()
+        .field(name)
+        .cloned()
+        .ok_or_else(|| Error::data(format_args!("Unknown field: {name}")))?;
+    let row = Defaults(true).apply(&field.schema, std::mem::take(&mut event.values_mut()[field.index]));
+    Ok((field.schema, row))
+}

@@ -1,0 +1,220 @@
+//! What the transforms share to take structs and maps apart and to put them together again. Values move; none is copied.
+
+use connect_api::java::string_hash;
+use connect_api::{
+    Config, ConfigError, Data, Error, Key, Map, Origin, Outcome, Record, Result, Schema, SchemaBuilder,
+    Struct, Transform, Type, Value,
+};
+
+use crate::Made;
+
+/// A change event source has a schema for each table.
+const CACHED_SCHEMAS_MAX: usize = 256;
+const USES_DEFAULTS: &str = "replace.null.with.default";
+
+/// The part of a record that a transform changes.
+#[derive(Clone, Copy, Debug)]
+pub enum Part {
+    Key,
+    Value,
+}
+
+impl Part {
+    pub fn of(self, record: &mut Record) -> &mut Data {
+        match self {
+            Part::Key => &mut record.key,
+            Part::Value => &mut record.value,
+        }
+    }
+
+    /// A transform that changes only this part.
+    pub fn transform(self, mut change: impl FnMut(&mut Data) -> Result<()> + 'static) -> Made {
+        transform(move |record| change(self.of(record)))
+    }
+}
+
+/// A transform that keeps every record.
+pub fn transform(change: impl FnMut(&mut Record) -> Result<()> + 'static) -> Made {
+    struct Changing<F>(F);
+    impl<F: FnMut(&mut Record) -> Result<()>> Transform for Changing<F> {
+        fn apply(&mut self, record: &mut Record, _: Option<&Origin>) -> Result<Outcome> {
+            self.0(record).map(|()| Outcome::Keep)
+        }
+    }
+    Ok(Box::new(Changing(change)))
+}
+
+/// What a transform has derived from the schemas that it has seen lately.
+pub struct Cache<T>(Vec<(Schema, T)>);
+
+impl<T> Default for Cache<T> {
+    fn default() -> Cache<T> {
+        Cache(Vec::new())
+    }
+}
+
+impl<T> Cache<T> {
+    pub fn get(&mut self, schema: &Schema, derive: impl FnOnce() -> Result<T>) -> Result<&mut T> {
+        match self.0.iter().position(|(known, _)| known == schema) {
+            Some(index) => self.0[..=index].rotate_right(1),
+            None => self.0.insert(0, (schema.clone(), derive()?)),
+        }
+        self.0.truncate(CACHED_SCHEMAS_MAX);
+        Ok(&mut self.0[0].1)
+    }
+}
+
+/// Whether a null field takes the default of its schema.
+#[derive(Clone, Copy)]
+pub struct Defaults(pub bool);
+
+impl Defaults {
+    pub fn key() -> Key {
+        Key::boolean(USES_DEFAULTS).default(true).doc("Whether a field that is null takes its default.")
+    }
+
+    pub fn new(config: &Config) -> Defaults {
+        Defaults(config.boolean(USES_DEFAULTS))
+    }
+
+    pub fn apply(self, schema: &Schema, value: Value) -> Value {
+        match schema.default_value().filter(|_| self.0 && value.is_null()) {
+            // A default is older than its schema, so it cannot have that schema itself.
+            Some(Value::Struct(default)) => {
+                Struct::from_values(schema.clone(), default.values().to_vec()).into()
+            }
+            Some(default) => default.clone(),
+            None => value,
+        }
+    }
+
+    /// The schema and the values of a struct.
+    pub fn open(self, value: Struct) -> (Schema, Vec<Value>) {
+        let (schema, mut values) = (value.schema().clone(), value.into_values());
+        for (field, value) in schema.fields().iter().zip(&mut values).filter(|(_, value)| value.is_null()) {
+            *value = self.apply(&field.schema, Value::Null);
+        }
+        (schema, values)
+    }
+}
+
+/// A struct with these first values. It checks their types, but does not look inside them again.
+pub fn close(schema: &Schema, values: Vec<Value>) -> Result<Struct> {
+    let mut doubtful =
+        schema.fields().iter().zip(&values).filter(|(field, value)| !field.schema.is_type_of(value));
+    doubtful.try_for_each(|(field, value)| field.validate(value))?;
+    Ok(Struct::from_values(schema.clone(), values))
+}
+
+pub fn take_struct(value: &mut Value, purpose: &str) -> Result<Struct> {
+    match std::mem::take(value) {
+        Value::Struct(value) => Ok(value),
+        other => Err(not_a_struct(&other, purpose)),
+    }
+}
+
+pub fn not_a_struct(value: &Value, purpose: &str) -> Error {
+    Error::data(format_args!("Only Struct objects supported for [{purpose}], found: {}", value.java_class()))
+}
+
+pub fn as_map<'a>(value: &'a mut Value, purpose: &str) -> Result<&'a mut Map> {
+    match value {
+        Value::Map(map) => Ok(map),
+        other => {
+            let class = other.java_class();
+            Err(Error::data(format_args!(
+                "Only Map objects supported in absence of schema for [{purpose}], found: {class}"
+            )))
+        }
+    }
+}
+
+pub fn require_fields(schema: &Schema) -> Result<()> {
+    (schema.kind() == Type::Struct)
+        .then_some(())
+        .ok_or_else(|| Error::data("Cannot list fields on non-struct type"))
+}
+
+/// A required struct without fields, with the name, version, documentation and parameters of `schema`.
+pub fn struct_like(schema: &Schema) -> SchemaBuilder {
+    SchemaBuilder::structure().basics_of(schema)
+}
+
+/// `struct_like` with the fields.
+pub fn required_copy(schema: &Schema) -> SchemaBuilder {
+    schema.to_builder().optional_if(false).default_value(Value::Null)
+}
+
+/// Some fields of a struct, under names of their own.
+pub struct Selection {
+    schema: Schema,
+    indexes: Vec<usize>,
+}
+
+impl Selection {
+    /// `rename` gives the new name of each field that stays.
+    pub fn new<'a>(schema: &'a Schema, rename: impl Fn(&'a str) -> Option<&'a str>) -> Result<Selection> {
+        let (mut builder, mut indexes) = (struct_like(schema), Vec::new());
+        for (field, name) in schema.fields().iter().filter_map(|field| Some((field, rename(&field.name)?))) {
+            builder = builder.try_field(name, field.schema.clone())?;
+            indexes.push(field.index);
+        }
+        Ok(Selection { schema: builder.build(), indexes })
+    }
+
+    pub fn apply(&self, mut values: Vec<Value>) -> Result<Data> {
+        Ok(close(
+            &self.schema,
+            self.indexes.iter().map(|index| std::mem::take(&mut values[*index])).collect(),
+        )?
+        .into())
+    }
+}
+
+/// Changes a map, and leaves it in the order of the copy that Java's transform makes. JSON then has the same bytes.
+pub fn change_map(
+    value: &mut Value,
+    purpose: &str,
+    change: impl FnOnce(&mut Map) -> Result<()>,
+) -> Result<()> {
+    let map = as_map(value, purpose)?;
+    let capacity = if map.is_empty() { 16 } else { map.len() * 4 / 3 + 1 };
+    change(map)?;
+    sort_as_hash_map(map, capacity);
+    Ok(())
+}
+
+/// The order of Java's `new HashMap<>(capacity)` with these entries.
+pub fn sort_as_hash_map(map: &mut Map, capacity: usize) {
+    let buckets = capacity.max((map.len() * 4).div_ceil(3)).next_power_of_two();
+    map.sort_by_cached_key(|key, _| {
+        let hash = key.as_str().map_or(0, string_hash) as u32;
+        (hash ^ (hash >> 16)) as usize & (buckets - 1)
+    });
+}
+
+/// Replaces an entry of a map. A missing entry counts as null.
+pub fn change_entry(map: &mut Map, name: &str, change: impl FnOnce(Value) -> Result<Value>) -> Result<()> {
+    match map.get_mut(name) {
+        Some(value) => *value = change(std::mem::take(value))?,
+        None => map.put(name, change(Value::Null)?),
+    }
+    Ok(())
+}
+
+/// Splits at colons as Java does, which drops the empty parts at the end.
+pub fn colon_parts(text: &str) -> Vec<&str> {
+    text.trim_end_matches(':').split(':').collect()
+}
+
+/// Makes the function that parses a list also the rule of its key.
+pub fn parsed_by<T: 'static>(key: Key, parse: fn(&[String]) -> Result<T, ConfigError>) -> Key {
+    key.validator(move |_, value| {
+        value.and_then(|value| value.as_list()).map_or(Ok(()), |items| parse(items).map(drop))
+    })
+}
+
+/// A list as Java's messages show it.
+pub fn list_text(items: &[String]) -> String {
+    format!("[{}]", items.join(", "))
+}
