@@ -23,6 +23,8 @@ const TARGETS: &[(&str, &[&str])] = &[
     ("coordinator", &["--test", "consumer_random", "--test", "streams"]),
     ("streams-rules", &["--lib"]),
     ("connect-cluster", &["--lib", "rules::"]),
+    ("connect-transforms", &["--lib", "tests::fuzz::"]),
+    ("connect-mirror", &["--lib", "tests::fuzz::"]),
     ("streams-dsl", &["--test", "dsl", "fuzz::"]),
     ("quota", &["--test", "rules"]),
     ("telemetry", &["--test", "pushes"]),

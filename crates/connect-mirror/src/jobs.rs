@@ -1,0 +1,102 @@
+//! The work that a connector does in the background. A job that fails is logged and tried again soon, because the other
+//! cluster may be away for a while.
+
+use std::time::Duration;
+
+use connect_api::{Config, Error, Result};
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+use tracing::warn;
+
+use crate::admin::create_compacted;
+use crate::clients::Side;
+
+const RETRY_DELAY_FIRST: Duration = Duration::from_secs(1);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(60);
+
+/// Dropping it ends the jobs.
+#[derive(Default)]
+pub struct Jobs(JoinSet<()>);
+
+/// Gives `work` the time of `admin.timeout.ms`.
+async fn in_time<T>(config: &Config, work: impl Future<Output = Result<T>>) -> Result<T> {
+    let limit_ms = config.integer("admin.timeout.ms");
+    let late = |_| Error::retriable(format_args!("it took longer than admin.timeout.ms={limit_ms}"));
+    timeout(Duration::from_millis(limit_ms as u64), work).await.map_err(late)?
+}
+
+/// Logs a failure. Returns whether the work has succeeded.
+pub async fn attempt(config: &Config, what: &str, work: impl Future<Output = Result<()>>) -> bool {
+    let (source, target) = (config.string("source.cluster.alias"), config.string("target.cluster.alias"));
+    in_time(config, work)
+        .await
+        .inspect_err(|error| warn!("{source}->{target}: {what} failed: {error}"))
+        .is_ok()
+}
+
+impl Jobs {
+    /// Runs the job once before it returns, and then at the interval. Without an interval, it runs until it succeeds.
+    pub async fn start(
+        &mut self,
+        config: &Config,
+        what: &'static str,
+        interval: Option<Duration>,
+        job: impl AsyncFn() -> Result<()> + 'static,
+    ) {
+        let has_succeeded = attempt(config, what, job()).await;
+        self.0.spawn_local(repeat(config.clone(), what, interval, has_succeeded, job));
+    }
+
+    /// Like `start`, but returns at once. Without an interval, the job never runs.
+    pub fn spawn(
+        &mut self,
+        config: &Config,
+        what: &'static str,
+        interval: Option<Duration>,
+        job: impl AsyncFn() -> Result<()> + 'static,
+    ) {
+        let config = config.clone();
+        if interval.is_some() {
+            self.0.spawn_local(async move {
+                let has_succeeded = attempt(&config, what, job()).await;
+                repeat(config, what, interval, has_succeeded, job).await;
+            });
+        }
+    }
+
+    /// Creates one of MirrorMaker's own topics. `factor_key` names the setting of its replication factor.
+    pub async fn create_topic(
+        &mut self,
+        config: &Config,
+        side: Side,
+        topic: String,
+        factor_key: &'static str,
+    ) -> Result<()> {
+        let (admin, factor) =
+            (side.admin(config, "internal-topic-admin")?, config.integer(factor_key) as i16);
+        let create = async move || Ok(create_compacted(&admin, &topic, factor, factor_key).await?);
+        self.start(config, "creating an internal topic", None, create).await;
+        Ok(())
+    }
+}
+
+async fn repeat(
+    config: Config,
+    what: &str,
+    interval: Option<Duration>,
+    mut has_succeeded: bool,
+    job: impl AsyncFn() -> Result<()>,
+) {
+    let mut retry_delay = RETRY_DELAY_FIRST;
+    loop {
+        if has_succeeded {
+            let Some(interval) = interval else { return };
+            retry_delay = RETRY_DELAY_FIRST;
+            sleep(interval).await;
+        } else {
+            sleep(retry_delay).await;
+            retry_delay = (retry_delay * 2).min(RETRY_DELAY_MAX);
+        }
+        has_succeeded = attempt(&config, what, job()).await;
+    }
+}

@@ -1,0 +1,6 @@
+//! The tests of the connectors as a whole. `cargo xtask mirror-referee` runs them in workers, beside Java's MirrorMaker.
+
+mod clusters;
+mod configs;
+mod fuzz;
+mod java;
