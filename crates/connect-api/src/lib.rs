@@ -21,6 +21,8 @@ mod regex;
 mod sink;
 mod source;
 pub mod testing;
+#[cfg(test)]
+mod tests;
 mod transform;
 pub mod values;
 

@@ -145,6 +145,10 @@ impl Codec for Binary {
             (Type::Int64, Value::Int64(number)) => Bytes::copy_from_slice(&number.to_be_bytes()),
             (Type::Float32, Value::Float32(number)) => Bytes::copy_from_slice(&number.to_be_bytes()),
             (Type::Float64, Value::Float64(number)) => Bytes::copy_from_slice(&number.to_be_bytes()),
+            _ if is_number => {
+                let (name, class) = (name.to_lowercase(), value.java_class());
+                return Err(Error::data(format!("Failed to serialize to {name} (was class {class})")));
+            }
             _ => {
                 let class = value.java_class();
                 return Err(Error::data(format!(

@@ -83,8 +83,11 @@ pub fn to_decimal(value: &Value, scale: i32) -> Result<Decimal> {
         Value::Decimal(decimal) => Ok(decimal.clone()),
         Value::Bytes(bytes) => Decimal::from_bytes(bytes, scale),
         Value::String(text) => text.parse(),
-        _ if value.as_millis().is_some() => Err(unable(value, "a decimal")),
-        _ => java::double_text(to_f64(value)?).parse(),
+        Value::Float32(_) | Value::Float64(_) => java::double_text(to_f64(value)?).parse(),
+        _ => match value.as_i64() {
+            Some(number) => java::double_text(number as f64).parse(),
+            None => Err(unable(value, SchemaBuilder::decimal(scale).build())),
+        },
     }
 }
 

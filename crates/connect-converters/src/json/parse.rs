@@ -143,8 +143,10 @@ impl<'a> Parser<'a> {
     }
 
     fn accept_word(&mut self, word: &str) -> bool {
-        let is_longer =
-            self.rest().get(word.len()).is_some_and(|next| next.is_ascii_alphanumeric() || *next == b'_');
+        let is_longer = self
+            .rest()
+            .get(word.len())
+            .is_some_and(|next| next.is_ascii_alphanumeric() || *next == b'_' || *next >= 0x80);
         !is_longer && self.accept_text(word)
     }
 

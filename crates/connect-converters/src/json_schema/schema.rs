@@ -1,5 +1,7 @@
 //! A JSON Schema as a Connect schema. A schema that allows every value gives data without a schema.
 
+use std::collections::BTreeSet;
+
 use barnabas_schema_client::Stored;
 use connect_api::{Error, Result, Schema, SchemaBuilder, Type};
 use serde_json::Value as Json;
@@ -180,13 +182,14 @@ impl<'a> Reader<'a> {
 
     /// Collects the properties of an object and of everything in its `allOf`.
     fn properties(&mut self, part: Part<'a>, found: &mut Vec<Property<'a>>) -> Result<()> {
-        let required = part.0["required"].as_array().map_or(&[][..], Vec::as_slice);
+        let required: BTreeSet<&str> =
+            part.items("required").iter().filter_map(|name| name.0.as_str()).collect();
         let own = part.0["properties"].as_object().into_iter().flatten();
         self.expansion.count((own.clone().count() + required.len()) / 8)?;
         found.extend(own.map(|(name, json)| Property {
             name,
             part: Part(json, part.1),
-            is_required: required.iter().any(|one| one == name),
+            is_required: required.contains(name.as_str()),
         }));
         let referred = self.referred(part)?.map(|(target, _)| target);
         for inner in part.items("allOf").into_iter().chain(referred) {

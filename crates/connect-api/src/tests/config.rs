@@ -1,0 +1,74 @@
+//! Definitions of keys: Kafka's messages, refusals, unknown keys and secrets.
+
+use crate::testing::properties;
+use crate::{ConfigDef, Key, Regex};
+
+fn keys() -> ConfigDef {
+    ConfigDef::new()
+        .group("Main")
+        .key(Key::string("topic").doc("Where | to."))
+        .key(Key::int("size").default(5).at_least(1))
+        .key(Key::password("secret").optional().visible_if(|config| config.integer("size") > 5))
+        .key(Key::list("names").default("").items(&[], true).validator(Regex::validator))
+        .pattern("client.*", "For the client.")
+        .refuse_unless("db.*.pool.*", &["false"], "Use one connection.")
+}
+
+fn errors(keys: &ConfigDef, pairs: &[(&str, &str)]) -> Vec<String> {
+    keys.validate(&properties(pairs)).into_iter().flat_map(|key| key.errors).collect()
+}
+
+#[test]
+fn errors_have_kafkas_words() {
+    assert_eq!(
+        errors(&keys(), &[]),
+        ["Missing required configuration \"topic\" which has no default value."]
+    );
+    let with = |name, value| errors(&keys(), &[("topic", "t"), (name, value)]);
+    assert_eq!(with("size", "0"), ["Invalid value 0 for configuration size: Value must be at least 1"]);
+    assert_eq!(with("names", "a,,b"), ["Configuration 'names' values must not be empty."]);
+    assert!(with("names", "a,(")[0].starts_with("Invalid value ( for configuration names: Invalid regex"));
+    assert_eq!(
+        errors(&ConfigDef::new().embed("p.", &keys()), &[("p.topic", "t"), ("p.size", "x")]),
+        [
+            "Invalid value x for configuration p.size: Not a number of type INT",
+            "Invalid value null for configuration size: Value must be non-null"
+        ]
+    );
+}
+
+#[test]
+fn each_key_works_or_is_refused_or_is_reported() {
+    let given = [
+        ("topic", " t "),
+        ("names", "a, b,a"),
+        ("client.id", "c"),
+        ("db.x.pool.on", " FALSE"),
+        ("topik", "1"),
+    ];
+    let config = keys().parse(&properties(&given)).unwrap();
+    assert_eq!((config.string("topic"), config.integer("size"), config.list("names").len()), ("t", 5, 2));
+    assert_eq!(config.with_prefix("client."), properties(&[("id", "c")]));
+    let unknown: Vec<_> = keys().unknown(config.originals()).iter().map(ToString::to_string).collect();
+    assert_eq!(unknown, ["The key \"topik\" is unknown and has no effect. Did you mean \"topic\"?"]);
+    let refused = keys().parse(&properties(&[("topic", "t"), ("db.x.pool.on", "true")])).unwrap_err();
+    assert_eq!(refused.message, "The configuration db.x.pool.on is not supported. Use one connection.");
+}
+
+#[test]
+fn a_password_is_never_shown() {
+    let given = properties(&[("topic", "t"), ("secret", "hunter2"), ("size", "6")]);
+    let checked = keys().validate(&given);
+    assert_eq!((checked[2].value.as_deref(), checked[2].visible), (Some("[hidden]"), true));
+    assert!(!keys().validate(&properties(&[]))[2].visible);
+    assert!(!format!("{checked:?} {:?}", keys().parse(&given)).contains("hunter2"));
+}
+
+#[test]
+fn the_table_has_a_row_for_each_key() {
+    let table = keys().markdown();
+    let rows: Vec<&str> = table.lines().skip(2).collect();
+    assert_eq!((rows.len(), rows[0]), (6, r"| `topic` | works | required | Where \| to. |"));
+    assert_eq!(rows[5], "| `db.*.pool.*` | refused unless `false` | none | Use one connection. |");
+    assert_eq!((keys().groups(), keys().get("size").unwrap().order), (vec!["Main"], 2));
+}

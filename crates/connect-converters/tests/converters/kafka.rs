@@ -1,0 +1,84 @@
+//! Replays what Kafka's own classes have answered, record by record. The head of the fixture explains its format.
+
+use connect_api::{Data, HeaderConverter, PluginKind, Result, Schema, SchemaBuilder, Type, values};
+
+use crate::PLUGINS;
+use crate::notation::{self, escape, unescape};
+
+pub const FIXTURE: &str = include_str!("../../testdata/kafka.txt");
+
+pub fn converter(line: &str) -> Box<dyn HeaderConverter> {
+    let mut words = line.split(' ');
+    let class = format!("org.apache.kafka.connect.{}", words.next().unwrap());
+    let config = words
+        .map(|word| word.split_once('=').unwrap())
+        .map(|(name, value)| (name.into(), value.into()))
+        .collect();
+    PLUGINS.find(PluginKind::HeaderConverter, &class).unwrap().new_header_converter(&config).unwrap()
+}
+
+fn write(writer: &str, data: &Data) -> Result<String> {
+    let target: Schema = match writer {
+        "Boolean" => Type::Boolean.into(),
+        "Byte" => Type::Int8.into(),
+        "Short" => Type::Int16.into(),
+        "Integer" => Type::Int32.into(),
+        "Long" => Type::Int64.into(),
+        "Float" => Type::Float32.into(),
+        "Double" => Type::Float64.into(),
+        "String" => Type::String.into(),
+        "List" => Type::Array.into(),
+        "Map" => Type::Map.into(),
+        "Decimal" => SchemaBuilder::decimal(2).into(),
+        "Date" => SchemaBuilder::date().into(),
+        "Time" => SchemaBuilder::time().into(),
+        "Timestamp" => SchemaBuilder::timestamp().into(),
+        _ => return converter(writer).encode_header("t", "h", data).map(|bytes| escape(bytes.as_ref())),
+    };
+    values::convert(&data.value, &target).map(|value| notation::value(&value))
+}
+
+/// An error may say more than Kafka's, but begins like it. Java 17 prints some floats with a digit too many.
+fn agrees(ours: &Result<String>, kafkas: &str) -> bool {
+    let float = |text: &str| text.strip_prefix("Float:")?.parse::<f32>().ok();
+    match ours {
+        Ok(text) => text == kafkas || (float(text).is_some() && float(text) == float(kafkas)),
+        Err(error) => {
+            kafkas.strip_prefix("error:").is_some_and(|message| error.message().starts_with(message.trim()))
+        }
+    }
+}
+
+#[test]
+fn every_record_is_converted_as_kafka_does() {
+    let (mut reader, mut writers) = (converter("storage.StringConverter"), Vec::new());
+    let (mut input, mut answers, mut compared, mut differences) = ("", Vec::new().into_iter(), 0, Vec::new());
+    for line in FIXTURE.lines() {
+        if let Some(line) = line.strip_prefix("read ") {
+            reader = converter(line);
+        } else if let Some(line) = line.strip_prefix("write") {
+            writers = line.split('|').map(str::trim).filter(|writer| !writer.is_empty()).collect();
+        } else if let Some(line) = line.strip_prefix('<') {
+            input = line.trim();
+            let read = reader.decode_header("t", "h", unescape(input).as_ref());
+            let written = read.iter().flat_map(|data| writers.iter().map(|writer| write(writer, data)));
+            answers = [read.clone().map(|data| notation::data(&data))]
+                .into_iter()
+                .chain(written)
+                .collect::<Vec<_>>()
+                .into_iter();
+        } else if let Some((kafkas, ours)) = line.strip_prefix("  ").zip(answers.next()) {
+            compared += 1;
+            if !agrees(&ours, &kafkas[2..]) {
+                differences.push(format!("{input}\n  Kafka {kafkas}\n  here    {ours:?}"));
+            }
+        }
+    }
+    assert!(
+        differences.is_empty(),
+        "{} of {compared} differ:\n{}",
+        differences.len(),
+        differences.join("\n")
+    );
+    assert_eq!(compared, FIXTURE.lines().filter(|line| line.starts_with("  ")).count());
+}

@@ -1,0 +1,79 @@
+//! The tests of the crate. `cargo xtask fuzz` runs those in `fuzz` with more seeds.
+
+mod fuzz;
+#[path = "../../../../fuzz/fuzzing.rs"]
+mod fuzzing;
+mod kafka;
+mod notation;
+mod registry;
+
+use std::sync::LazyLock;
+
+use connect_api::testing::{assert_documented, properties, run};
+use connect_api::{Bytes, Converter, Data, PluginKind, Plugins, Result, Role};
+use test_node::TestNode;
+
+static PLUGINS: LazyLock<Plugins> = LazyLock::new(|| {
+    let mut plugins = Plugins::default();
+    connect_converters::register(&mut plugins);
+    plugins
+});
+
+static SERVER: LazyLock<(schema_registry::Registry, TestNode)> = LazyLock::new(|| {
+    let node = TestNode::start_with(&[("group.initial.rebalance.delay.ms", "0")]);
+    let settings = schema_registry::Settings::from_properties(&node.registry_properties(&[])).unwrap();
+    (schema_registry::Registry::start(settings).unwrap(), node)
+});
+
+fn registry_url() -> String {
+    SERVER.0.urls()[0].to_string()
+}
+
+/// A converter of values for one topic.
+struct Subject {
+    converter: Box<dyn Converter>,
+    topic: String,
+    headers: Vec<client::Header>,
+}
+
+impl Subject {
+    fn new(name: &str, topic: &str, config: &[(&str, &str)]) -> Subject {
+        let plugin = PLUGINS.find(PluginKind::Converter, name).unwrap();
+        let mut config = properties(config);
+        if plugin.config_def().get("schema.registry.url").is_some() {
+            config.entry("schema.registry.url".to_owned()).or_insert_with(registry_url);
+        }
+        assert_eq!(plugin.config_def().unknown(&config), []);
+        Subject {
+            converter: plugin.new_converter(&config, Role::Value).unwrap(),
+            topic: topic.to_owned(),
+            headers: Vec::new(),
+        }
+    }
+
+    fn encode(&mut self, data: &Data) -> Result<Option<Bytes>> {
+        run(self.converter.encode(&self.topic, &mut self.headers, data))
+    }
+
+    fn decode(&mut self, bytes: impl Into<Bytes>) -> Result<Data> {
+        run(self.converter.decode(&self.topic, &self.headers, Some(&bytes.into())))
+    }
+
+    fn round_trip(&mut self, data: &Data) -> Data {
+        let bytes = self.encode(data).unwrap().unwrap();
+        self.decode(bytes).unwrap()
+    }
+}
+
+#[test]
+fn the_manual_has_every_class_and_key() {
+    let page = include_str!("../../../../docs/CONNECT-CONVERTERS.md");
+    for plugin in PLUGINS.iter() {
+        assert!(page.contains(plugin.simple_name()), "{}", plugin.class);
+        // Converters share rows, and the page has each row once.
+        for row in plugin.config_def().markdown().lines() {
+            assert!(page.contains(row), "the page lacks this row of {}:\n{row}", plugin.class);
+        }
+    }
+    assert_documented(page, PLUGINS.find_any("Json").unwrap().config_def());
+}
