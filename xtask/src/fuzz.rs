@@ -40,6 +40,7 @@ const TARGETS: &[(&str, &[&str])] = &[
     ("connect-worker", &["--lib"]),
     ("schema-registry", &["--lib", "fuzz::"]),
     ("connectors", &["--lib", "fuzz::"]),
+    ("connect-converters", &["--test", "converters", "fuzz::"]),
     ("schemas", &["--test", "schemas", "fuzz::"]),
 ];
 

@@ -173,7 +173,10 @@ const LAYERS: &[(&str, &[&str])] = &[
         ],
     ),
     ("connect-api", &["client", "text", "settings"]),
-    ("connect-converters", &["connect-api", "client", "schemas", "barnabas-schema-client", "serdes"]),
+    (
+        "connect-converters",
+        &["connect-api", "client", "schemas", "barnabas-schema-client", "barnabas-serdes"],
+    ),
     ("connect-transforms", &["connect-api"]),
     (
         "connect-worker",
