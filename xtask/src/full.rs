@@ -23,6 +23,7 @@ const STEPS: &[&str] = &[
     "fuzz",
     "quorum-referee",
     "group-referee",
+    "mirror-referee",
     "acl-referee",
     "tls-referee",
     "dsl-referee",

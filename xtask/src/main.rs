@@ -22,6 +22,7 @@ mod install;
 mod kerberos;
 mod library;
 mod metadata_referee;
+mod mirror_referee;
 mod model;
 mod monitoring;
 mod node_log;
@@ -90,6 +91,8 @@ enum Command {
     MetadataReferee(metadata_referee::MetadataReferee),
     /// Check that Apache Kafka and Barnabas continue each other's consumer groups
     GroupReferee,
+    /// Let Java's MirrorMaker and ours continue each other's work: docs/MIRRORING.md
+    MirrorReferee,
     /// Record which requests Apache Kafka authorizes, and compare Barnabas with it: docs/ACLS.md
     AclReferee,
     /// Record what Kafka Streams does with the programs of compat/streams-dsl, and compare the DSL with it
@@ -141,6 +144,7 @@ fn main() -> Result<()> {
         Command::StorageReferee(referee) => referee.run(),
         Command::MetadataReferee(referee) => referee.run(),
         Command::GroupReferee => group_referee::run(),
+        Command::MirrorReferee => mirror_referee::run(),
         Command::AclReferee => acl_referee::run(),
         Command::DslReferee => dsl_referee::run(),
         Command::TlsReferee => tls_referee::run(),
