@@ -5,7 +5,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::time::Duration;
 
-use connect_api::{Config, Error, Result};
+use connect_api::{Config, Error, ErrorKind, Result};
 use tokio::time::{Instant, sleep};
 
 use crate::FailedRecord;
@@ -54,6 +54,16 @@ pub struct Failure {
     pub stage: Stage,
     pub class: Arc<str>,
     pub error: Error,
+}
+
+impl Failure {
+    /// False if a converter has failed for a reason outside the record, such as a registry that is down. Skipping would
+    /// then drop every record.
+    pub fn is_of_record(&self) -> bool {
+        let is_converter =
+            matches!(self.stage, Stage::KeyConverter | Stage::ValueConverter | Stage::HeaderConverter);
+        !is_converter || self.error.kind() == ErrorKind::Data
+    }
 }
 
 /// The retries of one record so far.
@@ -165,7 +175,7 @@ impl Tolerance<'_> {
             let content: String = content.into_iter().flatten().collect();
             tracing::error!("Error encountered in {}. {text}{content}", self.instance.subject);
         }
-        if !(self.skips && may_skip) {
+        if !(self.skips && may_skip && failure.is_of_record()) {
             return Err(Error::failed(format_args!("Tolerance exceeded in error handler. {text}")));
         }
         self.instance.meter.update(|totals| totals.records_skipped += 1);

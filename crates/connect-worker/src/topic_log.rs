@@ -9,7 +9,6 @@ use client::{
     LATEST, PartitionReader, Producer, ProducerRecord, Properties, TopicPartition, list_offsets,
 };
 use tokio::sync::{mpsc, oneshot, watch};
-use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use crate::clients::{self, with_retries};
@@ -225,15 +224,9 @@ async fn look_up_ends(
 ) {
     let mut waiting = Vec::new();
     while wanted.recv_many(&mut waiting, usize::MAX).await > 0 {
-        // A lookup retries for ever, so it must end when the log ends.
-        let mut lookup = JoinSet::new();
-        let (cluster, topic) = (cluster.clone(), topic.clone());
-        lookup.spawn(async move { offsets_at(&cluster, &topic, LATEST).await });
-        let ends = loop {
-            tokio::select! {
-                Some(ends) = lookup.join_next() => break ends.unwrap_or_else(|_| Err(ended())),
-                () = sleep(PAUSE_AFTER_ERROR) => if wanted.is_closed() { return },
-            }
+        let ends = tokio::select! {
+            ends = offsets_at(&cluster, &topic, LATEST) => ends,
+            () = count.closed() => return,
         };
         if let Ok(ends) = &ends {
             count.send_if_modified(|count| std::mem::replace(count, ends.len().max(*count)) < ends.len());
@@ -283,6 +276,7 @@ impl Follower {
                     ));
                 }
                 sleep(PAUSE_AFTER_ERROR).await;
+                continue;
             }
             tokio::select! {
                 () = self.reader.wait() => {}

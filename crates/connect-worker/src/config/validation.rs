@@ -99,6 +99,8 @@ impl ConfigInfos {
     fn finish(&mut self, config: &Unchecked) {
         let plugins = &config.shared.plugins;
         let shown = masking::masked(plugins, &config.raw, &config.raw);
+        let lists = ["transforms", "predicates", "topic.creation.groups"];
+        let has_secret_aliases = lists.iter().any(|list| config.raw.get(*list) != config.values.get(*list));
         for (definition, key) in &mut self.entries {
             if let Some(raw) = shown.get(&key.name).filter(|raw| config.values.get(&key.name) != Some(raw)) {
                 key.value = Some(raw.clone());
@@ -107,7 +109,15 @@ impl ConfigInfos {
             {
                 key.value = Some(class.to_owned());
             }
-            key.errors.iter_mut().for_each(|error| *error = config.secrets.scrub(error));
+            let mut texts = Vec::from_iter(&mut key.errors);
+            if has_secret_aliases {
+                let members = definition.as_object_mut().into_iter().flat_map(|members| members.values_mut());
+                texts.extend(
+                    members.filter_map(|one| if let Value::String(text) = one { Some(text) } else { None }),
+                );
+                texts.extend(key.recommended.iter_mut().chain([&mut key.name]));
+            }
+            texts.into_iter().for_each(|text| *text = config.secrets.scrub(text));
         }
     }
 }

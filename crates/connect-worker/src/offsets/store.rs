@@ -78,7 +78,10 @@ impl Store {
         // A rename would replace a link instead of its target.
         let path =
             fs::canonicalize(path).or_else(|_| std::path::absolute(path)).map_err(|error| refused(&error))?;
-        replace(&path, &java_file::encode(&table.entries())).map_err(|error| refused(&error))?;
+        let written = replace(&path, &java_file::encode(&table.entries()));
+        written.map_err(|error| {
+            refused(&format_args!("{error}. The worker must be able to create files in its folder."))
+        })?;
         Ok(Store { table: Arc::new(Mutex::new(table)), place: Place::File(path.into()) })
     }
 

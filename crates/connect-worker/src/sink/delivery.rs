@@ -130,7 +130,9 @@ impl Sink<'_> {
         let is_repeated = !self.run.tolerance.skips
             && self.run.instance.meter.update(|totals| totals.last_failure.as_ref().is_some_and(is_same));
         let outcome = self.run.tolerance.give_up(failure, record, true);
-        if let (Some(dead_letters), Some(raw), false) = (&self.dead_letters, raw, is_repeated) {
+        if let (Some(dead_letters), Some(raw), false) =
+            (&self.dead_letters, raw, is_repeated || !failure.is_of_record())
+        {
             dead_letters.send(raw, failure).await?;
         }
         outcome

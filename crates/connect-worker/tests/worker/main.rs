@@ -1,0 +1,8 @@
+//! A worker with scripted connectors, against a node in this process.
+
+mod configs;
+mod exactly_once;
+mod harness;
+mod plugins;
+mod sinks;
+mod sources;
