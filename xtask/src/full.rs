@@ -47,6 +47,8 @@ const STEPS: &[&str] = &[
     "library --macos",
     "exactly-once streams streams-group connect mirror flink",
     "exactly-once copy",
+    "connect-bench",
+    "connect-chaos",
     "exactly-once rust-streams mixed-streams --minutes 10",
     "exactly-once rust-streams mixed-streams --minutes 10 --protocol classic",
     "exactly-once smoke-test",

@@ -9,7 +9,9 @@ mod chaos;
 mod ci;
 mod codegen;
 mod compat;
+mod connect_bench;
 mod connect_cluster;
+mod connect_rest;
 mod console;
 mod console_bench;
 mod console_referee;
@@ -61,6 +63,10 @@ enum Command {
     Ci,
     /// Generate the protocol messages from their schemas
     Codegen(codegen::Codegen),
+    /// Compare Connect with Kafka's own: records, processor time, memory and start: docs/CONNECT-TASKS.md
+    ConnectBench(connect_bench::ConnectBench),
+    /// Kill brokers and Connect's workers, and check that sources and sinks lose nothing
+    ConnectChaos(exactly_once::ConnectChaos),
     /// Check the console's pages, and drive them with Chromium against three nodes: docs/CONSOLE.md
     Console(console::Console),
     /// Kill brokers and programs that use transactions: a copier, Kafka Streams, Connect, MirrorMaker 2, Flink
@@ -129,6 +135,8 @@ fn main() -> Result<()> {
         Command::Chaos(chaos) => chaos.run(),
         Command::Ci => ci::run(),
         Command::Codegen(codegen) => codegen.run(),
+        Command::ConnectBench(bench) => bench.run(),
+        Command::ConnectChaos(chaos) => chaos.run(),
         Command::Console(console) => console.run(),
         Command::ExactlyOnce(exactly_once) => exactly_once.run(),
         Command::StreamsBench(bench) => bench.run(),

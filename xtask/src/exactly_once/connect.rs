@@ -4,18 +4,16 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::io::{Read, Write};
-use std::net::TcpStream;
-use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::feed::{Feed, line};
 use super::program::Program;
 use super::reader::Reader;
 use super::run::{Flow, Run};
 use super::verdicts;
+use crate::connect_rest::put_connector;
 use crate::subject::steady_port;
 use crate::topic::Topic;
 
@@ -36,7 +34,7 @@ offset.storage.replication.factor=-1
 status.storage.replication.factor=-1
 ";
 
-const PROPERTIES: &str = "\
+pub const PROPERTIES: &str = "\
 group.id=connect
 config.storage.topic=connect-configs
 offset.storage.topic=connect-offsets
@@ -78,15 +76,4 @@ pub fn check(run: &mut Run) -> Result<String> {
     ensure!(is_complete, "without its repeated lines, {} differs from the source", sink.display());
     let repeated = text.lines().count() - count;
     Ok(format!("the topic has each of {count} lines once; the sink has all, and repeats {repeated}"))
-}
-
-fn put_connector(address: &str, name: &str, config: &Value) -> Result<()> {
-    let (mut socket, body) = (TcpStream::connect(address)?, config.to_string());
-    socket.set_read_timeout(Some(Duration::from_secs(60)))?;
-    let headers = format!("Content-Type: application/json\r\nContent-Length: {}", body.len());
-    write!(socket, "PUT /connectors/{name}/config HTTP/1.0\r\n{headers}\r\n\r\n{body}")?;
-    let mut response = String::new();
-    socket.read_to_string(&mut response)?;
-    ensure!(matches!(response.split(' ').nth(1), Some("200" | "201")), "the worker answered {response}");
-    Ok(())
 }

@@ -3,6 +3,7 @@
 //! program gets a new three-node cluster.
 
 mod connect;
+mod connect_chaos;
 mod copy;
 mod feed;
 mod flink;
@@ -24,6 +25,7 @@ use clap::{Args, ValueEnum};
 
 use crate::shell::root;
 use crate::subject::{self, Kind};
+pub use connect_chaos::ConnectChaos;
 pub use program::command as logged_command;
 use run::Run;
 pub use rust_streams::build as build_workloads;
