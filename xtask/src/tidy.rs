@@ -182,22 +182,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         "connect-worker",
         &["connect-api", "connect-converters", "client", "records", "protocol", "text", "settings"],
     ),
-    (
-        "connect-cluster",
-        &[
-            "connect-api",
-            "connect-converters",
-            "connect-worker",
-            "client",
-            "types",
-            "records",
-            "protocol",
-            "text",
-            "settings",
-            "tls",
-            "sasl",
-        ],
-    ),
+    ("connect-cluster", &["connect-worker", "client", "settings"]),
     ("connectors", &["connect-api", "platform", "text", "tls", "schemas"]),
     ("connect-mirror", &["connect-api", "client", "records", "protocol", "text", "settings"]),
     (
