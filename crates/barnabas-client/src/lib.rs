@@ -2,6 +2,7 @@
 //!
 //! A [`Cluster`] holds the connections. A [`Producer`] writes records through it, a [`Consumer`] reads them, and an
 //! [`Admin`] manages topics. A [`TransactionalProducer`] writes records and offsets atomically.
+//! A [`ShareConsumer`] takes records from a queue, and [`DeadLetters`] has those that its group has given up.
 //!
 //! ```no_run
 #![doc = include_str!("../examples/produce.rs")]

@@ -2,6 +2,7 @@
 //! request to `call`.
 
 mod acls;
+mod share_groups;
 mod streams_groups;
 mod transactions;
 
@@ -22,6 +23,8 @@ use protocol::messages::{
 use protocol::{ApiKey, ApiRequest, ErrorCode, Str};
 use tokio::time::{Instant, sleep};
 use types::{NodeId, TopicPartition};
+
+pub use share_groups::ShareOffset;
 
 use crate::{Cluster, Error};
 

@@ -4,7 +4,7 @@
 
 mod assignor;
 mod config;
-mod fetched;
+pub(crate) mod fetched;
 mod fetcher;
 mod group;
 mod group_offsets;
@@ -17,7 +17,7 @@ mod rebalances;
 mod reconciliation;
 mod session;
 mod sticky;
-mod subscription;
+pub(crate) mod subscription;
 #[cfg(test)]
 mod tests;
 mod transactions;

@@ -12,6 +12,7 @@ mod config;
 mod connection;
 mod consumer;
 mod coordinator;
+mod dead_letters;
 mod duration;
 mod error;
 #[cfg(test)]
@@ -27,13 +28,14 @@ mod random;
 mod record;
 mod retry;
 mod security;
+mod share;
 mod tables;
 #[cfg(test)]
 mod test_broker;
 mod throttle;
 
 pub use acl::{Acl, AclFilter, AclOperation, AclPermission, PatternType, ResourcePattern, ResourceType};
-pub use admin::Admin;
+pub use admin::{Admin, ShareOffset};
 pub use cluster::{Cluster, CoordinatorKind};
 pub use config::{ClientConfig, ClusterOptions};
 pub use connection::Connection;
@@ -42,6 +44,7 @@ pub use consumer::{
     GroupOffsets, GroupProtocol, IsolationLevel, LATEST, Listed, ListedOffset, Member, OffsetReset,
     PartitionReader, Pattern, Rebalance, list_offsets,
 };
+pub use dead_letters::{DeadLetter, DeadLetters, LetterFilter, LetterId, LetterPage, Original, Resent};
 pub use duration::iso_duration;
 pub use error::Error;
 pub use keys::{ClientKind, check_properties, property_names};
@@ -54,6 +57,10 @@ pub use producer::{
 pub use properties::{Properties, parse_properties, resolve_properties};
 pub use record::{ConsumerRecord, Header, ProducerRecord, RecordMetadata};
 pub use security::Security;
+pub use share::{
+    AcknowledgeType, Acknowledged, AcknowledgementMode, AcquireMode, CommitResults, DELIVER_AFTER,
+    DELIVER_AT, ShareConsumer, ShareConsumerConfig, ShareRecord,
+};
 
 // Types from other crates that appear in this crate's API, re-exported so that applications need not depend on those
 // crates.

@@ -5,21 +5,18 @@ use protocol::ErrorCode;
 use protocol::messages::StreamsGroupDescribeRequest;
 use protocol::messages::streams_group_describe_response::DescribedGroup;
 
-use crate::{Admin, CoordinatorKind, Error, retry};
+use crate::{Admin, Error};
 
 impl Admin {
     /// The address of the group's coordinator, and the group with its topology and members. The request is retried for
     /// `request.timeout.ms` while the coordinator moves or loads.
     pub async fn describe_streams_group(&self, group: &str) -> Result<(String, DescribedGroup), Error> {
         let request = StreamsGroupDescribeRequest { group_ids: vec![group.into()], ..Default::default() };
-        let attempt = || async {
-            let connection = self.cluster.coordinator(CoordinatorKind::Group, group).await?;
-            let described = connection.call(&request).await?.groups.pop();
-            let described = described.ok_or(Error::Broker(ErrorCode::UnknownServerError, None))?;
-            Error::check(described.error_code, described.error_message.as_ref())?;
-            Ok((connection.address().to_owned(), described))
-        };
-        let config = self.cluster.config();
-        retry::within(config, config.request_timeout, attempt).await
+        self.ask_coordinator(group, &request, |mut response| {
+            let described =
+                response.groups.pop().ok_or(Error::Broker(ErrorCode::UnknownServerError, None))?;
+            Error::check(described.error_code, described.error_message.as_ref()).map(|()| described)
+        })
+        .await
     }
 }

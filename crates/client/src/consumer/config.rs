@@ -171,7 +171,7 @@ impl ConsumerConfig {
         Ok(options.config)
     }
 
-    fn read(properties: &Properties) -> Result<ConsumerConfig, Error> {
+    pub(crate) fn read(properties: &Properties) -> Result<ConsumerConfig, Error> {
         let mut config = ConsumerConfig::default();
         let reader = PropertyReader(properties);
         config.group_id = properties.get("group.id").cloned();

@@ -29,6 +29,8 @@ pub struct Fetched {
     aborted_producers: BTreeSet<i64>,
     check_crcs: bool,
     pub batch_bytes_max: usize,
+    /// Records after this offset are not decoded.
+    pub last_offset: i64,
     /// The decompressed size of the last batch whose records were decoded.
     pub unpacked_bytes: usize,
 }
@@ -54,6 +56,7 @@ impl Fetched {
             aborted_producers,
             check_crcs,
             batch_bytes_max: BATCH_BYTES_MAX,
+            last_offset: i64::MAX,
             unpacked_bytes: 0,
         }
     }
@@ -127,6 +130,9 @@ impl Fetched {
             Vec::with_capacity(usize::try_from(batch.record_count()).unwrap_or(0).min(RECORDS_AHEAD_MAX));
         for record in batch.records(&data) {
             let record = record.map_err(corrupt)?;
+            if record.offset.0 > self.last_offset {
+                break;
+            }
             if record.offset.0 >= position {
                 found.push(self.owned(&record, &data, batch));
             }

@@ -1,0 +1,117 @@
+//! Listing and resending the dead letters that the broker has written.
+
+use barnabas_client::messages::UpdateFeaturesRequest;
+use barnabas_client::messages::update_features_request::FeatureUpdateKey;
+use barnabas_client::*;
+
+use crate::queue::{EXPLICIT, Queue, assert_stored, eventually, take};
+
+/// A queue whose group has rejected the values 0 to `count - 1`, with the ids of their letters in that order.
+async fn rejected(name: &str, count: usize, copies: &str) -> (Queue, DeadLetters, Vec<LetterId>) {
+    let topic = format!("dlq.{name}");
+    let configs = [
+        ("errors.deadletterqueue.topic.name", &*topic),
+        ("errors.deadletterqueue.copy.record.enable", copies),
+    ];
+    let queue = Queue::new(name, 1, &configs).await;
+    let level =
+        FeatureUpdateKey { feature: "share.version".into(), max_version_level: 2, ..Default::default() };
+    let request = UpdateFeaturesRequest { feature_updates: vec![level], ..Default::default() };
+    assert_eq!(queue.admin.call(&request).await.unwrap().error_code, 0);
+    queue.create_topic(&topic, 2, &[("errors.deadletterqueue.group.enable", "true")]).await;
+    let headers = vec![Header { key: "own".to_owned(), value: None }];
+    queue
+        .send((0..count).map(|number| ProducerRecord {
+            headers: headers.clone(),
+            ..queue.record(0, &number.to_string())
+        }))
+        .await;
+    let mut consumer = queue.consumer(&[EXPLICIT]);
+    for record in take(&mut consumer, count).await {
+        consumer.acknowledge(&record, AcknowledgeType::Reject).unwrap();
+    }
+    assert_stored(consumer.commit().await);
+    queue.reaches(count as i64, 0).await;
+    consumer.close().await;
+    let letters = DeadLetters::of_group(&queue.admin.cluster, name).await.unwrap().unwrap();
+    let mut listed = letters.list(&LetterFilter::default()).await.unwrap().letters;
+    listed.sort_by_key(|letter| letter.source_offset);
+    (queue, letters, listed.iter().map(|letter| letter.id).collect())
+}
+
+async fn resend(letters: &DeadLetters, ids: &[LetterId]) -> Vec<String> {
+    let outcomes = letters.resend(ids, None).await.unwrap();
+    ids.iter().map(|id| format!("{:?}", outcomes[id])).collect()
+}
+
+#[tokio::test]
+async fn letters_name_their_originals_and_are_resent_once() {
+    let (queue, letters, mut ids) = rejected("once", 3, "false").await;
+    queue.admin.delete_records(&queue.partition(0), 1).await.unwrap();
+    let [gone, kept] =
+        [letters.get(ids[0]).await.unwrap().unwrap(), letters.get(ids[1]).await.unwrap().unwrap()];
+    assert_eq!((gone.is_original_deleted, kept.is_original_deleted), (Some(true), Some(false)));
+    assert_eq!((&*kept.group, &kept.source, kept.delivery_count), ("once", &queue.partition(0), Some(1)));
+    let originals = letters.originals(&[gone, kept]).await.unwrap();
+    assert!(matches!(&originals[..], [Original::Deleted, Original::Found(record)] if record.offset == 1));
+    assert_eq!(resend(&letters, &ids[1..2]).await, ["Sent"]);
+    ids.push(LetterId { partition: 1, offset: 99 });
+    assert_eq!(resend(&letters, &ids).await, ["Deleted", "AlreadyResent", "Sent", "NotFound"]);
+    let again = take(&mut queue.consumer(&[]), 2).await;
+    assert_eq!(again.iter().map(|record| record.value.clone().unwrap()).collect::<Vec<_>>(), ["1", "2"]);
+    assert_eq!(
+        again[0].headers.iter().map(|header| &*header.key).collect::<Vec<_>>(),
+        ["own", "barnabas.resent.from"]
+    );
+    let mut filter = LetterFilter::default();
+    (filter.limit, filter.newest_first) = (2, true);
+    let page = letters.list(&filter).await.unwrap();
+    assert_eq!((page.total, page.letters.len()), (3, 2));
+    assert!(page.letters[0].timestamp >= page.letters[1].timestamp);
+    filter.skips_resent = true;
+    eventually!({
+        if letters.list(&filter).await.unwrap().letters.iter().map(|letter| letter.id).eq([ids[0]]) {
+            break;
+        }
+    })
+}
+
+#[tokio::test]
+async fn copies_stand_in_for_deleted_originals_and_a_refused_record_stops_no_other() {
+    let (queue, letters, ids) = rejected("copies", 2, "true").await;
+    queue.create_topic("needs-keys", 1, &[("cleanup.policy", "compact")]).await;
+    let refused = letters.resend(&ids, Some("needs-keys")).await.unwrap();
+    assert!(refused.values().all(|outcome| matches!(outcome, Resent::Failed(_))), "{refused:?}");
+    queue.admin.delete_records(&queue.partition(0), 1).await.unwrap();
+    assert_eq!(resend(&letters, &ids).await, ["SentCopy", "Sent"]);
+    assert_eq!(take(&mut queue.consumer(&[]), 2).await[0].value.clone().unwrap(), "0");
+}
+
+#[tokio::test]
+async fn concurrent_runs_commit_each_record_once() {
+    let (queue, letters, ids) = rejected("race", 250, "false").await;
+    let mut runs = tokio::task::JoinSet::new();
+    for _ in 0..3 {
+        let (letters, ids) = (letters.clone(), ids.clone());
+        runs.spawn(async move { letters.resend(&ids, None).await });
+    }
+    assert!(runs.join_all().await.iter().any(Result::is_ok));
+    assert!(resend(&letters, &ids).await.iter().all(|outcome| outcome == "AlreadyResent"));
+    queue.send([queue.record(0, "end")]).await;
+    let config = ConsumerConfig { isolation_level: IsolationLevel::ReadCommitted, ..Default::default() };
+    let (mut reader, mut values) = (PartitionReader::new(&queue.admin.cluster, config), Vec::new());
+    reader.read_from(&queue.partition(0), 250);
+    eventually!({
+        reader.poll().unwrap();
+        values.extend(
+            reader.next_records(&queue.partition(0)).unwrap().into_iter().filter_map(|record| record.value),
+        );
+        if values.pop_if(|value| *value == "end").is_some() {
+            break;
+        }
+    });
+    let mut numbers: Vec<usize> =
+        values.iter().map(|value| String::from_utf8_lossy(value).parse().unwrap()).collect();
+    numbers.sort_unstable();
+    assert_eq!(numbers, (0..250).collect::<Vec<_>>());
+}

@@ -1,0 +1,143 @@
+//! A topic and a share group of the same name.
+
+use std::time::{Duration, Instant};
+
+use barnabas_client::messages::IncrementalAlterConfigsRequest;
+use barnabas_client::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use barnabas_client::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use barnabas_client::*;
+use test_node::TestNode;
+
+pub const EXPLICIT: &str = "share.acknowledgement.mode=explicit";
+
+pub struct Queue {
+    pub admin: Admin,
+    pub name: String,
+    _node: Option<TestNode>,
+}
+
+/// Repeats its body until the body breaks, for two minutes at most.
+macro_rules! eventually {
+    ($body:block) => {{
+        let start = std::time::Instant::now();
+        loop {
+            $body
+            assert!(start.elapsed().as_secs() < 120, "the expected state did not come");
+            tokio::time::sleep(std::time::Duration::from_millis(10)).await;
+        }
+    }};
+}
+pub(crate) use eventually;
+
+impl Queue {
+    pub async fn new(name: &str, partitions: i32, group_configs: &[(&str, &str)]) -> Queue {
+        let (node, server) = match std::env::var("QUEUES_BOOTSTRAP") {
+            Ok(server) => (None, server),
+            Err(_) => {
+                let node = TestNode::start_with(&[
+                    ("group.share.min.record.lock.duration.ms", "1000"),
+                    ("share.coordinator.state.topic.num.partitions", "1"),
+                    ("group.share.assignment.interval.ms", "0"),
+                ]);
+                let server = node.bootstrap();
+                (Some(node), server)
+            }
+        };
+        let cluster = Cluster::new(ClientConfig { bootstrap_servers: vec![server], ..Default::default() });
+        let queue = Queue { admin: Admin::new(cluster), name: name.to_owned(), _node: node };
+        let config = |(name, value): &(&str, &str)| AlterableConfig {
+            name: (*name).into(),
+            config_operation: 0,
+            value: Some((*value).into()),
+        };
+        let configs =
+            [("share.auto.offset.reset", "earliest")].iter().chain(group_configs).map(config).collect();
+        let resources = vec![AlterConfigsResource { resource_type: 32, resource_name: name.into(), configs }];
+        let response =
+            queue.admin.call(&IncrementalAlterConfigsRequest { resources, validate_only: false }).await;
+        assert_eq!(response.unwrap().responses[0].error_message, None);
+        queue.create_topic(name, partitions, &[]).await;
+        queue
+    }
+
+    pub async fn create_topic(&self, name: &str, num_partitions: i32, configs: &[(&str, &str)]) {
+        let config = |(name, value): &(&str, &str)| CreatableTopicConfig {
+            name: (*name).into(),
+            value: Some((*value).into()),
+        };
+        let configs = configs.iter().map(config).collect();
+        let topic = CreatableTopic {
+            name: name.into(),
+            num_partitions,
+            replication_factor: -1,
+            configs,
+            ..Default::default()
+        };
+        self.admin.create_topics(vec![topic]).await.unwrap().remove(0).1.unwrap();
+        self.admin.cluster.leader(name, 0).await.unwrap();
+    }
+
+    pub fn partition(&self, partition: i32) -> TopicPartition {
+        TopicPartition { topic: self.name.as_str().into(), partition }
+    }
+
+    pub fn record(&self, partition: i32, value: &str) -> ProducerRecord {
+        let (topic, value) = (self.name.as_str().into(), Some(value.to_owned().into()));
+        ProducerRecord { topic, partition: Some(partition), value, ..Default::default() }
+    }
+
+    pub async fn send(&self, records: impl IntoIterator<Item = ProducerRecord>) {
+        let producer = Producer::new(self.admin.cluster.clone(), ProducerConfig::default());
+        let mut deliveries = Vec::new();
+        for record in records {
+            deliveries.push(producer.send(record).await.unwrap());
+        }
+        for delivery in deliveries {
+            delivery.wait().await.unwrap();
+        }
+    }
+
+    /// Writes the values 0 to `count - 1` to partition 0.
+    pub async fn fill(&self, count: usize) {
+        self.send((0..count).map(|number| self.record(0, &number.to_string()))).await;
+    }
+
+    pub fn consumer(&self, properties: &[&str]) -> ShareConsumer {
+        let text = format!("group.id={}\nfetch.max.wait.ms=20\n{}", self.name, properties.join("\n"));
+        let properties = parse_properties(text.as_bytes()).unwrap();
+        let mut consumer = ShareConsumer::from_properties(self.admin.cluster.clone(), &properties).unwrap();
+        consumer.subscribe(vec![self.name.clone()]).unwrap();
+        consumer
+    }
+
+    /// Waits until partition 0 has this start offset and lag.
+    pub async fn reaches(&self, start_offset: i64, lag: i64) {
+        eventually!({
+            let offsets = self.admin.share_group_offsets(&self.name).await.unwrap();
+            if offsets
+                .get(&self.partition(0))
+                .is_some_and(|at| (at.start_offset, at.lag) == (Some(start_offset), Some(lag)))
+            {
+                break;
+            }
+        })
+    }
+}
+
+/// Polls until there are at least `count` records.
+pub async fn take(consumer: &mut ShareConsumer, count: usize) -> Vec<ShareRecord> {
+    let (mut records, start) = (Vec::new(), Instant::now());
+    while records.len() < count {
+        assert!(start.elapsed().as_secs() < 120, "only {records:?}");
+        records.extend(consumer.poll(Duration::from_secs(1)).await.unwrap());
+    }
+    records
+}
+
+pub fn deliveries(records: &[ShareRecord]) -> Vec<(i64, i16)> {
+    records.iter().map(|record| (record.offset, record.delivery_count)).collect()
+}
+
+pub fn assert_stored(results: CommitResults) {
+    assert!(!results.is_empty() && results.values().all(Result::is_ok), "{results:?}");
+}

@@ -1,0 +1,199 @@
+//! Dead letters (KIP-1191): the records that share groups write about the records that they give up. A letter names
+//! its original in headers. A letter counts as resent if its partition has a committed mark for it. The mark follows
+//! the letter in the log, so retention never deletes the mark before the letter.
+
+mod letter;
+mod originals;
+mod resend;
+mod scanner;
+
+use std::collections::{BTreeMap, VecDeque};
+
+use protocol::ErrorCode;
+use types::TopicPartition;
+
+pub use letter::{DeadLetter, LetterId};
+pub use originals::Original;
+pub use resend::Resent;
+
+use crate::{Admin, Cluster, Error, IsolationLevel};
+use scanner::Scanner;
+
+/// The `resource_type` of a group's configs.
+const GROUP_RESOURCE: i8 = 32;
+
+/// Which letters `DeadLetters::list` returns. Start with `default()`, then change the fields.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct LetterFilter {
+    /// Only the letters of this group.
+    pub group: Option<String>,
+    /// Only the letters in this partition of the dead letter topic.
+    pub partition: Option<i32>,
+    /// Only the letters after this one, in the order of partitions and offsets. This gives the next page.
+    pub after: Option<LetterId>,
+    /// Whether resent letters are left out.
+    pub skips_resent: bool,
+    /// Whether the result has the newest letters, and begins with the newest one.
+    pub newest_first: bool,
+    /// The most letters in the result: 1000.
+    pub limit: usize,
+}
+
+impl Default for LetterFilter {
+    fn default() -> LetterFilter {
+        LetterFilter {
+            group: None,
+            partition: None,
+            after: None,
+            skips_resent: false,
+            newest_first: false,
+            limit: 1000,
+        }
+    }
+}
+
+/// The result of `DeadLetters::list`.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct LetterPage {
+    /// In the order of partitions and offsets, unless the filter asks for the newest first.
+    pub letters: Vec<DeadLetter>,
+    /// How many letters match the filter, without its limit.
+    pub total: u64,
+}
+
+/// One topic with dead letters.
+#[derive(Clone, Debug)]
+pub struct DeadLetters {
+    cluster: Cluster,
+    topic: String,
+}
+
+impl DeadLetters {
+    /// Sends no request yet.
+    pub fn new(cluster: &Cluster, topic: &str) -> DeadLetters {
+        DeadLetters { cluster: cluster.clone(), topic: topic.to_owned() }
+    }
+
+    /// The topic in the group's config `errors.deadletterqueue.topic.name`, if that is set.
+    pub async fn of_group(cluster: &Cluster, group: &str) -> Result<Option<DeadLetters>, Error> {
+        let results = Admin::new(cluster.clone()).configs(GROUP_RESOURCE, &[group.to_owned()], false).await?;
+        let mut configs = results.iter().flat_map(|result| &result.configs);
+        let config = configs.find(|config| config.name.as_str() == "errors.deadletterqueue.topic.name");
+        let topic = config.and_then(|config| config.value.as_deref()).map(str::trim);
+        Ok(topic.filter(|topic| !topic.is_empty()).map(|topic| DeadLetters::new(cluster, topic)))
+    }
+
+    /// The name of the topic.
+    pub fn topic(&self) -> &str {
+        &self.topic
+    }
+
+    /// Lists letters. It reads the topic to its end, because the marks of resent letters follow them. Other records in
+    /// the topic are ignored.
+    pub async fn list(&self, filter: &LetterFilter) -> Result<LetterPage, Error> {
+        let (mut scanner, mut page) = (Scanner::new(&self.cluster), LetterPage::default());
+        for partition in self.partitions().await? {
+            let from = match filter.after {
+                _ if filter.partition.is_some_and(|only| only != partition.partition) => continue,
+                Some(after) if after.partition > partition.partition => continue,
+                Some(after) if after.partition == partition.partition => after.offset.saturating_add(1),
+                _ => 0,
+            };
+            let end = scanner.end(&partition, IsolationLevel::ReadCommitted).await?;
+            let marks = marks(&mut scanner, &partition, from, end).await?;
+            let mut kept = VecDeque::new();
+            let room = filter.limit - if filter.newest_first { 0 } else { page.letters.len() };
+            let mut each = |record| {
+                let letter = DeadLetter::parse(record, &marks);
+                let Some(letter) = letter.filter(|letter| filter.matches(letter)) else { return };
+                page.total += 1;
+                if kept.len() < room || (filter.newest_first && kept.pop_front().is_some()) {
+                    kept.push_back(letter.detached());
+                }
+            };
+            scanner.read_range(&partition, from, end, &mut each).await?;
+            page.letters.extend(kept);
+            if filter.newest_first {
+                page.letters.sort_by_key(|letter| std::cmp::Reverse((letter.timestamp, letter.id)));
+                page.letters.truncate(filter.limit);
+            }
+        }
+        originals::note_deleted(&self.cluster, &mut page.letters).await;
+        Ok(page)
+    }
+
+    /// The letter at this place, if there is one.
+    pub async fn get(&self, id: LetterId) -> Result<Option<DeadLetter>, Error> {
+        let mut scanner = Scanner::new(&self.cluster);
+        let mut letters = self.read(&mut scanner, &[id], IsolationLevel::ReadCommitted).await?;
+        originals::note_deleted(&self.cluster, &mut letters).await;
+        Ok(letters.pop())
+    }
+
+    /// Reads the record that each letter names. The result has the order of `letters`.
+    pub async fn originals(&self, letters: &[DeadLetter]) -> Result<Vec<Original>, Error> {
+        originals::read(&mut Scanner::new(&self.cluster), letters).await
+    }
+
+    /// The letters with these sorted ids. `up_to` says whether the marks are read up to the last stable offset, or up to
+    /// the high watermark, which waits for open transactions.
+    async fn read(
+        &self,
+        scanner: &mut Scanner,
+        ids: &[LetterId],
+        up_to: IsolationLevel,
+    ) -> Result<Vec<DeadLetter>, Error> {
+        let mut letters = Vec::new();
+        for partition in self.partitions().await? {
+            let offsets: Vec<i64> =
+                ids.iter().filter(|id| id.partition == partition.partition).map(|id| id.offset).collect();
+            let Some(&first) = offsets.first() else { continue };
+            let end = scanner.end(&partition, up_to).await?;
+            let marks = marks(scanner, &partition, first, end).await?;
+            let mut each =
+                |record| letters.extend(DeadLetter::parse(record, &marks).map(DeadLetter::detached));
+            scanner.read_offsets(&partition, &offsets, end, &mut each).await?;
+        }
+        Ok(letters)
+    }
+
+    async fn partitions(&self) -> Result<Vec<TopicPartition>, Error> {
+        self.cluster.forget(&self.topic);
+        let topic = self.cluster.topic(&self.topic).await.map_err(|error| naming(error, &self.topic))?;
+        let named = |partition| TopicPartition { topic: self.topic.as_str().into(), partition };
+        Ok(topic.partitions.iter().map(|one| named(one.partition)).collect())
+    }
+}
+
+impl LetterFilter {
+    fn matches(&self, letter: &DeadLetter) -> bool {
+        self.group.as_ref().is_none_or(|group| *group == letter.group)
+            && !(self.skips_resent && letter.resent_at.is_some())
+    }
+}
+
+/// The offsets of resent letters, each with the time of its mark.
+async fn marks(
+    scanner: &mut Scanner,
+    partition: &TopicPartition,
+    from: i64,
+    end: i64,
+) -> Result<BTreeMap<i64, i64>, Error> {
+    let mut marks = BTreeMap::new();
+    let mut each = |record: crate::ConsumerRecord| {
+        marks.extend(letter::marked_offset(&record).map(|offset| (offset, record.timestamp)))
+    };
+    scanner.read_range(partition, from, end, &mut each).await?;
+    Ok(marks)
+}
+
+fn naming(error: Error, topic: &str) -> Error {
+    match error.code() {
+        Some(code @ ErrorCode::UnknownTopicOrPartition) => {
+            Error::Broker(code, Some(format!("The topic {topic} does not exist.")))
+        }
+        _ => error.naming_topic(topic),
+    }
+}

@@ -1,0 +1,72 @@
+//! Finds the records that dead letters name.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use types::TopicPartition;
+
+use super::DeadLetter;
+use super::scanner::{Scanner, stored};
+use crate::{Cluster, ConsumerRecord, Error};
+
+/// How far a record's timestamp may lie in the future: the default of `message.timestamp.after.max.ms`.
+const FUTURE_MS_MAX: i64 = 3_600_000;
+
+/// The record that a dead letter names.
+#[derive(Clone, Debug)]
+pub enum Original {
+    /// The record, with its headers.
+    Found(ConsumerRecord),
+    /// Retention has deleted the record, or its topic was deleted.
+    Deleted,
+    /// Compaction has replaced the record, or its transaction was aborted.
+    Withdrawn,
+}
+
+fn offsets_by_partition(letters: &[DeadLetter]) -> BTreeMap<TopicPartition, BTreeSet<i64>> {
+    let mut all: BTreeMap<TopicPartition, BTreeSet<i64>> = BTreeMap::new();
+    letters
+        .iter()
+        .for_each(|letter| _ = all.entry(letter.source.clone()).or_default().insert(letter.source_offset));
+    all
+}
+
+/// Sets `is_original_deleted`, without reading records.
+pub async fn note_deleted(cluster: &Cluster, letters: &mut [DeadLetter]) {
+    for partition in offsets_by_partition(letters).into_keys() {
+        let Ok(stored) = stored(cluster, &partition).await else { continue };
+        for letter in letters.iter_mut().filter(|letter| letter.source == partition) {
+            letter.is_original_deleted = Some(!stored.contains(&letter.source_offset));
+        }
+    }
+}
+
+pub async fn read(scanner: &mut Scanner, letters: &[DeadLetter]) -> Result<Vec<Original>, Error> {
+    let mut originals = vec![Original::Deleted; letters.len()];
+    for (partition, offsets) in offsets_by_partition(letters) {
+        let (before, mut found) = (stored(&scanner.cluster, &partition).await?, BTreeMap::new());
+        let offsets: Vec<i64> = offsets.into_iter().filter(|offset| before.contains(offset)).collect();
+        let mut each = |record: ConsumerRecord| _ = found.insert(record.offset, record);
+        scanner.read_offsets(&partition, &offsets, before.end, &mut each).await?;
+        // Retention may have moved on during the read.
+        let after =
+            if found.len() < offsets.len() { stored(&scanner.cluster, &partition).await? } else { before };
+        for (letter, original) in
+            letters.iter().zip(&mut originals).filter(|(letter, _)| letter.source == partition)
+        {
+            *original = match found.get(&letter.source_offset) {
+                Some(record) if can_be_original(letter, record) => Original::Found(record.clone()),
+                None if after.contains(&letter.source_offset) => Original::Withdrawn,
+                _ => Original::Deleted,
+            };
+        }
+    }
+    Ok(originals)
+}
+
+/// A letter has no topic id. If the topic was deleted and created again, the offset belongs to another record.
+fn can_be_original(letter: &DeadLetter, record: &ConsumerRecord) -> bool {
+    match letter.has_copy() {
+        true => letter.key == record.key && letter.value == record.value,
+        false => record.timestamp <= letter.timestamp.saturating_add(FUTURE_MS_MAX),
+    }
+}

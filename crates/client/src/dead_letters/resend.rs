@@ -1,0 +1,204 @@
+//! Resends the originals of dead letters. A record and the mark of its letter are written in one transaction.
+//!
+//! All runs for a topic share one transactional id. A run first takes that id, which ends the transaction of any other
+//! run, and only then reads the marks. So a run that can still commit has seen every mark.
+
+use std::collections::BTreeMap;
+
+use protocol::ErrorCode;
+use tokio::time::sleep;
+
+use super::scanner::Scanner;
+use super::{DeadLetter, DeadLetters, LetterId, Original, letter, originals};
+use crate::{
+    DELIVER_AFTER, DELIVER_AT, Error, Header, IsolationLevel, ProducerRecord, TransactionError,
+    TransactionalConfig, TransactionalProducer,
+};
+
+/// The header of a resent record that names its letter, as `TOPIC:PARTITION:OFFSET`.
+const RESENT_FROM: &str = "barnabas.resent.from";
+const TRANSACTION_LETTERS_MAX: usize = 200;
+/// How often a run starts again after another run has taken the transactional id.
+const TAKEOVERS_MAX: u32 = 8;
+
+/// What `DeadLetters::resend` has done with a letter.
+#[derive(Clone, Debug)]
+pub enum Resent {
+    /// The original is written again.
+    Sent,
+    /// The original is deleted, so the letter's copy is written. A copy lacks the original's headers.
+    SentCopy,
+    /// The letter was resent before.
+    AlreadyResent,
+    /// The original is deleted, and the letter has no copy.
+    Deleted,
+    /// Compaction has replaced the original, or its transaction was aborted. Resending it would undo that.
+    Withdrawn,
+    /// The topic has no letter with this id.
+    NotFound,
+    /// Another run can try the letter again.
+    Failed(Error),
+}
+
+type Outcomes = BTreeMap<LetterId, Resent>;
+
+/// A record that is ready to be sent, and its outcome once it is committed.
+type Prepared = (LetterId, ProducerRecord, Resent);
+
+impl DeadLetters {
+    /// Writes the original of each letter to the end of its partition, or to `to_topic`. Letters that are resent
+    /// already are skipped, also if runs overlap or crash. Returns an error only if no letter was dealt with.
+    ///
+    /// The caller needs the transactional id `barnabas-resend-TOPIC`, and must be allowed to read and write both topics.
+    pub async fn resend(
+        &self,
+        ids: &[LetterId],
+        to_topic: Option<&str>,
+    ) -> Result<BTreeMap<LetterId, Resent>, Error> {
+        if to_topic == Some(&self.topic) {
+            return Err(Error::Config("Records cannot be resent to their own dead letter topic.".to_owned()));
+        }
+        let mut outcomes = Outcomes::new();
+        let mut open = ids.to_vec();
+        open.sort_unstable();
+        open.dedup();
+        for tries in 0.. {
+            let outcome =
+                if open.is_empty() { Ok(()) } else { self.run(&open, to_topic, &mut outcomes).await };
+            open.retain(|id| !outcomes.contains_key(id));
+            let rest = match outcome {
+                Ok(()) => Resent::NotFound,
+                Err(error) if is_takeover(&error) && tries < TAKEOVERS_MAX => {
+                    sleep(self.cluster.config().backoff(tries)).await;
+                    continue;
+                }
+                Err(error) if outcomes.is_empty() => return Err(explained(error)),
+                Err(error) => Resent::Failed(explained(error)),
+            };
+            outcomes.extend(open.iter().map(|id| (*id, rest.clone())));
+            break;
+        }
+        Ok(outcomes)
+    }
+
+    async fn run(
+        &self,
+        ids: &[LetterId],
+        to_topic: Option<&str>,
+        outcomes: &mut Outcomes,
+    ) -> Result<(), Error> {
+        self.partitions().await?;
+        let mut config = TransactionalConfig::new(format!("barnabas-resend-{}", self.topic));
+        // The topic decides how large a record may be.
+        config.producer.max_request_bytes = config.producer.buffer_bytes_max;
+        let init = TransactionalProducer::init(self.cluster.options().clone(), config);
+        let mut producer = init.await.map_err(|error| error.0)?;
+        let mut scanner = Scanner::new(&self.cluster);
+        let mut letters = self.read(&mut scanner, ids, IsolationLevel::ReadUncommitted).await?;
+        let resent = letters.extract_if(.., |letter| letter.resent_at.is_some());
+        outcomes.extend(resent.map(|letter| (letter.id, Resent::AlreadyResent)));
+        for letters in letters.chunks(TRANSACTION_LETTERS_MAX) {
+            let mut prepared = Vec::new();
+            for (letter, original) in letters.iter().zip(originals::read(&mut scanner, letters).await?) {
+                match self.prepare(letter, original, to_topic).await {
+                    Ok(one) => prepared.push(one),
+                    Err(outcome) => _ = outcomes.insert(letter.id, outcome),
+                }
+            }
+            if self.write(&mut producer, &prepared, outcomes).await?.is_none() {
+                continue;
+            }
+            // One record that is refused must not hold up the others.
+            for one in prepared.chunks(1) {
+                let refusal = self.write(&mut producer, one, outcomes).await?;
+                outcomes.extend(refusal.map(|error| (one[0].0, Resent::Failed(error))));
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails with the letter's outcome if there is nothing to send.
+    async fn prepare(
+        &self,
+        letter: &DeadLetter,
+        original: Original,
+        to_topic: Option<&str>,
+    ) -> Result<Prepared, Resent> {
+        let (key, value, mut headers, outcome) = match original {
+            Original::Found(record) => (record.key, record.value, record.headers, Resent::Sent),
+            Original::Deleted if letter.has_copy() => {
+                (letter.key.clone(), letter.value.clone(), Vec::new(), Resent::SentCopy)
+            }
+            Original::Deleted => return Err(Resent::Deleted),
+            Original::Withdrawn => return Err(Resent::Withdrawn),
+        };
+        let topic = to_topic.unwrap_or(&letter.source.topic);
+        // The producer would create a missing topic.
+        let metadata =
+            self.cluster.topic(topic).await.map_err(|error| Resent::Failed(super::naming(error, topic)))?;
+        let partition = Some(letter.source.partition);
+        let partition =
+            partition.filter(|partition| to_topic.is_none() && metadata.partition(*partition).is_some());
+        headers.retain(|header| ![DELIVER_AT, DELIVER_AFTER, RESENT_FROM].contains(&header.key.as_str()));
+        headers.push(Header {
+            key: RESENT_FROM.to_owned(),
+            value: Some(format!("{}:{}", self.topic, letter.id).into()),
+        });
+        Ok((
+            letter.id,
+            ProducerRecord { topic: topic.into(), partition, timestamp: None, key, value, headers },
+            outcome,
+        ))
+    }
+
+    /// Writes one transaction. Returns the reason if the transaction was aborted and the producer can go on.
+    async fn write(
+        &self,
+        producer: &mut TransactionalProducer,
+        prepared: &[Prepared],
+        outcomes: &mut Outcomes,
+    ) -> Result<Option<Error>, Error> {
+        let written = async {
+            let mut transaction = producer.begin().await?;
+            // Groups with `read_uncommitted` also get aborted records. So the marks go first: a run that is fenced, or
+            // may not write them, then sends no record.
+            for (id, ..) in prepared {
+                transaction.send(letter::mark(&self.topic, *id)).await?;
+            }
+            transaction.flush().await?;
+            for (_, record, _) in prepared {
+                transaction.send(record.clone()).await?;
+            }
+            transaction.commit().await
+        };
+        match written.await {
+            Ok(()) => {
+                outcomes.extend(prepared.iter().map(|(id, _, outcome)| (*id, outcome.clone())));
+                Ok(None)
+            }
+            Err(error) => {
+                producer.begin().await.map_err(|fatal| fatal.0).map(drop)?;
+                match error {
+                    TransactionError::Abortable(error) if !is_takeover(&error.0) => Ok(Some(error.0)),
+                    error => Err(error.reason().clone()),
+                }
+            }
+        }
+    }
+}
+
+fn is_takeover(error: &Error) -> bool {
+    use ErrorCode::{InvalidProducerEpoch, InvalidTxnState, ProducerFenced, TransactionAbortable};
+    matches!(
+        error.code(),
+        Some(ProducerFenced | InvalidProducerEpoch | InvalidTxnState | TransactionAbortable)
+    )
+}
+
+fn explained(error: Error) -> Error {
+    let text = "Another run is resending letters of this topic. Try again when it has ended.";
+    match error.code() {
+        Some(code) if is_takeover(&error) => Error::Broker(code, Some(text.to_owned())),
+        _ => error,
+    }
+}

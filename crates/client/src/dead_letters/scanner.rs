@@ -1,0 +1,126 @@
+//! Reads the committed records of a range or of single offsets, one partition at a time.
+
+use std::time::Duration;
+
+use protocol::ErrorCode;
+use tokio::time::Instant;
+use types::TopicPartition;
+
+use crate::{
+    Cluster, ConsumerConfig, ConsumerRecord, EARLIEST, Error, IsolationLevel, LATEST, PartitionReader,
+    list_offsets, retry,
+};
+
+/// If the next wanted offset is further ahead than this, the reader jumps to it.
+const SKIPPED_RECORDS_MAX: i64 = 2000;
+
+pub type Visitor<'a> = &'a mut (dyn FnMut(ConsumerRecord) + Send);
+
+pub struct Scanner {
+    pub cluster: Cluster,
+    reader: PartitionReader,
+}
+
+impl Scanner {
+    pub fn new(cluster: &Cluster) -> Scanner {
+        let config = ConsumerConfig {
+            isolation_level: IsolationLevel::ReadCommitted,
+            fetch_max_wait: Duration::from_millis(5),
+            ..Default::default()
+        };
+        Scanner { cluster: cluster.clone(), reader: PartitionReader::new(cluster, config) }
+    }
+
+    pub async fn end(&self, partition: &TopicPartition, isolation: IsolationLevel) -> Result<i64, Error> {
+        offset(&self.cluster, partition, LATEST, isolation).await
+    }
+
+    pub async fn read_range(
+        &mut self,
+        partition: &TopicPartition,
+        from: i64,
+        end: i64,
+        each: Visitor<'_>,
+    ) -> Result<(), Error> {
+        self.read(partition, end, &|position| Some(position.max(from)), each).await
+    }
+
+    /// Visits the records with these sorted offsets, as far as they exist below `end`.
+    pub async fn read_offsets(
+        &mut self,
+        partition: &TopicPartition,
+        offsets: &[i64],
+        end: i64,
+        each: Visitor<'_>,
+    ) -> Result<(), Error> {
+        let next = |position| offsets.get(offsets.partition_point(|offset| *offset < position)).copied();
+        self.read(partition, end, &next, each).await
+    }
+
+    /// `next` gives the first wanted offset at or after a position.
+    async fn read(
+        &mut self,
+        partition: &TopicPartition,
+        end: i64,
+        next: &(dyn Fn(i64) -> Option<i64> + Sync),
+        each: Visitor<'_>,
+    ) -> Result<(), Error> {
+        let (mut position, mut progress) = (0, Instant::now());
+        while let Some(wanted) = next(position).filter(|wanted| *wanted < end) {
+            if self.reader.position(partition).is_none_or(|at| wanted - at > SKIPPED_RECORDS_MAX) {
+                self.reader.read_from(partition, wanted);
+            }
+            let before = self.reader.position(partition);
+            if !self.reader.poll()?.is_empty() {
+                position = position
+                    .max(offset(&self.cluster, partition, EARLIEST, IsolationLevel::ReadUncommitted).await?);
+            }
+            let records = self.reader.next_records(partition)?.into_iter();
+            records
+                .filter(|one| one.offset < end && next(one.offset) == Some(one.offset))
+                .for_each(&mut *each);
+            match self.reader.position(partition) {
+                Some(at) if Some(at) != before => (position, progress) = (at, Instant::now()),
+                _ if progress.elapsed() > self.cluster.config().request_timeout => {
+                    return Err(Error::TimedOut(format!(
+                        "{partition} could not be read at offset {wanted}. Its leader is away, or a transaction is open."
+                    )));
+                }
+                Some(_) => self.reader.wait().await,
+                None => {}
+            }
+        }
+        self.reader.remove(partition);
+        Ok(())
+    }
+}
+
+/// The offsets that a partition has. The range is empty if the partition does not exist.
+pub async fn stored(cluster: &Cluster, partition: &TopicPartition) -> Result<std::ops::Range<i64>, Error> {
+    cluster.forget(&partition.topic);
+    match cluster.topic(&partition.topic).await {
+        Ok(topic) if topic.partition(partition.partition).is_some() => {}
+        Ok(_)
+        | Err(Error::Broker(ErrorCode::UnknownTopicOrPartition | ErrorCode::InvalidTopicException, _)) => {
+            return Ok(0..0);
+        }
+        Err(error) => return Err(error.naming_topic(&partition.topic)),
+    }
+    let isolation = IsolationLevel::ReadUncommitted;
+    Ok(offset(cluster, partition, EARLIEST, isolation).await?
+        ..offset(cluster, partition, LATEST, isolation).await?)
+}
+
+async fn offset(
+    cluster: &Cluster,
+    partition: &TopicPartition,
+    time: i64,
+    isolation: IsolationLevel,
+) -> Result<i64, Error> {
+    let attempt = || async {
+        let listed = list_offsets(cluster, isolation, &[(partition.clone(), time)]).await.remove(partition);
+        listed.unwrap_or(Err(Error::Broker(ErrorCode::UnknownServerError, None))).map(|listed| listed.offset)
+    };
+    let found = retry::within(cluster.config(), cluster.config().request_timeout, attempt).await;
+    found.map_err(|error| error.naming_topic(&partition.topic))
+}

@@ -1,0 +1,302 @@
+//! The membership in a share group. One task sends heartbeats, and another one finds the leaders of the assigned
+//! partitions. There is no handover of partitions, because the locks of records keep the members apart.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use protocol::messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
+use protocol::{ErrorCode, Str};
+use tokio::runtime::Handle;
+use tokio::sync::{Notify, watch};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout};
+use types::{NodeId, TopicIdPartition, TopicPartition, Uuid};
+
+use super::{PAUSE, ShareConsumerConfig};
+use crate::consumer::subscription::check_topics;
+use crate::coordinator::Coordinator;
+use crate::random::SHARED;
+use crate::{Cluster, CoordinatorKind, Error};
+
+const JOIN_EPOCH: i32 = 0;
+const LEAVE_EPOCH: i32 = -1;
+/// The time until the next heartbeat after one that has failed.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// How long a member tries to leave. After that, its session timeout removes it.
+const LEAVE_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// The assigned partitions that one broker leads.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Route {
+    pub address: String,
+    pub partitions: BTreeMap<TopicIdPartition, Arc<str>>,
+}
+
+pub type Routes = BTreeMap<NodeId, Route>;
+
+/// What the consumer and its tasks share.
+pub struct Member {
+    pub group_id: Str,
+    pub id: Str,
+    pub routes: watch::Sender<Routes>,
+    /// Asks for a lookup of the leaders.
+    pub stale_routes: Notify,
+    /// Asks for a heartbeat before its time.
+    heartbeat_due: Notify,
+    cluster: Cluster,
+    coordinator: Coordinator,
+    config: ShareConsumerConfig,
+    state: Mutex<State>,
+}
+
+struct State {
+    topics: Vec<String>,
+    epoch: i32,
+    assigned: BTreeSet<TopicIdPartition>,
+    last_activity: Instant,
+    /// Whether the member has left because the application did not poll.
+    is_idle: bool,
+    /// The error for the next poll.
+    failure: Option<Error>,
+}
+
+/// Owns the tasks. They run from the first poll until the member leaves.
+pub struct Membership {
+    member: Arc<Member>,
+    tasks: JoinSet<()>,
+}
+
+impl Membership {
+    pub fn new(cluster: Cluster, config: &ShareConsumerConfig) -> Membership {
+        let time_limit = cluster.config().request_timeout;
+        let state = State {
+            topics: Vec::new(),
+            epoch: JOIN_EPOCH,
+            assigned: BTreeSet::new(),
+            last_activity: Instant::now(),
+            is_idle: false,
+            failure: None,
+        };
+        let member = Member {
+            group_id: config.group_id.as_str().into(),
+            id: Uuid::from_halves(SHARED.next() as i64, SHARED.next() as i64).to_string().into(),
+            routes: watch::Sender::default(),
+            stale_routes: Notify::new(),
+            heartbeat_due: Notify::new(),
+            coordinator: Coordinator::new(&cluster, CoordinatorKind::Group, &config.group_id, time_limit),
+            cluster,
+            config: config.clone(),
+            state: Mutex::new(state),
+        };
+        Membership { member: Arc::new(member), tasks: JoinSet::new() }
+    }
+
+    pub fn member(&self) -> Arc<Member> {
+        Arc::clone(&self.member)
+    }
+
+    pub fn id(&self) -> &str {
+        &self.member.id
+    }
+
+    pub fn assignment(&self) -> Vec<TopicPartition> {
+        let routes = self.member.routes.borrow();
+        let all = routes.values().flat_map(|route| &route.partitions);
+        let named =
+            all.map(|(id, topic)| TopicPartition { topic: Arc::clone(topic), partition: id.partition });
+        named.collect::<BTreeSet<_>>().into_iter().collect()
+    }
+
+    pub fn subscribe(&self, mut topics: Vec<String>) {
+        topics.sort_unstable();
+        topics.dedup();
+        self.member.state().topics = topics;
+        if !self.tasks.is_empty() {
+            self.member.publish_routes();
+            self.member.heartbeat_due.notify_one();
+            self.member.stale_routes.notify_one();
+        }
+    }
+
+    pub fn on_activity(&self, now: Instant) {
+        self.member.state().last_activity = now;
+    }
+
+    /// Joins if necessary, and returns the error that a task has met.
+    pub fn on_poll(&mut self, now: Instant) -> Result<(), Error> {
+        let mut state = self.member.state();
+        if state.topics.is_empty() {
+            return Err(Error::Config("Consumer is not subscribed to any topics.".to_owned()));
+        }
+        state.last_activity = now;
+        if std::mem::take(&mut state.is_idle) {
+            self.member.heartbeat_due.notify_one();
+        }
+        if self.tasks.is_empty() {
+            self.tasks.spawn(Arc::clone(&self.member).send_heartbeats());
+            self.tasks.spawn(Arc::clone(&self.member).follow_leaders());
+        }
+        state.failure.take().map_or(Ok(()), Err)
+    }
+
+    pub async fn leave(&mut self) {
+        if !self.tasks.is_empty() {
+            self.tasks.shutdown().await;
+            self.member.leave().await;
+        }
+    }
+}
+
+impl Drop for Membership {
+    fn drop(&mut self) {
+        if let Some(runtime) = Handle::try_current().ok().filter(|_| !self.tasks.is_empty()) {
+            self.tasks.abort_all();
+            let member = self.member();
+            runtime.spawn(async move { member.leave().await });
+        }
+    }
+}
+
+impl Member {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn send_heartbeats(self: Arc<Self>) {
+        loop {
+            if self.becomes_idle() {
+                let text =
+                    "has left its share group until the next poll, because max.poll.interval.ms is over.";
+                (self.cluster.config().warn)(&format!("Member {} {text}", self.id));
+                self.leave().await;
+                self.heartbeat_due.notified().await;
+            }
+            let epoch = self.state().epoch;
+            let pause = match self.heartbeat(epoch).await {
+                Ok(response) => self.on_response(response),
+                Err(error) => self.on_error(error),
+            };
+            drop(timeout(pause, self.heartbeat_due.notified()).await);
+        }
+    }
+
+    fn becomes_idle(&self) -> bool {
+        let mut state = self.state();
+        state.is_idle = state.last_activity.elapsed() > self.config.max_poll_interval.max(2 * PAUSE);
+        state.is_idle
+    }
+
+    /// Each heartbeat names the topics. The response then has the assignment, also if an earlier response was lost.
+    async fn heartbeat(&self, member_epoch: i32) -> Result<ShareGroupHeartbeatResponse, Error> {
+        let topics = self.state().topics.iter().map(Str::from).collect();
+        let request = ShareGroupHeartbeatRequest {
+            group_id: self.group_id.clone(),
+            member_id: self.id.clone(),
+            member_epoch,
+            rack_id: Some(&self.config.client_rack).filter(|rack| !rack.is_empty()).map(Str::from),
+            subscribed_topic_names: (member_epoch != LEAVE_EPOCH).then_some(topics),
+        };
+        // Other errors come back as responses, which have the broker's message.
+        let retriable = |response: &ShareGroupHeartbeatResponse| {
+            if ErrorCode::from(response.error_code).is_retriable() { response.error_code } else { 0 }
+        };
+        let (response, _) = self.coordinator.call(&request, i16::MAX, retriable).await?;
+        Error::check(response.error_code, response.error_message.as_ref()).map(|()| response)
+    }
+
+    /// Returns the time until the next heartbeat.
+    fn on_response(&self, response: ShareGroupHeartbeatResponse) -> Duration {
+        self.state().epoch = response.member_epoch;
+        if let Some(assignment) = response.assignment {
+            let partitions = assignment.topic_partitions.iter().flat_map(|topic| {
+                topic
+                    .partitions
+                    .iter()
+                    .map(|&partition| TopicIdPartition { topic_id: topic.topic_id, partition })
+            });
+            self.assign(partitions.collect());
+        }
+        Duration::from_millis(response.heartbeat_interval_ms.max(0) as u64).max(PAUSE)
+    }
+
+    fn on_error(&self, error: Error) -> Duration {
+        match error {
+            Error::Broker(ErrorCode::UnknownMemberId | ErrorCode::FencedMemberEpoch, _) => {
+                self.reset();
+                return PAUSE;
+            }
+            Error::Unsupported(_) | Error::Broker(ErrorCode::UnsupportedVersion, _) => {
+                let text = "The cluster does not have share groups. Enable them with: kafka-features.sh upgrade --feature share.version=1";
+                self.state().failure =
+                    Some(Error::Broker(ErrorCode::UnsupportedVersion, Some(text.to_owned())));
+            }
+            error if error.is_retriable() => {
+                (self.cluster.config().warn)(&format!(
+                    "A heartbeat of share group {} has failed: {error}",
+                    self.group_id
+                ));
+            }
+            error => self.state().failure = Some(error.naming_group(&self.group_id)),
+        }
+        RETRY_PAUSE
+    }
+
+    async fn leave(&self) {
+        self.reset();
+        drop(timeout(LEAVE_TIME_MAX, self.heartbeat(LEAVE_EPOCH)).await);
+    }
+
+    fn reset(&self) {
+        self.state().epoch = JOIN_EPOCH;
+        self.assign(BTreeSet::new());
+    }
+
+    fn assign(&self, partitions: BTreeSet<TopicIdPartition>) {
+        self.state().assigned = partitions;
+        if !self.publish_routes() {
+            self.stale_routes.notify_one();
+        }
+    }
+
+    async fn follow_leaders(self: Arc<Self>) {
+        let mut tries = 0u32;
+        loop {
+            let topics = self.state().topics.clone();
+            let names: Vec<&str> = topics.iter().map(String::as_str).collect();
+            if let Err(error) =
+                check_topics(&names, &self.cluster, self.config.allow_auto_create_topics).await
+            {
+                self.state().failure = Some(error);
+            }
+            let is_complete = self.publish_routes();
+            tries = if is_complete { 0 } else { tries.saturating_add(1) };
+            sleep(self.cluster.config().backoff(tries)).await;
+            if is_complete {
+                drop(timeout(self.cluster.config().metadata_max_age, self.stale_routes.notified()).await);
+            }
+        }
+    }
+
+    /// Returns whether each assigned partition has a known leader.
+    fn publish_routes(&self) -> bool {
+        let (metadata, state) = (self.cluster.metadata(), self.state());
+        let topics = state.topics.iter().filter_map(|name| metadata.topics.get(name));
+        let (mut routes, mut count) = (Routes::new(), 0);
+        for topic in topics {
+            let name: Arc<str> = topic.name.as_str().into();
+            for partition in &topic.partitions {
+                let id = TopicIdPartition { topic_id: topic.id, partition: partition.partition };
+                let leader = partition.leader.and_then(|leader| metadata.brokers.get(&leader));
+                if let Some(leader) = leader.filter(|_| state.assigned.contains(&id)) {
+                    let route = routes.entry(leader.id).or_default();
+                    route.address = leader.address();
+                    route.partitions.insert(id, Arc::clone(&name));
+                    count += 1;
+                }
+            }
+        }
+        self.routes.send_if_modified(|known| std::mem::replace(known, routes) != *known);
+        count == state.assigned.len()
+    }
+}
