@@ -15,7 +15,7 @@ use crate::authorizer::Verdicts;
 use crate::call::{Call, NextCall};
 use crate::event::{ConnectionId, ListenerId};
 use crate::message::WorkId;
-use crate::served_apis::{ServedApis, unsupported_api_versions};
+use crate::served_apis::ServedApis;
 
 /// The position of a call among the calls on its connection.
 pub type Sequence = u64;
@@ -155,8 +155,9 @@ impl ClientConnection {
         if !served.versions_of(api_key).contains(api_version) {
             // An ApiVersions request in an unsupported version is answered with the list of supported versions, so that
             // the client can retry with one of them. The response is encoded in version 0, which every client can read.
-            return (api_key == ApiKey::ApiVersions)
-                .then(|| NextCall::Answer(Call { api_version: 0, ..call }, unsupported_api_versions()));
+            return (api_key == ApiKey::ApiVersions).then(|| {
+                NextCall::Answer(Call { api_version: 0, ..call }, served.unsupported_api_versions())
+            });
         }
         let request = Request::decode(api_key, api_version, &mut reader).ok()?;
         Some(NextCall::Handle(call, request))
@@ -235,7 +236,8 @@ mod tests {
     use protocol::{Listener, Response};
 
     const SERVED: ServedApis =
-        ServedApis::new(Listener::Broker, &[ApiKey::Produce, ApiKey::SaslHandshake, ApiKey::ApiVersions]);
+        ServedApis::new(Listener::Broker, &[ApiKey::Produce, ApiKey::SaslHandshake, ApiKey::ApiVersions])
+            .in_release(metadata::features::Release::Kafka43 { unstable: false });
 
     fn connection() -> ClientConnection {
         ClientConnection::new(ListenerId(0), "127.0.0.1:1".parse().unwrap(), "User:ANONYMOUS".into())

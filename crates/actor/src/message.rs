@@ -182,6 +182,11 @@ pub enum Part {
     },
     ShareFetch(Box<ShareFetchPart>),
     ShareAcknowledge(Box<ShareAcknowledgePart>),
+    /// Asks every shard what the share partitions of these groups are doing.
+    ShareActivity {
+        context: RequestContext,
+        groups: Vec<protocol::Str>,
+    },
     /// Asks every shard for the sizes of its partitions.
     DescribeLogDirs(DescribeLogDirsRequest),
 }

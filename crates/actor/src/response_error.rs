@@ -215,6 +215,8 @@ fn node(response: &Response) -> Option<i16> {
         Response::BrokerRegistration(answer) => answer.error_code,
         Response::BrokerHeartbeat(answer) => answer.error_code,
         Response::UnregisterBroker(answer) => answer.error_code,
+        Response::UnregisterController(answer) => answer.error_code,
+        Response::StreamsGroupTopologyDescriptionUpdate(answer) => answer.error_code,
         Response::AllocateProducerIds(answer) => answer.error_code,
         Response::ControllerRegistration(answer) => answer.error_code,
         Response::AssignReplicasToDirs(answer) => answer.error_code,

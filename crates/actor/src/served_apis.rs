@@ -1,7 +1,8 @@
 //! The APIs that a listener serves and advertises in ApiVersions. Brokers and controllers each have a table of APIs. An
-//! API that is not in the table is not advertised, and a request for it closes the connection.
+//! API that is not in the table is not advertised, and a request for it closes the connection. The versions are those of
+//! Kafka 4.3, or of Kafka 4.4 in a cluster that has feature levels of that release.
 
-use metadata::features::{SHARE_DEAD_LETTERS, SHARE_VERSION};
+use metadata::features::Release;
 use protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use protocol::{ApiKey, ErrorCode, Listener, Response, Str, Versions, api_versions};
 
@@ -11,12 +12,11 @@ pub struct ServedApis {
     listener: Listener,
     api_keys: &'static [ApiKey],
     serves_unstable: bool,
+    release: Release,
 }
 
 /// The features of a node that ApiVersions responses list.
 pub struct ListedFeatures {
-    /// The lowest and highest supported level of each feature.
-    pub supported: Vec<(&'static str, i16, i16)>,
     pub finalized: Vec<(Str, i16)>,
     /// The metadata log offset as of which the levels in `finalized` apply.
     pub finalized_epoch: i64,
@@ -30,7 +30,7 @@ impl ServedApis {
             assert!((api_keys[index - 1] as i16) < api_keys[index] as i16, "the keys are not in order");
             index += 1;
         }
-        ServedApis { listener, api_keys, serves_unstable: false }
+        ServedApis { listener, api_keys, serves_unstable: false, release: Release::Kafka44 }
     }
 
     /// Applies `unstable.api.versions.enable`. When it is set, the newest version of InitProducerId is served as well.
@@ -38,20 +38,34 @@ impl ServedApis {
         ServedApis { serves_unstable, ..self }
     }
 
+    /// Restricts the APIs, their versions and the listed features to those of a release.
+    pub const fn in_release(self, release: Release) -> ServedApis {
+        ServedApis { release, ..self }
+    }
+
     pub fn versions_of(self, api_key: ApiKey) -> Versions {
         match api_key {
             ApiKey::InitProducerId if self.serves_unstable => api_key.versions(),
+            _ if self.release == Release::Kafka44 => api_key.stable_versions(),
             _ => served_versions(api_key),
         }
     }
 
     pub fn contains(self, api_key: &ApiKey) -> bool {
-        self.api_keys.binary_search(api_key).is_ok()
+        self.api_keys.binary_search(api_key).is_ok() && self.versions_of(*api_key).max >= 0
     }
 
     /// The served APIs with their versions, ordered by API key.
     pub fn versions(self) -> impl Iterator<Item = (ApiKey, Versions)> {
-        self.api_keys.iter().map(move |&api_key| (api_key, self.versions_of(api_key)))
+        self.api_keys
+            .iter()
+            .filter(move |key| self.contains(key))
+            .map(move |&key| (key, self.versions_of(key)))
+    }
+
+    /// Answers an ApiVersions request of an unsupported version. The response has to be encoded in version 0.
+    pub(crate) fn unsupported_api_versions(self) -> Response {
+        Response::ApiVersions(api_versions::unsupported_version(self.versions_of(ApiKey::ApiVersions)))
     }
 
     /// Answers an ApiVersions request of a supported version.
@@ -65,16 +79,9 @@ impl ServedApis {
             let error_code = ErrorCode::InvalidRequest.code();
             return Response::ApiVersions(ApiVersionsResponse { error_code, ..Default::default() });
         }
-        let ListedFeatures { supported, finalized, finalized_epoch } = features();
-        // Kafka 4.3 does not know the level of dead letters, so it is listed only in a cluster that has chosen it.
-        let has_dead_letters =
-            finalized.iter().any(|(name, level)| name == SHARE_VERSION && *level >= SHARE_DEAD_LETTERS);
-        let supported = supported.into_iter().map(|(name, min, max)| api_versions::SupportedFeature {
-            name: Str::from_static(name),
-            levels: Versions::new(
-                min,
-                if name == SHARE_VERSION && !has_dead_letters { SHARE_DEAD_LETTERS - 1 } else { max },
-            ),
+        let ListedFeatures { finalized, finalized_epoch } = features();
+        let supported = self.release.features().into_iter().map(|(name, min, max)| {
+            api_versions::SupportedFeature { name: Str::from_static(name), levels: Versions::new(min, max) }
         });
         let listed = |(api_key, versions)| api_versions::listed(api_key, versions, self.listener);
         Response::ApiVersions(ApiVersionsResponse {
@@ -89,19 +96,15 @@ impl ServedApis {
     }
 }
 
-/// Returns the API versions that Kafka 4.3 serves. A version added by a later Kafka release is served only once this
-/// broker implements the features it needs.
+/// The versions that every cluster serves, whatever its feature levels are: those of Kafka 4.3.
 pub const fn served_versions(api_key: ApiKey) -> Versions {
     api_key.previous_stable_versions()
 }
 
-/// From version 3 on, the request has to name the client's software.
+/// From version 3 on, the request has to name the client's software. It may name the cluster and the node that the
+/// client expects (KIP-1242), but not only one of them.
 pub(crate) fn is_valid_api_versions(request: &ApiVersionsRequest, api_version: i16) -> bool {
     let names = [&request.client_software_name, &request.client_software_version];
-    api_version < 3 || names.into_iter().all(|name| api_versions::is_software_name(name))
-}
-
-/// Answers an ApiVersions request of an unsupported version. The response has to be encoded in version 0.
-pub(crate) fn unsupported_api_versions() -> Response {
-    Response::ApiVersions(api_versions::unsupported_version(served_versions(ApiKey::ApiVersions)))
+    request.cluster_id.is_some() == (request.node_id != -1)
+        && (api_version < 3 || names.into_iter().all(|name| api_versions::is_software_name(name)))
 }

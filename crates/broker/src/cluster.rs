@@ -10,6 +10,7 @@ use actor::fetch_part::TopicKey;
 use metadata::configs::topic::validate_name;
 use metadata::configs::{ConfigLayers, Properties, Scope, TopicConfig, Value, lookup};
 use metadata::features::KRAFT_VERSION;
+use metadata::features::Release;
 use metadata::image::{self, ConfigResource, Delta, MetadataImage};
 use protocol::{ErrorCode, Str};
 use replication::ActiveBrokers;
@@ -81,6 +82,8 @@ pub(crate) struct Cluster {
     pub dynamic: DynamicConfigs,
     /// The finalized `kraft.version`, which is not in the metadata image.
     pub kraft_version: i16,
+    /// The release of Kafka whose APIs are served at the image's feature levels.
+    pub release: Release,
     /// The offset of the last image in which topics, their replicas or the racks of brokers changed.
     pub topics_changed_offset: i64,
     /// The offset of the most recent metadata image that added a topic or changed the ACLs.
@@ -92,6 +95,7 @@ impl Cluster {
     pub fn new(node: Arc<NodeConfig>) -> Cluster {
         let (image, dynamic) = (Arc::default(), DynamicConfigs::default());
         Cluster {
+            release: Release::Kafka43 { unstable: node.settings.unstable_feature_versions_enable },
             node,
             image,
             dynamic,
@@ -104,6 +108,7 @@ impl Cluster {
 
     pub fn replace(&mut self, image: Arc<MetadataImage>, offset: i64) -> Arc<MetadataImage> {
         self.offset = offset;
+        self.release = Release::of(&image, self.node.settings.unstable_feature_versions_enable);
         let address = |image| unresolved_layers(image, &self.node).map(|layer| layer.map(Arc::as_ptr));
         // Compare the configs by pointer, not by content; the pointer changes whenever a config is set. Even setting
         // the same text again can change the resolved value, because the text may refer to a file whose content has

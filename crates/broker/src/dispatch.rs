@@ -3,6 +3,7 @@
 use actor::call::Call;
 use actor::config::Settings;
 use actor::served_apis::ServedApis;
+use metadata::features::Release;
 use protocol::{ApiKey, Listener, Request, Versions};
 
 use crate::handlers;
@@ -89,6 +90,8 @@ const SERVED: ServedApis = ServedApis::new(
         ApiKey::DescribeShareGroupOffsets,
         ApiKey::AlterShareGroupOffsets,
         ApiKey::DeleteShareGroupOffsets,
+        ApiKey::StreamsGroupTopologyDescriptionUpdate,
+        ApiKey::UnregisterController,
     ],
 );
 
@@ -98,8 +101,8 @@ pub fn served() -> impl Iterator<Item = (ApiKey, Versions)> {
 }
 
 /// The APIs of a broker with these settings.
-pub(crate) fn served_with(settings: &Settings) -> ServedApis {
-    SERVED.with_unstable(settings.unstable_api_versions_enable)
+pub(crate) fn served_with(settings: &Settings, release: Release) -> ServedApis {
+    SERVED.with_unstable(settings.unstable_api_versions_enable).in_release(release)
 }
 
 /// Calls the handler of a request.
@@ -123,7 +126,7 @@ pub(crate) fn dispatch(shard: &mut Shard, turn: &mut Turn, call: Call, request: 
         Request::DescribeTopicPartitions(request) => {
             handlers::describe_topic_partitions::handle(shard, &call, request)
         }
-        Request::DescribeConfigs(request) => handlers::describe_configs::handle(shard, &call, request),
+        Request::DescribeConfigs(request) => handlers::describe_configs::handle(shard, turn, call, request),
         Request::ListConfigResources(request) => {
             handlers::list_config_resources::handle(shard, &call, &request)
         }
@@ -161,6 +164,9 @@ pub(crate) fn dispatch(shard: &mut Shard, turn: &mut Turn, call: Call, request: 
         }
         Request::StreamsGroupDescribe(request) => {
             handlers::streams_groups::describe(shard, turn, call, request)
+        }
+        Request::StreamsGroupTopologyDescriptionUpdate(request) => {
+            handlers::streams_groups::update_description(shard, &call, &request)
         }
         Request::ShareFetch(request) => handlers::share_fetch::fetch(shard, turn, call, request),
         Request::ShareAcknowledge(request) => handlers::share_fetch::acknowledge(shard, turn, call, request),

@@ -8,7 +8,8 @@ use actor::event::ConnectionId;
 use actor::response_error::first_error;
 use bytes::Bytes;
 use protocol::messages::*;
-use protocol::records::metadata::{ConfigRecord, FeatureLevelRecord, MetadataRecord};
+use protocol::records::metadata::client_quota_record::EntityData;
+use protocol::records::metadata::{ClientQuotaRecord, ConfigRecord, FeatureLevelRecord, MetadataRecord};
 use protocol::{ErrorCode, Response};
 use records::{BatchBuilder, BatchOptions, RecordHeader};
 use support::acls::{AUTHORIZER, allow_all_except};
@@ -333,6 +334,19 @@ fn an_empty_group_is_reset_and_deleted() {
 }
 
 #[test]
+fn a_reset_takes_effect_although_an_old_session_is_open() {
+    let mut case = Case::new(1, &[]);
+    case.produce(0, batch(&["x"]));
+    let [mut hanging, mut b] = ["a", "b"].map(|id| case.consumer(id, 0));
+    case.fetch(&mut hanging, 9, &[]);
+    case.fetch(&mut hanging, 0, &[(0, 0, 0, ACCEPT)]);
+    case.beat("a", -1);
+    assert_eq!(case.alter(0), 0);
+    case.ask(&mut b, 9, &[]);
+    assert_eq!(case.fetch(&mut b, 9, &[]), [(0, 0, 0, 1)]);
+}
+
+#[test]
 fn the_state_log_is_pruned_up_to_its_last_snapshot() {
     let mut case = Case::new(1, &[("share.coordinator.snapshot.update.records.per.snapshot", "3")]);
     case.produce(0, batch(&["x"; 20]));
@@ -371,8 +385,9 @@ fn a_record_is_archived_only_after_its_dead_letter() {
     );
     case.node.restart(3, false);
     case.node.create_topic("dlq.g", 1, &[("errors.deadletterqueue.group.enable", "true")]);
-    let mut a = case.consumer("a", 0);
-    assert_eq!((case.fetch(&mut a, 9, &[]), case.offsets()), (vec![], vec![(3, 0)]));
+    // No consumer fetches from the new leader.
+    (0..3).for_each(|_| case.node.pass(1_000));
+    assert_eq!(case.offsets(), [(3, 0)]);
     let letters = case.read("dlq.g", 0, 0).records.bytes().unwrap();
     assert_eq!(values(&letters), [(0, "rejected".to_owned()), (1, "failing".to_owned())]);
     let text = String::from_utf8_lossy(&letters);
@@ -406,6 +421,95 @@ fn a_header_delays_its_record_also_over_a_restart() {
     assert_eq!(case.fetch(&mut a, 9, &[]), [(0, 1, 1, 1)]);
     case.node.pass(10_000);
     assert_eq!(case.fetch(&mut a, 9, &[]), [(0, 0, 0, 1)]);
+}
+
+#[test]
+fn a_hundred_thousand_delayed_records_do_not_hold_up_one_that_is_due() {
+    let mut case = Case::new(1, &[]);
+    case.configure("barnabas.share.delivery.times.enable", "true");
+    let now_ms = case.node.now.wall_ms;
+    for first in (0..100_000).step_by(10_000) {
+        let mut records = BatchBuilder::new(BatchOptions::default());
+        for number in first..first + 10_000 {
+            let text = (3_600_000 + number / 10).to_string();
+            let header = RecordHeader { key: b"barnabas.deliver.after", value: Some(text.as_bytes()) };
+            records.append(now_ms, None, None, &[header]).unwrap();
+        }
+        case.produce(0, records.build().unwrap());
+    }
+    case.produce(0, batch(&["due"]));
+    let mut a = case.consumer("a", 0);
+    // No time passes before the answer.
+    case.send(&mut a, 9, &[]);
+    assert_eq!(case.reply(&a).as_ref().map(acquired), Some(vec![(0, 100_000, 100_000, 1)]));
+    case.produce(0, batch(&["next"]));
+    assert_eq!(case.fetch(&mut a, 9, &[(0, 100_000, 100_000, ACCEPT)]), [(0, 100_001, 100_001, 1)]);
+}
+
+#[test]
+fn the_activity_of_a_group_names_the_holders_of_its_records() {
+    let activity = |case: &mut Case| -> Vec<String> {
+        let resource = describe_configs_request::DescribeConfigsResource {
+            resource_type: 32,
+            resource_name: "g".into(),
+            configuration_keys: Some(vec!["barnabas.share.activity".into()]),
+        };
+        let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
+        let Response::DescribeConfigs(response) = case.call(4, request) else { panic!() };
+        response.results[0].configs.iter().map(|config| config.value.clone().unwrap().into()).collect()
+    };
+    let mut case = Case::new(3, AUTHORIZER);
+    assert_eq!(activity(&mut case), ["{}"]);
+    case.produce(2, batch(&["x", "y", "z"]));
+    let mut a = case.consumer("a\"", 0);
+    case.fetch(&mut a, 2, &[]);
+    case.fetch(&mut a, 2, &[(2, 0, 0, RELEASE)]);
+    let busy = r#"{"topic":"t","partition":2,"acquired":3,"delayed":0,"redelivered":1,"holders":[{"member":"a\u0022","acquired":3,"redelivered":1}]}"#;
+    let all = activity(&mut case);
+    assert!(all.len() == 3 && all.iter().any(|one| one == busy), "{all:?}");
+    allow_all_except(&mut case.node, &[(Operation::Describe, Resource::Topic("t"))]);
+    assert_eq!(activity(&mut case), ["{}"]);
+}
+
+#[test]
+fn the_fetch_quota_throttles_a_share_consumer() {
+    let mut case = Case::new(1, &[]);
+    let entity = vec![EntityData { entity_type: "client-id".into(), entity_name: None }];
+    let quota = ClientQuotaRecord { entity, key: "consumer_byte_rate".into(), value: 1_000.0, remove: false };
+    case.node.commit(vec![MetadataRecord::ClientQuota(quota)]);
+    let large = "x".repeat(100_000);
+    (0..3).for_each(|_| case.produce(0, batch(&[&large])));
+    let mut a = case.consumer("a", 0);
+    let first = case.ask(&mut a, 9, &[]);
+    assert_eq!(acquired(&first), [(0, 0, 0, 1)]);
+    assert!(first.throttle_time_ms > 50_000, "{}", first.throttle_time_ms);
+    // Another connection of the client gets no records. It can still acknowledge.
+    let mut again = case.consumer("a", 0);
+    assert_eq!(case.fetch(&mut again, 9, &[]), []);
+    assert_eq!((case.fetch(&mut again, 9, &[(0, 0, 0, ACCEPT)]), case.offsets()), (vec![], vec![(1, 2)]));
+}
+
+#[test]
+fn the_level_of_dead_letters_brings_the_apis_of_kafka_4_4() {
+    let mut case = Case::new(1, &[]);
+    let ask = |case: &mut Case, version, cluster_id: Option<&str>, node_id| {
+        let (client_software_name, client_software_version) = ("a".into(), "1".into());
+        let cluster_id = cluster_id.map(Into::into);
+        let request =
+            ApiVersionsRequest { client_software_name, client_software_version, cluster_id, node_id };
+        let Response::ApiVersions(listed) = case.call(version, request) else { panic!() };
+        listed
+    };
+    assert_eq!(ask(&mut case, 5, Some("other"), 1).error_code, ErrorCode::RebootstrapRequired.code());
+    assert_eq!(ask(&mut case, 5, None, 1).error_code, ErrorCode::InvalidRequest.code());
+    for (level, expected) in [(2, ((94, 5), [33, 2])), (1, ((92, 4), [30, 1]))] {
+        case.set_level(level);
+        let listed = ask(&mut case, 4, None, -1);
+        let own = listed.api_keys.iter().find(|api| api.api_key == 18).unwrap().max_version;
+        let highest = ["metadata.version", "share.version"]
+            .map(|name| listed.supported_features.iter().find(|one| one.name == name).unwrap().max_version);
+        assert_eq!(((listed.api_keys.last().unwrap().api_key, own), highest), expected);
+    }
 }
 
 #[test]

@@ -7,12 +7,12 @@ mod consumer_client;
 #[path = "../../../fuzz/fuzzing.rs"]
 mod fuzzing;
 mod harness;
-
-use std::collections::BTreeSet;
+#[path = "harness/share_random.rs"]
+mod share_random;
 
 use consumer_client::{Client, GROUP, SESSION_MS};
 use coordinator::group::{Command, Response};
-use harness::{Driver, Entry};
+use harness::Driver;
 use platform::Random;
 use protocol::messages::ConsumerGroupDescribeRequest;
 use protocol::{ErrorCode, Str};
@@ -125,14 +125,6 @@ impl World {
         self.driver.command(1, "c", Command::ConsumerGroupDescribe(request));
         self.driver.only_reply()
     }
-
-    /// Keeps only the last record of each key, and removes the tombstones.
-    fn compact(&mut self) {
-        let mut seen = BTreeSet::new();
-        self.driver.log.reverse();
-        self.driver.log.retain(|entry| matches!(entry, Entry::Record(one) if seen.insert(one.key.clone()) && one.value.is_some()));
-        self.driver.log.reverse();
-    }
 }
 
 #[test]
@@ -143,7 +135,7 @@ fn each_partition_has_one_owner() {
             world.disturb();
             world.settle();
             let before = world.describe();
-            world.compact();
+            world.driver.compact();
             world.driver.reload();
             assert_eq!(world.describe(), before);
         }

@@ -3,6 +3,8 @@
 
 use protocol::records::metadata::MetadataRecord;
 
+use crate::image::MetadataImage;
+
 /// A level of `metadata.version`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct MetadataVersion(pub i16);
@@ -45,12 +47,16 @@ const LEVELS: &[(i16, &str, bool)] = &[
     (29, "4.2-IV1", false),
     (30, "4.3-IV0", true),
     (31, "4.4-IV0", false),
+    (32, "4.4-IV1", true),
+    (33, "4.4-IV2", true),
 ];
 
 impl MetadataVersion {
     pub const MINIMUM: MetadataVersion = MetadataVersion(7);
-    /// The highest supported level. Levels above [`MetadataVersion::LATEST_PRODUCTION`] are unstable.
+    /// The highest level of Kafka 4.3, in which levels above [`MetadataVersion::LATEST_PRODUCTION`] are unstable.
     pub const MAXIMUM: MetadataVersion = MetadataVersion(31);
+    /// The highest level of Kafka 4.4. A cluster gets it by an upgrade, or has it from Kafka.
+    pub const NEWEST: MetadataVersion = MetadataVersion(33);
     /// The level of a new cluster: 4.3-IV0.
     pub const LATEST_PRODUCTION: MetadataVersion = MetadataVersion(30);
 
@@ -59,15 +65,16 @@ impl MetadataVersion {
     }
 
     /// Finds a level by its name (`4.3-IV0`) or by a release (`4.3`), which stands for the highest level of that
-    /// release.
+    /// release. It knows the names that Kafka 4.3 knows.
     pub fn from_name(text: &str) -> Option<MetadataVersion> {
-        let exact = LEVELS.iter().find(|(_, name, _)| *name == text);
+        let known = || LEVELS.iter().filter(|(level, ..)| *level <= MetadataVersion::MAXIMUM.0);
+        let exact = known().find(|(_, name, _)| *name == text);
         let release: String = text.split('.').take(2).collect::<Vec<_>>().join(".") + "-";
-        let newest = || LEVELS.iter().rev().find(|(_, name, _)| name.starts_with(&release));
+        let newest = || known().rfind(|(_, name, _)| name.starts_with(&release));
         exact.or_else(newest).map(|(level, ..)| MetadataVersion(*level))
     }
 
-    /// The highest level that a node supports. `unstable` is the value of `unstable.feature.versions.enable`.
+    /// The highest level of a new cluster. `unstable` is the value of `unstable.feature.versions.enable`.
     pub fn highest(unstable: bool) -> MetadataVersion {
         if unstable { MetadataVersion::MAXIMUM } else { MetadataVersion::LATEST_PRODUCTION }
     }
@@ -114,6 +121,10 @@ impl MetadataVersion {
 
     pub fn supports_cordoned_directories(self) -> bool {
         self.0 >= 30
+    }
+
+    pub fn supports_controller_unregistration(self) -> bool {
+        self.0 >= 33
     }
 
     /// Whether shrinking the in-sync set increases the leader epoch, as it does before 3.6-IV0.
@@ -175,16 +186,35 @@ pub const FEATURES: &[Feature] = &[
 /// The config that enables unstable levels of features. Currently only `metadata.version` has any.
 pub const UNSTABLE_ENABLE: &str = "unstable.feature.versions.enable";
 
-/// The name, the lowest and the highest level of each feature that a node supports. `unstable` is the value of
-/// `unstable.feature.versions.enable`.
-pub fn supported_features(unstable: bool) -> Vec<(&'static str, i16, i16)> {
-    let mut all = vec![
-        (METADATA_VERSION, MetadataVersion::MINIMUM.0, MetadataVersion::highest(unstable).0),
-        (KRAFT_VERSION, 0, 1),
-    ];
-    all.extend(FEATURES.iter().map(|feature| (feature.name, 0, feature.max)));
-    all.sort();
-    all
+/// The release of Kafka whose APIs and feature levels a node lists. It follows from the cluster's levels.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Release {
+    /// `unstable` is the value of `unstable.feature.versions.enable`.
+    Kafka43 { unstable: bool },
+    /// The cluster has a level that Kafka 4.3 does not support.
+    Kafka44,
+}
+
+impl Release {
+    pub fn of(image: &MetadataImage, unstable: bool) -> Release {
+        let is_newer = image.feature_level(SHARE_VERSION) >= SHARE_DEAD_LETTERS
+            || image.feature_level(METADATA_VERSION) > MetadataVersion::highest(unstable).0;
+        if is_newer { Release::Kafka44 } else { Release::Kafka43 { unstable } }
+    }
+
+    /// The name, the lowest and the highest level of each feature. Every node supports those of Kafka 4.4.
+    pub fn features(self) -> Vec<(&'static str, i16, i16)> {
+        let (metadata_version, share_version) = match self {
+            Release::Kafka43 { unstable } => (MetadataVersion::highest(unstable), SHARE_DEAD_LETTERS - 1),
+            Release::Kafka44 => (MetadataVersion::NEWEST, SHARE_DEAD_LETTERS),
+        };
+        let mut all =
+            vec![(METADATA_VERSION, MetadataVersion::MINIMUM.0, metadata_version.0), (KRAFT_VERSION, 0, 1)];
+        let max = |feature: &Feature| if feature.name == SHARE_VERSION { share_version } else { feature.max };
+        all.extend(FEATURES.iter().map(|feature| (feature.name, 0, max(feature))));
+        all.sort();
+        all
+    }
 }
 
 /// The feature levels of a new cluster with this `metadata.version`, in the order in which Kafka writes them.
@@ -237,7 +267,8 @@ mod tests {
                 (found, _) => panic!("{text}: {found:?}"),
             }
         }
-        let (stable, unstable) = (supported_features(false), supported_features(true));
+        let (stable, unstable) =
+            (Release::Kafka43 { unstable: false }.features(), Release::Kafka43 { unstable: true }.features());
         let differing: Vec<_> = stable.iter().zip(&unstable).filter(|(one, other)| one != other).collect();
         assert_eq!(differing, [(&(METADATA_VERSION, 7, 30), &(METADATA_VERSION, 7, 31))]);
     }

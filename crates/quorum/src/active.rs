@@ -53,10 +53,6 @@ impl Quorum {
             Ok(outcome) => drop(self.append(outcome, turn)),
             Err(error) => return self.fail(error.to_string(), turn),
         }
-        let image = self.active.as_ref().map(|active| active.controller.image());
-        if let Some(Err(reason)) = image.map(|image| self.check_metadata_version(image)) {
-            return self.fail(reason, turn);
-        }
         // Register the local broker before starting the broker sessions. Otherwise a session would be started for the
         // stale registration from before this node restarted.
         self.register_local_broker(turn);

@@ -223,6 +223,9 @@ fn security_changes(request: &Request, response: &Response) -> Option<Vec<Change
 fn single_resource(request: &Request, response: &Response) -> (String, String) {
     match (request, response) {
         (Request::UnregisterBroker(request), _) => (format!("Broker:{}", request.broker_id), String::new()),
+        (Request::UnregisterController(request), _) => {
+            (format!("Controller:{}", request.controller_id), String::new())
+        }
         (Request::AddRaftVoter(request), _) => (format!("Voter:{}", request.voter_id), String::new()),
         (Request::RemoveRaftVoter(request), _) => (format!("Voter:{}", request.voter_id), String::new()),
         (Request::UpdateFeatures(request), _) => {

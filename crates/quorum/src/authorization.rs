@@ -8,14 +8,19 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use actor::authorizer::{Access, Authorizer, Client, Operation, Refusals, Resource, owner_of_configs};
-use metadata::image::{Acls, ConfigResource};
+use actor::requests::alter_configs::{LocallyAnsweredResource, add_local_answers};
+use metadata::configs::Properties;
+use metadata::image::{Acls, ConfigResource, MetadataImage};
 use protocol::messages as m;
-use protocol::{ApiKey, ErrorCode, Request, Response};
+use protocol::{ApiKey, ErrorCode, Request, Response, Str};
 use types::Offset;
 
 use super::refusals::refusal;
 use super::reply::Caller;
-use super::{Quorum, Turn, envelope, wire};
+use super::{Quorum, Turn, dead_letter_access, envelope, wire};
+
+/// The operation of IncrementalAlterConfigs that removes a config.
+const DELETE: i8 = 1;
 
 /// The sender of one request, with the ACLs that decide about it.
 #[derive(Debug)]
@@ -66,15 +71,19 @@ impl Quorum {
             Caller::ProducerIds(_) => unknown(),
         };
         let authorizer = self.node.settings.authorizer.clone().filter(|_| !caller.is_this_node());
-        let image = self.active.as_ref().map_or(self.loader.head(), |active| active.controller.image());
         Principal {
             name,
             address,
             api_key,
             authorizer,
-            acls: Arc::clone(&image.acls),
+            acls: Arc::clone(&self.newest_image().acls),
             refusals: Refusals::default(),
         }
+    }
+
+    /// The image that authorizes requests. That of the active controller has the changes that are not committed yet.
+    pub(super) fn newest_image(&self) -> &MetadataImage {
+        self.active.as_ref().map_or(self.loader.head(), |active| active.controller.image())
     }
 
     /// Notes the high watermark in the first successful fetch from a leader. This node's own high watermark says
@@ -138,7 +147,7 @@ pub(super) struct RefusedParts(Vec<Response>);
 impl RefusedParts {
     /// Removes from the request the topics and configs that the client may not create or change, and returns
     /// the errors for them.
-    pub fn take_from(request: &mut Request, principal: &Principal) -> RefusedParts {
+    pub fn take_from(request: &mut Request, principal: &Principal, image: &MetadataImage) -> RefusedParts {
         let mut refused = RefusedParts::default();
         let mut may_configure = |operation, resource_type, name: &str, part: &dyn Fn() -> Request| {
             let owner = owner_of_configs(resource_type, name);
@@ -189,7 +198,48 @@ impl RefusedParts {
             }),
             _ => {}
         }
+        refused.take_dead_letters(request, principal, image);
         refused
+    }
+
+    /// Removes the groups whose configs of dead letters the client may not set.
+    fn take_dead_letters(&mut self, request: &mut Request, principal: &Principal, image: &MetadataImage) {
+        let mut answers = Vec::new();
+        let mut keep =
+            |resource_type: i8, name: &Str, given: Vec<(&str, Option<&str>)>, kept: &Properties| {
+                let is_group = resource_type == ConfigResource::GROUP;
+                let error =
+                    is_group.then(|| dead_letter_access::check(principal, &given, kept).err()).flatten();
+                let is_allowed = error.is_none();
+                answers.extend((!is_allowed).then(|| LocallyAnsweredResource {
+                    resource_type,
+                    name: name.clone(),
+                    error,
+                }));
+                is_allowed
+            };
+        let response = match request {
+            Request::AlterConfigs(request) => {
+                request.resources.retain(|one| {
+                    let given = one.configs.iter().map(|config| (&*config.name, config.value.as_deref()));
+                    keep(one.resource_type, &one.resource_name, given.collect(), &Properties::new())
+                });
+                Response::AlterConfigs(Default::default())
+            }
+            Request::IncrementalAlterConfigs(request) => {
+                request.resources.retain(|one| {
+                    let given = one.configs.iter().map(|config| {
+                        (&*config.name, config.value.as_deref().filter(|_| config.config_operation != DELETE))
+                    });
+                    let kept =
+                        image.properties(&ConfigResource::new(one.resource_type, one.resource_name.clone()));
+                    keep(one.resource_type, &one.resource_name, given.collect(), kept)
+                });
+                Response::IncrementalAlterConfigs(Default::default())
+            }
+            _ => return,
+        };
+        self.0.extend((!answers.is_empty()).then(|| add_local_answers(response, answers)));
     }
 
     /// Merges the errors for the unauthorized parts of a request into `response`, which covers only the authorized
@@ -248,6 +298,7 @@ const fn cluster_operation(api_key: ApiKey) -> Option<Operation> {
         | ApiKey::UpdateFeatures
         | ApiKey::DescribeCluster
         | ApiKey::UnregisterBroker
+        | ApiKey::UnregisterController
         | ApiKey::AddRaftVoter
         | ApiKey::RemoveRaftVoter => Operation::Alter,
         ApiKey::AlterClientQuotas => Operation::AlterConfigs,

@@ -165,6 +165,68 @@ fn forwarded_requests_are_authorized_for_the_client_and_its_address() {
 }
 
 #[test]
+fn dead_letters_need_write_and_their_copies_need_alter_on_the_cluster() {
+    use ErrorCode::{
+        ClusterAuthorizationFailed as OnCluster, None as Allowed, TopicAuthorizationFailed as OnTopic,
+    };
+    use metadata::configs::group::{DEAD_LETTER_COPIES as COPIES, DEAD_LETTER_TOPIC as NAME};
+    let node = &mut started();
+    let set =
+        |node: &mut Node, config, value| first_error(&forward(node, &alteration(32, "g", config, value)));
+    let replace = |node: &mut Node, name: &str, value: &str| {
+        use m::alter_configs_request::{AlterConfigsResource, AlterableConfig};
+        let configs = vec![AlterableConfig { name: name.into(), value: Some(value.into()) }];
+        let resources = vec![AlterConfigsResource { resource_type: 32, resource_name: "g".into(), configs }];
+        first_error(&forward(node, &m::AlterConfigsRequest { resources, validate_only: false }.into()))
+    };
+    allow(node, Operation::AlterConfigs, (acl::GROUP, "g"));
+    assert_eq!([set(node, NAME, "dlq.a"), replace(node, NAME, "dlq.a")], [OnTopic; 2]);
+    allow(node, Operation::Write, (acl::TOPIC, "dlq.a"));
+    assert_eq!([set(node, NAME, " dlq.a "), replace(node, NAME, "dlq.a")], [Allowed; 2]);
+    assert_eq!([set(node, COPIES, " TRUE"), replace(node, COPIES, "true")], [OnCluster; 2]);
+
+    // The copies that a super user has switched on cannot be sent elsewhere, but they can be stopped.
+    assert_eq!(first_error(&ask(node, 1, alteration(32, "g", COPIES, "true"))), Allowed);
+    assert_eq!(set(node, NAME, "dlq.a"), OnCluster);
+    assert_eq!(
+        [set(node, "share.delivery.count.limit", "3"), set(node, NAME, ""), set(node, COPIES, "false")],
+        [Allowed; 3]
+    );
+    allow(node, Operation::Alter, CLUSTER);
+    assert_eq!(
+        [set(node, COPIES, "true"), set(node, NAME, "dlq.a"), set(node, NAME, "dlq.b")],
+        [Allowed, Allowed, OnTopic]
+    );
+}
+
+#[test]
+fn a_controller_is_unregistered_at_the_levels_of_kafka_4_4() {
+    let node = &mut started();
+    let unregistration = |controller_id| Request::from(m::UnregisterControllerRequest { controller_id });
+    let unregister = |node: &mut Node, id| first_error(&forward_as(node, &unregistration(id), &context(0)));
+    let is_listed = |node: &mut Node| {
+        let Response::ApiVersions(listed) = ask(node, 0, m::ApiVersionsRequest::default()) else { panic!() };
+        listed.api_keys.iter().any(|api| api.api_key == ApiKey::UnregisterController.code())
+    };
+    assert_eq!(unregister(node, 2), ErrorCode::ClusterAuthorizationFailed);
+    allow(node, Operation::Alter, CLUSTER);
+    assert_eq!((unregister(node, 2), is_listed(node)), (ErrorCode::UnsupportedVersion, false));
+    let update = m::update_features_request::FeatureUpdateKey {
+        feature: "metadata.version".into(),
+        max_version_level: 33,
+        ..Default::default()
+    };
+    let upgrade = m::UpdateFeaturesRequest { feature_updates: vec![update], ..Default::default() };
+    assert_eq!((first_error(&ask(node, 2, upgrade)), is_listed(node)), (ErrorCode::None, true));
+    let registration = m::ControllerRegistrationRequest { controller_id: 2, ..Default::default() };
+    assert_eq!(first_error(&ask(node, 0, registration)), ErrorCode::None);
+    assert_eq!(
+        [1, 2, 2].map(|id| unregister(node, id)),
+        [ErrorCode::InvalidRequest, ErrorCode::None, ErrorCode::ControllerIdNotRegistered]
+    );
+}
+
+#[test]
 fn only_the_refused_topics_are_not_created() {
     let node = &mut started();
     ["t", "v"].into_iter().for_each(|name| allow(node, Operation::Create, (acl::TOPIC, name)));

@@ -4,8 +4,6 @@ use std::sync::Arc;
 
 use actor::event::{ActorId, Effect, ShardId};
 use actor::message::Message;
-use metadata::features::{MetadataVersion, UNSTABLE_ENABLE};
-use metadata::image::MetadataImage;
 use raft::RaftLog;
 use types::Offset;
 
@@ -34,28 +32,8 @@ impl Quorum {
             if let Err(reason) = self.apply_next_batches() {
                 return self.fail(reason, turn);
             }
-            if self.applied >= self.committed_and_durable()
-                && let Err(reason) = self.check_metadata_version(self.loader.head())
-            {
-                return self.fail(reason, turn);
-            }
         }
         self.take_snapshot_if_due(turn);
-    }
-
-    /// Fails if the cluster's metadata.version is too high for this node. Kafka also fails if an earlier version in the
-    /// log was too high. Here only the current version counts.
-    pub(super) fn check_metadata_version(&self, image: &MetadataImage) -> Result<(), String> {
-        let highest = MetadataVersion::highest(self.config.bool(UNSTABLE_ENABLE));
-        match image.finalized_metadata_version() {
-            Some(version) if version > highest => Err(format!(
-                "the cluster has metadata.version {}, this node only supports versions {}-{} unless {UNSTABLE_ENABLE} is set",
-                version.0,
-                MetadataVersion::MINIMUM.0,
-                highest.0
-            )),
-            _ => Ok(()),
-        }
     }
 
     fn has_unpublished_deletion(&self) -> bool {

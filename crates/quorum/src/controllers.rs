@@ -86,7 +86,7 @@ impl Quorum {
         if let Request::Envelope(envelope) = &*request {
             return self.on_envelope(caller, envelope, turn);
         }
-        let refused = RefusedParts::take_from(&mut request, principal);
+        let refused = RefusedParts::take_from(&mut request, principal, self.newest_image());
         if let Some(response) = self.answer_locally(&request, &caller) {
             return self.answer(caller, refused.add_to(response), turn);
         }
@@ -161,6 +161,10 @@ impl Quorum {
             Request::UnregisterBroker(request) => {
                 let outcome = self.decide(turn, |c, _| c.unregister_broker(&request));
                 self.append_and_answer(outcome, caller, Response::UnregisterBroker, turn);
+            }
+            Request::UnregisterController(request) => {
+                let outcome = self.decide(turn, |c, _| c.unregister_controller(&request));
+                self.append_and_answer(outcome, caller, Response::UnregisterController, turn);
             }
             Request::AllocateProducerIds(request) => {
                 let outcome = self.decide(turn, |c, _| c.allocate_producer_ids(&request));
@@ -409,6 +413,7 @@ pub(super) fn refused_with(response: &Response, error: ErrorCode) -> Response {
         Response::ElectLeaders(reply) => reply.error_code = code,
         Response::UpdateFeatures(reply) => reply.error_code = code,
         Response::UnregisterBroker(reply) => reply.error_code = code,
+        Response::UnregisterController(reply) => reply.error_code = code,
         Response::AllocateProducerIds(reply) => reply.error_code = code,
         Response::BrokerRegistration(reply) => reply.error_code = code,
         Response::BrokerHeartbeat(reply) => reply.error_code = code,

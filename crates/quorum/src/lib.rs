@@ -14,6 +14,7 @@ mod controllers;
 mod dead_broker_detection;
 #[cfg(test)]
 mod dead_broker_detection_tests;
+mod dead_letter_access;
 mod delayed_answers;
 mod disk_reserve;
 mod early_credentials;

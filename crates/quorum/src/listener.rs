@@ -7,6 +7,7 @@ use actor::event::{ConnectionId, Effect};
 use actor::requests::describe_cluster::{EndpointType, refuse_endpoint_type};
 use actor::served_apis::{ListedFeatures, ServedApis};
 use bytes::Bytes;
+use metadata::features::Release;
 use protocol::messages::DescribeClusterRequest;
 use protocol::messages::describe_cluster_response::{DescribeClusterBroker, DescribeClusterResponse};
 use protocol::{ApiKey, ErrorCode, Listener, Request, Response, Str, Versions};
@@ -60,6 +61,7 @@ pub(crate) const SERVED: ServedApis = ServedApis::new(
         ApiKey::AddRaftVoter,
         ApiKey::RemoveRaftVoter,
         ApiKey::UpdateRaftVoter,
+        ApiKey::UnregisterController,
     ],
 );
 
@@ -76,9 +78,10 @@ impl Quorum {
     }
 
     fn start_calls(&mut self, id: ConnectionId, turn: &mut Turn<'_>) {
+        let served = self.served();
         while let Some(connection) = self.connections.get_mut(&id) {
             let image = self.early_credentials.as_ref().unwrap_or(self.loader.head());
-            let Some(next) = self.authenticator.next_call(turn, (id, connection), SERVED, image) else {
+            let Some(next) = self.authenticator.next_call(turn, (id, connection), served, image) else {
                 return;
             };
             let listener = self.node.listener(connection.listener);
@@ -106,7 +109,7 @@ impl Quorum {
     fn on_call(&mut self, caller: Caller, request: Request, turn: &mut Turn<'_>) {
         match request {
             Request::ApiVersions(request) => {
-                let response = SERVED.answer(&request, caller.version(), || self.listed_features());
+                let response = self.served().answer(&request, caller.version(), || self.listed_features());
                 self.answer(caller, response, turn);
             }
             request => self.on_controller_request(caller, Box::new(request), turn),
@@ -136,11 +139,15 @@ impl Quorum {
         }
     }
 
+    fn served(&self) -> ServedApis {
+        SERVED
+            .in_release(Release::of(self.loader.head(), self.node.settings.unstable_feature_versions_enable))
+    }
+
     fn listed_features(&self) -> ListedFeatures {
         let levels = self.loader.head().features.iter().map(|(name, level)| (name.clone(), *level));
         let kraft_version = (Str::from_static("kraft.version"), self.raft.quorum().kraft_version());
         ListedFeatures {
-            supported: self.supported_features(),
             finalized: levels.chain([kraft_version]).collect(),
             finalized_epoch: self.applied.0 - 1,
         }

@@ -135,6 +135,11 @@ fn other_refusal(request: &Request, error_code: i16, text: impl Fn() -> Option<S
             error_message,
             ..Default::default()
         }),
+        Request::UnregisterController(_) => Response::UnregisterController(m::UnregisterControllerResponse {
+            error_code,
+            error_message,
+            ..Default::default()
+        }),
         Request::AllocateProducerIds(_) => {
             Response::AllocateProducerIds(m::AllocateProducerIdsResponse { error_code, ..Default::default() })
         }
@@ -264,6 +269,7 @@ pub(super) fn says_not_controller(response: &Response) -> bool {
         Response::ListPartitionReassignments(r) => r.error_code == not_controller,
         Response::UpdateFeatures(r) => r.error_code == not_controller,
         Response::UnregisterBroker(r) => r.error_code == not_controller,
+        Response::UnregisterController(r) => r.error_code == not_controller,
         Response::AllocateProducerIds(r) => r.error_code == not_controller,
         Response::AlterPartition(r) => r.error_code == not_controller,
         Response::AssignReplicasToDirs(r) => r.error_code == not_controller,

@@ -1,7 +1,7 @@
 //! Builds the requests in which this node describes itself to the active controller: broker registration, broker
 //! heartbeat and controller registration.
 
-use metadata::features::{UNSTABLE_ENABLE, supported_features};
+use metadata::features::Release;
 use protocol::Str;
 use protocol::messages::broker_registration_request::{Feature, Listener};
 use protocol::messages::{BrokerHeartbeatRequest, BrokerRegistrationRequest, ControllerRegistrationRequest};
@@ -28,17 +28,12 @@ impl Quorum {
             cluster_id: Str::from(&*self.node.cluster_id),
             incarnation_id: self.incarnation_id,
             listeners: self.node.listeners.iter().filter(|one| !one.is_controller).map(listener).collect(),
-            features: self.supported_features().into_iter().map(feature).collect(),
+            features: Release::Kafka44.features().into_iter().map(feature).collect(),
             rack: self.node.rack.as_deref().map(Str::from),
             is_migrating_zk_broker: false,
             log_dirs,
             previous_broker_epoch: self.local_broker.previous_epoch(),
         }
-    }
-
-    /// Name, lowest and highest supported level of each feature.
-    pub(super) fn supported_features(&self) -> Vec<(&'static str, i16, i16)> {
-        supported_features(self.config.bool(UNSTABLE_ENABLE))
     }
 
     /// Builds a heartbeat request for this node's broker.
@@ -72,7 +67,7 @@ impl Quorum {
             incarnation_id: self.incarnation_id,
             zk_migration_ready: false,
             listeners: self.node.listeners.iter().filter(|one| one.is_controller).map(listener).collect(),
-            features: self.supported_features().into_iter().map(feature).collect(),
+            features: Release::Kafka44.features().into_iter().map(feature).collect(),
         }
     }
 

@@ -522,14 +522,6 @@ fn a_vote_that_cannot_be_written_is_not_sent() {
     assert!(!effects.iter().any(|effect| matches!(effect, Effect::Reply { .. })), "{effects:?}");
 }
 
-#[test]
-#[should_panic(expected = "the cluster has metadata.version 31, this node only supports versions 7-30")]
-fn a_node_stops_if_it_does_not_support_the_clusters_metadata_version() {
-    let file_system = Arc::new(MemoryFileSystem::new(1));
-    format_at(&*file_system, true, MetadataVersion::MAXIMUM);
-    Node::start(&file_system, 1, 1000);
-}
-
 /// A node that votes in a new epoch persists the epoch and the vote in a single write.
 #[test]
 fn a_vote_in_a_new_epoch_is_one_write() {

@@ -96,6 +96,7 @@ impl SharePartition {
             if let Some(range) = ranges.peek().filter(|_| status.deliveries == 0) {
                 status.first_delivery = range.first_offset..range.last_offset + 1;
             }
+            self.redeliveries += if status.deliveries > 0 { part.end.abs_diff(part.start) } else { 0 };
             status.deliveries = status.deliveries.saturating_add(1);
             status.state = State::Acquired { member: member_id.clone(), until_us };
             self.spans.set(part, status);

@@ -21,6 +21,6 @@ mod unwritten;
 
 pub use acknowledge::{AcknowledgeType, Acknowledgement, Refusal};
 pub use acquire::{Batch, Demand, Log};
-pub use partition::{DeadLetter, SharePartition, Sizes};
+pub use partition::{DeadLetter, Holder, SharePartition, Sizes, has_dead_letters};
 pub use settings::Settings;
 pub use unwritten::{StateWrite, Version};

@@ -1,8 +1,11 @@
 //! The share partition: how it is loaded and stored, and what happens to records without a request of their consumer.
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use platform::{Planted, is_planted};
+use protocol::Str;
 use protocol::records::share::share_update_value::StateBatch;
 
 use crate::settings::Settings;
@@ -15,6 +18,15 @@ pub struct SharePartition {
     pub settings: Settings,
     pub(crate) spans: Spans,
     pub(crate) unwritten: Unwritten,
+    pub(crate) redeliveries: u64,
+}
+
+/// A member with the number of records that it holds, and how many of them were delivered before.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Holder {
+    pub member: Str,
+    pub acquired: i64,
+    pub redelivered: i64,
 }
 
 /// A record that the group has given up, and that waits for its dead letter.
@@ -35,6 +47,11 @@ pub struct Sizes {
     pub complete: i64,
 }
 
+/// Whether a stored state has records that wait for their dead letters.
+pub fn has_dead_letters(batches: &[StateBatch]) -> bool {
+    batches.iter().any(|batch| batch.delivery_state == ARCHIVING)
+}
+
 impl SharePartition {
     /// Restores a share partition from its stored state. Offsets between the batches have never been acknowledged or
     /// released. The time of a release is not stored, so its delay starts again.
@@ -45,7 +62,8 @@ impl SharePartition {
         now_us: u64,
     ) -> SharePartition {
         let spans = Spans::starting_at(start_offset.max(0));
-        let mut partition = SharePartition { settings, spans, unwritten: Unwritten::default() };
+        let mut partition =
+            SharePartition { settings, spans, unwritten: Unwritten::default(), redeliveries: 0 };
         for batch in batches {
             let range = batch.first_offset.max(0)..batch.last_offset.saturating_add(1);
             let deliveries = batch.delivery_count.max(0);
@@ -77,6 +95,26 @@ impl SharePartition {
             delayed: spans.delayed_count,
             complete: spans.complete_count,
         }
+    }
+
+    /// The deliveries since `load` that were not the first of their record.
+    pub fn redeliveries(&self) -> u64 {
+        self.redeliveries
+    }
+
+    /// The members that hold records, beginning with the one that holds most.
+    pub fn holders(&self) -> Vec<Holder> {
+        let mut by_member = BTreeMap::new();
+        for (range, status) in self.spans.within(0..i64::MAX) {
+            let State::Acquired { member, .. } = &status.state else { continue };
+            let new = || Holder { member: member.clone(), acquired: 0, redelivered: 0 };
+            let holder = by_member.entry(member).or_insert_with(new);
+            holder.acquired += range.end - range.start;
+            holder.redelivered += if status.deliveries > 1 { range.end - range.start } else { 0 };
+        }
+        let mut holders: Vec<Holder> = by_member.into_values().collect();
+        holders.sort_by_key(|holder| Reverse(holder.acquired));
+        holders
     }
 
     /// Whether the stored state says everything, so that the share partition can be dropped and loaded again.

@@ -2,9 +2,8 @@
 
 use actor::call::Call;
 use actor::served_apis::ListedFeatures;
-use metadata::features::supported_features;
-use protocol::messages::api_versions_request::ApiVersionsRequest;
-use protocol::{ApiKey, Response, Str};
+use protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
+use protocol::{ApiKey, ErrorCode, Response, Str};
 
 use crate::dispatch::served_with;
 use crate::shard::{Answer, Shard};
@@ -19,8 +18,16 @@ pub(crate) fn handle(shard: &mut Shard, call: &Call, request: &ApiVersionsReques
     {
         connection.software = Some(Box::new((name.detached(), version.detached())));
     }
+    // The client's metadata names another node for this address (KIP-1242).
+    if let Some(cluster_id) = request.cluster_id.as_deref().filter(|_| request.node_id != -1)
+        && (cluster_id, request.node_id) != (&*shard.node.cluster_id, shard.node.node_id.0)
+    {
+        let error_code = ErrorCode::RebootstrapRequired.code();
+        return Response::ApiVersions(ApiVersionsResponse { error_code, ..Default::default() }).into();
+    }
     let mut response =
-        served_with(&shard.node.settings).answer(request, call.api_version, || features(shard));
+        served_with(&shard.node.settings, shard.cluster.release)
+            .answer(request, call.api_version, || features(shard));
     // Hide the telemetry APIs unless the operator collects client metrics, as Kafka does.
     if !shard.node.settings.offers_telemetry
         && let Response::ApiVersions(listed) = &mut response
@@ -32,9 +39,9 @@ pub(crate) fn handle(shard: &mut Shard, call: &Call, request: &ApiVersionsReques
 }
 
 fn features(shard: &Shard) -> ListedFeatures {
-    let supported = supported_features(shard.node.settings.unstable_feature_versions_enable);
+    let supported = shard.cluster.release.features();
     let level_of = shard.cluster.finalized_features();
     let finalized =
         supported.iter().filter_map(|&(name, ..)| Some((Str::from_static(name), level_of(name)?))).collect();
-    ListedFeatures { supported, finalized, finalized_epoch: shard.cluster.offset() }
+    ListedFeatures { finalized, finalized_epoch: shard.cluster.offset() }
 }

@@ -154,6 +154,9 @@ pub(crate) fn merge(response: &mut Response, part: Response) {
             all.transaction_states.extend(part.transaction_states);
             keep_first_error(&mut all.error_code, part.error_code);
         }
+        (Response::DescribeConfigs(all), Response::DescribeConfigs(part)) => {
+            crate::shares::activity::merge(all, part)
+        }
         (whole, part) => *whole = part,
     }
 }

@@ -9,7 +9,8 @@ use metadata::configs::topic::validate_name;
 use protocol::messages::streams_group_describe_response::DescribedGroup;
 use protocol::messages::{
     StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, StreamsGroupHeartbeatRequest,
-    StreamsGroupHeartbeatResponse,
+    StreamsGroupHeartbeatResponse, StreamsGroupTopologyDescriptionUpdateRequest,
+    StreamsGroupTopologyDescriptionUpdateResponse,
 };
 use protocol::{ErrorCode, Response, Str};
 
@@ -90,6 +91,25 @@ pub(crate) fn describe(
     let of_group = |id: &Str| StreamsGroupDescribeRequest { group_ids: vec![id.clone()], ..request };
     let requests = request.group_ids.iter().map(|id| (id.clone(), of_group(id).into())).collect();
     split(shard, turn, call, Response::StreamsGroupDescribe(Default::default()), requests)
+}
+
+/// Kafka stores the description of a topology (KIP-1331) only with a Java plugin. This is its answer without one.
+pub(crate) fn update_description(
+    shard: &Shard,
+    call: &Call,
+    request: &StreamsGroupTopologyDescriptionUpdateRequest,
+) -> Answer {
+    let (error, message) = match shard.authorize(call, Operation::Read, Resource::Group(&request.group_id)) {
+        Ok(()) => (
+            ErrorCode::UnsupportedVersion,
+            "The broker has no streams group topology description plugin configured.",
+        ),
+        Err(error) => (error, error.message()),
+    };
+    let (error_code, error_message) = (error.code(), Some(Str::from_static(message)));
+    let response =
+        StreamsGroupTopologyDescriptionUpdateResponse { error_code, error_message, ..Default::default() };
+    Response::StreamsGroupTopologyDescriptionUpdate(response).into()
 }
 
 /// Hides each group whose topology has a topic that the client may not describe.

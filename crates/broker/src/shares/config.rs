@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use actor::event::Level;
 use metadata::configs::Properties;
+use metadata::configs::group::{DEAD_LETTER_COPIES, DEAD_LETTER_TOPIC};
 use metadata::features::{SHARE_DEAD_LETTERS, SHARE_VERSION};
 use metadata::image::{ConfigResource, MetadataImage};
 use protocol::Str;
@@ -13,7 +14,6 @@ use crate::cluster::Cluster;
 use crate::shard::{Shard, Turn};
 
 const ASSIGNORS: &str = "group.share.assignors";
-const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
 
 /// `share.auto.offset.reset`: where a group begins in a partition that it has never read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -54,6 +54,10 @@ impl ShareGroups {
         }
     }
 
+    pub fn with_dead_letters(&self) -> impl Iterator<Item = &Str> {
+        self.by_group.iter().filter(|(_, config)| config.dead_letter_topic.is_some()).map(|(group, _)| group)
+    }
+
     pub fn of(&self, group: &str) -> &ShareGroupConfig {
         self.by_group.get(group).unwrap_or(&self.defaults)
     }
@@ -86,7 +90,7 @@ fn read_group(cluster: &Cluster, own: &Properties) -> ShareGroupConfig {
         start: text("share.auto.offset.reset").map_or(Start::Latest, parse_start),
         reads_committed: text("share.isolation.level") == Some("read_committed"),
         dead_letter_topic: dead_letter_topic.map(Str::from),
-        copies_records: flag("errors.deadletterqueue.copy.record.enable").unwrap_or(false),
+        copies_records: flag(DEAD_LETTER_COPIES).unwrap_or(false),
     }
 }
 

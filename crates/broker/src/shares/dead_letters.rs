@@ -52,6 +52,12 @@ pub(super) struct Letter {
     has_copy: bool,
 }
 
+impl Letter {
+    pub fn offset(self) -> i64 {
+        self.record.offset
+    }
+}
+
 impl Shard {
     /// Plans or begins the next round of a queue, if it has no letters in flight.
     pub(super) fn send_dead_letters(&mut self, turn: &mut Turn, id: QueueId) {

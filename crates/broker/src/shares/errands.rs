@@ -33,7 +33,8 @@ const PATIENCE_MS: i64 = 10_000;
 /// How long the leader of a dead letter's partition may wait for its followers.
 const PRODUCE_TIMEOUT_MS: i32 = 5_000;
 /// A request names one group, and a connection has one request at a time. So groups are spread over several
-/// connections, which have the lanes from `FIRST_LANE` on.
+/// connections, which have the lanes from `FIRST_LANE` on. Dead letters have as many further lanes: a request has only one
+/// letter for a partition, and acknowledgements must not wait behind it.
 const FIRST_LANE: u8 = 8;
 const LANES: u8 = 8;
 const LATEST: i64 = -1;
@@ -52,12 +53,13 @@ pub(super) enum Purpose {
     Load(QueueId),
     Store(QueueId),
     DeadLetter(QueueId, Letter),
+    Search,
     Task(WorkId),
     Describe(WorkId, Place),
 }
 
 pub(super) struct Errand {
-    group: Str,
+    pub group: Str,
     pub partition: TopicIdPartition,
     pub ask: Ask,
     pub purpose: Purpose,
@@ -310,7 +312,10 @@ impl Shard {
                 self.send_part(turn, shard_of(&target, self.node.shards), id, part);
             }
             Some((leader, _)) => {
-                let lane = FIRST_LANE + coordinator::group::string_hash(&errand.group) as u8 % LANES;
+                let lane = match errand.purpose {
+                    Purpose::DeadLetter(_, letter) => FIRST_LANE + LANES + letter.offset() as u8 % LANES,
+                    _ => FIRST_LANE + coordinator::group::string_hash(&errand.group) as u8 % LANES,
+                };
                 let new = || Channel::new(&self.node, "share-groups", lane, self.random.clone());
                 self.shares.errands.channels.entry(lane).or_insert_with(new).push(leader, errand);
             }

@@ -6,6 +6,7 @@
 //! turn. All of this is empty on a shard without share groups.
 
 mod acknowledge;
+pub(crate) mod activity;
 pub(crate) mod calls;
 pub(crate) mod config;
 mod dead_letters;
@@ -16,6 +17,7 @@ mod queue;
 mod queues;
 mod reader;
 mod responses;
+mod search;
 pub(crate) mod sessions;
 mod tasks;
 
@@ -38,6 +40,7 @@ pub(crate) struct Shares {
     calls: calls::Calls,
     fetches: fetch::WaitingParts,
     acknowledgements: acknowledge::WaitingParts,
+    search: search::Search,
     tasks: tasks::Tasks,
     descriptions: offsets::Descriptions,
 }
@@ -59,6 +62,7 @@ impl Shares {
             self.queues.next_deadline(),
             self.errands.next_deadline(),
             self.fetches.next_deadline(),
+            self.search.can_continue().then_some(0),
             self.sessions.refused.next_deadline(),
         ];
         deadlines.into_iter().flatten().min()
@@ -99,6 +103,7 @@ impl Shard {
             Purpose::Load(queue) => self.on_queue_read(turn, queue, errand.outcome),
             Purpose::Store(queue) => self.on_queue_written(turn, queue, &errand.outcome),
             Purpose::DeadLetter(queue, letter) => self.on_dead_letter_sent(turn, queue, letter, errand),
+            Purpose::Search => self.on_state_searched(turn, &errand),
             Purpose::Task(task) => self.on_task_errand_done(turn, task, &errand),
             Purpose::Describe(description, place) => {
                 self.on_offset_described(turn, description, place, errand)
@@ -111,6 +116,7 @@ impl Shard {
         self.shares.queues.on_tick(turn.now.monotonic_us);
         // A fetch that ends now gets the records that have become available by now.
         self.run_queues(turn);
+        self.continue_search(turn);
         self.expire_share_fetches(turn);
         self.answer_refused_sessions(turn);
     }

@@ -1,5 +1,5 @@
 //! A queue is a share partition that this shard leads, with the requests that wait for it. This file has its life: the
-//! first fetch creates it, it reads its state from the share coordinator and writes its changes there, and it ends
+//! first fetch or the `search` creates it, it reads its state from the share coordinator and writes its changes there, and it ends
 //! when the leadership ends or when its last session has ended and nothing is left to do.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -55,6 +55,8 @@ pub(super) struct Queue {
     /// The waiting parts with acknowledgements, each with the version that must be stored.
     pub acknowledgements: VecDeque<(Version, WorkId)>,
     pub letters: Letters,
+    /// True while a queue that the search has created reads its state.
+    is_searched: bool,
     /// The next three are in monotonic microseconds.
     pub timer_us: Option<u64>,
     next_write_us: u64,
@@ -117,13 +119,16 @@ impl Queue {
 
     fn read(&mut self, turn: &Turn, id: QueueId) -> Errand {
         self.phase = Phase::Reading;
-        self.errand(turn, Operation::Read { leader_epoch: self.leader_epoch }, Purpose::Load(id))
+        let read = Operation::Read { leader_epoch: self.leader_epoch };
+        // A queue that has its records only needs to know whether the state is still the same one.
+        self.errand(turn, if self.records.is_some() { Operation::Summarize } else { read }, Purpose::Load(id))
     }
 
     /// Moves on as far as the time and the log allow.
     fn advance(&mut self, partition: &mut Partition, now: Time) -> Result<(), ErrorCode> {
         self.check_leader(partition)?;
         if self.phase == Phase::Choosing
+            && !self.members.is_empty()
             && self.records.is_none()
             && partition.replica.has_reached_epoch_start()
         {
@@ -160,7 +165,7 @@ impl Queue {
         let is_done = |records: &SharePartition| {
             records.is_at_rest() && (self.kept_until_us <= now_us || records.sizes().spans == 0)
         };
-        self.members.is_empty() && self.records.as_ref().is_none_or(is_done)
+        self.members.is_empty() && self.records.as_ref().map_or(!self.is_searched, is_done)
     }
 
     fn next_deadline(&self, now_us: u64) -> Option<u64> {
@@ -190,6 +195,38 @@ impl Shard {
         if self.shares.config.is_enabled { Ok(partition) } else { Err(ErrorCode::NotLeaderOrFollower) }
     }
 
+    /// Creates a queue, which begins to read its state.
+    pub(super) fn create_queue(
+        &mut self,
+        turn: &Turn,
+        group: &Str,
+        partition: &TopicIdPartition,
+        is_searched: bool,
+    ) -> Result<QueueId, ErrorCode> {
+        let leader_epoch = self.shared_partition(partition)?.replica.leader_epoch.0;
+        let id = self.shares.queues.insert(Queue {
+            group: group.clone(),
+            id: *partition,
+            config: self.shares.config.of(group).clone(),
+            leader_epoch,
+            state_epoch: 0,
+            phase: Phase::Reading,
+            records: None,
+            headers: Headers::default(),
+            members: BTreeMap::new(),
+            fetches: BTreeSet::new(),
+            acknowledgements: VecDeque::new(),
+            letters: Letters::default(),
+            is_searched,
+            timer_us: None,
+            next_write_us: 0,
+            kept_until_us: 0,
+            lock_timeouts: 0,
+        });
+        self.shares.errands.push(self.shares.queues.get(id).expect("inserted above").read(turn, id));
+        Ok(id)
+    }
+
     /// Finds or creates the queue from which a session of shard `from` fetches.
     pub(super) fn join_queue(
         &mut self,
@@ -198,35 +235,24 @@ impl Shard {
         session: &ShareSessionKey,
         partition: &TopicIdPartition,
     ) -> Result<QueueId, ErrorCode> {
-        let leader_epoch = self.shared_partition(partition)?.replica.leader_epoch.0;
+        self.shared_partition(partition)?;
         let queues = &mut self.shares.queues;
-        let found = queues.find(partition, &session.group);
-        let id = found.unwrap_or_else(|| {
-            queues.insert(Queue {
-                group: session.group.clone(),
-                id: *partition,
-                config: self.shares.config.of(&session.group).clone(),
-                leader_epoch,
-                state_epoch: 0,
-                phase: Phase::Reading,
-                records: None,
-                headers: Headers::default(),
-                members: BTreeMap::new(),
-                fetches: BTreeSet::new(),
-                acknowledgements: VecDeque::new(),
-                letters: Letters::default(),
-                timer_us: None,
-                next_write_us: 0,
-                kept_until_us: 0,
-                lock_timeouts: 0,
-            })
-        });
-        let queue = queues.get(id).expect("found or inserted above");
-        // While a queue has no sessions, an administrator can reset or delete its state. So it reads the state again.
-        if found.is_none() || (queue.members.is_empty() && queue.phase == Phase::Serving) {
+        let id = match queues.find(partition, &session.group) {
+            Some(id) if queues.get(id).is_some_and(|queue| !queue.is_searched) => id,
+            searched => {
+                searched.and_then(|id| queues.remove(id));
+                self.create_queue(turn, &session.group, partition, false)?
+            }
+        };
+        let queue = self.shares.queues.get(id).expect("found or created above");
+        let sender = (from, session.connection);
+        // An administrator may have reset or deleted the state of the empty group, which does not end the session of a
+        // consumer that hangs. So each new session has the queue check its state.
+        if queue.members.insert(session.member.clone(), sender) != Some(sender)
+            && queue.phase == Phase::Serving
+        {
             self.shares.errands.push(queue.read(turn, id));
         }
-        queue.members.insert(session.member.clone(), (from, session.connection));
         Ok(id)
     }
 
@@ -282,15 +308,28 @@ impl Shard {
             self.shares.errands.push(write);
         }
         if queue.is_unused(now_us) {
-            return Err(ErrorCode::NotLeaderOrFollower);
+            // The search skips a partition with a queue, so it takes over from one that has not seen its state.
+            if queue.records.is_none() {
+                return Err(ErrorCode::NotLeaderOrFollower);
+            }
+            self.drop_queue(turn, id, ErrorCode::NotLeaderOrFollower);
+            return Ok(());
         }
         let deadline_us = if has_more { Some(0) } else { queue.next_deadline(now_us) };
         self.shares.queues.schedule(id, deadline_us);
         Ok(())
     }
 
-    /// Drops a queue. The requests that wait for it get the error.
+    /// Drops a queue whose stored state may still have dead letters.
     fn end_queue(&mut self, turn: &mut Turn, id: QueueId, error: ErrorCode) {
+        if let Some(partition) = self.shares.queues.get(id).map(|queue| queue.id) {
+            self.drop_queue(turn, id, error);
+            self.search_dead_letters(partition);
+        }
+    }
+
+    /// Drops a queue. The requests that wait for it get the error.
+    fn drop_queue(&mut self, turn: &mut Turn, id: QueueId, error: ErrorCode) {
         let Some(queue) = self.shares.queues.remove(id) else { return };
         for (_, part) in queue.acknowledgements {
             self.settle_acknowledgements(turn, part, queue.id, Err((error, error.message())));
@@ -307,7 +346,7 @@ impl Shard {
             (ErrorCode::None, Some(_)) if is_same => queue.phase = Phase::Serving,
             (ErrorCode::None, Some(_)) => self.end_queue(turn, id, ErrorCode::NotLeaderOrFollower),
             (ErrorCode::None, None) => {
-                queue.state_epoch = stored.state_epoch;
+                (queue.state_epoch, queue.is_searched) = (stored.state_epoch, false);
                 queue.phase = if stored.start_offset < 0 { Phase::Choosing } else { Phase::Serving };
                 let (settings, now_us) = (queue.config.settings, turn.now.monotonic_us);
                 queue.records = (stored.start_offset >= 0)

@@ -175,7 +175,7 @@ impl Coordinator for GroupCoordinator {
                 Some(&request.group_id)
             }
             Command::StreamsGroupDescribe(request) => {
-                streams::describe(groups, caller.token, &request.group_ids, &mut turn);
+                streams::describe(groups, caller.token, request, &mut turn);
                 None
             }
             Command::ConsumerGroupHeartbeat(request) => {

@@ -3,7 +3,7 @@
 
 #![allow(dead_code)]
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use coordinator::group::*;
@@ -84,6 +84,8 @@ pub struct Driver {
     /// The replies that the test has not taken yet.
     pub replies: Vec<(Token, Response)>,
     pub writes: Vec<Write>,
+    /// The tasks of share groups that the test has not finished yet.
+    pub tasks: Vec<ShareTask>,
     /// How many replies each token has received.
     pub answered: BTreeMap<u64, usize>,
 }
@@ -110,6 +112,7 @@ impl Driver {
             next_token: 1,
             replies: Vec::new(),
             writes: Vec::new(),
+            tasks: Vec::new(),
             answered: BTreeMap::new(),
         };
         driver.turn(|coordinator, context, effects| coordinator.on_loaded(context, effects));
@@ -138,6 +141,7 @@ impl Driver {
             *self.answered.entry(token.0).or_insert(0) += 1;
         }
         self.replies.append(&mut effects.replies);
+        self.tasks.append(&mut effects.messages);
         self.writes.extend(effects.writes.iter().cloned());
         self.held.extend(effects.writes);
         while !self.hold && !self.held.is_empty() {
@@ -183,6 +187,15 @@ impl Driver {
     pub fn fail_last(&mut self, error: ErrorCode) {
         let Some(write) = self.held.pop_back() else { return };
         self.turn(|coordinator, context, effects| coordinator.on_failed(write.id, error, context, effects));
+    }
+
+    /// Ends the oldest task of a share group. All its operations get this error code.
+    pub fn finish_task(&mut self, error: ErrorCode) {
+        let ShareTask { group, operations, .. } = self.tasks.remove(0);
+        let results: Vec<_> = operations.iter().map(|(id, _)| (*id, error)).collect();
+        self.turn(|coordinator, context, effects| {
+            coordinator.on_share_task_done(&group, &results, context, effects)
+        });
     }
 
     pub fn marker(&mut self, producer: i64, commit: bool) {
@@ -239,6 +252,7 @@ impl Driver {
             coordinator.abandon(ErrorCode::NotCoordinator, context, effects)
         });
         self.held.clear();
+        self.tasks.clear();
         self.coordinator = GroupCoordinator::default();
         for entry in &self.log {
             match entry {
@@ -247,6 +261,14 @@ impl Driver {
             }
         }
         self.turn(|coordinator, context, effects| coordinator.on_loaded(context, effects));
+    }
+
+    /// Keeps only the last record of each key, and removes the tombstones.
+    pub fn compact(&mut self) {
+        let mut seen = BTreeSet::new();
+        self.log.reverse();
+        self.log.retain(|entry| matches!(entry, Entry::Record(one) if seen.insert(one.key.clone()) && one.value.is_some()));
+        self.log.reverse();
     }
 
     pub fn take_replies(&mut self) -> Vec<(Token, Response)> {

@@ -5,6 +5,11 @@ use super::error::ConfigError;
 use super::registry::{Scope, lookup};
 use super::value::split_list;
 
+/// The config with a share group's topic for dead letters.
+pub const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
+/// The config that puts a copy of its record into each dead letter.
+pub const DEAD_LETTER_COPIES: &str = "errors.deadletterqueue.copy.record.enable";
+
 /// The broker config that supplies the default for a group config, if there is one.
 pub fn broker_synonym(name: &str) -> Option<String> {
     let broker_name = format!("group.{name}");
@@ -41,7 +46,7 @@ pub fn validate(
             return Err(ConfigError::about(name, format!("{name} must be less than or equal to {most}")));
         }
     }
-    let name = "errors.deadletterqueue.topic.name";
+    let name = DEAD_LETTER_TOPIC;
     if let Some(topic) = properties.get(name).map(|text| text.trim()).filter(|topic| !topic.is_empty())
         && (topic.starts_with("__") || super::topic::validate_name(topic).is_err())
     {

@@ -114,7 +114,14 @@ mod tests {
                 Ok(()) => ("ok", String::new()),
                 Err(Refusal::InvalidRequest(message)) => ("InvalidRequestException", message),
                 Err(Refusal::InvalidTopic(message)) => ("InvalidTopicException", message),
-                Err(Refusal::InvalidConfig(message)) => ("config", message),
+                // Kafka's message gets advice that only applies here.
+                Err(Refusal::InvalidConfig(message)) => (
+                    "config",
+                    message.replace(
+                        " Barnabas does not support tiered storage: remove remote.storage.enable.",
+                        "",
+                    ),
+                ),
             };
             let kind = match fields[3] {
                 "ConfigException" | "InvalidConfigurationException" => "config",

@@ -1,7 +1,11 @@
-//! UnregisterBroker. The broker may still be running; its requests then fail because its epoch is stale.
+//! UnregisterBroker and UnregisterController (KIP-1312). A broker may still be running; its requests then fail because
+//! its epoch is stale.
 
-use protocol::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
-use protocol::records::metadata::{MetadataRecord, UnregisterBrokerRecord};
+use protocol::messages::{
+    UnregisterBrokerRequest, UnregisterBrokerResponse, UnregisterControllerRequest,
+    UnregisterControllerResponse,
+};
+use protocol::records::metadata::{MetadataRecord, UnregisterBrokerRecord, UnregisterControllerRecord};
 use protocol::{ErrorCode, Str};
 
 use super::broker_events::RemovalReason;
@@ -22,5 +26,34 @@ impl Controller {
             broker_epoch: broker.epoch,
         }));
         Outcome::splittable(records, response)
+    }
+
+    /// Forgets a controller's registration. This does not change the voters.
+    pub fn unregister_controller(
+        &self,
+        request: &UnregisterControllerRequest,
+    ) -> Outcome<UnregisterControllerResponse> {
+        let controller_id = request.controller_id;
+        let (error, message) = if controller_id == self.config.node_id {
+            (ErrorCode::InvalidRequest, "Controller cannot unregister itself while it is active.".to_owned())
+        } else if !self.metadata_version().supports_controller_unregistration() {
+            (
+                ErrorCode::UnsupportedVersion,
+                "The current MetadataVersion is too old to support controller unregistration.".to_owned(),
+            )
+        } else if !self.image().cluster.controllers.contains_key(&controller_id) {
+            (
+                ErrorCode::ControllerIdNotRegistered,
+                format!("Controller ID {controller_id} is not currently registered."),
+            )
+        } else {
+            let record = MetadataRecord::UnregisterController(UnregisterControllerRecord { controller_id });
+            return Outcome::atomic(vec![record], UnregisterControllerResponse::default());
+        };
+        Outcome::without_records(UnregisterControllerResponse {
+            error_code: error.code(),
+            error_message: Some(message.into()),
+            ..Default::default()
+        })
     }
 }

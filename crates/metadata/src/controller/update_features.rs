@@ -7,8 +7,8 @@ use protocol::{ErrorCode, Str};
 
 use super::{ApiError, Controller, Outcome};
 use crate::features::{
-    ELIGIBLE_LEADER_REPLICAS_VERSION, FEATURES, KRAFT_VERSION, METADATA_VERSION, MetadataVersion,
-    UNSTABLE_ENABLE, supported_features,
+    ELIGIBLE_LEADER_REPLICAS_VERSION, FEATURES, KRAFT_VERSION, METADATA_VERSION, MetadataVersion, Release,
+    UNSTABLE_ENABLE,
 };
 use crate::image::ConfigResource;
 
@@ -169,9 +169,11 @@ impl Controller {
     /// The reason why a node of the cluster does not support this level. `None` if all nodes support it.
     fn unsupported(&self, name: &str, level: i16) -> Option<String> {
         let node = self.config.node_id;
-        let own = supported_features(self.config.file.bool(UNSTABLE_ENABLE));
-        let own = own.into_iter().find(|(feature, ..)| *feature == name);
-        match own {
+        let range = |release: Release| release.features().into_iter().find(|(feature, ..)| *feature == name);
+        // An upgrade to a level that only Kafka 4.4 has makes the cluster one of that release.
+        let above_4_3 = range(Release::Kafka43 { unstable: true }).is_some_and(|(.., most)| level > most);
+        let newest = range(Release::Kafka44).filter(|(.., most)| above_4_3 && level <= *most);
+        match newest.or_else(|| range(Release::of(self.image(), self.config.file.bool(UNSTABLE_ENABLE)))) {
             None => return Some(format!("Local controller {node} does not support this feature.")),
             Some((_, least, most))
                 if !(least..=most).contains(&level) && (level != 0 || name == METADATA_VERSION) =>

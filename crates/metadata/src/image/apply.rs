@@ -293,7 +293,7 @@ impl MetadataImage {
             // `kraft.version` is not part of the image, because the quorum stores it in its own records.
             return Ok(());
         }
-        let known = MetadataVersion::MINIMUM.0..=MetadataVersion::MAXIMUM.0;
+        let known = MetadataVersion::MINIMUM.0..=MetadataVersion::NEWEST.0;
         if level < 0 || (name == METADATA_VERSION && !known.contains(&level)) {
             return Err(refuse());
         }

@@ -8,7 +8,7 @@ use metadata::configs::StaticConfig;
 use metadata::controller::{
     Context, Controller, ControllerConfig, Outcome, TopicPermissions, bootstrap_records,
 };
-use metadata::features::{MetadataVersion, record_version, supported_features};
+use metadata::features::{MetadataVersion, Release, record_version};
 use metadata::image::{Loader, MetadataImage};
 use platform::Random;
 use protocol::Str;
@@ -130,7 +130,7 @@ impl Harness {
             broker_id: id,
             cluster_id: Str::from("4L6g3nShT-eMCtK--X86sw"),
             incarnation_id: Uuid(incarnation),
-            features: supported_features(false).iter().map(feature).collect(),
+            features: Release::Kafka44.features().iter().map(feature).collect(),
             log_dirs: vec![Uuid([100 + id as u8; 16])],
             previous_broker_epoch: -1,
             ..Default::default()

@@ -170,5 +170,8 @@ impl Shard {
         // they have been flushed.
         self.schedule_flush(turn, slot, 0, false);
         self.assign_coordinator(turn, slot, begins, leads);
+        if begins {
+            self.search_dead_letters(id);
+        }
     }
 }

@@ -86,7 +86,7 @@ impl Shard {
                     }
                 });
             }
-            let served = dispatch::served_with(&self.node.settings);
+            let served = dispatch::served_with(&self.node.settings, self.cluster.release);
             match self.requests.authenticator.next_call(turn, (id, connection), served, &self.cluster.image) {
                 None => return,
                 Some(NextCall::Handle(call, request)) => {

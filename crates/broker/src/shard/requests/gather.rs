@@ -94,6 +94,10 @@ impl Shard {
             }
             Part::ShareFetch(part) => self.run_share_fetch_part(turn, origin, part),
             Part::ShareAcknowledge(part) => self.run_share_acknowledge_part(turn, origin, *part),
+            Part::ShareActivity { context, groups } => {
+                let response = self.share_activity(&context, &groups);
+                self.answer_origin(turn, origin, response);
+            }
             Part::DescribeLogDirs(request) => {
                 let response = handlers::describe_log_dirs::describe(self, &request);
                 self.answer_origin(turn, origin, Response::DescribeLogDirs(response));

@@ -1,5 +1,6 @@
 //! StreamsGroupDescribe: a group with its topology, its members and their tasks.
 
+use protocol::messages::StreamsGroupDescribeRequest;
 use protocol::messages::streams_group_describe_response::*;
 use protocol::records::group::streams_group_topology_value as stored;
 use protocol::{ErrorCode, Str};
@@ -13,8 +14,23 @@ use crate::group::modern::ModernGroup;
 use crate::group::turn::GroupTurn;
 use crate::runtime::{Token, Topics};
 
-pub(crate) fn describe(groups: &mut Groups, token: Token, ids: &[Str], turn: &mut GroupTurn) {
-    let described = ids.iter().map(|id| describe_entry(id, groups.by_id.get(id), turn.topics)).collect();
+/// The status of a topology's description (KIP-1331). Kafka stores descriptions only with a Java plugin.
+const DESCRIPTION_NOT_STORED: i8 = 1;
+
+pub(crate) fn describe(
+    groups: &mut Groups,
+    token: Token,
+    request: &StreamsGroupDescribeRequest,
+    turn: &mut GroupTurn,
+) {
+    let ids = &request.group_ids;
+    let mut described: Vec<_> =
+        ids.iter().map(|id| describe_entry(id, groups.by_id.get(id), turn.topics)).collect();
+    for group in
+        described.iter_mut().filter(|group| request.include_topology_description && group.error_code == 0)
+    {
+        group.topology_description_status = DESCRIPTION_NOT_STORED;
+    }
     groups.journal.reply_when_committed(ids, token, response(described), turn);
 }
 
@@ -54,6 +70,7 @@ impl StreamsGroup {
             group_epoch: self.metadata.epoch,
             assignment_epoch: self.target_metadata.assignment_epoch,
             topology,
+            assignor_name: Some(Str::from_static("sticky")),
             members: self.members.iter().map(|(id, member)| self.describe_member(id, member)).collect(),
             ..Default::default()
         }

@@ -25,6 +25,10 @@ use crate::group::modern::Refusal;
 use crate::group::turn::GroupTurn;
 use crate::runtime::Caller;
 
+/// The defaults of Kafka 4.4. They concern warm-up tasks, which are never assigned.
+const ACCEPTABLE_RECOVERY_LAG: i64 = 10_000;
+const TASK_OFFSET_INTERVAL_MS: i32 = 60_000;
+
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct StreamsHeartbeatReply {
     pub response: StreamsGroupHeartbeatResponse,
@@ -43,7 +47,7 @@ impl StreamsHeartbeatReply {
 
 pub(crate) fn heartbeat(groups: &mut Groups, caller: &Caller, request: &Request, turn: &mut GroupTurn) {
     let mut edit = Edit::default();
-    let outcome = check_fields(request)
+    let outcome = check_fields(request, caller.version)
         .and_then(|()| find_or_create(groups, request, &mut edit))
         .and_then(|group| group.heartbeat(caller, request, &mut edit, turn));
     let response = match outcome {
@@ -109,6 +113,10 @@ impl StreamsGroup {
         self.reconcile(request, &mut reply.response, edit, turn);
 
         reply.response.heartbeat_interval_ms = turn.config.streams.of(&self.id).heartbeat_interval_ms;
+        if caller.version > 0 {
+            reply.response.acceptable_recovery_lag = ACCEPTABLE_RECOVERY_LAG;
+            reply.response.task_offset_interval_ms = TASK_OFFSET_INTERVAL_MS;
+        }
         reply.response.status = Some(self.statuses(id, delay, topics));
         reply.response.endpoint_information_epoch = self.endpoints_epoch;
         if request.endpoint_information_epoch != self.endpoints_epoch {

@@ -18,8 +18,9 @@ pub(super) fn invalid(message: impl Into<String>) -> Refusal {
     Refusal::new(ErrorCode::InvalidRequest, message.into())
 }
 
-/// Checks the fields of a heartbeat without looking at its group.
-pub(super) fn check_fields(request: &Request) -> Result<(), Refusal> {
+/// Checks the fields of a heartbeat without looking at its group. From version 1 on, the offsets of tasks are allowed.
+/// They are hints, which the assignor does not use.
+pub(super) fn check_fields(request: &Request, version: i16) -> Result<(), Refusal> {
     let epoch = request.member_epoch;
     let is_join = epoch == JOIN_EPOCH;
     let is_blank = |text: &Str| text.trim().is_empty();
@@ -29,8 +30,8 @@ pub(super) fn check_fields(request: &Request) -> Result<(), Refusal> {
     let has_regex = subtopologies.any(|one| !one.source_topic_regex.is_empty());
     let faults = [
         (request.instance_id.is_some(), "Static membership is not yet supported."),
-        (request.task_offsets.is_some(), "TaskOffsets are not supported yet."),
-        (request.task_end_offsets.is_some(), "TaskEndOffsets are not supported yet."),
+        (version == 0 && request.task_offsets.is_some(), "TaskOffsets are not supported yet."),
+        (version == 0 && request.task_end_offsets.is_some(), "TaskEndOffsets are not supported yet."),
         (warmup.is_some_and(|length| length > 0), "WarmupTasks are not supported yet."),
         (has_regex, "Regular expressions for source topics are not supported yet."),
         (is_blank(&request.member_id), "MemberId can't be empty."),

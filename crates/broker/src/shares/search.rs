@@ -1,0 +1,70 @@
+//! Finds the dead letters that an earlier leader has left unwritten. A leader does not know which groups read its
+//! partition, so it reads the state of each group that has a topic for dead letters. That read also fences the earlier
+//! leader. A state with letters gets a queue, which ends when they are written.
+
+use std::collections::BTreeSet;
+
+use coordinator::share::{Operation, key_of};
+use protocol::ErrorCode;
+use types::{Offset, TopicIdPartition};
+
+use super::errands::{Ask, Errand, Purpose};
+use crate::internal_topics::InternalTopic;
+use crate::shard::{Shard, Turn};
+
+/// No further partition is searched while this many reads are in flight.
+const READS_MAX: usize = 64;
+
+#[derive(Default)]
+pub(super) struct Search {
+    partitions: BTreeSet<TopicIdPartition>,
+    reads: usize,
+}
+
+impl Search {
+    pub fn can_continue(&self) -> bool {
+        !self.partitions.is_empty() && self.reads < READS_MAX
+    }
+}
+
+impl Shard {
+    /// Called when this shard begins to lead a partition, or has dropped a queue that may have had letters.
+    pub(crate) fn search_dead_letters(&mut self, partition: TopicIdPartition) {
+        if self.shares.config.with_dead_letters().next().is_some() {
+            self.shares.search.partitions.insert(partition);
+        }
+    }
+
+    /// Runs with the timers, so that a long search leaves room for requests.
+    pub(super) fn continue_search(&mut self, turn: &Turn) {
+        while self.shares.search.can_continue()
+            && let Some(id) = self.shares.search.partitions.pop_first()
+        {
+            let led = self.shared_partition(&id).ok().filter(|led| led.log.log_end_offset() > Offset::ZERO);
+            let Some(leader_epoch) = led.map(|led| led.replica.leader_epoch.0) else { continue };
+            for group in self.shares.config.with_dead_letters() {
+                let coordinator =
+                    InternalTopic::ShareGroupState.partition_of(&self.cluster, &key_of(group, &id));
+                if coordinator.is_some() && self.shares.queues.find(&id, group).is_none() {
+                    let ask = Ask::State(Operation::Read { leader_epoch });
+                    self.shares.errands.push(Errand::new(turn, group.clone(), id, ask, Purpose::Search));
+                    self.shares.search.reads += 1;
+                }
+            }
+        }
+    }
+
+    pub(super) fn on_state_searched(&mut self, turn: &Turn, errand: &Errand) {
+        self.shares.search.reads -= 1;
+        let (id, group) = (errand.partition, &errand.group);
+        if errand.outcome.error == ErrorCode::CoordinatorNotAvailable {
+            return self.search_dead_letters(id);
+        }
+        // The queue reads the state again, because another queue may have changed it meanwhile.
+        if share_partition::has_dead_letters(&errand.outcome.batches)
+            && self.shares.queues.find(&id, group).is_none()
+        {
+            _ = self.create_queue(turn, group, &id, true);
+        }
+    }
+}
