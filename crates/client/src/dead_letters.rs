@@ -38,6 +38,8 @@ pub struct LetterFilter {
     pub newest_first: bool,
     /// The most letters in the result: 1000.
     pub limit: usize,
+    /// The most bytes of a key, and of a value, that a letter keeps of its copy. By default it keeps all.
+    pub copy_bytes_max: usize,
 }
 
 impl Default for LetterFilter {
@@ -49,6 +51,7 @@ impl Default for LetterFilter {
             skips_resent: false,
             newest_first: false,
             limit: 1000,
+            copy_bytes_max: usize::MAX,
         }
     }
 }
@@ -110,7 +113,7 @@ impl DeadLetters {
                 let Some(letter) = letter.filter(|letter| filter.matches(letter)) else { return };
                 page.total += 1;
                 if kept.len() < room || (filter.newest_first && kept.pop_front().is_some()) {
-                    kept.push_back(letter.detached());
+                    kept.push_back(letter.detached(filter.copy_bytes_max));
                 }
             };
             scanner.read_range(&partition, from, end, &mut each).await?;
@@ -152,8 +155,9 @@ impl DeadLetters {
             let Some(&first) = offsets.first() else { continue };
             let end = scanner.end(&partition, up_to).await?;
             let marks = marks(scanner, &partition, first, end).await?;
-            let mut each =
-                |record| letters.extend(DeadLetter::parse(record, &marks).map(DeadLetter::detached));
+            let mut each = |record| {
+                letters.extend(DeadLetter::parse(record, &marks).map(|letter| letter.detached(usize::MAX)))
+            };
             scanner.read_offsets(&partition, &offsets, end, &mut each).await?;
         }
         Ok(letters)

@@ -110,7 +110,7 @@ impl ShareConsumer {
         loop {
             self.membership.on_poll(now)?;
             self.leaders.handle_replies();
-            let records = self.leaders.take_records(&mut self.held)?;
+            let records = self.leaders.take_records(&mut self.held, self.leaders.config.max_poll_records)?;
             let is_over = !records.is_empty() || (has_waited && now >= deadline);
             self.leaders.send(!is_over);
             if is_over {
@@ -123,6 +123,15 @@ impl ShareConsumer {
             }
             (now, has_waited) = (Instant::now(), true);
         }
+    }
+
+    /// Waits for the fetches in flight, and returns the records that no poll has returned yet. It begins no fetch. Call
+    /// it before a pause, because such records would stay locked without being processed.
+    pub async fn finish_fetches(&mut self) -> Result<Vec<ShareRecord>, Error> {
+        while self.leaders.is_fetching() {
+            self.leaders.wait().await;
+        }
+        self.leaders.take_records(&mut self.held, usize::MAX)
     }
 
     /// Notes what happens to a record, in the explicit mode. The next `poll`, `commit` or `close` sends it. After

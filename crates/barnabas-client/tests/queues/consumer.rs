@@ -160,6 +160,17 @@ async fn transaction_markers_do_not_hold_up_the_group() {
 }
 
 #[tokio::test]
+async fn finishing_returns_what_a_fetch_in_flight_acquires() {
+    let queue = Queue::new("finish", 1, &[]).await;
+    let mut consumer = queue.consumer(&["fetch.max.wait.ms=100000"]);
+    queue.fill(1).await;
+    take(&mut consumer, 1).await;
+    assert!(consumer.poll(Duration::ZERO).await.unwrap().is_empty());
+    queue.fill(1).await;
+    assert_eq!(deliveries(&consumer.finish_fetches().await.unwrap()), [(1, 1)]);
+}
+
+#[tokio::test]
 async fn delayed_records_wait() {
     let queue = Queue::new("delays", 1, &[("barnabas.share.delivery.times.enable", "true")]).await;
     let (hour, now) = (Duration::from_secs(3600), SystemTime::now());

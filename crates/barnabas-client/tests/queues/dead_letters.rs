@@ -79,6 +79,11 @@ async fn letters_name_their_originals_and_are_resent_once() {
 #[tokio::test]
 async fn copies_stand_in_for_deleted_originals_and_a_refused_record_stops_no_other() {
     let (queue, letters, ids) = rejected("copies", 2, "true").await;
+    let mut filter = LetterFilter::default();
+    filter.copy_bytes_max = 0;
+    let cut = letters.list(&filter).await.unwrap().letters;
+    assert!(cut[0].is_copy_cut && cut[0].value.as_ref().unwrap().is_empty());
+    assert!(matches!(letters.originals(&cut).await.unwrap()[0], Original::Found(_)));
     queue.create_topic("needs-keys", 1, &[("cleanup.policy", "compact")]).await;
     let refused = letters.resend(&ids, Some("needs-keys")).await.unwrap();
     assert!(refused.values().all(|outcome| matches!(outcome, Resent::Failed(_))), "{refused:?}");

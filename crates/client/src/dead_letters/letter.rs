@@ -64,6 +64,8 @@ pub struct DeadLetter {
     pub key: Option<Bytes>,
     /// The original's value, if the group copies records.
     pub value: Option<Bytes>,
+    /// Whether `LetterFilter::copy_bytes_max` has shortened the key or the value.
+    pub is_copy_cut: bool,
     /// When the original was resent, in milliseconds since 1970.
     pub resent_at: Option<i64>,
     /// Whether the original's offset has left its partition, usually by retention. `None` if the caller may not see
@@ -93,15 +95,19 @@ impl DeadLetter {
             reason: header(&record, "__dlq.errors.message").unwrap_or_default().to_owned(),
             resent_at: marks.get(&record.offset).copied(),
             is_original_deleted: None,
+            is_copy_cut: false,
             key: record.key,
             value: record.value,
         })
     }
 
     /// A letter that does not keep the buffer of its response alive.
-    pub(super) fn detached(self) -> DeadLetter {
-        let [key, value] = [&self.key, &self.value].map(|bytes| bytes.as_deref().map(Bytes::copy_from_slice));
-        DeadLetter { key, value, ..self }
+    pub(super) fn detached(self, bytes_max: usize) -> DeadLetter {
+        let parts = [&self.key, &self.value].map(Option::as_deref);
+        let is_copy_cut = parts.iter().flatten().any(|bytes| bytes.len() > bytes_max);
+        let cut = |bytes: &[u8]| Bytes::copy_from_slice(bytes.get(..bytes_max).unwrap_or(bytes));
+        let [key, value] = parts.map(|part| part.map(cut));
+        DeadLetter { key, value, is_copy_cut, ..self }
     }
 }
 

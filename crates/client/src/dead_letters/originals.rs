@@ -65,7 +65,7 @@ pub async fn read(scanner: &mut Scanner, letters: &[DeadLetter]) -> Result<Vec<O
 
 /// A letter has no topic id. If the topic was deleted and created again, the offset belongs to another record.
 fn can_be_original(letter: &DeadLetter, record: &ConsumerRecord) -> bool {
-    match letter.has_copy() {
+    match letter.has_copy() && !letter.is_copy_cut {
         true => letter.key == record.key && letter.value == record.value,
         false => record.timestamp <= letter.timestamp.saturating_add(FUTURE_MS_MAX),
     }

@@ -1,12 +1,10 @@
 //! Turns the response for one partition into records. A response has whole batches, of which the consumer holds only
 //! the acquired ranges. Every acquired offset ends up either as a record or as a skipped range.
 
-use bytes::Bytes;
 use protocol::messages::share_fetch_response::AcquiredRecords;
-use types::TopicPartition;
 
 use super::acknowledgements::{AcknowledgeType, GAP};
-use crate::consumer::fetched::{BATCH_BYTES_MAX, Fetched};
+use crate::consumer::fetched::Fetched;
 use crate::{ConsumerRecord, Error};
 
 /// A record that a share consumer holds. It dereferences to the `ConsumerRecord`.
@@ -37,22 +35,16 @@ pub struct Decoded {
 
 /// Offsets that the batches prove to have no record are gaps. Offsets after the last readable batch are released,
 /// because a gap is never delivered again.
-pub fn decode(
-    partition: TopicPartition,
-    bytes: Bytes,
-    mut ranges: Vec<AcquiredRecords>,
-    check_crcs: bool,
-) -> Decoded {
+pub fn decode(mut fetched: Fetched, mut ranges: Vec<AcquiredRecords>) -> Decoded {
     ranges.retain(|range| {
         0 <= range.first_offset && range.first_offset <= range.last_offset && range.last_offset < i64::MAX
     });
     ranges.sort_by_key(|range| range.first_offset);
     let mut decoded = Decoded::default();
     let (Some(first), Some(last)) = (ranges.first(), ranges.last()) else { return decoded };
-    let mut fetched = Fetched::new(partition.clone(), first.first_offset, bytes, None, check_crcs);
     fetched.last_offset = last.last_offset;
     let (mut read_end, mut unpacked, mut all) = (first.first_offset, 0, Vec::new());
-    while read_end <= last.last_offset && unpacked < BATCH_BYTES_MAX {
+    while read_end <= last.last_offset && unpacked < fetched.batch_bytes_max {
         match fetched.next(read_end) {
             Ok(Some((mut records, next))) => {
                 all.append(&mut records);
@@ -60,8 +52,9 @@ pub fn decode(
             }
             Ok(None) => break,
             Err(_) => {
+                let (partition, limit) = (&fetched.partition, fetched.batch_bytes_max);
                 let text = format!(
-                    "the batch at offset {read_end} of {partition} is corrupt. Its records are released."
+                    "the batch at offset {read_end} of {partition} is corrupt, or unpacks to more than {limit} bytes. Its records are released."
                 );
                 decoded.error = Some(Error::Malformed(text));
                 break;
@@ -97,7 +90,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use records::{BatchBuilder, BatchOptions};
-    use types::Offset;
+    use types::{Offset, TopicPartition};
 
     use super::*;
 
@@ -139,8 +132,8 @@ mod tests {
                     );
                 }
             }
-            let decoded =
-                decode(TopicPartition { topic: "t".into(), partition: 0 }, log.into(), ranges, true);
+            let partition = TopicPartition { topic: "t".into(), partition: 0 };
+            let decoded = decode(Fetched::new(partition, 0, log.into(), None, true), ranges);
             let mut found: Vec<_> =
                 decoded.records.iter().map(|one| (one.offset, one.delivery_count)).collect();
             for (first, last, kind) in decoded.skipped {

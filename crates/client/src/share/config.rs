@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::consumer::fetched::BATCH_BYTES_MAX;
 use crate::keys::check;
 use crate::properties::PropertyReader;
 use crate::{ClientKind, ConsumerConfig, Error, Properties, resolve_properties};
@@ -71,6 +72,9 @@ pub struct ShareConsumerConfig {
     pub allow_auto_create_topics: bool,
     /// `client.rack`. Empty for none.
     pub client_rack: String,
+    /// The most bytes to which the batches of one partition in a response may unpack: 1 GiB. Further records are
+    /// released, and a larger batch fails the poll.
+    pub unpacked_bytes_max: usize,
     /// Warnings of `from_properties` about properties that have no effect. `ShareConsumer::new` passes them to
     /// `ClientConfig::warn`.
     pub warnings: Vec<String>,
@@ -95,6 +99,7 @@ impl ShareConsumerConfig {
             check_crcs: consumer.check_crcs,
             allow_auto_create_topics: consumer.allow_auto_create_topics,
             client_rack: consumer.client_rack,
+            unpacked_bytes_max: BATCH_BYTES_MAX,
             warnings: Vec::new(),
         }
     }

@@ -20,6 +20,7 @@ use super::held::{Held, Source};
 use super::membership::{Member, Routes};
 use super::session::Session;
 use super::{AcknowledgeType, AcquireMode, ShareConsumerConfig, ShareRecord, acquired};
+use crate::consumer::fetched::Fetched;
 use crate::{Cluster, Connection, Error};
 use replies::Reply;
 
@@ -107,18 +108,24 @@ impl Leaders {
         self.sessions.values().any(|session| !session.unsent.is_empty() || !session.sent.is_empty())
     }
 
+    pub fn is_fetching(&self) -> bool {
+        self.sessions.values().any(|session| session.fetch_overdue.is_some())
+    }
+
     /// Decodes buffered records, and notes them as held. Records whose lock has ended in the buffer are dropped,
     /// because another member may have them by now.
-    pub fn take_records(&mut self, held: &mut Held) -> Result<Vec<ShareRecord>, Error> {
+    pub fn take_records(&mut self, held: &mut Held, enough: usize) -> Result<Vec<ShareRecord>, Error> {
         self.failure.take().map_or(Ok(()), Err)?;
         let mut records = Vec::new();
-        while records.len() < self.config.max_poll_records
+        while records.len() < enough
             && let Some(Buffered { source, received, bytes, ranges }) = self.buffered.pop_front()
         {
-            let (partition, check_crcs) = (self.named(source.partition), self.config.check_crcs);
+            let partition = self.named(source.partition);
+            let mut fetched = Fetched::new(partition.clone(), 0, bytes, None, self.config.check_crcs);
+            fetched.batch_bytes_max = self.config.unpacked_bytes_max;
             let is_locked = self.lock_duration.is_none_or(|duration| received.elapsed() < duration);
             let Some(session) = self.session_of(source).filter(|_| is_locked) else { continue };
-            let mut decoded = acquired::decode(partition.clone(), bytes, ranges, check_crcs);
+            let mut decoded = acquired::decode(fetched, ranges);
             for (first, last, kind) in decoded.skipped {
                 session.unsent.entry(source.partition).or_default().skip(first, last, kind);
             }
