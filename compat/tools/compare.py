@@ -23,6 +23,8 @@ CLASSES = {
     'broker-api-versions': 'org.apache.kafka.tools.BrokerApiVersionsCommand',
     'cluster': 'org.apache.kafka.tools.ClusterTool',
     'configs': 'kafka.admin.ConfigCommand',
+    'console-consumer': 'org.apache.kafka.tools.consumer.ConsoleConsumer',
+    'console-share-consumer': 'org.apache.kafka.tools.consumer.ConsoleShareConsumer',
     'consumer-groups': 'org.apache.kafka.tools.consumer.group.ConsumerGroupCommand',
     'delete-records': 'org.apache.kafka.tools.DeleteRecordsCommand',
     'dump-log': 'org.apache.kafka.tools.DumpLogSegments',
@@ -34,11 +36,14 @@ CLASSES = {
     'metadata-quorum': 'org.apache.kafka.tools.MetadataQuorumCommand',
     'reassign-partitions': 'org.apache.kafka.tools.reassign.ReassignPartitionsCommand',
     'replica-verification': 'org.apache.kafka.tools.ReplicaVerificationTool',
+    'share-consumer-perf-test': 'org.apache.kafka.tools.ShareConsumerPerformance',
+    'share-groups': 'org.apache.kafka.tools.consumer.group.ShareGroupCommand',
     'storage': 'kafka.tools.StorageTool',
     'streams-application-reset': 'org.apache.kafka.tools.StreamsResetter',
     'streams-groups': 'org.apache.kafka.tools.streams.StreamsGroupCommand',
     'topics': 'org.apache.kafka.tools.TopicCommand',
     'transactions': 'org.apache.kafka.tools.TransactionsCommand',
+    'verifiable-share-consumer': 'org.apache.kafka.tools.VerifiableShareConsumer',
 }
 # the lines of a Java stack trace, and the line with the exception's class, which repeats the message
 NOISE = re.compile(r'^\s+at |^Caused by:|^\s+\.\.\. \d+ more|^[a-z]+(\.[\w$]+)+(Exception|Error)\b|^WARNING: .*[Ss]ecurity|^joptsimple')
@@ -89,6 +94,12 @@ def settled(text, names, said=False):
     # the first ACL of a list starts with a space, and the order of Kafka's lists differs from run to run
     text = text.replace('\n \t(', '\n\t(')
     text = re.sub(r'\b1[6-9]\d{11}\b', 'TIME', text)
+    # the times and rates of a performance test
+    text = re.sub(r'(\d{4}-\d\d-\d\d [\d:]{12}, ){2}([\d.]+), [\d.]+, [\d.]+, (\d+), \d+', r'TIMES, \2, RATES, \3', text)
+    text = re.sub(r'(?<="offsets":\[)[\d,]+', lambda found: ','.join(sorted(found[0].split(','))), text)
+    text = text.replace('Exception in thread "main" ', '')
+    # the log of Kafka's tools is switched off
+    text = re.sub(r'(?m)^\[\d{4}-[^]]*\] ERROR .*\n.*\n', '', text)
     text = re.sub(r'\.+ Enable debug logging for additional detail\.', '.', text)
     # after a misspelled word, our tools add a hint and print no usage
     text, hints = re.subn(r' \((did you mean \S+\?|see --help)\)', '', text)

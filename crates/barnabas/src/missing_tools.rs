@@ -1,7 +1,5 @@
 //! The Apache Kafka scripts that Barnabas does not implement. Running one prints which feature is missing.
 
-const SHARE_GROUPS: &str =
-    "Barnabas has no tools for share groups yet. Run Apache Kafka's script against this cluster";
 const CONNECT: &str =
     "Barnabas has no Kafka Connect of its own yet. Run Apache Kafka's script against this cluster";
 
@@ -10,11 +8,7 @@ const MISSING: &[(&str, &str)] = &[
     ("connect-mirror-maker", CONNECT),
     ("connect-plugin-path", CONNECT),
     ("connect-standalone", CONNECT),
-    ("kafka-console-share-consumer", SHARE_GROUPS),
     ("kafka-jmx", "Barnabas has no JMX. It serves Prometheus metrics at barnabas.metrics.listener"),
-    ("kafka-share-consumer-perf-test", SHARE_GROUPS),
-    ("kafka-share-groups", SHARE_GROUPS),
-    ("kafka-verifiable-share-consumer", SHARE_GROUPS),
 ];
 
 /// The names of the scripts, without `.sh`.

@@ -33,6 +33,7 @@ Try Kafka Streams for Rust:
 Short forms for topics and groups:
   topics list|create|describe|alter|delete  for example: barnabas topics create orders --partitions 3
   groups list|describe|reset|delete
+  dead-letters list|show|resend             the records that share groups have given up
 
 Short forms for replicas:
   leaders elect                             elects the preferred leader of every partition
@@ -52,6 +53,7 @@ Kafka's tools, with the same options (the prefix kafka- is optional):
   kafka-console-producer  kafka-console-consumer  kafka-log-dirs  kafka-dump-log  kafka-storage  kafka-cluster
   kafka-features  kafka-metadata-quorum  kafka-leader-election  kafka-reassign-partitions
   kafka-metadata-shell  kafka-replica-verification  kafka-transactions  kafka-streams-groups
+  kafka-share-groups  kafka-console-share-consumer  kafka-share-consumer-perf-test  kafka-verifiable-share-consumer
   kafka-acls  kafka-broker-api-versions  kafka-client-metrics  kafka-delegation-tokens  kafka-producer-perf-test
   kafka-consumer-perf-test  kafka-e2e-latency  kafka-verifiable-producer  kafka-verifiable-consumer
   kafka-streams-application-reset  kafka-run-class

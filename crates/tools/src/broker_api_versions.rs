@@ -54,7 +54,7 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
 }
 
 /// One line for each API that the broker serves or this client knows, sorted by API key.
-fn rows(served: &[ApiVersion]) -> Vec<String> {
+pub fn rows(served: &[ApiVersion]) -> Vec<String> {
     let mut rows: Vec<(i16, String)> = Vec::new();
     for row in served {
         rows.push((row.api_key, line(row)));

@@ -1,13 +1,18 @@
-//! kafka-cluster: prints the cluster's id and endpoints, and unregisters a broker.
+//! kafka-cluster: prints the cluster's id, endpoints and API versions, and unregisters nodes. `api-versions` and
+//! `unregister-controller` come from Kafka 4.4.
 
 use std::process::ExitCode;
 
 use client::Error;
-use protocol::messages::{DescribeClusterRequest, DescribeClusterResponse, UnregisterBrokerRequest};
+use protocol::messages::{
+    DescribeClusterRequest, DescribeClusterResponse, UnregisterBrokerRequest, UnregisterControllerRequest,
+};
+use types::NodeId;
 
 use crate::ToolExit;
 use crate::admin::java_text;
 use crate::argparse::{ArgumentLine, Arguments, switch, value};
+use crate::broker_api_versions::rows;
 use crate::connecting::block_on;
 use crate::output::say;
 use crate::subcommands::{self, CONFIG, CONTROLLER, SERVER, Subcommand};
@@ -60,6 +65,32 @@ pub const COMMANDS: &[Subcommand] = &[
         },
         run: list_endpoints,
     },
+    Subcommand {
+        name: "unregister-controller",
+        line: &ArgumentLine {
+            program: "kafka-cluster",
+            about: "Unregisters a controller that was removed from the quorum for good.",
+            arguments: &[
+                SERVERS,
+                CONTROLLERS,
+                CONFIG,
+                OLD_CONFIG,
+                value("--id", "ID", "The id of the controller.").short("-i").required(),
+            ],
+            examples: &["unregister-controller --bootstrap-server localhost:9092 --id 3"],
+        },
+        run: unregister_controller,
+    },
+    Subcommand {
+        name: "api-versions",
+        line: &ArgumentLine {
+            program: "kafka-cluster",
+            about: "Prints the versions of the APIs that each broker or controller serves.",
+            arguments: &[SERVERS, CONTROLLERS, CONFIG, OLD_CONFIG],
+            examples: &["api-versions --bootstrap-controller localhost:9093"],
+        },
+        run: api_versions,
+    },
 ];
 
 pub fn main(arguments: Vec<String>) -> ExitCode {
@@ -99,6 +130,46 @@ fn unregister(arguments: &Arguments) -> Result<(), ToolExit> {
         Error::check(response.error_code, response.error_message.as_ref())
             .map_err(|error| ToolExit::error(java_text(&error)))?;
         say!("Broker {id} is no longer registered.");
+        Ok(())
+    })
+}
+
+fn unregister_controller(arguments: &Arguments) -> Result<(), ToolExit> {
+    let cluster = subcommands::cluster(arguments)?;
+    let id = arguments.integer("--id")?.ok_or_else(|| ToolExit::usage("argument --id/-i is required"))?;
+    block_on(async {
+        let admin = crate::admin::connect_to(cluster, "unregisterController").await?;
+        let response = match admin.call(&UnregisterControllerRequest { controller_id: id }).await {
+            Err(Error::Unsupported(_)) => {
+                return Err(ToolExit::error(
+                    "The target cluster does not support the controller unregistration API.",
+                ));
+            }
+            response => response?,
+        };
+        Error::check(response.error_code, response.error_message.as_ref())
+            .map_err(|error| ToolExit::error(java_text(&error)))?;
+        say!("Controller {id} is no longer registered.");
+        Ok(())
+    })
+}
+
+fn api_versions(arguments: &Arguments) -> Result<(), ToolExit> {
+    let mut nodes = describe_cluster(arguments, false)?.brokers;
+    nodes.sort_by_key(|node| node.broker_id);
+    let cluster = subcommands::cluster(arguments)?;
+    block_on(async {
+        for node in nodes {
+            let (id, rack) = (node.broker_id, node.rack.as_deref().unwrap_or("null"));
+            let name =
+                format!("{}:{} (id: {id} rack: {rack} isFenced: {})", node.host, node.port, node.is_fenced);
+            match cluster.node(NodeId(id)).await {
+                Ok(connection) => {
+                    say!("{name} -> (\n{}\n)", rows(&connection.versions().api_keys).join(",\n"))
+                }
+                Err(error) => say!("{name} -> ERROR: {}", java_text(&error)),
+            }
+        }
         Ok(())
     })
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::future::Future;
 
-use client::{ClientKind, Cluster, ClusterOptions, Properties};
+use client::{ClientKind, Cluster, ClusterOptions, Properties, ShareConsumer};
 
 use crate::ToolExit;
 use crate::options::Parsed;
@@ -151,6 +151,29 @@ pub fn logging_cluster(properties: &Properties) -> Result<Cluster, client::Error
     let mut options = ClusterOptions::from_properties(properties)?;
     options.config.warn = crate::java::warn;
     Ok(Cluster::with_options(options))
+}
+
+/// A share consumer of one topic that logs its warnings on stderr.
+pub fn share_consumer(properties: &Properties, topic: &str) -> Result<ShareConsumer, client::Error> {
+    let mut consumer = ShareConsumer::from_properties(logging_cluster(properties)?, properties)?;
+    consumer.subscribe(vec![topic.to_owned()]).map(|()| consumer)
+}
+
+/// Closes the consumer within ten seconds. Failed acknowledgements get a warning.
+pub async fn close_share_consumer(consumer: ShareConsumer) {
+    if tokio::time::timeout(std::time::Duration::from_secs(10), consumer.close()).await.is_err() {
+        crate::java::warn("The brokers did not answer in time, so the last records may be delivered again.");
+    }
+}
+
+/// For tools that would never acknowledge a record in the explicit mode.
+pub fn require_implicit_mode(properties: &mut Properties) {
+    const KEY: &str = "share.acknowledgement.mode";
+    if properties.remove(KEY).is_some_and(|mode| !mode.trim().eq_ignore_ascii_case("implicit")) {
+        crate::java::warn(&format!(
+            "The configuration '{KEY}' has no effect: this tool acknowledges implicitly."
+        ));
+    }
 }
 
 /// Runs a tool's asynchronous part on this thread.

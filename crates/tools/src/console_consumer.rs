@@ -1,9 +1,9 @@
 //! kafka-console-consumer: prints the records of topics on standard output.
 
-mod command_line;
+pub mod command_line;
 mod coordinator_records;
 mod deserializer;
-mod formatter;
+pub mod formatter;
 
 use std::io::{BufWriter, Write};
 use std::process::ExitCode;
@@ -134,7 +134,7 @@ fn write(
     skip_on_error: bool,
 ) -> Result<(), String> {
     let mut text = Vec::with_capacity(128);
-    let Err(error) = formatter.write(record, &mut text) else {
+    let Err(error) = formatter.write(record, None, &mut text) else {
         // An error is ignored here: the next flush detects that standard output is closed.
         let _ = out.write_all(&text);
         return Ok(());

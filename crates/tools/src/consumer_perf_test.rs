@@ -53,21 +53,37 @@ pub fn main(arguments: Vec<String>) -> ExitCode {
     options::main(&COMMAND_LINE, arguments, run)
 }
 
-struct Settings {
-    topic: Option<String>,
-    include: Option<String>,
-    records: u64,
-    timeout: Duration,
-    interval: Duration,
-    date_format: String,
-    detailed: bool,
-    print_metrics: bool,
+pub struct Settings {
+    pub topic: Option<String>,
+    pub include: Option<String>,
+    pub records: u64,
+    pub timeout: Duration,
+    pub interval: Duration,
+    pub date_format: String,
+    pub detailed: bool,
+    pub print_metrics: bool,
 }
 
 const TITLES: &str = "data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec";
 
 fn run(parsed: &Parsed) -> Result<(), ToolExit> {
-    for (one, other) in [("topic", "include"), ("messages", "num-records")] {
+    check_spellings(parsed, &[("topic", "include"), ("messages", "num-records")])?;
+    let detailed = parsed.has("show-detailed-stats");
+    if !parsed.has("hide-header") {
+        let times = if detailed { "time, threadId" } else { "start.time, end.time" };
+        say!("{times}, {TITLES}");
+    }
+    let settings = settings(parsed, detailed)?;
+    let properties = properties(parsed)?;
+    let thrown = |error: Error| ToolExit::error(java::thrown(&error));
+    let cluster = connecting::logging_cluster(&properties).map_err(thrown)?;
+    let config = ConsumerOptions::from_properties(&properties).map_err(thrown)?;
+    connecting::block_on(consume(cluster, config, settings))
+}
+
+/// Requires exactly one option of each pair, and warns about deprecated options.
+pub fn check_spellings(parsed: &Parsed, alternatives: &[(&str, &str)]) -> Result<(), ToolExit> {
+    for (one, other) in alternatives {
         if parsed.has(one) == parsed.has(other) {
             let text = format!("Exactly one of the following arguments is required: [{one}], [{other}]");
             return Err(ToolExit::usage(text));
@@ -83,20 +99,10 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
             say!("Warning: --{old} is deprecated. Use --{new} instead.");
         }
     }
-    let detailed = parsed.has("show-detailed-stats");
-    if !parsed.has("hide-header") {
-        let times = if detailed { "time, threadId" } else { "start.time, end.time" };
-        say!("{times}, {TITLES}");
-    }
-    let settings = settings(parsed, detailed)?;
-    let properties = properties(parsed)?;
-    let thrown = |error: Error| ToolExit::error(java::thrown(&error));
-    let cluster = connecting::logging_cluster(&properties).map_err(thrown)?;
-    let config = ConsumerOptions::from_properties(&properties).map_err(thrown)?;
-    connecting::block_on(consume(cluster, config, settings))
+    Ok(())
 }
 
-fn settings(parsed: &Parsed, detailed: bool) -> Result<Settings, ToolExit> {
+pub fn settings(parsed: &Parsed, detailed: bool) -> Result<Settings, ToolExit> {
     let option = if parsed.has("messages") { "messages" } else { "num-records" };
     let records: i64 = parsed.number(option)?.unwrap_or(0);
     let interval: i64 = parsed.number("reporting-interval")?.unwrap_or(5000);
@@ -118,7 +124,8 @@ fn settings(parsed: &Parsed, detailed: bool) -> Result<Settings, ToolExit> {
     })
 }
 
-fn properties(parsed: &Parsed) -> Result<Properties, ToolExit> {
+/// The properties of the file and the command line.
+pub fn given_properties(parsed: &Parsed) -> Result<Properties, ToolExit> {
     let file = if parsed.has("consumer.config") { "consumer.config" } else { "command-config" };
     let mut properties = match parsed.value(file)? {
         Some(path) => connecting::properties_file(path).map_err(|stop| match stop {
@@ -128,6 +135,11 @@ fn properties(parsed: &Parsed) -> Result<Properties, ToolExit> {
         None => connecting::command_config(None)?,
     };
     properties.extend(connecting::key_values(&parsed.values("command-property"), true)?);
+    Ok(properties)
+}
+
+fn properties(parsed: &Parsed) -> Result<Properties, ToolExit> {
+    let mut properties = given_properties(parsed)?;
     connecting::check(ClientKind::Consumer, &properties)
         .map_err(|error| ToolExit::error(java::thrown(&error)))?;
     let mut put = |key: &str, value: String| drop(properties.insert(key.to_owned(), value));
@@ -208,7 +220,7 @@ fn whole_millis(duration: Duration) -> f64 {
     duration.as_millis() as f64
 }
 
-fn mebibytes(bytes: u64) -> f64 {
+pub fn mebibytes(bytes: u64) -> f64 {
     bytes as f64 / (1024.0 * 1024.0)
 }
 
@@ -235,27 +247,36 @@ async fn consume(cluster: Cluster, config: ConsumerOptions, settings: Settings) 
         say!("{}, {}, {columns}", date(start_ms), date(dates::now_ms()));
     }
     if settings.print_metrics {
-        let tag = "{client-id=perf-consumer-client}";
-        say!("\n{:<80} Value", "Metric Name");
-        for (name, value) in [
-            ("consumer-fetch-manager-metrics:bytes-consumed-total", progress.bytes),
-            ("consumer-fetch-manager-metrics:records-consumed-total", progress.records),
-        ] {
-            say!("{:<80}: {value}.000", format!("{name}:{tag}"));
-        }
+        print_metrics(
+            "consumer-fetch-manager-metrics",
+            "perf-consumer-client",
+            progress.bytes,
+            progress.records,
+        );
     }
     consumer.close().await;
     Ok(())
+}
+
+pub fn print_metrics(group: &str, client_id: &str, bytes: u64, records: u64) {
+    say!("\n{:<80} Value", "Metric Name");
+    for (name, value) in [("bytes-consumed-total", bytes), ("records-consumed-total", records)] {
+        say!("{:<80}: {value}.000", format!("{group}:{name}:{{client-id={client_id}}}"));
+    }
+}
+
+pub fn warn_of_timeout(settings: &Settings) {
+    say!(
+        "WARNING: Exiting before consuming the expected number of records: timeout ({} ms) exceeded. You can use the --timeout option to increase the timeout.",
+        settings.timeout.as_millis()
+    );
 }
 
 async fn read(consumer: &mut Consumer, settings: &Settings, progress: &mut Totals) -> Result<(), ToolExit> {
     let mut last_record = Instant::now();
     while progress.records < settings.records {
         if last_record.elapsed() > settings.timeout {
-            say!(
-                "WARNING: Exiting before consuming the expected number of records: timeout ({} ms) exceeded. You can use the --timeout option to increase the timeout.",
-                settings.timeout.as_millis()
-            );
+            warn_of_timeout(settings);
             return Ok(());
         }
         let records = consumer.poll(Duration::from_millis(100)).await;

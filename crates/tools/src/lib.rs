@@ -15,9 +15,11 @@ mod configs;
 mod connecting;
 mod console_consumer;
 mod console_producer;
+mod console_share_consumer;
 mod consumer_groups;
 mod consumer_perf_test;
 pub mod dates;
+mod dead_letters;
 mod delegation_tokens;
 mod delete_records;
 mod dump_log;
@@ -44,6 +46,8 @@ mod prompts;
 mod reassign;
 mod replica_verification;
 mod secrets;
+mod share_consumer_perf_test;
+mod share_groups;
 mod short_forms;
 pub mod spelling;
 mod streams_groups;
@@ -57,6 +61,7 @@ mod users;
 mod uuid;
 mod verifiable_consumer;
 mod verifiable_producer;
+mod verifiable_share_consumer;
 mod without_effect;
 
 pub use connecting::default_config;
@@ -98,6 +103,21 @@ const TOOLS: &[(&str, Main, ToolArguments)] = &[
         verifiable_producer::main,
         ToolArguments::Arguments(&verifiable_producer::COMMAND_LINE),
     ),
+    (
+        "console-share-consumer",
+        console_share_consumer::main,
+        ToolArguments::Options(&console_share_consumer::COMMAND_LINE),
+    ),
+    (
+        "share-consumer-perf-test",
+        share_consumer_perf_test::main,
+        ToolArguments::Options(&share_consumer_perf_test::COMMAND_LINE),
+    ),
+    (
+        "verifiable-share-consumer",
+        verifiable_share_consumer::main,
+        ToolArguments::Arguments(&verifiable_share_consumer::COMMAND_LINE),
+    ),
     // Tools that administer a cluster.
     ("acls", acls::main, ToolArguments::Options(&acls::COMMAND_LINE)),
     (
@@ -125,6 +145,7 @@ const TOOLS: &[(&str, Main, ToolArguments)] = &[
         replica_verification::main,
         ToolArguments::Options(&replica_verification::COMMAND_LINE),
     ),
+    ("share-groups", share_groups::main, ToolArguments::Options(&share_groups::COMMAND_LINE)),
     ("streams-application-reset", streams_reset::main, ToolArguments::Options(&streams_reset::COMMAND_LINE)),
     ("streams-groups", streams_groups::main, ToolArguments::Options(&streams_groups::COMMAND_LINE)),
     ("topics", topics::main, ToolArguments::Options(&topics::COMMAND_LINE)),
@@ -134,6 +155,7 @@ const TOOLS: &[(&str, Main, ToolArguments)] = &[
 /// The tools behind those short forms that match none of Kafka's tools. They cannot be called by these names.
 const OWN_TOOLS: &[(&str, Main, ToolArguments)] = &[
     ("acls-remove", acls::removal::main, ToolArguments::Options(&acls::removal::COMMAND_LINE)),
+    ("dead-letters", dead_letters::main, ToolArguments::Options(&dead_letters::COMMAND_LINE)),
     ("scram-users", users::main, ToolArguments::Options(&users::COMMAND_LINE)),
 ];
 

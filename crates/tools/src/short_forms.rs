@@ -78,6 +78,17 @@ const FORMS: &[Form] = &[
             "Resets the offsets of a group. The group must have no members.",
             &["topic", "all-topics", "to-earliest", "to-latest", "to-offset", "dry-run", "execute"],
         ),
+    form("dead-letters", "list", "dead-letters", &["--list", "--topic", "{}"]).for_name("[TOPIC]").about(
+        "Lists the records that share groups have given up, and says which ones retention has deleted.",
+        &["group", "open", "newest", "limit", "after", "json"],
+    ),
+    form("dead-letters", "show", "dead-letters", &["--show", "--topic", "{}"])
+        .for_name("[TOPIC]")
+        .about("Shows a dead letter with its original record.", &["letter", "group", "json"]),
+    form("dead-letters", "resend", "dead-letters", &["--resend", "--topic", "{}"]).for_name("[TOPIC]").about(
+        "Writes the originals to their topics again. Skips the letters that were resent before.",
+        &["letter", "all", "group", "to-topic", "dry-run", "json"],
+    ),
     form("leaders", "elect", "leader-election", &["--election-type", "preferred", "--all-topic-partitions"])
         .about("Elects the preferred leader of every partition.", &[]),
     form("quorum", "describe", "metadata-quorum", &["describe", "--status"])

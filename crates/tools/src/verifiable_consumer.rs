@@ -187,17 +187,7 @@ fn print_records(
     let mut rows: BTreeMap<TopicPartition, (u64, i64, i64)> = BTreeMap::new();
     for record in records.iter().take(remaining) {
         if verbose {
-            let text = |bytes: &Option<bytes::Bytes>| {
-                bytes.as_ref().map(|bytes| String::from_utf8_lossy(bytes).into_owned())
-            };
-            let data = json!({
-                "key": text(&record.key),
-                "value": text(&record.value),
-                "topic": &*record.topic,
-                "partition": record.partition,
-                "offset": record.offset,
-            });
-            print_event("record_data", data);
+            print_record(record);
         }
         let partition = TopicPartition { topic: record.topic.clone(), partition: record.partition };
         let row = rows.entry(partition).or_insert((0, record.offset, record.offset));
@@ -220,6 +210,20 @@ fn print_records(
         (partition, Committed { offset: max + 1, leader_epoch: None, metadata: String::new() })
     };
     rows.into_iter().map(committed).collect()
+}
+
+pub fn print_record(record: &ConsumerRecord) {
+    let text = |bytes: &Option<bytes::Bytes>| {
+        bytes.as_ref().map(|bytes| String::from_utf8_lossy(bytes).into_owned())
+    };
+    let data = json!({
+        "key": text(&record.key),
+        "value": text(&record.value),
+        "topic": &*record.topic,
+        "partition": record.partition,
+        "offset": record.offset,
+    });
+    print_event("record_data", data);
 }
 
 async fn commit(consumer: &mut Consumer, offsets: BTreeMap<TopicPartition, Committed>) {

@@ -30,7 +30,7 @@ fn a_mistake_gets_one_line() {
         ("storage fromat", 1, "did you mean format?"),
         ("storage format --standalon", 1, "did you mean --standalone?"),
         ("acls alow alice", 2, "did you mean allow?"),
-        ("kafka-share-groups", 1, "no tools for share groups"),
+        ("dead-letters resend dlq.jobs", 1, "either --letter PARTITION:OFFSET or --all"),
         ("run-class kafka.tools.JmxTool", 1, "no JMX"),
         ("run-class kafka.tools.GetOfsetShell", 1, "did you mean GetOffsetShell?"),
     ] {

@@ -15,6 +15,7 @@ use crate::{ToolExit, connecting, consumer_groups};
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 const FIXED: &[(&str, &str)] = &[
+    ("--acknowledgement-mode", "auto sync async"),
     ("--bootstrap-server", DEFAULT_SERVER),
     ("--compression-codec", "none gzip snappy lz4 zstd"),
     ("--election-type", "preferred unclean"),
@@ -27,6 +28,7 @@ const FIXED: &[(&str, &str)] = &[
     ("--operation", "IdempotentWrite CreateTokens DescribeTokens TwoPhaseCommit"),
     ("--resource-pattern-type", "literal prefixed any match"),
     ("--offset", "earliest latest"),
+    ("--offset-reset-strategy", "earliest latest"),
     ("--process-role", "broker controller"),
     ("--producer-acks", "1 all"),
     ("--request-required-acks", "0 1 all"),

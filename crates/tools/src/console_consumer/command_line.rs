@@ -5,11 +5,11 @@ use std::time::Duration;
 use client::{ClientKind, Properties};
 
 use super::formatter::Formatter;
-use crate::options::{CommandLine, OptionDefinition, Parsed, flag, integer, long, text};
+use crate::options::{CommandLine, OptionDefinition, Parsed, flag, integer, joined, long, text};
 use crate::output::say;
 use crate::{ToolExit, connecting, java};
 
-const FORMATTER: &str = "A property of the formatter. Can be repeated. The names are print.timestamp, print.key, print.offset, print.epoch, print.partition, print.headers, \
+const FORMATTER: &str = "A property of the formatter. Can be repeated. The names are print.timestamp, print.key, print.offset, print.delivery, print.epoch, print.partition, print.headers, \
      print.value (true), key.separator (TAB), line.separator (newline), headers.separator (comma), null.literal \
      (null), key.deserializer, value.deserializer, headers.deserializer.";
 
@@ -20,36 +20,45 @@ const OPTIONS: &[OptionDefinition] = &[
     text("consumer-property", "key=value", "Deprecated: use --command-property."),
     text("consumer.config", "file", "Deprecated: use --command-config."),
     flag("enable-systest-events", "Print shutdown_complete when the consumer is closed."),
+    flag(
+        "from-beginning",
+        "Without a committed offset, start at the beginning of the log instead of its end.",
+    ),
+    text("group", "name", "The consumer group. Default: a new group for this run."),
+    text("include", "regex", "Read all topics whose names match this regular expression."),
+    text("isolation-level", "level", "read_committed skips records of aborted and open transactions.")
+        .default_value("read_uncommitted"),
+    integer("max-messages", "number", "Exit after this number of records."),
+    text("offset", "offset", "Where to start in --partition: an offset, earliest or latest.")
+        .default_value("latest"),
+    integer("partition", "number", "The only partition to read."),
+    flag("skip-message-on-error", "Skip records that cannot be printed."),
+    long("timeout-ms", "ms", "Exit if no record arrives within this time."),
+    text("topic", "name", "The topic to read."),
+];
+
+/// The options of the formatter, which kafka-console-share-consumer has too.
+pub const FORMATTER_OPTIONS: &[OptionDefinition] = &[
     text(
         "formatter",
         "class",
         "The class that formats records. In org.apache.kafka.tools.consumer there are also LoggingMessageFormatter, \
          NoOpMessageFormatter, and for the records of coordinators OffsetsMessageFormatter, \
-         GroupMetadataMessageFormatter and TransactionLogMessageFormatter.",
+         GroupMetadataMessageFormatter, TransactionLogMessageFormatter, ShareGroupMessageFormatter and \
+         group.share.ShareGroupStateMessageFormatter.",
     )
     .default_value("org.apache.kafka.tools.consumer.DefaultMessageFormatter"),
     text("formatter-config", "file", "Properties of the formatter. --formatter-property overrides them."),
     text("formatter-property", "key=value", FORMATTER),
-    flag("from-beginning", "Without a committed offset, start at the beginning of the log instead of its end."),
-    text("group", "name", "The consumer group. Default: a new group for this run."),
-    text("include", "regex", "Read all topics whose names match this regular expression."),
-    text("isolation-level", "level", "read_committed skips records of aborted and open transactions.")
-        .default_value("read_uncommitted"),
     text("key-deserializer", "class", "The class that deserializes keys."),
-    integer("max-messages", "number", "Exit after this number of records."),
-    text("offset", "offset", "Where to start in --partition: an offset, earliest or latest.").default_value("latest"),
-    integer("partition", "number", "The only partition to read."),
     text("property", "key=value", "Deprecated: use --formatter-property."),
-    flag("skip-message-on-error", "Skip records that cannot be printed."),
-    long("timeout-ms", "ms", "Exit if no record arrives within this time."),
-    text("topic", "name", "The topic to read."),
     text("value-deserializer", "class", "The class that deserializes values."),
 ];
 
 pub const COMMAND_LINE: CommandLine = CommandLine {
     name: "console-consumer",
     about: "This tool helps to read data from Kafka topics and outputs it to standard output.",
-    options: OPTIONS,
+    options: &joined::<{ OPTIONS.len() + FORMATTER_OPTIONS.len() }>(OPTIONS, FORMATTER_OPTIONS),
     examples: &[
         "--bootstrap-server localhost:9092 --topic quickstart-events --from-beginning",
         "--bootstrap-server localhost:9092 --topic orders --group billing --formatter-property print.key=true",
@@ -135,7 +144,7 @@ fn start(parsed: &Parsed) -> Result<StartPosition, ToolExit> {
     }
 }
 
-fn formatter(parsed: &Parsed) -> Result<Formatter, ToolExit> {
+pub fn formatter(parsed: &Parsed) -> Result<Formatter, ToolExit> {
     if parsed.has("property") && parsed.has("formatter-property") {
         let text = "Options --property and --formatter-property cannot be specified together.";
         return Err(ToolExit::usage(text));
@@ -164,8 +173,12 @@ fn formatter(parsed: &Parsed) -> Result<Formatter, ToolExit> {
     Ok(formatter)
 }
 
-fn consumer_properties(parsed: &Parsed, has_partition: bool) -> Result<Properties, ToolExit> {
-    let pairs = [("consumer-property", "command-property"), ("consumer.config", "command-config")];
+/// The properties of the file and the command line, and the group. `old_file` is the deprecated option for the file.
+pub fn given_properties(
+    parsed: &Parsed,
+    old_file: &'static str,
+) -> Result<(Properties, Option<String>), ToolExit> {
+    let pairs = [("consumer-property", "command-property"), (old_file, "command-config")];
     for (old, new) in pairs {
         if parsed.has(old) && parsed.has(new) {
             return Err(ToolExit::usage(format!(
@@ -185,9 +198,14 @@ fn consumer_properties(parsed: &Parsed, has_partition: bool) -> Result<Propertie
         other => other,
     })?;
     let extra = connecting::key_values(&parsed.values(property), true)?;
-    let group = group(parsed, &from_file, &extra)?;
+    let group = group(parsed, &from_file, &extra, old_file)?;
     let mut properties = from_file;
     properties.extend(extra);
+    Ok((properties, group))
+}
+
+fn consumer_properties(parsed: &Parsed, has_partition: bool) -> Result<Properties, ToolExit> {
+    let (mut properties, group) = given_properties(parsed, "consumer.config")?;
     connecting::check(ClientKind::Consumer, &properties)?;
     set_offset_reset(parsed, &mut properties)?;
     properties.insert("bootstrap.servers".to_owned(), parsed.required("bootstrap-server")?.to_owned());
@@ -211,7 +229,12 @@ fn consumer_properties(parsed: &Parsed, has_partition: bool) -> Result<Propertie
 
 /// The id of the consumer group. It can be given with --group, as a property, or in a config file. If it is given more
 /// than once, the values must agree.
-fn group(parsed: &Parsed, file: &Properties, extra: &Properties) -> Result<Option<String>, ToolExit> {
+fn group(
+    parsed: &Parsed,
+    file: &Properties,
+    extra: &Properties,
+    old_file: &str,
+) -> Result<Option<String>, ToolExit> {
     let mut names: Vec<String> = parsed.value("group")?.map(String::from).into_iter().collect();
     names.extend(extra.get("group.id").cloned());
     names.extend(file.get("group.id").cloned());
@@ -219,7 +242,7 @@ fn group(parsed: &Parsed, file: &Properties, extra: &Properties) -> Result<Optio
     if names.len() > 1 {
         let names: Vec<String> = names.iter().map(|name| format!("'{name}'")).collect();
         return Err(ToolExit::usage(format!(
-            "The group ids provided in different places (directly using '--group', via '--consumer-property', or via '--consumer.config') do not match. Detected group ids: {}",
+            "The group ids provided in different places (directly using '--group', via '--consumer-property', or via '--{old_file}') do not match. Detected group ids: {}",
             names.join(", ")
         )));
     }
@@ -249,7 +272,7 @@ mod tests {
     fn read(line: &str) -> Result<Settings, ToolExit> {
         let line = format!("--bootstrap-server localhost:9092 {line}");
         let arguments: Vec<String> = line.split_whitespace().map(String::from).collect();
-        Settings::read(&Parsed::parse(OPTIONS, &arguments)?)
+        Settings::read(&Parsed::parse(COMMAND_LINE.options, &arguments)?)
     }
 
     #[test]

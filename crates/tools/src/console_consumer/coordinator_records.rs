@@ -1,8 +1,11 @@
-//! Prints records of `__consumer_offsets` and `__transaction_state` as JSON, with the field names and field order of
-//! Kafka's schemas.
+//! Prints records of `__consumer_offsets`, `__transaction_state` and `__share_group_state` as JSON, with the field names
+//! and field order of Kafka's schemas.
+
+use std::sync::LazyLock;
 
 use bytes::Bytes;
 use client::ConsumerRecord;
+use internal_records::CoordinatorDecoder;
 use protocol::records::group::{GroupKey, GroupValue};
 use protocol::records::transaction::{TransactionKey, TransactionValue};
 use serde_json::{Map, Value, json};
@@ -13,13 +16,20 @@ pub enum Kind {
     Offsets,
     Groups,
     Transactions,
+    ShareGroups,
+    ShareStates,
 }
+
+static GROUP_RECORDS: LazyLock<CoordinatorDecoder> = LazyLock::new(CoordinatorDecoder::groups);
+static SHARE_RECORDS: LazyLock<CoordinatorDecoder> = LazyLock::new(CoordinatorDecoder::shares);
 
 impl Kind {
     /// The record as JSON. None if it is of another type, or if its version is not known here.
     pub fn json(self, record: &ConsumerRecord) -> Option<String> {
         let key = record.key.clone()?;
         let (record_type, key) = match self {
+            Kind::ShareGroups => return share_json(&GROUP_RECORDS, &key, record.value.as_deref()),
+            Kind::ShareStates => return share_json(&SHARE_RECORDS, &key, record.value.as_deref()),
             Kind::Transactions => transaction_key(key)?,
             _ => group_key(self, key)?,
         };
@@ -35,6 +45,18 @@ impl Kind {
         };
         Some(json!({ "key": { "type": record_type, "data": key }, "value": value }).to_string())
     }
+}
+
+fn share_json(decoder: &CoordinatorDecoder, key: &[u8], value: Option<&[u8]>) -> Option<String> {
+    let decoded = decoder.key(key).filter(|decoded| decoded.name.starts_with("Share"))?;
+    let value = match value {
+        None => Value::Null,
+        Some(value) => {
+            decoder.value(key, value).map(|value| json!({ "version": value.version, "data": value.data }))?
+        }
+    };
+    let record_type = i16::from_be_bytes(*key.first_chunk()?);
+    Some(json!({ "key": { "type": record_type, "data": decoded.data }, "value": value }).to_string())
 }
 
 fn group_key(kind: Kind, bytes: Bytes) -> Option<(i16, Value)> {

@@ -17,6 +17,7 @@ const SWITCHES: &[&str] = &[
     "print.timestamp",
     "print.partition",
     "print.offset",
+    "print.delivery",
     "print.epoch",
     "print.headers",
     "print.key",
@@ -38,6 +39,7 @@ pub struct Plain {
     timestamp: bool,
     partition: bool,
     offset: bool,
+    delivery: bool,
     epoch: bool,
     headers: bool,
     key: bool,
@@ -67,6 +69,12 @@ impl Formatter {
             "TransactionLogMessageFormatter" => {
                 Ok(Formatter::Coordinator(coordinator_records::Kind::Transactions))
             }
+            "ShareGroupMessageFormatter" => {
+                Ok(Formatter::Coordinator(coordinator_records::Kind::ShareGroups))
+            }
+            "group.share.ShareGroupStateMessageFormatter" => {
+                Ok(Formatter::Coordinator(coordinator_records::Kind::ShareStates))
+            }
             _ => Err(class.to_owned()),
         }
     }
@@ -79,9 +87,15 @@ impl Formatter {
         }
     }
 
-    pub fn write(&self, record: &ConsumerRecord, out: &mut Vec<u8>) -> Result<(), String> {
+    /// `delivery` is the delivery count of a record from a share group.
+    pub fn write(
+        &self,
+        record: &ConsumerRecord,
+        delivery: Option<i16>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), String> {
         match self {
-            Formatter::Default(plain) => plain.write(record, out),
+            Formatter::Default(plain) => plain.write(record, delivery, out),
             Formatter::NoOp => Ok(()),
             Formatter::Coordinator(kind) => {
                 if let Some(json) = kind.json(record) {
@@ -116,6 +130,7 @@ impl Plain {
             timestamp: is_true("print.timestamp", false),
             partition: is_true("print.partition", false),
             offset: is_true("print.offset", false),
+            delivery: is_true("print.delivery", false),
             epoch: is_true("print.epoch", false),
             headers: is_true("print.headers", false),
             key: is_true("print.key", false),
@@ -130,7 +145,7 @@ impl Plain {
         })
     }
 
-    fn write(&self, record: &ConsumerRecord, out: &mut Vec<u8>) -> Result<(), String> {
+    fn write(&self, record: &ConsumerRecord, delivery: Option<i16>, out: &mut Vec<u8>) -> Result<(), String> {
         let mut separator = Separator { plain: self, first: true };
         if self.timestamp {
             separator.before(out);
@@ -149,6 +164,11 @@ impl Plain {
         if self.offset {
             separator.before(out);
             out.extend_from_slice(format!("Offset:{}", record.offset).as_bytes());
+        }
+        if self.delivery {
+            separator.before(out);
+            let count = delivery.map_or_else(|| "NOT_PRESENT".to_owned(), |count| count.to_string());
+            out.extend_from_slice(format!("Delivery:{count}").as_bytes());
         }
         if self.epoch {
             separator.before(out);
@@ -244,7 +264,7 @@ mod tests {
         let formatter =
             Formatter::new("org.apache.kafka.tools.consumer.DefaultMessageFormatter", &properties);
         let mut out = Vec::new();
-        formatter.ok().unwrap().write(&record, &mut out).unwrap();
+        formatter.ok().unwrap().write(&record, None, &mut out).unwrap();
         String::from_utf8(out).unwrap()
     }
 

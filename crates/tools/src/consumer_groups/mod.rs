@@ -83,6 +83,7 @@ pub fn print_error(text: &str) {
     say!("\nError: {text}");
     if text.contains("is not a classic group") {
         eprintln!("For a streams group, use: barnabas streams-groups --describe --group GROUP");
+        eprintln!("For a share group, use: barnabas share-groups --describe --group GROUP");
     }
 }
 

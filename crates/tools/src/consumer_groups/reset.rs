@@ -130,7 +130,7 @@ fn read_rows(text: &str, group: Option<&str>) -> Result<BTreeMap<String, Plan>, 
     Ok(plans)
 }
 
-fn show(plans: &BTreeMap<String, Plan>) {
+pub fn show(plans: &BTreeMap<String, Plan>) {
     let group_width = plans.keys().map(|group| group.chars().count()).max().unwrap_or(0).max(15);
     let topics = plans.values().flatten().map(|((topic, _), _)| topic.chars().count());
     let topic_width = topics.max().unwrap_or(0).max(15);

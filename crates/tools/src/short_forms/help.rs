@@ -21,13 +21,12 @@ pub fn print_help(called: &str, arguments: &[String]) -> Option<ExitCode> {
             ExitCode::SUCCESS
         });
     }
-    let is_tool = TOOLS.iter().any(|(name, ..)| *name == noun);
     let asks_for_help = arguments.is_empty() || is_help(&arguments[0]);
     // Kafka's tool ignores words that are not options, so a command line with one of its actions (such as `--list`) is
     // valid and is passed on to the tool.
     let has_action = forms.iter().any(|form| arguments.iter().any(|word| word == form.options[0]));
     let is_for_tool = called != noun || !asks_for_help && (first.starts_with('-') || has_action);
-    if forms.is_empty() || is_tool && is_for_tool {
+    if forms.is_empty() || is_kafka_tool(noun) && is_for_tool {
         return None;
     }
     if asks_for_help || first == "help" || first.starts_with('-') && arguments.iter().any(is_help) {
@@ -41,6 +40,18 @@ pub fn print_help(called: &str, arguments: &[String]) -> Option<ExitCode> {
     Some(ExitCode::from(2))
 }
 
+fn is_kafka_tool(tool: &str) -> bool {
+    TOOLS.iter().any(|(name, ..)| *name == tool)
+}
+
+/// The examples for a verb of a tool that Kafka does not have.
+fn examples(noun: &str, tool: &str, verb: &str) -> String {
+    let Some(ToolArguments::Options(line)) = crate::arguments_of(tool) else { return String::new() };
+    let of_verb = line.examples.iter().filter(|example| example.starts_with(verb));
+    let lines: String = of_verb.map(|example| format!("  barnabas {noun} {example}\n")).collect();
+    if lines.is_empty() { lines } else { format!("\nexamples:\n{lines}") }
+}
+
 fn noun_help(noun: &str, forms: &[&Form]) -> String {
     let mut out = format!("usage: barnabas {noun} COMMAND [FLAGS]\n\n");
     let left: Vec<String> = forms.iter().map(|form| format!("{} {}", form.verb, form.name)).collect();
@@ -51,7 +62,12 @@ fn noun_help(noun: &str, forms: &[&Form]) -> String {
     out.push_str("\nEach command has its own --help.\n");
     out.push_str("The broker is --bootstrap-server host:port,… (default: localhost:9092).\n");
     for tool in forms.iter().map(|form| form.tool).collect::<BTreeSet<_>>() {
-        let _ = writeln!(out, "The options of Kafka's tool work too, see: barnabas kafka-{tool} --help");
+        match is_kafka_tool(tool) {
+            true => {
+                out += &format!("The options of Kafka's tool work too, see: barnabas kafka-{tool} --help\n")
+            }
+            false => out += &examples(noun, tool, ""),
+        }
     }
     out
 }
@@ -70,8 +86,8 @@ fn form_help(form: &Form) -> String {
     for (left, right) in rows {
         let _ = writeln!(out, "  {left:width$}  {right}");
     }
-    if !TOOLS.iter().any(|(name, ..)| name == tool) {
-        return out;
+    if !is_kafka_tool(tool) {
+        return out + &examples(noun, tool, verb);
     }
     let options: Vec<&str> =
         form.options.iter().map(|word| if *word == "{}" { *name } else { word }).collect();

@@ -15,10 +15,7 @@ pub async fn run(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
     for name in list::selected(admin, parsed).await? {
         let (address, group) = group::describe(admin, &name).await?;
         if parsed.has("state") {
-            admin.brokers().await?;
-            let broker =
-                admin.cluster.metadata().brokers.into_values().find(|broker| broker.address() == address);
-            print_state(&group, &format!("{address} ({})", broker.map_or(-1, |broker| broker.id.0)), verbose);
+            print_state(&group, &format!("{address} ({})", coordinator_id(admin, &address).await?), verbose);
         } else if group.members.is_empty() {
             // Kafka's tool prints nothing for a group without members.
         } else if parsed.has("members") {
@@ -28,6 +25,13 @@ pub async fn run(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
         }
     }
     Ok(())
+}
+
+/// The id of the broker with this address, or -1.
+pub async fn coordinator_id(admin: &Admin, address: &str) -> Result<i32, ToolExit> {
+    admin.brokers().await?;
+    let broker = admin.cluster.metadata().brokers.into_values().find(|broker| broker.address() == address);
+    Ok(broker.map_or(-1, |broker| broker.id.0))
 }
 
 /// The width of a column with these cells.

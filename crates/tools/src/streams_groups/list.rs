@@ -10,15 +10,16 @@ use crate::options::Parsed;
 use crate::output::say;
 
 pub async fn run(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
-    let groups = listed(admin, parsed).await?;
-    if !parsed.has("state") {
-        groups.iter().for_each(|group| say!("{}", group.group_id));
-        return Ok(());
+    listed(admin, parsed).await.map(|groups| print_list(&groups, parsed.has("state")))
+}
+
+pub fn print_list(groups: &[ListedGroup], with_states: bool) {
+    if !with_states {
+        return groups.iter().for_each(|group| say!("{}", group.group_id));
     }
     let width = super::describe::width(groups.iter().map(|group| group.group_id.as_str()));
     say!("{:width$} STATE", "GROUP");
     groups.iter().for_each(|group| say!("{:width$} {}", group.group_id.as_str(), group.group_state));
-    Ok(())
 }
 
 /// The streams groups whose state matches --state. The tool does the filtering itself, because Kafka's brokers do not

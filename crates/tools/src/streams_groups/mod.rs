@@ -2,11 +2,11 @@
 //! and deletes their offsets. The work on offsets is shared with kafka-consumer-groups.
 
 mod delete;
-mod describe;
+pub mod describe;
 mod group;
 mod json;
-mod list;
-mod options;
+pub mod list;
+pub mod options;
 mod reset;
 
 use std::process::ExitCode;

@@ -130,6 +130,6 @@ fn check_topic_deletion(parsed: &Parsed) -> Result<(), ToolExit> {
     require(executes_reset || !parsed.has("delete-internal-topic"), text)
 }
 
-fn require(is_met: bool, message: &str) -> Result<(), ToolExit> {
+pub fn require(is_met: bool, message: &str) -> Result<(), ToolExit> {
     if is_met { Ok(()) } else { Err(ToolExit::usage(message)) }
 }
