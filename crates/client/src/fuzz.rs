@@ -74,6 +74,27 @@ fn damaged_fetched_records() {
     });
 }
 
+#[test]
+fn damaged_acquired_records() {
+    each_seed(100, |random| {
+        let bytes = damaged_batch(*pick(&Codec::ALL, random), random);
+        let mut offset = || *pick(&[0, 1, 5, 19, 40, -1, i64::MAX - 1, i64::MAX], random);
+        let range = |_| share_fetch_response::AcquiredRecords {
+            first_offset: offset(),
+            last_offset: offset(),
+            delivery_count: 1,
+        };
+        let ranges: Vec<_> = (0..3).map(range).collect();
+        let fetched =
+            Fetched::new(TopicPartition { topic: "t".into(), partition: 0 }, 0, bytes.into(), None, false);
+        for record in crate::share::acquired::decode(fetched, ranges.clone()).records {
+            assert!(
+                ranges.iter().any(|range| (range.first_offset..=range.last_offset).contains(&record.offset))
+            );
+        }
+    });
+}
+
 /// One record of a megabyte, in a batch that claims to have two billion records.
 #[test]
 fn memory_does_not_depend_on_the_claimed_record_count() {

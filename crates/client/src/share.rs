@@ -3,7 +3,7 @@
 //! not poll acquires nothing.
 
 mod acknowledgements;
-mod acquired;
+pub(crate) mod acquired;
 mod config;
 mod delays;
 mod held;

@@ -171,6 +171,39 @@ async fn finishing_returns_what_a_fetch_in_flight_acquires() {
 }
 
 #[tokio::test]
+async fn members_leave_while_they_do_not_poll() {
+    let queue = Queue::new("idle", 1, &[]).await;
+    let mut consumer = queue.consumer(&["max.poll.interval.ms=500"]);
+    for _ in 0..2 {
+        queue.fill(1).await;
+        take(&mut consumer, 1).await;
+        eventually!({
+            if queue.admin.describe_share_group("idle").await.unwrap().1.members.is_empty() {
+                break;
+            }
+        })
+    }
+}
+
+#[tokio::test]
+async fn a_missing_permission_fails_the_poll() {
+    let node = test_node::TestNode::secured(&[]);
+    let mut properties = parse_properties(
+        br#"group.id=g
+security.protocol=SASL_PLAINTEXT
+sasl.mechanism=PLAIN
+sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="ann" password="ann-secret";"#,
+    )
+    .unwrap();
+    properties.insert("bootstrap.servers".to_owned(), node.bootstrap());
+    let mut consumer =
+        ShareConsumer::from_properties(Cluster::from_properties(&properties).unwrap(), &properties).unwrap();
+    consumer.subscribe(vec!["t".to_owned()]).unwrap();
+    let error = consumer.poll(Duration::from_secs(120)).await.unwrap_err();
+    assert!(error.to_string().starts_with("Not authorized to access"), "{error}");
+}
+
+#[tokio::test]
 async fn delayed_records_wait() {
     let queue = Queue::new("delays", 1, &[("barnabas.share.delivery.times.enable", "true")]).await;
     let (hour, now) = (Duration::from_secs(3600), SystemTime::now());

@@ -38,6 +38,8 @@ impl Queue {
                     ("group.share.min.record.lock.duration.ms", "1000"),
                     ("share.coordinator.state.topic.num.partitions", "1"),
                     ("group.share.assignment.interval.ms", "0"),
+                    ("group.share.min.heartbeat.interval.ms", "100"),
+                    ("group.share.heartbeat.interval.ms", "100"),
                 ]);
                 let server = node.bootstrap();
                 (Some(node), server)

@@ -29,7 +29,7 @@ const DEFAULT_FOLDER: &str = "barnabas-cluster";
   barnabas cluster stop --node 2          `start` starts it again
   barnabas cluster stop
 
-kafka-cluster's own commands (cluster-id, unregister, list-endpoints) are available too."
+kafka-cluster's own commands (such as cluster-id, unregister, list-endpoints) are available too."
 )]
 pub struct Arguments {
     #[command(subcommand)]

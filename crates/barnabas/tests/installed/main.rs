@@ -3,6 +3,7 @@
 mod commands;
 mod console;
 mod outage;
+mod queues;
 mod schemas;
 mod secrets;
 mod secured;

@@ -1,17 +1,20 @@
 //! Resends the originals of dead letters. A record and the mark of its letter are written in one transaction.
 //!
 //! All runs for a topic share one transactional id. A run first takes that id, which ends the transaction of any other
-//! run, and only then reads the marks. So a run that can still commit has seen every mark.
+//! run, and only then reads the marks. So a run that can still commit has seen every mark. Safety needs no
+//! more. But runs would interrupt each other again and again, so a run waits while another one makes progress.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use protocol::ErrorCode;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::scanner::Scanner;
 use super::{DeadLetter, DeadLetters, LetterId, Original, letter, originals};
+use crate::random::SHARED;
 use crate::{
-    DELIVER_AFTER, DELIVER_AT, Error, Header, IsolationLevel, ProducerRecord, TransactionError,
+    Admin, DELIVER_AFTER, DELIVER_AT, Error, Header, IsolationLevel, ProducerRecord, TransactionError,
     TransactionalConfig, TransactionalProducer,
 };
 
@@ -19,7 +22,11 @@ use crate::{
 const RESENT_FROM: &str = "barnabas.resent.from";
 const TRANSACTION_LETTERS_MAX: usize = 200;
 /// How often a run starts again after another run has taken the transactional id.
-const TAKEOVERS_MAX: u32 = 8;
+const TAKEOVERS_MAX: u32 = 5;
+/// A run that begins no transaction for this time has probably ended or crashed. The time grows with each takeover.
+const QUIET_MS: usize = 500;
+/// The longest wait for another run.
+const WAIT_MAX: Duration = Duration::from_secs(600);
 
 /// What `DeadLetters::resend` has done with a letter.
 #[derive(Clone, Debug)]
@@ -63,15 +70,13 @@ impl DeadLetters {
         open.sort_unstable();
         open.dedup();
         for tries in 0.. {
+            self.wait_for_other_run(tries).await;
             let outcome =
                 if open.is_empty() { Ok(()) } else { self.run(&open, to_topic, &mut outcomes).await };
             open.retain(|id| !outcomes.contains_key(id));
             let rest = match outcome {
                 Ok(()) => Resent::NotFound,
-                Err(error) if is_takeover(&error) && tries < TAKEOVERS_MAX => {
-                    sleep(self.cluster.config().backoff(tries)).await;
-                    continue;
-                }
+                Err(error) if is_takeover(&error) && tries < TAKEOVERS_MAX => continue,
                 Err(error) if outcomes.is_empty() => return Err(explained(error)),
                 Err(error) => Resent::Failed(explained(error)),
             };
@@ -81,6 +86,25 @@ impl DeadLetters {
         Ok(outcomes)
     }
 
+    fn transactional_id(&self) -> String {
+        format!("barnabas-resend-{}", self.topic)
+    }
+
+    /// Waits until the transactional id has been unchanged for a while. The first try waits only if a transaction is open.
+    async fn wait_for_other_run(&self, takeovers: u32) {
+        let (admin, id, start) = (Admin::new(self.cluster.clone()), self.transactional_id(), Instant::now());
+        let mut last = None;
+        while let Ok((_, state)) = admin.describe_transaction(&id).await {
+            let is_free = takeovers == 0 && last.is_none() && state.transaction_state != *"Ongoing";
+            if is_free || last.as_ref() == Some(&state) || start.elapsed() > WAIT_MAX {
+                return;
+            }
+            last = Some(state);
+            // The jitter keeps runs that have waited together apart.
+            sleep(Duration::from_millis(((QUIET_MS + SHARED.below(QUIET_MS)) as u64) << takeovers)).await;
+        }
+    }
+
     async fn run(
         &self,
         ids: &[LetterId],
@@ -88,7 +112,7 @@ impl DeadLetters {
         outcomes: &mut Outcomes,
     ) -> Result<(), Error> {
         self.partitions().await?;
-        let mut config = TransactionalConfig::new(format!("barnabas-resend-{}", self.topic));
+        let mut config = TransactionalConfig::new(self.transactional_id());
         // The topic decides how large a record may be.
         config.producer.max_request_bytes = config.producer.buffer_bytes_max;
         let init = TransactionalProducer::init(self.cluster.options().clone(), config);
