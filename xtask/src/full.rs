@@ -32,6 +32,8 @@ const STEPS: &[&str] = &[
     "schema-registry",
     "schema-registry --broker kafka",
     "quotas",
+    "queue-bench",
+    "queue-chaos",
     "torture",
     "upgrade",
     "package --test",

@@ -26,6 +26,7 @@ mod monitoring;
 mod node_log;
 mod package;
 mod process;
+mod queues;
 mod quorum_nodes;
 mod quorum_referee;
 mod quotas;
@@ -99,6 +100,10 @@ enum Command {
     Model(model::Model),
     /// Make the tarball, the .deb, the .rpm, the container image and the Helm chart: docs/INSTALL.md
     Package(package::Package),
+    /// Compare share groups with Apache Kafka's, with an ordinary consumer and with RabbitMQ: docs/QUEUES.md
+    QueueBench(queues::QueueBench),
+    /// Work through a queue with Rust and Java workers, while brokers and workers are killed: docs/QUEUES.md
+    QueueChaos(queues::QueueChaos),
     /// Run controllers of Apache Kafka and Barnabas in one quorum, and kill leaders of both
     QuorumReferee(quorum_referee::QuorumReferee),
     /// Measure the rates of real clients under quotas, and check their telemetry: docs/QUOTAS.md
@@ -143,6 +148,8 @@ fn main() -> Result<()> {
         Command::Monitoring => monitoring::run(),
         Command::Model(model) => model.run(),
         Command::Package(package) => package.run(),
+        Command::QueueBench(bench) => bench.run(),
+        Command::QueueChaos(chaos) => chaos.run(),
         Command::QuorumReferee(referee) => referee.run(),
         Command::Quotas(quotas) => quotas.run(),
         Command::SchemaRegistry(registry) => registry.run(),

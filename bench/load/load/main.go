@@ -17,7 +17,7 @@ type settings struct {
 	partition, partitions, recordBytes, connections, rate, count int
 	seconds                                                      float64
 	linger                                                       time.Duration
-	buffered, replicas, process                                  int
+	buffered, replicas, process, take                            int
 	tls                                                          bool
 	bytes                                                        int64
 }
@@ -31,6 +31,8 @@ type result struct {
 	P99     float64 `json:"p99"`
 	P999    float64 `json:"p999"`
 	Longest float64 `json:"longest"`
+	// CPU is the processor time of the broker in seconds, in the loads that read it.
+	CPU float64 `json:"cpu,omitempty"`
 }
 
 var loads = map[string]func(settings) (result, error){
@@ -59,6 +61,11 @@ var loads = map[string]func(settings) (result, error){
 	"logins":     logins,
 	"idle":       idle,
 	"slow":       slowHandshakes,
+	"fill":       fill,
+	"backlog":    shareBacklog,
+	"ordinary":   ordinaryBacklog,
+	"tasks":      shareTasks,
+	"rabbit":     rabbitTasks,
 }
 
 func main() {
@@ -83,7 +90,8 @@ func main() {
 	flags.Float64Var(&s.seconds, "seconds", 10, "how long")
 	flags.Int64Var(&s.bytes, "bytes", 1<<30, "how many bytes")
 	flags.BoolVar(&s.tls, "tls", false, "connect with TLS, in the loads that can")
-	flags.IntVar(&s.process, "process", 0, "process id of the broker, in a load that reads its memory")
+	flags.IntVar(&s.process, "process", 0, "process id of the broker, in a load that reads its memory or processor time")
+	flags.IntVar(&s.take, "take", 1, "how many records a consumer of a queue holds at most")
 	_ = flags.Parse(os.Args[2:])
 	answer, err := loads[os.Args[1]](s)
 	if err != nil {

@@ -43,13 +43,17 @@ func frame(request kmsg.Request) []byte {
 // produceFrame returns a request to append one record. Version 9 is the first one with flexible fields, and still names
 // the topic by its name.
 func produceFrame(s settings, partition int) []byte {
+	return produceFrameOf(s, partition, text(s.recordBytes)[0])
+}
+
+func produceFrameOf(s settings, partition int, value []byte) []byte {
 	request := kmsg.NewPtrProduceRequest()
 	request.Version, request.Acks, request.TimeoutMillis = 9, 1, 30_000
 	if s.acks == "all" {
 		request.Acks = -1
 	}
 	part := kmsg.NewProduceRequestTopicPartition()
-	part.Partition, part.Records = int32(partition), batch(text(s.recordBytes)[0])
+	part.Partition, part.Records = int32(partition), batch(value)
 	topic := kmsg.NewProduceRequestTopic()
 	topic.Topic, topic.Partitions = s.topic, append(topic.Partitions, part)
 	request.Topics = append(request.Topics, topic)
@@ -230,7 +234,7 @@ func fetch(s settings) (result, error) {
 	var buffer []byte
 	offsets := make([]int64, s.partitions)
 	for at := 0; r.Bytes < s.bytes; at = (at + 1) % s.partitions {
-		answer, err := exchange(connection, fetchFrame(s, at, offsets[at]), &buffer)
+		answer, err := exchange(connection, fetchFrame(s, at, offsets[at], 4<<20), &buffer)
 		if err != nil {
 			return r, err
 		}
@@ -257,12 +261,12 @@ type onlyWriter struct{ io.Writer }
 
 // fetchFrame returns a Fetch request. Version 11 is the last one with fixed fields, so the place of the records in the
 // answer is known.
-func fetchFrame(s settings, partition int, offset int64) []byte {
+func fetchFrame(s settings, partition int, offset int64, limit int32) []byte {
 	request := kmsg.NewPtrFetchRequest()
 	request.Version, request.ReplicaID, request.MaxWaitMillis, request.MinBytes, request.MaxBytes = 11, -1, 0, 1, 64<<20
 	request.SessionEpoch = -1
 	part := kmsg.NewFetchRequestTopicPartition()
-	part.Partition, part.FetchOffset, part.PartitionMaxBytes = int32(partition), offset, 4<<20
+	part.Partition, part.FetchOffset, part.PartitionMaxBytes = int32(partition), offset, limit
 	topic := kmsg.NewFetchRequestTopic()
 	topic.Topic, topic.Partitions = s.topic, append(topic.Partitions, part)
 	request.Topics = append(request.Topics, topic)

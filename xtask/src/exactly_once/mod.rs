@@ -7,7 +7,7 @@ mod copy;
 mod feed;
 mod flink;
 mod mirror;
-mod program;
+pub mod program;
 mod reader;
 mod run;
 mod rust_streams;

@@ -21,8 +21,10 @@ const DELIVER_AFTER: &[u8] = b"barnabas.deliver.after";
 
 /// The bytes of one read. They hold the headers of many small batches.
 const WINDOW_BYTES: u64 = 8 << 10;
-/// How many reads look ahead for headers.
-const WINDOWS_MAX: usize = 8;
+/// How many windows look ahead for headers, when the group reads on and when it has jumped. After a large batch only
+/// a header is read, which counts as an eighth of a window.
+const WINDOWS_IN_ORDER: u64 = 8;
+const WINDOWS_AFTER_JUMP: u64 = 2;
 /// One acquisition looks at no more batches, and at no more bytes of records, so that it cannot block the shard.
 const BATCHES_MAX: usize = 10_000;
 const INSPECTED_BYTES_MAX: usize = 4 << 20;
@@ -105,7 +107,9 @@ impl<'a> Reader<'a> {
         let Some(slice) = read.map_err(|error| error.error_code())?.slice else {
             return Ok(Some(gap(offset..self.upper_bound.0)));
         };
-        let found = scan(&slice)?;
+        let previous =
+            self.headers.batches.back().map(|(last, _)| last).filter(|last| last.offsets.end == offset);
+        let found = scan(&slice, previous.map(|last| last.size))?;
         let end = found.last().map_or(Offset(offset), |(header, _)| parsed(header).next_offset());
         let aborted = match self.hides_aborted {
             true => self
@@ -203,15 +207,15 @@ fn gap(offsets: Range<i64>) -> Batch {
     Batch { offsets, size: 0, is_hidden: true, is_abort_marker: false }
 }
 
-/// The headers of the first batches in a slice, with their positions.
-fn scan(slice: &FileSlice) -> Result<Vec<([u8; HEADER_SIZE], u64)>, ErrorCode> {
+/// The headers of the first batches in a slice, with their positions. `previous_size` is that of the batch before
+/// the slice, if the group has just read it.
+fn scan(slice: &FileSlice, previous_size: Option<u64>) -> Result<Vec<([u8; HEADER_SIZE], u64)>, ErrorCode> {
     let (mut found, mut position, end) = (Vec::new(), slice.position, slice.position + slice.size);
-    let (mut buffer, mut last_size) = ([0; WINDOW_BYTES as usize], 0);
-    for _ in 0..WINDOWS_MAX {
-        if position >= end {
-            break;
-        }
+    let (mut buffer, mut last_size) = ([0; WINDOW_BYTES as usize], previous_size.unwrap_or(0));
+    let mut budget = WINDOW_BYTES * previous_size.map_or(WINDOWS_AFTER_JUMP, |_| WINDOWS_IN_ORDER);
+    while position < end && budget > 0 {
         let wanted = if last_size > WINDOW_BYTES / 2 { HEADER_SIZE as u64 } else { WINDOW_BYTES };
+        budget = budget.saturating_sub(wanted.max(WINDOW_BYTES / 8));
         let window = &mut buffer[..wanted.min(end - position) as usize];
         let filled = slice.file.read_at(window, position).map_err(|_| ErrorCode::KafkaStorageError)?;
         let start = position;

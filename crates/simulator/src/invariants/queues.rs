@@ -1,7 +1,9 @@
 //! Invariants of a share group that has dead letters and delays.
 //!
 //! - A record whose acceptance or rejection was confirmed is never delivered again.
-//! - While one leader has the partition, a record is not delivered to a second consumer within its lock.
+//! - While one leader has the partition, a record is not delivered to a second consumer within its lock, which
+//!   a renewal starts again.
+//! - With `read_committed`, no record of a transaction is delivered unless its producer has asked for the commit.
 //! - No record is delivered before its time, or before its retry delay has passed, whatever crashes meanwhile.
 //! - In the end each record is accepted or has one dead letter, never both. A record that no consumer has rejected has
 //!   a letter only after as many deliveries as the limit allows.
@@ -9,7 +11,7 @@
 //! A deposed leader may still deliver from its memory, as in Kafka. So deliveries count only if the node was the newest
 //! leader from the request to the response.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use metadata::image::{ConfigResource, MetadataImage};
 use types::{TopicIdPartition, Uuid};
@@ -23,9 +25,11 @@ pub const PARTITIONS: i32 = 2;
 pub const LOCK_MS: u64 = 1000;
 pub const DELIVERY_LIMIT: i16 = 3;
 
+pub const GAP: i8 = 0;
 pub const ACCEPT: i8 = 1;
 pub const RELEASE: i8 = 2;
 pub const REJECT: i8 = 3;
+pub const RENEW: i8 = 4;
 
 /// A partition and an offset.
 pub type JobId = (i32, i64);
@@ -64,6 +68,9 @@ pub struct Queues {
     /// True if no crash in this run can lose acknowledged records of the topics. Otherwise nothing is checked.
     pub is_checked: bool,
     pub retry_delay_ms: u64,
+    pub has_transactions: bool,
+    /// The numbers of the transactions that may be committed.
+    pub asked_to_commit: BTreeSet<i64>,
     pub topic_id: Option<Uuid>,
     pub dead_letter_partition: Option<TopicIdPartition>,
     jobs: BTreeMap<JobId, Job>,
@@ -107,12 +114,15 @@ impl Queues {
         self.jobs.entry(id).or_default().is_delayed = is_delayed;
     }
 
-    /// `due_ms` is the time in the record's header, or 0.
+    /// `due_ms` is the time in the record's header, or 0, or the negative number of the record's transaction.
     pub fn on_delivered(&mut self, now: u64, id: JobId, due_ms: i64, new: Delivery) -> Result<(), String> {
         let (lock_us, delay_us) = (self.at_least_us(LOCK_MS), self.at_least_us(self.retry_delay_ms));
         let job = self.jobs.entry(id).or_default();
         if !(1..=DELIVERY_LIMIT).contains(&new.count) {
             return Err(format!("job {id:?} has the delivery count {}", new.count));
+        }
+        if due_ms < 0 && !self.asked_to_commit.contains(&-due_ms) {
+            return Err(format!("job {id:?} was delivered, but its transaction is not committed"));
         }
         if due_ms > self.latest_wall_ms + 1 {
             return Err(format!("job {id:?} was delivered {} ms early", due_ms - self.latest_wall_ms));
@@ -149,6 +159,12 @@ impl Queues {
         job.holder = None;
         job.may_be_accepted |= kind == ACCEPT;
         job.may_be_rejected |= kind == REJECT;
+    }
+
+    /// Called when a renewal that was sent at `asked_at` is confirmed.
+    pub fn on_renewed(&mut self, id: JobId, session: Session, asked_at: u64) {
+        let holder = self.jobs.get_mut(&id).and_then(|job| job.holder.as_mut());
+        holder.into_iter().filter(|held| held.session == session).for_each(|held| held.asked_at = asked_at);
     }
 
     /// Called when an acknowledgement of the delivery `count`, sent at `asked_at`, is confirmed.

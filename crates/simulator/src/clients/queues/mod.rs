@@ -1,8 +1,11 @@
 //! A queue: the `owner` fills a topic with jobs and reads the dead letters, and the `worker`s of a share group accept,
-//! release, reject or ignore the jobs. `invariants/queues` has the promises.
+//! release, reject or ignore the jobs. `transactions` adds jobs in transactions, and `replay` resets a second group.
+//! `invariants/queues` has the promises.
 
 mod owner;
+mod replay;
 mod setup;
+mod transactions;
 mod worker;
 
 use platform::Random;
@@ -29,7 +32,14 @@ pub fn add_clients(world: &mut World, seed: u64) {
     world.model.queues.is_used = true;
     world.model.queues.retry_delay_ms = [0, 1500][random.below(2) as usize];
     let workers = (0..2 * PARTITIONS).map(|index| Box::new(worker::Worker::new(index % PARTITIONS)) as _);
-    for program in workers.chain([Box::<owner::Owner>::default() as Box<dyn Program>]) {
+    let mut others: Vec<Box<dyn Program>> =
+        vec![Box::<owner::Owner>::default(), Box::<replay::Replay>::default()];
+    // Only these runs have a transaction coordinator that loses nothing.
+    if world.model.exactly_once.is_used && world.model.is_lossless {
+        world.model.queues.has_transactions = true;
+        others.push(Box::<transactions::Transactions>::default());
+    }
+    for program in workers.chain(others) {
         world.schedule(1, WorldEvent::Wake { client: world.clients.len(), token: 0 });
         world.clients.push(Client { program, link: None, random: random.fork(), token: 0 });
     }
@@ -58,6 +68,32 @@ fn jobs_partition(api: &ClientContext<'_>, partition: i32) -> Option<TopicIdPart
 fn leader_of(api: &mut ClientContext<'_>, partition: Option<TopicIdPartition>) -> MachineIndex {
     let leader = partition.and_then(|id| api.model.partitions.get(&id)?.leader);
     leader.unwrap_or_else(|| api.random.below(api.model.nodes as u64) as usize)
+}
+
+/// The connection of a client that has one request in flight.
+#[derive(Default)]
+struct Line {
+    connected: Option<MachineIndex>,
+    is_waiting: bool,
+}
+
+impl Line {
+    /// Prepares a request to the leader of a partition. The connection stays if it leads there and is idle.
+    fn open(&mut self, api: &mut ClientContext<'_>, partition: Option<TopicIdPartition>) {
+        let machine = leader_of(api, partition);
+        if self.is_waiting || self.connected != Some(machine) {
+            self.close(api);
+            api.connect_to(Some(machine));
+        }
+        *self = Line { connected: Some(machine), is_waiting: true };
+        api.wake_in(REQUEST_TIMEOUT);
+    }
+
+    fn close(&mut self, api: &mut ClientContext<'_>) {
+        if std::mem::take(self).connected.is_some() {
+            api.close();
+        }
+    }
 }
 
 fn report(api: &mut ClientContext<'_>, result: Result<(), String>) {

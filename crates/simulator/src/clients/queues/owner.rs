@@ -7,14 +7,13 @@ use protocol::messages::*;
 use protocol::{ApiKey, ErrorCode, Response};
 use records::{BatchBuilder, BatchOptions, Batches, RecordHeader};
 
-use super::{REQUEST_TIMEOUT, jobs_partition, leader_of, report, setup};
+use super::{Line, jobs_partition, report, setup};
 use crate::clients::Program;
 use crate::clients::stray_batches::committed_fetch;
 use crate::commands::{ClientContext, Reply};
 use crate::invariants::liveness::Progress;
 use crate::invariants::queues::{DEAD_LETTER_TOPIC, GROUP, PARTITIONS, TOPIC};
 use crate::model::Model;
-use crate::world::MachineIndex;
 
 #[derive(Clone, Copy, Debug)]
 enum Step {
@@ -34,10 +33,9 @@ const LAST_BATCHES: u64 = 6;
 
 #[derive(Default)]
 pub struct Owner {
-    connected: Option<MachineIndex>,
+    line: Line,
     steps_set_up: usize,
     turns: usize,
-    asked: Option<Step>,
     member_epoch: i32,
     assigned: usize,
     /// For each record of the batch in flight, whether it has a delivery time.
@@ -67,12 +65,7 @@ impl Owner {
             Step::ReadLetters => api.model.queues.dead_letter_partition,
             _ => api.model.partition_of_group(GROUP),
         };
-        let machine = leader_of(api, partition);
-        if self.connected != Some(machine) {
-            self.close(api);
-            api.connect_to(Some(machine));
-            self.connected = Some(machine);
-        }
+        self.line.open(api, partition);
         match step {
             Step::CreateInternalTopics => setup::create_topics(api, true),
             Step::Configure => setup::configure_group(api),
@@ -86,12 +79,6 @@ impl Owner {
                 let group = DescribeShareGroupOffsetsRequestGroup { group_id: GROUP.into(), topics: None };
                 api.send(1, DescribeShareGroupOffsetsRequest { groups: vec![group] });
             }
-        }
-    }
-
-    fn close(&mut self, api: &mut ClientContext<'_>) {
-        if self.connected.take().is_some() {
-            api.close();
         }
     }
 
@@ -169,17 +156,12 @@ impl Owner {
 
 impl Program for Owner {
     fn wake(&mut self, api: &mut ClientContext<'_>) {
-        if self.asked.is_some() {
-            self.close(api);
-        }
         let step = self.next_step(api.model);
-        self.asked = Some(step);
         self.send(api, step);
-        api.wake_in(REQUEST_TIMEOUT);
     }
 
     fn on_reply(&mut self, api: &mut ClientContext<'_>, reply: Reply) {
-        self.asked = None;
+        self.line.is_waiting = false;
         let exists = |code| matches!(ErrorCode::from(code), ErrorCode::None | ErrorCode::TopicAlreadyExists);
         match &reply.response {
             Response::CreateTopics(response) => {
@@ -206,7 +188,7 @@ impl Program for Owner {
     }
 
     fn on_closed(&mut self, api: &mut ClientContext<'_>) {
-        (self.connected, self.asked) = (None, None);
+        self.line = Line::default();
         api.wake_in_about(10_000);
     }
 

@@ -14,6 +14,10 @@ pub fn configure_group(api: &mut ClientContext<'_>) {
     let delay_ms = api.model.queues.retry_delay_ms;
     let configs = [
         ("share.auto.offset.reset", "earliest"),
+        (
+            "share.isolation.level",
+            if api.model.queues.has_transactions { "read_committed" } else { "read_uncommitted" },
+        ),
         ("errors.deadletterqueue.topic.name", DEAD_LETTER_TOPIC),
         ("errors.deadletterqueue.copy.record.enable", "true"),
         ("barnabas.share.delivery.times.enable", "true"),

@@ -11,8 +11,13 @@ use super::{REQUEST_TIMEOUT, jobs_partition, leader_of, report};
 use crate::clients::{Program, fetch_checks};
 use crate::commands::{ClientContext, Reply};
 use crate::invariants::liveness::Progress;
-use crate::invariants::queues::{ACCEPT, Delivery, GROUP, JobId, PARTITIONS, REJECT, RELEASE};
+use crate::invariants::queues::{
+    ACCEPT, Delivery, GAP, GROUP, JobId, LOCK_MS, PARTITIONS, REJECT, RELEASE, RENEW,
+};
 use crate::model::Model;
+
+/// A slow job is renewed after this time, and accepted after as much again. Together that is longer than one lock.
+const SLOW_US: u64 = LOCK_MS * 650;
 
 type Leaderships = [Option<(i32, u64)>; PARTITIONS as usize];
 
@@ -24,6 +29,8 @@ pub struct Worker {
     epoch: i32,
     /// The acknowledgements of the next request or of the one in flight, each with its delivery count.
     acknowledgements: BTreeMap<JobId, (i8, i16)>,
+    /// The acknowledgements of slow jobs, each with the time at which it is due.
+    later: BTreeMap<JobId, (u64, (i8, i16))>,
     /// The leaderships when the request in flight was sent.
     asked: Option<Leaderships>,
 }
@@ -43,6 +50,7 @@ fn decide(api: &mut ClientContext<'_>, offset: i64, count: i16) -> Option<i8> {
         3 => Some(REJECT),
         5 => Some(RELEASE),
         7 | 8 if count == 1 => Some(RELEASE),
+        9 if count == 1 && !api.model.faults_ended => Some(RENEW),
         _ => Some(ACCEPT),
     }
 }
@@ -77,22 +85,22 @@ impl Worker {
     fn send(&mut self, api: &mut ClientContext<'_>, topic_id: types::Uuid) {
         let (group_id, member_id) =
             (Some(GROUP.into()), Some(format!("{}-{}", api.client, self.session).into()));
-        let (version, share_session_epoch) = (1 + api.random.below(2) as i16, self.epoch);
+        let due = self.later.extract_if(.., |_, (at, _)| *at <= api.now);
+        self.acknowledgements.extend(due.map(|(id, (_, acknowledgement))| (id, acknowledgement)));
+        let is_renew_ack = self.acknowledgements.values().any(|(kind, _)| *kind == RENEW);
+        let (version, share_session_epoch) =
+            (if is_renew_ack { 2 } else { 1 + api.random.below(2) as i16 }, self.epoch);
         self.epoch += 1;
         self.acknowledgements
             .iter()
+            .filter(|(_, (kind, _))| ![GAP, RENEW].contains(kind))
             .for_each(|(id, (kind, _))| api.model.queues.on_acknowledging(*id, *kind));
-        if !self.acknowledgements.is_empty() && api.random.one_in(3) {
+        if is_renew_ack || !self.acknowledgements.is_empty() && api.random.one_in(3) {
             let has_some = |index: &i32| self.acknowledgements.keys().any(|id| id.0 == *index);
             let partitions = partitions!(self, share_acknowledge_request::AcknowledgePartition, has_some);
             let topics = vec![share_acknowledge_request::AcknowledgeTopic { topic_id, partitions }];
-            let request = ShareAcknowledgeRequest {
-                group_id,
-                member_id,
-                share_session_epoch,
-                topics,
-                ..Default::default()
-            };
+            let request =
+                ShareAcknowledgeRequest { group_id, member_id, share_session_epoch, is_renew_ack, topics };
             api.send(version, request);
             return;
         }
@@ -115,8 +123,18 @@ impl Worker {
     fn on_acknowledged(&mut self, api: &mut ClientContext<'_>, reply: &Reply, confirmed: &[i32]) {
         let all = std::mem::take(&mut self.acknowledgements);
         for (id, (kind, count)) in all.into_iter().filter(|(id, _)| confirmed.contains(&id.0)) {
-            api.model.queues.on_acknowledged((reply.sent_at, api.now), id, kind, count);
-            api.coverage.count("transition", "job is acknowledged");
+            match kind {
+                GAP => api.coverage.count("transition", "abort marker is acknowledged"),
+                RENEW => {
+                    api.model.queues.on_renewed(id, (api.client, self.session), reply.sent_at);
+                    api.coverage.count("transition", "job is renewed");
+                    self.later.insert(id, (api.now + SLOW_US, (ACCEPT, count)));
+                }
+                _ => {
+                    api.model.queues.on_acknowledged((reply.sent_at, api.now), id, kind, count);
+                    api.coverage.count("transition", "job is acknowledged");
+                }
+            }
             if !api.model.faults_ended && api.random.one_in(600) {
                 api.crash_soon(api.machine);
             }
@@ -133,21 +151,29 @@ impl Worker {
         for batch in Batches::new(&bytes).map_while(Result::ok).take_while(|batch| batch.verify_crc().is_ok())
         {
             for record in batch.records(batch.payload()).flatten() {
-                let value = record.value.and_then(|value| value.try_into().ok()).expect("the owner wrote it");
-                times.insert(record.offset.0, i64::from_be_bytes(value));
+                let value = || record.value.and_then(|value| value.try_into().ok()).expect("a job");
+                times.insert(record.offset.0, (!batch.is_control()).then(|| i64::from_be_bytes(value())));
             }
         }
         for range in &data.acquired_records {
             for offset in range.first_offset..=range.last_offset {
                 let (id, count) = ((data.partition_index, offset), range.delivery_count);
                 let result = match times.get(&offset) {
-                    Some(due_ms) => {
+                    Some(None) => {
+                        self.acknowledgements.insert(id, (GAP, count));
+                        continue;
+                    }
+                    Some(Some(due_ms)) => {
                         api.model.queues.on_delivered(api.now, id, *due_ms, Delivery { count, ..like })
                     }
                     None => Err(format!("job {id:?} is acquired, but the response does not have it")),
                 };
                 report(api, result);
-                self.acknowledgements.extend(decide(api, offset, count).map(|kind| (id, (kind, count))));
+                self.later.remove(&id);
+                match decide(api, offset, count) {
+                    Some(RENEW) => _ = self.later.insert(id, (api.now + SLOW_US, (RENEW, count))),
+                    kind => self.acknowledgements.extend(kind.map(|kind| (id, (kind, count)))),
+                }
             }
         }
     }
