@@ -18,6 +18,8 @@ pub const UNREADABLE_RECORD: i32 = 40801;
 pub const ALREADY_SUBSCRIBED: i32 = 40901;
 pub const INSTANCE_EXISTS: i32 = 40902;
 pub const ILLEGAL_STATE: i32 = 40903;
+/// An instance does not hold the record that it acknowledges.
+pub const NOT_HELD: i32 = 40904;
 pub const GONE: i32 = 410;
 pub const TOO_LARGE: i32 = 413;
 pub const UNKNOWN_MEDIA_TYPE: i32 = 415;

@@ -1,7 +1,8 @@
 //! The REST API, with the paths of Confluent's REST Proxy. Every handler is a client of the cluster with the caller's
 //! login.
 //!
-//! `v3` administers and produces, `v2` produces and consumes in groups, and `stream` sends a topic as one long response.
+//! `v3` administers and produces, `v2` produces and consumes in groups, `stream` sends a topic as one long response, and
+//! `queues` consumes in share groups. `instances` and `peers` keep and find the members of both kinds of groups.
 //! Only `formats` and `with_schema` convert between JSON and the bytes of records.
 
 mod document;
@@ -13,11 +14,15 @@ mod fuzz;
 #[path = "../../../fuzz/fuzzing.rs"]
 mod fuzzing;
 mod groups;
+mod instances;
 mod limits;
 mod lookup;
+mod peers;
 mod producing;
+mod queues;
 mod request;
 mod stream;
+mod typed_records;
 mod v2;
 mod v3;
 mod with_schema;
@@ -39,5 +44,6 @@ pub fn routes_with(limits: Limits) -> Routes {
     v3.merge(Router::new().nest("/kafka", below_kafka).into())
         .merge(document::complete(v2::routes(), "v2"))
         .merge(document::complete(stream::routes(), "stream"))
+        .merge(document::complete(queues::routes(), "queues"))
         .layer(Extension(limits))
 }

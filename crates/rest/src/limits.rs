@@ -10,19 +10,23 @@ pub const REQUEST_BYTES_MAX: usize = 8 << 20;
 pub const ITEMS_MAX: usize = 50_000;
 /// The bytes of keys and values in one read of a consumer instance.
 pub const READ_BYTES_MAX: usize = 8 << 20;
+/// The bytes of one response of a broker to an instance or a stream.
+pub const FETCH_BYTES_MAX: i32 = 1 << 20;
+/// The bytes of one batch after decompression.
+pub const UNPACKED_BYTES_MAX: usize = 16 << 20;
 
 /// Makes a consumer hold little: one response of each broker, and the records of one poll.
 pub fn limit_memory(options: &mut ConsumerOptions) {
-    options.unpacked_bytes_max = 16 << 20;
+    options.unpacked_bytes_max = UNPACKED_BYTES_MAX;
     let config = &mut options.config;
-    config.fetch_max_bytes = 1 << 20;
+    config.fetch_max_bytes = FETCH_BYTES_MAX;
     config.max_partition_fetch_bytes = 256 << 10;
     config.max_poll_records = 2000;
     // A new position takes effect only after the waiting fetch.
     config.fetch_max_wait = Duration::from_millis(250);
 }
 
-/// The limits on consumer instances and streams, for one process.
+/// The limits on consumer instances and streams, for one process. The instances of queues count as consumer instances.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     /// The number of consumer instances.

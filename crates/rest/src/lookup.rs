@@ -59,6 +59,15 @@ pub async fn topic(cluster: &Cluster, name: &str, with_operations: bool) -> Resu
     }
 }
 
+/// Like `topic`, and fails unless the caller may read it.
+pub async fn readable_topic(cluster: &Cluster, name: &str) -> Result<Topic, ApiError> {
+    let topic = topic(cluster, name, true).await?;
+    match operations(&topic).any(|operation| operation == AclOperation::Read) {
+        true => Ok(topic),
+        false => Err(topic_error(name, ErrorCode::TopicAuthorizationFailed)),
+    }
+}
+
 /// Refuses a name that is too long for any topic, and may be too long for a request.
 pub fn check_topic_name(name: &str) -> Result<(), ApiError> {
     if name.len() > 249 {

@@ -5,7 +5,6 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use barnabas_schema_client::Lookups;
 use client::{
     Cluster, Consumer, ConsumerConfig, ConsumerRecord, IsolationLevel, OffsetReset, TopicPartition, Uuid,
 };
@@ -15,11 +14,11 @@ use tokio::time::Instant;
 use super::PARTITIONS_MAX;
 use super::position::Position;
 use crate::errors::{GONE, TOO_MANY};
-use crate::formats::{Format, write_data, write_json};
+use crate::formats::write_json;
 use crate::limits::limit_memory;
 use crate::lookup;
-use crate::v3::format_time;
-use crate::with_schema::{self, Parts};
+use crate::typed_records::Formats;
+use crate::with_schema::Parts;
 
 const PIECE_BYTES: usize = 64 << 10;
 /// How often the topic is looked up, and a silent stream writes something. Only a write notices that the caller is gone.
@@ -37,10 +36,7 @@ pub struct Plan {
     pub takes_new_partitions: bool,
     pub records_left: u64,
     pub isolation: IsolationLevel,
-    pub formats: Vec<Format>,
-    pub lookups: Option<Arc<Lookups>>,
-    /// Whether a failure of the registry ends the stream. Otherwise the records come without their schema.
-    pub needs_registry: bool,
+    pub formats: Formats,
     /// Whether the response has server-sent events instead of lines.
     pub has_events: bool,
 }
@@ -123,36 +119,16 @@ impl Events {
             }
         }
         while out.len() < PIECE_BYTES && self.plan.records_left > 0 {
-            if self.plan.lookups.is_some() && self.decoded.is_empty() {
-                self.decode().await?;
+            if self.plan.formats.has_schemas() && self.decoded.is_empty() {
+                self.decoded = self.plan.formats.decode(self.polled.iter().cloned().collect()).await?.into();
             }
             let Some(record) = self.polled.pop_front() else { break };
             let parts = self.decoded.pop_front().unwrap_or_default();
             if self.end_of(record.partition).is_none_or(|end| record.offset < end) {
-                let mut errors = parts.iter().flatten().filter_map(|part| part.as_ref().err());
-                if let Some(error) =
-                    errors.find(|error| self.plan.needs_registry && with_schema::is_of_registry(error))
-                {
-                    return Err(error.clone().into());
-                }
+                self.plan.formats.check(&parts)?;
                 self.write_record(&record, &parts, out);
             }
         }
-        Ok(())
-    }
-
-    /// Fills `decoded` for at least one polled record.
-    async fn decode(&mut self) -> Result<(), ApiError> {
-        let Some(lookups) = &self.plan.lookups else { return Ok(()) };
-        let mut decoded = None;
-        if self.polled.iter().any(with_schema::names_schema) {
-            match with_schema::decode(lookups, self.polled.iter().cloned().collect()).await {
-                Err(error) if self.plan.needs_registry => return Err(error),
-                outcome => decoded = outcome.ok(),
-            }
-        }
-        self.decoded =
-            decoded.unwrap_or_else(|| self.polled.iter().map(|_| Parts::default()).collect()).into();
         Ok(())
     }
 
@@ -219,29 +195,8 @@ impl Events {
         if self.plan.has_events {
             out.extend_from_slice(format!("id: {position}\ndata: ").as_bytes());
         }
-        out.extend_from_slice(br#"{"partition_id":"#);
-        write_json(&record.partition, out);
-        out.extend_from_slice(br#","offset":"#);
-        write_json(&record.offset, out);
-        out.extend_from_slice(br#","timestamp":"#);
-        write_json(&format_time(record.timestamp), out);
-        let fields = [(&br#","key":"#[..], &record.key), (br#","value":"#, &record.value)];
-        for ((field, data), part) in fields.into_iter().zip(parts) {
-            out.extend_from_slice(field);
-            write_data(data.as_deref(), part.iter().flatten().next(), &self.plan.formats, out);
-        }
-        out.extend_from_slice(br#","headers":["#);
-        for (index, header) in record.headers.iter().enumerate() {
-            out.extend_from_slice(if index == 0 { br#"{"name":"# } else { br#",{"name":"# });
-            write_json(&header.key, out);
-            out.extend_from_slice(br#","value":"#);
-            match &header.value {
-                Some(value) => drop(Format::Binary.write(value, out)),
-                None => out.extend_from_slice(b"null"),
-            }
-            out.push(b'}');
-        }
-        out.push(b']');
+        out.push(b'{');
+        self.plan.formats.write_fields(record, parts, out);
         match self.plan.has_events {
             true => out.extend_from_slice(b"}\n\n"),
             false => out.extend_from_slice(format!(",\"position\":\"{position}\"}}\n").as_bytes()),

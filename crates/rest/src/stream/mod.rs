@@ -4,17 +4,13 @@
 mod events;
 pub mod position;
 
-use std::sync::Arc;
-use std::time::Duration;
-
 use axum::Extension;
 use axum::body::Body;
 use axum::http::HeaderMap;
 use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
-use barnabas_schema_client::Lookups;
 use client::messages::metadata_response::MetadataResponseTopic;
-use client::{AclOperation, Cluster, EARLIEST, ErrorCode, IsolationLevel, LATEST};
+use client::{Cluster, EARLIEST, IsolationLevel, LATEST};
 use futures_util::stream;
 use gateway::{Access, ApiError, Params, Routes};
 use serde::Deserialize;
@@ -22,17 +18,15 @@ use utoipa::IntoParams;
 use utoipa_axum::routes;
 
 use crate::errors::{BAD_REQUEST, TOO_MANY};
-use crate::formats::Format;
 use crate::request::Names;
+use crate::typed_records::Formats;
 use crate::v3::parse_time;
-use crate::{Limits, lookup, with_schema};
+use crate::{Limits, lookup};
 use events::{Events, Plan};
 use position::Position;
 
 /// Every record repeats the offsets of all partitions, and a request header must hold them.
 const PARTITIONS_MAX: usize = 1000;
-/// How long a stream waits for a schema.
-const LOOKUP_TIME: Duration = Duration::from_secs(5);
 const EVENT_STREAM: &str = "text/event-stream";
 
 pub fn routes() -> Routes {
@@ -74,11 +68,8 @@ async fn read_records(
     let full = || ApiError::new(TOO_MANY, "Too many streams are open. Close one, or ask another node.");
     let seat = access.seat::<Events>(limits.streams_max).ok_or_else(full)?;
     let cluster = access.own_cluster().await?;
-    let topic = lookup::topic(&cluster, names.text("topic_name"), true).await?;
     // A fetch would be refused too, but only after the status has been sent.
-    if !lookup::operations(&topic).any(|operation| operation == AclOperation::Read) {
-        return Err(lookup::topic_error(lookup::name(&topic), ErrorCode::TopicAuthorizationFailed));
-    }
+    let topic = lookup::readable_topic(&cluster, names.text("topic_name")).await?;
     let plan = plan(&access, &cluster, &topic, wanted, &headers).await?;
     let content_type = if plan.has_events { EVENT_STREAM } else { "application/x-ndjson" };
     let start = plan.position.to_string();
@@ -113,7 +104,7 @@ async fn plan(
             ));
         }
     };
-    let (formats, lookups) = formats(access, wanted.format.as_deref())?;
+    let formats = Formats::named(access, wanted.format.as_deref())?;
     let partitions = partitions(topic, wanted.partitions.as_deref())?;
     let offsets = async |time| {
         let rows: Vec<_> = partitions.iter().map(|partition| (*partition, time)).collect();
@@ -138,24 +129,8 @@ async fn plan(
         records_left: wanted.limit.unwrap_or(u64::MAX),
         isolation,
         formats,
-        lookups,
-        needs_registry: wanted.format.is_some(),
         has_events: header(ACCEPT.as_str()).is_some_and(|accepted| accepted.contains(EVENT_STREAM)),
     })
-}
-
-/// The formats to try, and the schemas if one of them needs any.
-fn formats(access: &Access, list: Option<&str>) -> Result<(Vec<Format>, Option<Arc<Lookups>>), ApiError> {
-    let (formats, registry) = match list {
-        None => ([&Format::WITH_SCHEMA[..], &[Format::Json, Format::String]].concat(), access.registry()),
-        Some(list) => {
-            let formats: Vec<Format> =
-                list.split(',').map(|name| Format::named(name.trim())).collect::<Result<_, _>>()?;
-            let has_schema = formats.iter().any(|format| format.of_schema().is_some());
-            (formats, has_schema.then(|| with_schema::registry(access)).transpose()?)
-        }
-    };
-    Ok((formats, registry.map(|registry| Arc::new(Lookups::new(registry.with_time(LOOKUP_TIME))))))
 }
 
 fn partitions(topic: &MetadataResponseTopic, list: Option<&str>) -> Result<Vec<i32>, ApiError> {

@@ -1,6 +1,5 @@
 //! Creates and deletes consumer instances, subscribes them, and reads their records.
 
-use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,13 +14,13 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::routes;
 
-use super::instances::{Instance, Instances, name_is_taken};
 use super::media;
-use super::peers::{self, Call};
-use super::reader::{Reader, Source};
+use super::reader::{Reader, Reads, Source};
 use crate::errors::{ALREADY_SUBSCRIBED, BAD_CONSUMER_CONFIG, OTHER_FORMAT, UNPROCESSABLE};
 use crate::formats::Format;
+use crate::instances::{Instance, Instances, Member, name_is_taken, random_name};
 use crate::limits::{READ_BYTES_MAX, limit_memory};
+use crate::peers::{self, Call};
 use crate::request::{Few, Names, origin, parse, read_body};
 use crate::v3::ConfigValue;
 use crate::with_schema;
@@ -121,7 +120,8 @@ async fn create_instance(
     if given_name.is_some() && peers::holder(&gateway, &access, &key, &head.headers).await.is_some() {
         return Err(name_is_taken());
     }
-    let instance = Instance::new(access, format, wait_max, Reader::new(cluster, options, registry));
+    let reader = Reader::new(cluster, options, Reads { format, wait_max, registry });
+    let instance = Instance::new(access, Member::Reader(Box::new(reader)));
     gateway.shared::<Instances>().add(key.clone(), instance, &limits)?;
     let base_uri = origin(&head.headers, &gateway) + &peers::path(&key);
     Ok(Json(Created { instance_id: key.1, base_uri }))
@@ -200,7 +200,8 @@ async fn read_topic(
 }
 
 async fn read(call: &Call, amount: &Amount) -> Result<Response, ApiError> {
-    let Instance { format, wait_max, .. } = *call.instance;
+    let mut reader = call.instance.reader().await?;
+    let Reads { format, wait_max, .. } = reader.reads;
     if !media::accepts(&call.head.headers, format) {
         let text = format!("This instance has another format: accept {}.", media::of_records(format));
         return Err(ApiError::new(OTHER_FORMAT, text));
@@ -209,7 +210,7 @@ async fn read(call: &Call, amount: &Amount) -> Result<Response, ApiError> {
     let wait = positive(amount.timeout).map_or(wait_max, |ms| Duration::from_millis(ms).min(wait_max));
     let bytes_max =
         positive(amount.max_bytes).map_or(READ_BYTES_MAX, |bytes| bytes.min(READ_BYTES_MAX as u64) as usize);
-    let records = call.instance.reader().await?.read(format, wait, bytes_max).await?;
+    let records = reader.read(format, wait, bytes_max).await?;
     Ok(([(CONTENT_TYPE, media::of_records(format))], records).into_response())
 }
 
@@ -271,10 +272,4 @@ fn pattern(text: &str) -> Result<Pattern, ApiError> {
     let regex =
         regex.map_err(|cause| ApiError::new(UNPROCESSABLE, format!("topic_pattern is invalid: {cause}")))?;
     Ok(Pattern::new(move |topic| regex.is_match(topic)))
-}
-
-/// The name is no secret: only its login can use an instance.
-fn random_name() -> String {
-    let random = || RandomState::new().hash_one(());
-    format!("rest-consumer-{:016x}{:016x}", random(), random())
 }

@@ -2,15 +2,15 @@
 //! producing and metadata are the same.
 
 mod consumers;
-mod instances;
 mod media;
 mod metadata;
-mod peers;
 mod positions;
 mod produce;
 mod reader;
 
 use gateway::Routes;
+
+pub use reader::Reader;
 
 pub fn routes() -> Routes {
     let routes =

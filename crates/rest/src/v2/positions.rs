@@ -11,9 +11,9 @@ use serde_json::Value;
 use utoipa::ToSchema;
 use utoipa_axum::routes;
 
-use super::peers::Call;
 use crate::errors::{ILLEGAL_STATE, UNPROCESSABLE};
 use crate::lookup;
+use crate::peers::Call;
 use crate::request::Few;
 use crate::v3::parse_time;
 

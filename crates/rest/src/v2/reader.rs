@@ -30,6 +30,16 @@ pub enum Source {
     Partitions,
 }
 
+/// How an instance answers its reads.
+#[derive(Clone)]
+pub struct Reads {
+    pub format: Format,
+    /// The longest time that a read waits for records.
+    pub wait_max: Duration,
+    /// Set if the format has a schema.
+    pub registry: Option<Registry>,
+}
+
 pub struct Reader {
     cluster: Cluster,
     options: ConsumerOptions,
@@ -37,12 +47,11 @@ pub struct Reader {
     source: Source,
     unsent: VecDeque<ConsumerRecord>,
     polled: Instant,
-    /// Set if the instance has a format with a schema.
-    registry: Option<Registry>,
+    pub reads: Reads,
 }
 
 impl Reader {
-    pub fn new(cluster: Cluster, options: ConsumerOptions, registry: Option<Registry>) -> Reader {
+    pub fn new(cluster: Cluster, options: ConsumerOptions, reads: Reads) -> Reader {
         let consumer = Consumer::with_options(cluster.clone(), options.clone());
         Reader {
             cluster,
@@ -51,7 +60,7 @@ impl Reader {
             source: Source::Nothing,
             unsent: VecDeque::new(),
             polled: Instant::now(),
-            registry,
+            reads,
         }
     }
 
@@ -141,7 +150,7 @@ impl Reader {
 
     /// Commits if the instance does that by itself, and leaves the group. The reader is then like a new one.
     pub async fn unsubscribe(&mut self) {
-        let new = Reader::new(self.cluster.clone(), self.options.clone(), self.registry.clone());
+        let new = Reader::new(self.cluster.clone(), self.options.clone(), self.reads.clone());
         let mut old = std::mem::replace(self, new);
         old.consumer();
         // The task goes on if the request is dropped.
@@ -173,7 +182,7 @@ impl Reader {
         });
         let mut count = fitting.count();
         let mut decoded = Vec::new();
-        if let Some(registry) = self.registry.as_ref().filter(|_| count > 0) {
+        if let Some(registry) = self.reads.registry.as_ref().filter(|_| count > 0) {
             let records = self.unsent.iter().take(count).cloned().collect();
             decoded = with_schema::decode(&Arc::new(Lookups::new(registry.clone())), records).await?;
             count = decoded.len();

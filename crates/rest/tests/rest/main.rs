@@ -2,6 +2,7 @@
 
 mod consuming;
 mod producing;
+mod queues;
 mod streaming;
 mod table;
 mod with_schema;

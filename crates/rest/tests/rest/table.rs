@@ -2,6 +2,7 @@
 //!
 //! With `REST_TEST_BOOTSTRAP=127.0.0.1:PORT` it runs against that cluster, which may be Apache Kafka. The cluster must be
 //! new, have one broker with the id 1 and `auto.create.topics.enable=false`, and the logins of `TestNode::secured`.
+//! Its internal topics must do with one replica.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -10,6 +11,8 @@ use client::Properties;
 use gateway::{Options, Target};
 use serde_json::{Value, json};
 use test_node::{Answer, TestNode, Web};
+
+use crate::queues::{SETTINGS, start_at_earliest};
 
 struct Route {
     method: &'static str,
@@ -39,6 +42,7 @@ fn table() -> Vec<Route> {
         let (method, path) = line.split_once(' ').unwrap();
         let path = path
             .replace('~', "/v3/clusters/{cluster_id}")
+            .replace('^', "/queues/{group_name}/instances/{instance}")
             .replace('@', "/consumers/{group_name}/instances/{instance}");
         routes.push(Route { method, path, rows: Vec::new() });
     }
@@ -129,20 +133,28 @@ struct Run {
 
 #[test]
 fn every_case_gets_its_answer() {
-    let (_node, target) = match std::env::var("REST_TEST_BOOTSTRAP") {
+    let (_node, target, own) = match std::env::var("REST_TEST_BOOTSTRAP") {
         Ok(bootstrap) => {
             let properties =
                 [("bootstrap.servers", bootstrap.as_str()), ("security.protocol", "SASL_PLAINTEXT")];
             let properties: Properties =
                 properties.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
-            (None, Target::new("given", properties).unwrap())
+            let jaas = r#"org.apache.kafka.common.security.plain.PlainLoginModule required username="admin"
+                password="admin-secret";"#;
+            let mut own = properties.clone();
+            own.extend(
+                [("sasl.mechanism", "PLAIN"), ("sasl.jaas.config", jaas)].map(|(a, b)| (a.into(), b.into())),
+            );
+            (None, Target::new("given", properties).unwrap(), own)
         }
         Err(_) => {
-            let node = TestNode::secured(&[("auto.create.topics.enable", "false")]);
-            let target = node.target();
-            (Some(node), target)
+            let node =
+                TestNode::secured(&[&SETTINGS[..], &[("auto.create.topics.enable", "false")]].concat());
+            let (target, own) = (node.target(), node.properties());
+            (Some(node), target, own)
         }
     };
+    start_at_earliest(&own, "workers");
     let web = Web::serve_with(rest::routes(), vec![target], Options::default());
     let cluster = web.user("admin").get("/v3/clusters").json;
     let names = [

@@ -2,6 +2,7 @@
 //! idle.
 
 use std::collections::HashMap;
+use std::hash::{BuildHasher, RandomState};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
@@ -10,11 +11,11 @@ use tokio::sync::{MappedMutexGuard, MutexGuard};
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep_until};
 
-use super::reader::Reader;
 use crate::Limits;
 use crate::errors::{INSTANCE_EXISTS, NO_INSTANCE, TOO_MANY};
-use crate::formats::Format;
 use crate::producing::lock;
+use crate::queues::Worker;
+use crate::v2::Reader;
 
 /// The group and the name of an instance.
 pub type Key = (String, String);
@@ -22,30 +23,46 @@ pub type Key = (String, String);
 #[derive(Default)]
 pub struct Instances(Mutex<HashMap<Key, (Arc<Instance>, AbortHandle)>>);
 
+/// The consumer of an instance.
+pub enum Member {
+    Reader(Box<Reader>),
+    Worker(Box<Worker>),
+}
+
 pub struct Instance {
     owner: Access,
-    pub format: Format,
-    /// The longest time that a read waits for records.
-    pub wait_max: Duration,
     /// None after the instance was closed. Requests to one instance run one after the other.
-    reader: tokio::sync::Mutex<Option<Reader>>,
+    member: tokio::sync::Mutex<Option<Member>>,
     used: Mutex<Instant>,
 }
 
 impl Instance {
-    pub fn new(owner: Access, format: Format, wait_max: Duration, reader: Reader) -> Instance {
-        let reader = tokio::sync::Mutex::new(Some(reader));
-        Instance { owner, format, wait_max, reader, used: Mutex::new(Instant::now()) }
+    pub fn new(owner: Access, member: Member) -> Instance {
+        Instance { owner, member: tokio::sync::Mutex::new(Some(member)), used: Mutex::new(Instant::now()) }
     }
 
     pub async fn reader(&self) -> Result<MappedMutexGuard<'_, Reader>, ApiError> {
-        MutexGuard::try_map(self.reader.lock().await, Option::as_mut).map_err(|_| no_instance())
+        let found = MutexGuard::try_map(self.member.lock().await, |member| match member {
+            Some(Member::Reader(reader)) => Some(&mut **reader),
+            _ => None,
+        });
+        found.map_err(|_| no_instance())
+    }
+
+    pub async fn worker(&self) -> Result<MappedMutexGuard<'_, Worker>, ApiError> {
+        let found = MutexGuard::try_map(self.member.lock().await, |member| match member {
+            Some(Member::Worker(worker)) => Some(&mut **worker),
+            _ => None,
+        });
+        found.map_err(|_| no_instance())
     }
 
     async fn close(&self) {
-        let reader = self.reader.lock().await.take();
-        if let Some(mut reader) = reader {
-            reader.unsubscribe().await;
+        let member = self.member.lock().await.take();
+        match member {
+            Some(Member::Reader(mut reader)) => reader.unsubscribe().await,
+            Some(Member::Worker(worker)) => worker.close().await,
+            None => {}
         }
     }
 }
@@ -99,7 +116,7 @@ impl Instances {
         loop {
             sleep_until(end).await;
             let Some(instance) = instance.upgrade() else { return };
-            let is_busy = instance.reader.try_lock().is_err();
+            let is_busy = instance.member.try_lock().is_err();
             end = if is_busy { Instant::now() } else { *lock(&instance.used) } + idle_time;
             if end <= Instant::now() {
                 lock(&self.0).remove(&key);
@@ -115,4 +132,10 @@ pub fn no_instance() -> ApiError {
 
 pub fn name_is_taken() -> ApiError {
     ApiError::new(INSTANCE_EXISTS, "This group already has a consumer instance with this name.")
+}
+
+/// The name is no secret: only its login can use an instance.
+pub fn random_name() -> String {
+    let random = || RandomState::new().hash_one(());
+    format!("rest-consumer-{:016x}{:016x}", random(), random())
 }

@@ -19,8 +19,8 @@ use gateway::{Access, ApiError, Gateway};
 use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 
-use super::instances::{Instance, Instances, Key, no_instance};
 use crate::errors::{BAD_REQUEST, NO_BROKER};
+use crate::instances::{Instance, Instances, Key, no_instance};
 use crate::producing::lock;
 use crate::request::{Names, escaped, parse, read_body};
 
@@ -86,6 +86,7 @@ pub fn key(group: &str, name: &str) -> Result<Key, ApiError> {
     }
 }
 
+/// The path of a consumer instance. It also serves for the question about the instance of a queue.
 pub fn path((group, name): &Key) -> String {
     format!("/consumers/{}/instances/{}", escaped(group), escaped(name))
 }
