@@ -39,7 +39,7 @@ impl NodeServices {
     /// Returns the lines that announce the services.
     pub fn start(&self, node: &Arc<NodeHandle>) -> Result<Vec<String>> {
         let registry = self.registry.start(node)?;
-        let console = self.console.start(node, registry.for_console)?;
+        let console = self.console.start(node, registry.for_console, None)?;
         Ok(registry.line.into_iter().chain(console).collect())
     }
 }

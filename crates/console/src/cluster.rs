@@ -1,4 +1,4 @@
-//! The API of the overview, brokers, topics, groups, Streams, transactions, the search and reassignments.
+//! The API of the overview, brokers, topics, groups, queues, Streams, transactions, the search and reassignments.
 //!
 //! Lists of the whole cluster come from a `snapshot`, which `watch` keeps for each login. A single topic or group is
 //! read when it is asked for. `read` has the requests for both.
@@ -13,6 +13,7 @@ mod health;
 mod lag_findings;
 mod lags;
 mod overview;
+mod queues;
 mod read;
 mod reassignment;
 mod reset;
@@ -29,6 +30,7 @@ mod watch;
 use gateway::Routes;
 use utoipa_axum::routes;
 
+pub(crate) use groups::GroupLags;
 pub use sample::{DiskSample, GroupSample, Sample, TopicSample, sample};
 
 /// The paths below `/api/clusters/{cluster_id}` that this module serves.
@@ -59,6 +61,7 @@ pub fn routes() -> Routes {
         .routes(routes!(transactions::abort_transaction))
         .routes(routes!(hanging::hanging_rows))
         .routes(routes!(hanging::abort_hanging))
+        .merge(queues::routes())
         .merge(reassignment::routes())
         .merge(streams::routes())
 }

@@ -5,12 +5,14 @@ pub mod list;
 
 mod access;
 mod alerts;
+mod connect;
 #[cfg(test)]
 #[path = "../../../fuzz/fuzzing.rs"]
 mod fuzzing;
 mod history;
 mod messages;
 mod pages;
+mod recent_names;
 mod rights;
 mod schemas;
 mod tree;
@@ -33,6 +35,7 @@ pub fn routes() -> Routes {
         messages::routes(),
         access::routes(),
         schemas::routes(),
+        connect::routes(),
         tree::routes(),
     ];
     areas.into_iter().fold(Routes::new(), Routes::merge)

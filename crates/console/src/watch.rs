@@ -43,6 +43,12 @@ pub fn watch(
 ) -> io::Result<()> {
     let watched = gateway.shared::<Watched>();
     let alerts = alerts.map(|alerts| Arc::clone(watched.alerts.get_or_init(|| Arc::new(alerts))));
+    let has_connect = gateway.targets().iter().any(|target| target.connect.is_some());
+    if alerts.as_ref().is_some_and(|alerts| alerts.needs_connect) && !has_connect {
+        tracing::warn!(
+            "the alerts of the type connector have no effect, because the console knows no Connect"
+        );
+    }
     let mut histories = BTreeMap::new();
     for target in gateway.targets().iter().filter(|it| it.own_login.is_some() || !it.needs_login()) {
         let history = history_folder.as_ref().map(|folder| Arc::new(History::new(folder, &target.name)));

@@ -13,7 +13,7 @@ use client::messages::{DescribeClusterRequest, MetadataRequest};
 use client::{AclOperation, Admin, Cluster};
 
 use crate::logins::Login;
-use crate::{ApiError, Gateway, Target};
+use crate::{ApiError, Gateway, Target, TargetConnect};
 
 /// A caller's login at the cluster that the path's `{cluster_id}` names, or else at the first cluster.
 #[derive(Clone)]
@@ -38,6 +38,10 @@ impl Access {
     /// The cluster's schema registry, if one is configured. Its methods block, so call them inside [`Registry::run`].
     pub fn registry(&self) -> Option<&Registry> {
         self.login.registry.as_ref()
+    }
+
+    pub(crate) fn unguarded_connect(&self) -> Option<&TargetConnect> {
+        self.login.connect.as_ref()
     }
 
     /// The one value of this type for this login. It is dropped when no request has used the login for five minutes and

@@ -5,6 +5,7 @@
 
 mod access;
 mod budgets;
+mod connect;
 mod error;
 mod extract;
 mod logins;
@@ -20,6 +21,7 @@ use std::sync::Arc;
 
 pub use access::Access;
 pub use budgets::{BodyMemory, Seat};
+pub use connect::{ConnectUse, TargetConnect};
 pub use error::ApiError;
 pub use extract::{BODY_BYTES_MAX, Body, Params, read_body};
 pub use outgoing::send;

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::shared::Shared;
 use crate::target::TOKEN_MECHANISM;
-use crate::{ApiError, Target, lock};
+use crate::{ApiError, Target, TargetConnect, lock};
 
 /// A login that nobody uses is dropped after this time, with its connections and caches.
 const IDLE_TIME: Duration = Duration::from_secs(300);
@@ -34,6 +34,7 @@ pub struct Login {
     pub principal: String,
     pub shared: Shared,
     pub registry: Option<Registry>,
+    pub connect: Option<TargetConnect>,
     used: Mutex<Instant>,
     accepted: Mutex<Instant>,
 }
@@ -122,6 +123,7 @@ impl Logins {
             principal: principal(credentials),
             shared: Shared::default(),
             registry: target.registry.as_ref().map(|registry| registry.of_caller(credentials)),
+            connect: target.connect.as_ref().map(|connect| connect.of_caller(credentials)),
             used: Mutex::new(Instant::now()),
             accepted: Mutex::new(Instant::now()),
         });

@@ -6,7 +6,7 @@ use std::time::Duration;
 use client::{Cluster, ClusterOptions, Error, Properties};
 
 use crate::shared::Shared;
-use crate::{ApiError, TargetRegistry};
+use crate::{ApiError, TargetConnect, TargetRegistry};
 
 /// Writes the text of a node's `/metrics`. It blocks, and returns `None` if the node does not answer.
 pub type Metrics = Arc<dyn Fn(&mut dyn std::io::Write) -> Option<()> + Send + Sync>;
@@ -28,6 +28,8 @@ pub struct Target {
     pub own_login: Option<OwnLogin>,
     /// The cluster's schema registry.
     pub registry: Option<TargetRegistry>,
+    /// The cluster's Connect workers. A caller's requests get them from [`Access::connect`](crate::Access::connect).
+    pub connect: Option<TargetConnect>,
     /// A broker keeps the connections of a deleted user open, so credentials are tried again after this time.
     pub trust_time: Duration,
     /// The properties of the callers' connections.
@@ -42,10 +44,11 @@ pub struct Target {
 impl Target {
     /// Takes Kafka's client properties. If they ask for SASL and have no login, each caller must bring one.
     /// `sasl.mechanism` may then list several mechanisms, and all that HTTP can carry are tried if it is missing.
-    /// `schema.registry.url` and the other keys of Confluent's clients name the registry.
+    /// `schema.registry.url` and the other keys of Confluent's clients name the registry, and `connect.url` names Connect.
     pub fn new(name: &str, mut properties: Properties) -> Result<Target, Error> {
         let registry =
             TargetRegistry::take(&mut properties).map_err(|error| Error::Config(error.to_string()))?;
+        let connect = TargetConnect::take(&mut properties).map_err(Error::Config)?;
         let protocol = properties.get("security.protocol").map(|name| name.trim().to_ascii_uppercase());
         let transport = protocol.as_deref().and_then(|name| name.strip_prefix("SASL_"));
         let mut mechanisms = Vec::new();
@@ -61,6 +64,7 @@ impl Target {
             metrics: None,
             own_login: None,
             registry,
+            connect,
             trust_time: Duration::from_secs(45),
             properties,
             mechanisms,
@@ -78,8 +82,12 @@ impl Target {
     pub fn shares_login(&self) -> bool {
         let has_key = |key: &String| matches!(key.as_str(), "ssl.keystore.location" | "ssl.keystore.key");
         let at_registry = self.registry.as_ref().is_some_and(|registry| registry.client.has_login());
+        let at_connect = self.connect.as_ref().is_some_and(TargetConnect::has_login);
         !self.needs_login()
-            && (at_registry || has_login(&self.properties) || self.properties.keys().any(has_key))
+            && (at_registry
+                || at_connect
+                || has_login(&self.properties)
+                || self.properties.keys().any(has_key))
     }
 
     pub(crate) fn takes_passwords(&self) -> bool {

@@ -19,12 +19,14 @@ use super::{bind, file, read_properties};
   barnabas console --bootstrap-server kafka-1:9092
   barnabas console --bootstrap-server kafka-1:9093 --command-config client.properties
   barnabas console --bootstrap-server kafka-1:9092 --schema-registry-url http://registry:8081
+  barnabas console --bootstrap-server kafka-1:9092 --connect-url http://connect-1:8083
   barnabas console clusters.properties
 
 A file names several clusters, each with Kafka's client properties:
   clusters=test,live
   test.bootstrap.servers=localhost:9092
   test.schema.registry.url=http://localhost:8081
+  test.connect.url=http://localhost:8083
   live.bootstrap.servers=kafka-1:9093
   live.security.protocol=SASL_SSL
 
@@ -32,7 +34,7 @@ With SASL and no sasl.jaas.config, each user logs in with their own password or 
 )]
 pub struct Arguments {
     /// A properties file with several clusters and the console's settings
-    #[arg(conflicts_with_all = ["bootstrap_server", "command_config", "schema_registry_url"])]
+    #[arg(conflicts_with_all = ["bootstrap_server", "command_config", "schema_registry_url", "connect_url"])]
     file: Option<PathBuf>,
     /// The cluster, as host:port[,host:port] [default: that of --command-config, or localhost:9092]
     #[arg(long, value_name = "HOST:PORT")]
@@ -43,6 +45,9 @@ pub struct Arguments {
     /// The cluster's schema registry, as URL[,URL] [default: schema.registry.url of --command-config, or none]
     #[arg(long, value_name = "URL")]
     schema_registry_url: Option<String>,
+    /// The cluster's Connect workers, as URL[,URL] [default: connect.url of --command-config, or none]
+    #[arg(long, value_name = "URL")]
+    connect_url: Option<String>,
     /// The console's address [default: 127.0.0.1:8080, or the next free port]
     #[arg(long, value_name = "HOST:PORT")]
     listen: Option<String>,
@@ -99,6 +104,7 @@ fn one_cluster(arguments: &Arguments) -> Result<Properties> {
     let mut own = path.as_deref().map(read_properties).transpose()?.unwrap_or_default();
     own.extend(arguments.bootstrap_server.clone().map(|servers| ("bootstrap.servers".to_owned(), servers)));
     own.extend(arguments.schema_registry_url.clone().map(|urls| ("schema.registry.url".to_owned(), urls)));
+    own.extend(arguments.connect_url.clone().map(|urls| ("connect.url".to_owned(), urls)));
     let servers = own.entry("bootstrap.servers".to_owned()).or_insert_with(|| "localhost:9092".to_owned());
     let name = servers.split(',').next().unwrap_or_default().trim().to_owned();
     ensure!(!name.is_empty(), "--bootstrap-server needs host:port");

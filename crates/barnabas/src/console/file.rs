@@ -6,7 +6,7 @@ use std::sync::Arc;
 use anyhow::{Context, Result, bail, ensure};
 use client::{ClientKind, Properties};
 use console::Alerts;
-use gateway::{Target, TargetRegistry};
+use gateway::{Target, TargetConnect, TargetRegistry};
 
 use super::{AUTO, Plan, read_properties};
 
@@ -91,6 +91,7 @@ fn target(name: &str, mut properties: Properties, warnings: &mut Vec<String>) ->
         properties.remove("sasl.mechanism");
     }
     let registry = TargetRegistry::take(&mut properties)?;
+    TargetConnect::take(&mut properties).map_err(anyhow::Error::msg)?;
     let mut found = client::check_properties(&[ClientKind::Admin], &properties)?;
     found.extend(registry.iter().flat_map(|registry| registry.client.warnings()).cloned());
     warnings.extend(found.into_iter().map(|warning| format!("cluster {name}: {warning}")));
@@ -131,6 +132,22 @@ mod tests {
     }
 
     #[test]
+    fn visitors_from_other_machines_control_connect_only_with_a_login_or_by_permission() {
+        for (more, is_limited) in [
+            ("", false),
+            ("listener=0.0.0.0:8080", true),
+            ("listener=0.0.0.0:8080\na.connect.allow.anonymous=true", false),
+            ("listener=0.0.0.0:8080\na.security.protocol=SASL_PLAINTEXT", false),
+        ] {
+            let mut plan =
+                plan_of(&format!("clusters=a\na.bootstrap.servers=x:1\na.connect.url=http://y\n{more}"))
+                    .unwrap();
+            plan.guard_connect().unwrap();
+            assert_eq!(plan.targets[0].connect.as_ref().unwrap().shows_only_states, is_limited, "{more}");
+        }
+    }
+
+    #[test]
     fn mistakes_are_refused_by_name() {
         let shared = "a.security.protocol=SASL_PLAINTEXT\na.sasl.mechanism=PLAIN\n\
             a.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username=u password=p;";
@@ -144,6 +161,14 @@ mod tests {
             (format!("{one}a.schema.registry.url=y:8081"), "must be URLs"),
             (
                 format!("{one}a.schema.registry.url=http://u:p@y\nlistener=0.0.0.0:8080"),
+                "would get the login",
+            ),
+            (format!("{one}a.connect.url=y:8083"), "must be URLs"),
+            (format!("{one}a.connect.url=http://u:p@y"), "must not have a login"),
+            (
+                format!(
+                    "{one}a.connect.url=http://y\na.connect.basic.auth.user.info=u:p\nlistener=0.0.0.0:8080"
+                ),
                 "would get the login",
             ),
             (format!("{one}read.only=yes"), "true or false"),

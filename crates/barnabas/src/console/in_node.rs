@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use anyhow::{Context, Result, bail, ensure};
+use client::Properties;
 use console::Alerts;
 use gateway::{Target, TargetRegistry};
 use metadata::configs::{Listener, StaticConfig};
@@ -18,6 +19,7 @@ use crate::services::{self, check_address, is_loopback, read_properties, setting
 const LISTENER: &str = "barnabas.console.listener";
 const SECURITY: &str = "barnabas.console.security";
 const CLIENT_FILE: &str = "barnabas.console.client.file";
+const CONNECT_URL: &str = "barnabas.console.connect.url";
 const ALERTS_FILE: &str = "barnabas.alerts.file";
 
 #[derive(Default)]
@@ -35,13 +37,18 @@ impl NodeConsole {
 
     /// Fails as the start would, and returns the warnings.
     pub fn check(node: &Arc<NodeHandle>) -> Result<Vec<String>> {
-        plan(node)?.map_or_else(|| Ok(unused(&node.config)), |plan| plan.check().context(LISTENER))
+        plan(node, None)?.map_or_else(|| Ok(unused(&node.config)), |plan| plan.check().context(LISTENER))
     }
 
-    /// Returns the line that announces the console.
-    pub fn start(&self, node: &Arc<NodeHandle>, registry: Option<TargetRegistry>) -> Result<Vec<String>> {
+    /// Returns the line that announces the console. `own_connect` is the URL of the node's Connect.
+    pub fn start(
+        &self,
+        node: &Arc<NodeHandle>,
+        registry: Option<TargetRegistry>,
+        own_connect: Option<&str>,
+    ) -> Result<Vec<String>> {
         let reserved = self.socket.lock().unwrap_or_else(PoisonError::into_inner).take();
-        let mut plan = match plan(node) {
+        let mut plan = match plan(node, own_connect) {
             Ok(Some(plan)) => plan,
             Ok(None) => {
                 unused(&node.config).iter().for_each(|warning| warn(warning));
@@ -91,7 +98,7 @@ fn unused(config: &StaticConfig) -> Vec<String> {
         .collect()
 }
 
-fn plan(node: &Arc<NodeHandle>) -> Result<Option<Plan>> {
+fn plan(node: &Arc<NodeHandle>, own_connect: Option<&str>) -> Result<Option<Plan>> {
     let config = &node.config;
     let Some(address) = setting(config, LISTENER) else { return Ok(None) };
     check_address(address).context(LISTENER)?;
@@ -101,7 +108,7 @@ fn plan(node: &Arc<NodeHandle>) -> Result<Option<Plan>> {
     );
     let listener = listener(node)?;
     let own_address = node.address(&listener.name).unwrap_or_default();
-    let mut target = target(node, listener, &own_address)?;
+    let mut target = target(node, listener, &own_address, own_connect)?;
     let (for_metrics, for_login) = (Arc::clone(node), Arc::clone(node));
     target.metrics = Some(Arc::new(move |out| for_metrics.metrics(out)));
     target.own_login = Some(Arc::new(move || for_login.own_login().map_err(|error| error.to_string())));
@@ -136,7 +143,12 @@ fn listener(node: &NodeHandle) -> Result<&Listener> {
     })
 }
 
-fn target(node: &NodeHandle, listener: &Listener, address: &str) -> Result<Target> {
+fn target(
+    node: &NodeHandle,
+    listener: &Listener,
+    address: &str,
+    own_connect: Option<&str>,
+) -> Result<Target> {
     let mut properties = services::caller_properties(node, listener, address);
     if let Some(path) = setting(&node.config, CLIENT_FILE) {
         let given = read_properties(Path::new(path)).context(CLIENT_FILE)?;
@@ -145,6 +157,7 @@ fn target(node: &NodeHandle, listener: &Listener, address: &str) -> Result<Targe
         }
         properties.extend(given);
     }
+    add_connect(&node.config, own_connect, &mut properties);
     if services::needs_certificate(node, listener)
         && !properties.keys().any(|key| key.starts_with("ssl.keystore."))
     {
@@ -155,4 +168,27 @@ fn target(node: &NodeHandle, listener: &Listener, address: &str) -> Result<Targe
         );
     }
     Target::new("Barnabas", properties).with_context(|| format!("{LISTENER}: listener {}", listener.name))
+}
+
+/// Names the Connect of the settings, or else the node's own. The keys of the client file stay as they are.
+fn add_connect(config: &StaticConfig, own_url: Option<&str>, properties: &mut Properties) {
+    let urls = config.list(CONNECT_URL).join(",");
+    if !urls.is_empty() {
+        properties.insert("connect.url".to_owned(), urls);
+    }
+    let Some(url) = own_url.filter(|_| !properties.contains_key("connect.url")) else { return };
+    // A worker that other machines can reach gives their visitors no more through the console.
+    let listeners = config.given.get("connect.listeners").map_or("", String::as_str);
+    let mut hosts = listeners.split(',').filter_map(|url| Some(url.split_once("://")?.1.rsplit_once(':')?.0));
+    let mut own = vec![
+        ("url".to_owned(), url.to_owned()),
+        ("caller.login".to_owned(), (!properties.contains_key("connect.basic.auth.user.info")).to_string()),
+        ("allow.anonymous".to_owned(), hosts.any(|host| matches!(host, "" | "0.0.0.0" | "[::]")).to_string()),
+    ];
+    if url.starts_with("https:") && !properties.keys().any(|key| key.starts_with("connect.ssl.")) {
+        own.extend(properties.clone().into_iter().filter(|(key, _)| key.starts_with("ssl.")));
+    }
+    for (key, value) in own {
+        properties.entry(format!("connect.{key}")).or_insert(value);
+    }
 }

@@ -77,8 +77,20 @@ impl Plan {
         Ok(warnings)
     }
 
+    /// A connector can read its worker's files, so strangers must not reach Connect through the console.
+    fn guard_connect(&mut self) -> Result<()> {
+        let is_local = is_loopback(check_address(&self.address)?);
+        for target in self.targets.iter_mut().filter(|target| !is_local && !target.needs_login()) {
+            if let Some(connect) = &mut target.connect {
+                connect.shows_only_states = !connect.allows_anonymous;
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the server and its URL. Nothing but the socket exists before the first request or the first sample.
-    fn start(self, socket: TcpListener) -> Result<(Arc<Server>, String)> {
+    fn start(mut self, socket: TcpListener) -> Result<(Arc<Server>, String)> {
+        self.guard_connect()?;
         let bound = socket.local_addr()?;
         let host = match &self.own_host {
             _ if !bound.ip().is_unspecified() => check_address(&self.address)?,

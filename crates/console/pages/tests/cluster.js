@@ -37,6 +37,8 @@ const SETTINGS = {
   "group.streams.heartbeat.interval.ms": 200,
   "group.streams.min.heartbeat.interval.ms": 200,
   "group.streams.num.standby.replicas": 1,
+  "share.coordinator.state.topic.num.partitions": 3,
+  "group.share.max.record.lock.duration.ms": 3_600_000,
   // Only then can a producer leave a hanging transaction.
   "transaction.partition.verification.enable": false,
 };
@@ -58,7 +60,7 @@ export class Cluster {
       this.nodes.push({ id, open, login, controller, web });
     }
     this.bootstrap = this.nodes.map((node) => node.open).join(",");
-    const alerts = await this.#alertsFile();
+    const alerts = await this.alertsFile("offline", this.alerts);
     await Promise.all(this.nodes.map((node) => this.#formatAndStart(node, alerts)));
     await until(
       "three brokers",
@@ -76,17 +78,18 @@ export class Cluster {
       : await answering(`http://${this.nodes[0].web}`);
   }
 
-  async #alertsFile() {
+  /** Writes a file of alerts with one rule. Its webhook adds each body to `received`. */
+  async alertsFile(type, received) {
     const webhook = createServer(async (request, response) => {
-      this.alerts.push(await text(request));
+      received.push(await text(request));
       response.end();
     });
     await once(webhook.listen(0, "127.0.0.1").unref(), "listening");
-    return this.file("alerts.properties", {
+    return this.file(`alerts-${type}.properties`, {
       "interval.ms": 1000,
       "receiver.ops.type": "webhook",
       "receiver.ops.url": `http://127.0.0.1:${webhook.address().port}/`,
-      "rule.down.type": "offline",
+      "rule.down.type": type,
       "rule.down.minutes": 0,
     });
   }
@@ -136,6 +139,22 @@ export class Cluster {
     const url = `http://${(await addresses(1))[0]}`;
     start(this.#command("schema-registry", ["--override", `listeners=${url}`]), join(this.folder, "registry.log"));
     await until("the schema registry", async () => (await fetch(`${url}/subjects`)).ok);
+    return url;
+  }
+
+  /** Starts a worker of Connect, and gives its URL. */
+  async connect() {
+    const url = `http://${(await addresses(1))[0]}`;
+    const file = this.file("connect.properties", {
+      "bootstrap.servers": this.bootstrap,
+      listeners: url,
+      "key.converter": "org.apache.kafka.connect.storage.StringConverter",
+      "value.converter": "org.apache.kafka.connect.storage.StringConverter",
+      "offset.storage.file.filename": join(this.folder, "connect.offsets"),
+      "offset.flush.interval.ms": 500,
+    });
+    start([BINARY, "connect-standalone", file], join(this.folder, "connect.log"));
+    await until("Connect", async () => (await fetch(`${url}/health`)).ok);
     return url;
   }
 

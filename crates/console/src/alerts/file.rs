@@ -16,16 +16,17 @@ use super::rules::{Kind, Rule};
 use super::wording::Language;
 
 const RECEIVERS: [&str; 6] = ["email", "webhook", "slack", "dingtalk", "wechat", "feishu"];
-const KINDS: [(&str, Kind); 6] = [
+const KINDS: [(&str, Kind); 7] = [
     ("lag", Kind::Lag),
     ("offline", Kind::Offline),
     ("under-replicated", Kind::UnderReplicated),
     ("disk", Kind::Disk),
     ("certificate", Kind::Certificate),
     ("silent", Kind::Silent),
+    ("connector", Kind::Connector),
 ];
 /// The rules of a file that has none.
-const USUAL_RULES: [&str; 4] = ["offline", "under-replicated", "disk", "certificate"];
+const USUAL_RULES: [&str; 5] = ["offline", "under-replicated", "disk", "certificate", "connector"];
 
 type Result<T> = std::result::Result<T, String>;
 
@@ -43,7 +44,8 @@ impl Alerts {
         let receivers =
             sections(&mut all, "receiver.").into_iter().map(receiver).collect::<Result<Vec<_>>>()?;
         let mut sections = sections(&mut all, "rule.");
-        if sections.is_empty() {
+        let has_own_rules = !sections.is_empty();
+        if !has_own_rules {
             let usual =
                 |kind: &str| Section::new(kind, "rule.", [("type".to_owned(), kind.to_owned())].into());
             sections = USUAL_RULES.map(usual).into();
@@ -63,8 +65,10 @@ impl Alerts {
                     .into(),
             );
         }
-        let rules = sections.into_iter().map(|section| rule(section, &receivers)).collect::<Result<_>>()?;
-        Ok(Alerts { interval, language, rules, receivers })
+        let rules: Vec<Rule> =
+            sections.into_iter().map(|section| rule(section, &receivers)).collect::<Result<_>>()?;
+        let needs_connect = has_own_rules && rules.iter().any(|rule| rule.kind == Kind::Connector);
+        Ok(Alerts { interval, needs_connect, language, rules, receivers })
     }
 }
 
@@ -177,6 +181,7 @@ fn rule(mut section: Section, receivers: &[Receiver]) -> Result<Rule> {
             (groups, section.number("records", 0..=i64::MAX, None)?, 5)
         }
         Kind::Silent => (section.list("topics").ok_or_else(|| section.missing("topics"))?, 0, 15),
+        Kind::Connector => (section.list("connectors").unwrap_or_else(|| vec!["*".to_owned()]), 0, 1),
         Kind::Disk => (Vec::new(), section.number("percent", 1..=100, Some(85))?, 0),
         Kind::Certificate => (Vec::new(), section.number("days", 1..=36_500, Some(14))?, 0),
         Kind::Offline => (Vec::new(), 0, 1),

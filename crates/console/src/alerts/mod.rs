@@ -23,6 +23,8 @@ pub(crate) use routes::routes;
 pub struct Alerts {
     /// The time between two checks.
     pub(crate) interval: Duration,
+    /// Whether the file itself has a rule for connectors.
+    pub(crate) needs_connect: bool,
     language: wording::Language,
     rules: Vec<rules::Rule>,
     receivers: Vec<receivers::Receiver>,

@@ -3,6 +3,7 @@
 //! In a cluster, one node does this: the active controller, or the broker with the lowest id where the controllers are
 //! no brokers. Only a node knows its certificates, so each node checks those by itself.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -86,6 +87,7 @@ impl Notifier {
         if let Some(sample) = sample {
             self.of_cluster.load(cluster, &self.alerts).await;
             self.check_cluster(sample, now_ms);
+            self.check_connectors(now_ms).await;
             self.of_cluster.tell(&self.alerts, &self.target, &self.url, now_ms).await;
             self.of_cluster.save(cluster).await;
         }
@@ -101,7 +103,9 @@ impl Notifier {
     }
 
     fn check_cluster(&mut self, sample: &Result<Sample, String>, now_ms: i64) {
-        for rule in self.alerts.rules.iter().filter(|rule| rule.kind != Kind::Certificate) {
+        for rule in
+            self.alerts.rules.iter().filter(|it| !matches!(it.kind, Kind::Certificate | Kind::Connector))
+        {
             let (found, is_partial) = match sample {
                 // An offline broker does not describe its disks.
                 Ok(it) => (
@@ -121,6 +125,22 @@ impl Notifier {
             let watched = sample.topics.iter().filter(|topic| is_watched(&topic.name));
             self.last_ends =
                 watched.filter_map(|topic| Some((topic.name.clone(), topic.end_offsets?))).collect();
+        }
+    }
+
+    async fn check_connectors(&mut self, now_ms: i64) {
+        let rules = Vec::from_iter(self.alerts.rules.iter().filter(|rule| rule.kind == Kind::Connector));
+        let statuses = match self.target.connect.as_ref().filter(|_| !rules.is_empty()) {
+            Some(connect) => {
+                let own = self.target.own_login.as_ref().and_then(|own| sasl::user_info(&own().ok()?).ok());
+                crate::connect::statuses(&connect.of_process(own.as_deref()))
+                    .await
+                    .map_err(|error| error.message)
+            }
+            None => Ok(BTreeMap::new()),
+        };
+        for rule in rules {
+            self.of_cluster.ledger.update(rule, rule.check_connectors(&statuses), statuses.is_err(), now_ms);
         }
     }
 

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::cluster::Sample;
+use crate::connect::Status;
 
 const DAY_MS: i64 = 86_400_000;
 const CERTIFICATE_METRIC: &str = "barnabas_tls_certificate_expiry_timestamp_seconds{";
@@ -20,6 +21,7 @@ pub enum Kind {
     Disk,
     Certificate,
     Silent,
+    Connector,
 }
 
 #[derive(Clone, Debug, Serialize, ToSchema)]
@@ -27,7 +29,7 @@ pub enum Kind {
 pub struct Rule {
     pub name: String,
     pub kind: Kind,
-    /// The names of groups or topics. `*` stands for any characters.
+    /// The names of groups, topics or connectors. `*` stands for any characters.
     pub patterns: Vec<String>,
     /// Records of lag, percent of a disk, or days until a certificate ends.
     pub limit: i64,
@@ -49,6 +51,8 @@ pub enum Finding {
     Disk { percent: i64 },
     Certificate { days: i64 },
     Silent,
+    FailedConnector { failed_tasks: usize, tasks: usize },
+    NoConnect(String),
 }
 
 /// What a check has seen of a rule's subjects. `None` stands for a subject whose state is not known. All other
@@ -116,9 +120,25 @@ impl Rule {
                     note(&topic.name, ends.map(|(end, last)| end == *last), Finding::Silent);
                 }
             }
-            Kind::Certificate => {}
+            Kind::Certificate | Kind::Connector => {}
         }
         found
+    }
+
+    /// Checks the states of connectors, or else notes why Connect has told none.
+    pub fn check_connectors(&self, statuses: &Result<BTreeMap<String, Status>, String>) -> Findings {
+        let statuses = match statuses {
+            Ok(statuses) => statuses.iter().filter(|(name, _)| self.watches(name)),
+            Err(why) => {
+                return Findings::from([("Connect".to_owned(), Some(Finding::NoConnect(why.clone())))]);
+            }
+        };
+        let troubled = statuses.filter(|(_, status)| status.has_failed() != Some(false));
+        Findings::from_iter(troubled.map(|(name, status)| {
+            let finding =
+                Finding::FailedConnector { failed_tasks: status.failed_tasks(), tasks: status.tasks.len() };
+            (format!("connector {name}"), status.has_failed().map(|_| finding))
+        }))
     }
 
     /// Checks the certificates in a node's metrics.
@@ -214,6 +234,24 @@ mod tests {
                 expected.into_iter().map(|(subject, it)| (subject.to_owned(), it)).collect();
             assert_eq!(rule.check(&sample, &ends), expected, "{:?}", rule.kind);
         }
+    }
+
+    #[test]
+    fn a_connector_fails_with_one_task_and_is_unknown_while_it_restarts() {
+        let status = |own: &str, task: &str| serde_json::json!({"connector": {"state": own}, "tasks": [{"state": task}]});
+        let statuses = serde_json::from_value(serde_json::json!({
+            "a-fine": status("RUNNING", "RUNNING"),
+            "a-own": status("FAILED", "RUNNING"),
+            "a-restart": status("RUNNING", "RESTARTING"),
+            "a-task": status("RUNNING", "FAILED"),
+            "b": status("FAILED", "FAILED"),
+        }));
+        let failed = |failed_tasks| Some(Finding::FailedConnector { failed_tasks, tasks: 1 });
+        let expected = [("a-own", failed(0)), ("a-restart", None), ("a-task", failed(1))];
+        assert_eq!(
+            rule(Kind::Connector, "a-*", 0).check_connectors(&Ok(statuses.unwrap())),
+            Findings::from(expected.map(|(name, finding)| (format!("connector {name}"), finding)))
+        );
     }
 
     #[test]

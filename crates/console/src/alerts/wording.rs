@@ -97,6 +97,16 @@ pub fn sentence(Entry { subject, finding, .. }: &Entry, language: Language) -> S
             format!("certificate {subject} ends in {days} days"),
             format!("证书 {subject} 将在 {days} 天后过期"),
         ),
+        Finding::FailedConnector { failed_tasks: 0, .. } => {
+            (format!("{subject} has failed"), format!("{subject} 已失败"))
+        }
+        Finding::FailedConnector { failed_tasks, tasks } => (
+            format!("{subject} has failed in {failed_tasks} of {tasks} tasks"),
+            format!("{subject} 的 {tasks} 个任务中有 {failed_tasks} 个失败"),
+        ),
+        Finding::NoConnect(why) => {
+            (format!("the connectors cannot be checked: {why}"), format!("无法检查连接器：{why}"))
+        }
         Finding::Silent => (format!("topic {subject} gets no records"), format!("主题 {subject} 没有新消息")),
     };
     let visible =

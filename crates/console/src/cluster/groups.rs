@@ -1,6 +1,7 @@
 //! The list of groups, of the whole cluster or of one topic.
 
 use axum::extract::Path;
+use client::Str;
 use gateway::{Access, ApiError, Params};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -87,6 +88,25 @@ impl GroupRow {
         let GroupFigures { members, topics, lag, lag_seconds } = *figures;
         let (id, state) = (group.id.to_string(), group.state.clone());
         GroupRow { id, kind: group.kind, state, status: figures.status(), members, topics, lag, lag_seconds }
+    }
+}
+
+/// The lag of each group, from the caller's snapshot. No lag is known while the cluster fails.
+pub struct GroupLags(Option<watch::Look>);
+
+impl GroupLags {
+    pub async fn look(access: &Access, query: &ListQuery) -> GroupLags {
+        GroupLags(watch::look_for(access, query).await.ok())
+    }
+
+    /// A group without offsets has no known lag.
+    pub fn of(&self, group: &str) -> Option<i64> {
+        let lag = self.0.as_ref()?.snapshot.lags.as_ref()?.groups.get(&Str::from(group))?;
+        lag.total().filter(|_| !lag.topics.is_empty())
+    }
+
+    pub fn is_loading(&self) -> bool {
+        self.0.as_ref().is_some_and(|look| look.is_loading)
     }
 }
 

@@ -1,5 +1,5 @@
-//! The search through the names of topics, groups, Streams applications, subjects, brokers, transactional ids and users.
-//! It takes the names from memory, so that it can follow each key.
+//! The search through the names of topics, groups, Streams applications, subjects, connectors, brokers, transactional ids
+//! and users. It takes the names from memory, so that it can follow each key.
 
 use axum::Json;
 use gateway::{Access, ApiError, Params};
@@ -22,7 +22,7 @@ pub struct SearchQuery {
 
 #[derive(Serialize, ToSchema)]
 pub struct SearchHit {
-    /// `topic`, `group`, `application`, `subject`, `broker`, `transaction` or `user`.
+    /// `topic`, `group`, `application`, `subject`, `connector`, `broker`, `transaction` or `user`.
     kind: &'static str,
     name: String,
     /// The address of a broker, or the kind of a group.
@@ -46,8 +46,11 @@ pub async fn search_everything(
     Params(query): Params<SearchQuery>,
 ) -> Result<Json<List<SearchHit>>, ApiError> {
     let mut search = Search { words: list::words(&query.q)?, hits: Vec::new(), total: 0 };
-    let (look, subjects) =
-        tokio::join!(watch::look(&access, false), crate::schemas::recent_subjects(&access));
+    let (look, subjects, connectors) = tokio::join!(
+        watch::look(&access, false),
+        crate::schemas::recent_subjects(&access),
+        crate::connect::recent_connectors(&access)
+    );
     let Look { snapshot, is_loading } = look?;
     let (layout, control) = (&snapshot.layout, &snapshot.control);
     let brokers =
@@ -58,6 +61,7 @@ pub async fn search_everything(
     let internal = InternalTopics::of(layout);
     search.add("application", names::applications(&snapshot, &internal).map(|one| (one.id.as_str(), None)));
     search.add("subject", subjects.iter().map(|name| (name.as_str(), None)));
+    search.add("connector", connectors.iter().map(|name| (name.as_str(), None)));
     search.add("broker", brokers.iter().map(|(id, address)| (id.as_str(), Some(address.as_str()))));
     search.add("transaction", control.transactional_ids.iter().map(|id| (id.as_str(), None)));
     search.add("user", control.users.iter().map(|name| (name.as_str(), None)));

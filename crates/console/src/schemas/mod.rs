@@ -2,9 +2,10 @@
 //! that API works.
 
 mod compatibility;
-mod names;
 mod subjects;
 mod versions;
+
+use std::sync::Arc;
 
 use barnabas_schema_client::{Error, Registry, escape};
 use gateway::{Access, ApiError, Routes};
@@ -14,7 +15,7 @@ use serde_json::Value;
 use utoipa::IntoParams;
 use utoipa_axum::routes;
 
-pub use names::recent_subjects;
+use crate::recent_names::RecentNames;
 
 /// The rows of a list about which the registry is asked at the same time.
 const ROWS_AT_ONCE: usize = 4;
@@ -44,6 +45,15 @@ pub fn routes() -> Routes {
         .routes(routes!(compatibility::check_schema))
         .routes(routes!(compatibility::set_default_level))
         .routes(routes!(compatibility::set_subject_level))
+}
+
+/// The subjects that the caller's login has last seen. There are none while the registry fails.
+pub async fn recent_subjects(access: &Access) -> Arc<Vec<String>> {
+    #[derive(Default)]
+    struct Subjects(RecentNames);
+    let Some(registry) = access.registry().cloned() else { return Arc::default() };
+    let reading = async move { get(&registry, "/subjects".to_owned()).await.unwrap_or_default() };
+    access.shared::<Subjects>().0.get(reading).await
 }
 
 fn registry(access: &Access) -> Result<&Registry, ApiError> {

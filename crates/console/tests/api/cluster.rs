@@ -2,6 +2,7 @@
 //! `CONSOLE_TEST_BOOTSTRAP` names a cluster of two brokers: `cargo xtask console-referee` gives it Apache Kafka's.
 
 mod brokers;
+mod connect;
 mod groups;
 mod rights;
 mod schemas;

@@ -30,6 +30,7 @@ export const t = defineTexts(
       disk: (limit: string) => `A disk is ${limit} % full`,
       certificate: (limit: string) => `A certificate ends within ${limit} days`,
       silent: (_: string, names: string) => `A topic (${names}) gets no records`,
+      connector: (_: string, names: string) => `A connector (${names}) has failed, or Connect does not answer`,
     },
   },
   {
@@ -60,6 +61,7 @@ export const t = defineTexts(
       disk: (limit) => `磁盘使用率达到 ${limit}%`,
       certificate: (limit) => `证书将在 ${limit} 天内过期`,
       silent: (_, names) => `主题（${names}）没有新消息`,
+      connector: (_, names) => `连接器（${names}）失败，或 Connect 没有响应`,
     },
   },
 );

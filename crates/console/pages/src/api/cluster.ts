@@ -403,7 +403,7 @@ export interface HangingRow {
 export interface SearchResult {
   /** `name` is the topic's name, or the id of the group, broker or transaction. `detail` is a broker's address or a group's kind. */
   items: {
-    kind: "topic" | "group" | "application" | "subject" | "broker" | "transaction" | "user";
+    kind: "topic" | "group" | "application" | "subject" | "connector" | "broker" | "transaction" | "user";
     name: string;
     detail: string | null;
   }[];

@@ -1,4 +1,5 @@
-// The search through pages, topics, groups, Streams applications, subjects, brokers, transactions and users. The key `/` opens it.
+// The search through pages, topics, groups, Streams applications, subjects, connectors, brokers, transactions and users.
+// The key `/` opens it.
 
 import { useLayoutEffect, useState } from "preact/hooks";
 import type { SearchResult } from "../api/cluster";
@@ -35,6 +36,7 @@ function hitOf({ kind, name, detail }: SearchResult["items"][number]): Hit {
     group: ["groups", ui`/groups/${name}`],
     application: ["streams", ui`/streams/${name}`],
     subject: ["schemas", ui`/schemas/${name}`],
+    connector: ["connectors", ui`/connectors/${name}`],
     broker: ["brokers", ui`/brokers/${name}`],
     transaction: ["transactions", withQuery(ui`/transactions/all`, { search: name })],
     user: ["access", withQuery(ui`/access`, { search: name })],

@@ -105,6 +105,11 @@ function Actions({ group }: { group: Group }) {
           {t.toApplication}
         </LinkButton>
       )}
+      {group.kind === "share" && (
+        <LinkButton icon="queues" href={ui`/queues/${group.id}`}>
+          {t.toQueue}
+        </LinkButton>
+      )}
       <Button writes disabled={!hasOffsets} onClick={() => showDialog(<ResetOffsets group={group} />)}>
         {t.reset}
       </Button>

@@ -62,7 +62,10 @@ export function HistoryChart({ kind, name, isWhole = false }: Props) {
   const names = isWhole ? (Object.keys(t.names) as Name[]) : SHOWN[kind];
   const now = Date.now();
   return (
-    <Card title={t.title} actions={<Segments label={t.range} value={range} options={RANGES} onChange={setRange} />}>
+    <Card
+      title={isWhole ? t.range : t.title}
+      actions={<Segments label={t.range} value={range} options={RANGES} onChange={setRange} />}
+    >
       <Loaded load={load}>
         {(course) =>
           course.is_kept ? (

@@ -7,6 +7,8 @@ const PATHS = {
   topics: "M4 6h12M4 12h16M4 18h9",
   groups: "M6 8a3 3 0 1 0 6 0a3 3 0 1 0-6 0M3 20a6 6 0 0 1 12 0M16 5a3 3 0 0 1 0 6M18 15a6 6 0 0 1 3 5",
   streams: "M3 4h6v5H3zM3 15h6v5H3zM15 9.5h6v5h-6zM9 6.5h3v11H9M12 12h3",
+  queues: "M3 7h4v10H3zM10 7h4v10h-4zM17 12h4M19 9l3 3-3 3",
+  connectors: "M9 3v5M15 3v5M6 8h12v3a6 6 0 0 1-12 0zM12 17v4",
   schemas: "M9 4H8a2 2 0 0 0-2 2v4l-2 2 2 2v4a2 2 0 0 0 2 2h1M15 4h1a2 2 0 0 1 2 2v4l2 2-2 2v4a2 2 0 0 1-2 2h-1",
   transactions: "M4 8h15l-4-4M20 16H5l4 4",
   charts: "M4 4v16h16M8 15l4-5 3 3 5-6",

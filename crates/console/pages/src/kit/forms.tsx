@@ -16,6 +16,8 @@ interface Input<T> {
   placeholder?: string;
   /** The name of an input that stands in no `Field`. */
   "aria-label"?: string;
+  "aria-invalid"?: boolean;
+  "aria-describedby"?: string;
 }
 
 /** One input with its name above it and a hint below it. */
@@ -165,7 +167,7 @@ export function Form({ submit, onSubmit, cancel = common.cancel, onCancel, isDan
     setBusy(false);
   };
   return (
-    <form class="stack" onSubmit={run}>
+    <form class="stack" onSubmit={run} onInput={() => setError(undefined)}>
       {children}
       {error !== undefined && <ErrorNotice error={error} />}
       <footer class="row">

@@ -1,7 +1,7 @@
 // The parts of a page that only show something. The classes `row`, `stack`, `columns`, `toolbar`, `muted` and `mono` arrange them.
 
 import type { ComponentChildren } from "preact";
-import { useEffect } from "preact/hooks";
+import { useEffect, useRef } from "preact/hooks";
 import { Icon, type IconName } from "./Icon";
 import { common } from "./texts";
 import { Visible, visibleText } from "./Visible";
@@ -166,8 +166,19 @@ export function Facts({ facts }: { facts: [name: string, value: ComponentChildre
 
 /** Tabs are links, so that each has an address. */
 export function Tabs({ tabs, current }: { tabs: { id: string; title: string; href: string }[]; current: string }) {
+  const bar = useRef<HTMLElement>(null);
+  // On a narrow screen the bar scrolls. `scrollIntoView` would also move the page.
+  useEffect(() => {
+    const reveal = () => {
+      const tab = bar.current?.querySelector("[aria-current]")?.getBoundingClientRect();
+      if (tab) bar.current?.scrollBy(tab.left + tab.width / 2 - innerWidth / 2, 0);
+    };
+    reveal();
+    addEventListener("resize", reveal);
+    return () => removeEventListener("resize", reveal);
+  }, [current]);
   return (
-    <nav class="tabs">
+    <nav class="tabs" ref={bar}>
       {tabs.map((tab) => (
         <a key={tab.id} href={tab.href} aria-current={tab.id === current ? "page" : undefined}>
           {tab.title}

@@ -90,7 +90,7 @@ export function messagesUrl(topic: string, query: ReadQuery): string {
   return withQuery(api`/topics/${topic}/messages`, query).replaceAll("%3A", ":").replaceAll("%2C", ",");
 }
 
-export function messageUrl(topic: string, { partition, offset }: Message): string {
+export function messageUrl(topic: string, { partition, offset }: Pick<Message, "partition" | "offset">): string {
   return api`/topics/${topic}/partitions/${partition}/messages/${offset}`;
 }
 

@@ -49,6 +49,9 @@ pub(crate) static ROWS: &[Definition] = &[
         .items(&[], EMPTY_ALLOWED)
         .doc("URLs of the other nodes' consoles, to which requests for their consumer instances are passed. If this is \
               empty, they follow from the other nodes' settings."),
+    list("barnabas.console.connect.url", Text(""))
+        .items(&[], EMPTY_ALLOWED)
+        .doc("URLs of the Connect workers that the console shows. The default is the node's own Connect."),
     boolean("barnabas.console.read.only", Text("false"))
         .doc("Whether the console and the REST API refuse all changes, whatever the ACLs allow."),
     boolean("barnabas.console.history", Text("true"))

@@ -1,0 +1,91 @@
+// A config that is being written: its JSON, and its checks by Connect.
+
+import { useEffect, useRef, useState } from "preact/hooks";
+import { api, send } from "../kit";
+import { type Json, parseJson } from "../messages/json";
+import type { CheckedKey, Config } from "./api";
+import { t } from "./texts";
+
+const PAUSE_MS = 400;
+
+export interface Draft {
+  config: Config;
+  initial_state?: string;
+}
+
+export function draftText({ config: { name, ...config }, initial_state }: Draft): string {
+  return JSON.stringify({ name, config, initial_state }, null, 2);
+}
+
+function scalar(key: string, value: Json): string {
+  if ("text" in value && (value.kind !== "word" || value.text !== "null")) return value.text;
+  throw new Error(t.notText(key));
+}
+
+/** Reads the body of `POST /connectors`, the answer of `GET /connectors/NAME`, or a bare config. */
+export function parseDraft(text: string): Draft {
+  const trimmed = text.trim();
+  JSON.parse(trimmed);
+  const json = parseJson(trimmed);
+  if (json?.kind !== "object") throw new Error(t.notObject);
+  const outer = new Map(json.entries);
+  const inner = outer.get("config");
+  const configOf = (entries: [string, Json][]) =>
+    Object.fromEntries(entries.map(([key, it]) => [key, scalar(key, it)]));
+  if (inner?.kind !== "object") return { config: configOf(json.entries) };
+  const unknown = json.entries.find(([key]) => !["name", "config", "initial_state", "tasks", "type"].includes(key));
+  if (unknown) throw new Error(t.outsideConfig(unknown[0]));
+  const { initial_state, ...named } = configOf(
+    json.entries.filter(([key]) => key === "name" || key === "initial_state"),
+  );
+  const config = configOf(inner.entries);
+  if (named.name !== undefined && (config.name ?? named.name) !== named.name) throw new Error(t.twoNames);
+  return { config: { ...config, ...named }, initial_state };
+}
+
+export interface Check {
+  /** The keys of the last good answer for this plugin. */
+  keys: CheckedKey[];
+  error?: unknown;
+  /** Whether the answer is about the config as it is now. */
+  isCurrent: boolean;
+}
+
+/** Lets Connect check the config when the user pauses. One check runs at a time, however slow Connect is. */
+export function useCheck(config: Config, connector?: string): Check {
+  const [last, setLast] = useState<{ text?: string; plugin?: string; keys: CheckedKey[]; error?: unknown }>({
+    keys: [],
+  });
+  const running = useRef<Promise<unknown>>(Promise.resolve());
+  const [text, plugin] = [JSON.stringify(config), config["connector.class"]];
+  const isFirst = last.plugin !== plugin;
+  useEffect(() => {
+    if (!plugin) return;
+    let isWanted = true;
+    const check = async () => {
+      if (!isWanted) return;
+      try {
+        const { configs } = await send<{ configs: CheckedKey[] }>("POST", api`/connector-plugins/check`, {
+          config,
+          connector,
+        });
+        setLast({ text, plugin, keys: configs });
+      } catch (error) {
+        setLast((old) => ({ text, plugin, error, keys: old.plugin === plugin ? old.keys : [] }));
+      }
+    };
+    const timer = setTimeout(
+      () => {
+        running.current = running.current.then(check);
+      },
+      isFirst ? 0 : PAUSE_MS,
+    );
+    return () => {
+      isWanted = false;
+      clearTimeout(timer);
+    };
+  }, [text, connector]);
+  return isFirst
+    ? { keys: [], isCurrent: false }
+    : { keys: last.keys, error: last.error, isCurrent: last.text === text };
+}

@@ -1,0 +1,22 @@
+// A button that opens a message of which only the place is known.
+
+import type { ComponentChildren } from "preact";
+import { ActionButton, get, showDialog } from "../kit";
+import { type Message, messageUrl } from "./api";
+import { MessageDialog } from "./MessageDialog";
+
+interface Props {
+  topic: string;
+  partition: number;
+  offset: number;
+  kind?: "quiet";
+  children: ComponentChildren;
+}
+
+export function OpenMessage({ topic, partition, offset, ...button }: Props) {
+  const open = async () => {
+    const message = await get<Message>(messageUrl(topic, { partition, offset }));
+    showDialog(<MessageDialog topic={topic} message={message} query={{}} />);
+  };
+  return <ActionButton action={open} {...button} />;
+}

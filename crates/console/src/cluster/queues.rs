@@ -1,0 +1,217 @@
+//! Share groups as queues: what waits, what consumers hold, and what is delivered again.
+//!
+//! Only Barnabas' brokers tell the last two (`activity`). `dead_letters` lists and resends what a group has given up.
+
+mod activity;
+mod dead_letters;
+
+use std::collections::BTreeMap;
+
+use axum::Json;
+use axum::extract::Path;
+use client::{DeadLetters, Str};
+use gateway::{Access, ApiError, Params, Routes};
+use serde::Serialize;
+use utoipa::ToSchema;
+use utoipa_axum::routes;
+
+use self::activity::Activity;
+use super::group::GroupPath;
+use super::groups::GroupRow;
+use super::read::committed::{self, Committed};
+use super::read::groups::{self, Described, GroupKind, Listed};
+use super::read::sum;
+use super::read::transactions::PartitionsOfTopic;
+use super::watch;
+use crate::list::{Answer, List, ListQuery};
+
+#[derive(Serialize, ToSchema)]
+struct QueueRow {
+    id: String,
+    state: String,
+    consumers: Option<usize>,
+    /// The records that the group has not finished, including those in flight.
+    lag: Option<i64>,
+    /// The records that consumers hold.
+    in_flight: Option<i64>,
+    /// The records that wait for their time.
+    delayed: Option<i64>,
+    /// The deliveries after a record's first one, since the leaders have loaded the partitions.
+    redelivered: Option<i64>,
+}
+crate::columns!(QueueRow: id, state, consumers, lag, in_flight, delayed, redelivered);
+
+#[derive(Serialize, ToSchema)]
+struct QueueDetail {
+    #[serde(flatten)]
+    row: QueueRow,
+    dead_letter_topic: Option<String>,
+}
+
+#[derive(Serialize, ToSchema)]
+struct QueueConsumerRow {
+    member_id: String,
+    /// Null for a consumer that has left the group and still holds records.
+    client_id: Option<String>,
+    host: Option<String>,
+    in_flight: Option<i64>,
+    /// How many of its records in flight were delivered before.
+    redelivered: Option<i64>,
+    assignment: Vec<PartitionsOfTopic>,
+}
+crate::columns!(QueueConsumerRow: member_id, client_id, host, in_flight, redelivered, assignment);
+
+#[derive(Serialize, ToSchema)]
+struct QueuePartitionRow {
+    topic: String,
+    partition: i32,
+    /// All records before this offset are finished.
+    start_offset: i64,
+    lag: Option<i64>,
+    in_flight: Option<i64>,
+    delayed: Option<i64>,
+    redelivered: Option<i64>,
+}
+crate::columns!(QueuePartitionRow: topic, partition, start_offset, lag, in_flight, delayed, redelivered);
+
+pub fn routes() -> Routes {
+    Routes::new()
+        .routes(routes!(queue_rows))
+        .routes(routes!(queue_detail))
+        .routes(routes!(queue_consumer_rows))
+        .routes(routes!(queue_partition_rows))
+        .routes(routes!(dead_letters::dead_letter_rows))
+        .routes(routes!(dead_letters::resend_dead_letters))
+}
+
+impl QueueRow {
+    fn new(
+        group: &Listed,
+        consumers: Option<usize>,
+        lag: Option<i64>,
+        activity: Option<&[Activity]>,
+    ) -> QueueRow {
+        let total = |figure: fn(&Activity) -> i64| {
+            activity.map(|all| all.iter().map(figure).fold(0, i64::saturating_add))
+        };
+        QueueRow {
+            id: group.id.to_string(),
+            state: group.state.clone(),
+            consumers,
+            lag,
+            in_flight: total(|one| one.acquired),
+            delayed: total(|one| one.delayed),
+            redelivered: total(|one| one.redelivered),
+        }
+    }
+}
+
+/// The share groups that the caller may describe.
+#[utoipa::path(get, path = "/api/clusters/{cluster_id}/queues", tag = "console",
+    params(("cluster_id" = String, Path), ListQuery), responses((status = 200, body = List<QueueRow>)))]
+async fn queue_rows(access: Access, Params(query): Params<ListQuery>) -> Result<Answer<QueueRow>, ApiError> {
+    let look = watch::look_for(&access, &query).await?;
+    let groups = Vec::from_iter(look.snapshot.layout.groups.iter().filter(|it| it.kind == GroupKind::Share));
+    let activity =
+        activity::read(&access.cluster, &Vec::from_iter(groups.iter().map(|it| it.id.clone()))).await;
+    let rows = groups.into_iter().map(|group| {
+        let row = GroupRow::new(group, &look.snapshot);
+        QueueRow::new(group, row.members, row.lag, activity.get(&group.id).map(Vec::as_slice))
+    });
+    Ok(query.answer("queues", rows.collect())?.loading(look.is_loading))
+}
+
+/// The group, and its activity if the brokers tell it.
+async fn read(access: &Access, id: &str) -> Result<(Described, Option<Vec<Activity>>), ApiError> {
+    let group = groups::one(&access.cluster, id).await?;
+    if group.listed.kind != GroupKind::Share {
+        return Err(ApiError::not_found(format!("The group '{id}' is not a share group.")));
+    }
+    let activity = activity::read(&access.cluster, std::slice::from_ref(&group.listed.id)).await;
+    Ok((group, activity.into_values().next()))
+}
+
+/// One share group.
+#[utoipa::path(get, path = "/api/clusters/{cluster_id}/queues/{group_id}", tag = "console",
+    params(("cluster_id" = String, Path), GroupPath), responses((status = 200, body = QueueDetail)))]
+async fn queue_detail(access: Access, Path(path): Path<GroupPath>) -> Result<Json<QueueDetail>, ApiError> {
+    let (group, activity) = read(&access, &path.group_id).await?;
+    let (offsets, letters) = tokio::join!(
+        committed::of_group(&access.cluster, &group.listed),
+        DeadLetters::of_group(&access.cluster, &path.group_id)
+    );
+    let lag = sum(offsets?.iter().map(|one| one.lag(None)));
+    Ok(Json(QueueDetail {
+        row: QueueRow::new(&group.listed, Some(group.members.len()), lag, activity.as_deref()),
+        dead_letter_topic: letters.ok().flatten().map(|letters| letters.topic().to_owned()),
+    }))
+}
+
+/// The consumers of a share group, with the records that each holds.
+#[utoipa::path(get, path = "/api/clusters/{cluster_id}/queues/{group_id}/consumers", tag = "console",
+    params(("cluster_id" = String, Path), GroupPath, ListQuery), responses((status = 200, body = List<QueueConsumerRow>)))]
+async fn queue_consumer_rows(
+    access: Access,
+    Path(path): Path<GroupPath>,
+    Params(query): Params<ListQuery>,
+) -> Result<Answer<QueueConsumerRow>, ApiError> {
+    let (group, activity) = read(&access, &path.group_id).await?;
+    let zero = activity.as_ref().map(|_| 0);
+    let blank = |member_id: &str| QueueConsumerRow {
+        member_id: member_id.to_owned(),
+        client_id: None,
+        host: None,
+        in_flight: zero,
+        redelivered: zero,
+        assignment: Vec::new(),
+    };
+    let mut rows = BTreeMap::from_iter(group.members.into_iter().map(|member| {
+        let owned =
+            |(topic, partitions): (Str, _)| PartitionsOfTopic { topic: topic.to_string(), partitions };
+        let (assignment, row) = (member.assignment.into_iter().map(owned).collect(), blank(&member.id));
+        (
+            member.id,
+            QueueConsumerRow {
+                client_id: Some(member.client_id),
+                host: Some(member.host),
+                assignment,
+                ..row
+            },
+        )
+    }));
+    for holder in activity.into_iter().flatten().flat_map(|partition| partition.holders) {
+        let row = rows.entry(holder.member).or_insert_with_key(|id| blank(id));
+        row.in_flight = sum([row.in_flight, Some(holder.acquired)]);
+        row.redelivered = sum([row.redelivered, Some(holder.redelivered)]);
+    }
+    query.answer("consumers", rows.into_values().collect())
+}
+
+/// The partitions that a share group has read.
+#[utoipa::path(get, path = "/api/clusters/{cluster_id}/queues/{group_id}/partitions", tag = "console",
+    params(("cluster_id" = String, Path), GroupPath, ListQuery), responses((status = 200, body = List<QueuePartitionRow>)))]
+async fn queue_partition_rows(
+    access: Access,
+    Path(path): Path<GroupPath>,
+    Params(query): Params<ListQuery>,
+) -> Result<Answer<QueuePartitionRow>, ApiError> {
+    let (group, activity) = read(&access, &path.group_id).await?;
+    let by_place =
+        BTreeMap::from_iter(activity.iter().flatten().map(|one| ((&*one.topic, one.partition), one)));
+    let row = |offset: &Committed| {
+        let found = by_place.get(&(offset.topic.as_str(), offset.partition));
+        let figure = |of: fn(&Activity) -> i64| activity.as_ref().map(|_| found.map_or(0, |one| of(one)));
+        QueuePartitionRow {
+            topic: offset.topic.to_string(),
+            partition: offset.partition,
+            start_offset: offset.offset,
+            lag: offset.lag(None),
+            in_flight: figure(|one| one.acquired),
+            delayed: figure(|one| one.delayed),
+            redelivered: figure(|one| one.redelivered),
+        }
+    };
+    let mut rows = Vec::from_iter(committed::of_group(&access.cluster, &group.listed).await?.iter().map(row));
+    rows.sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
+    query.answer("partitions", rows)
+}

@@ -1,0 +1,65 @@
+//! What the leaders know about the records of share groups. Kafka's protocol has no request for it. Barnabas' brokers
+//! answer with a config of the group, which appears once for each partition that the broker has loaded.
+
+use std::collections::BTreeMap;
+
+use client::messages::DescribeConfigsRequest;
+use client::messages::describe_configs_request::DescribeConfigsResource;
+use client::{Cluster, Str};
+use futures_util::future::join_all;
+use serde::Deserialize;
+
+use crate::cluster::read::ask;
+
+const KEY: &str = "barnabas.share.activity";
+/// The `resource_type` of a group.
+const GROUP: i8 = 32;
+const BATCH_GROUPS: usize = 100;
+
+/// One partition of one group.
+#[derive(Deserialize)]
+pub struct Activity {
+    pub topic: String,
+    pub partition: i32,
+    pub acquired: i64,
+    pub delayed: i64,
+    pub redelivered: i64,
+    pub holders: Vec<Holder>,
+}
+
+#[derive(Deserialize)]
+pub struct Holder {
+    pub member: String,
+    pub acquired: i64,
+    pub redelivered: i64,
+}
+
+/// The partitions of each group. A group is missing if no broker tells the caller about it.
+pub async fn read(cluster: &Cluster, groups: &[Str]) -> BTreeMap<Str, Vec<Activity>> {
+    let mut all: BTreeMap<Str, Vec<Activity>> = BTreeMap::new();
+    if groups.is_empty() {
+        return all;
+    }
+    let brokers = cluster.refresh(Some(&[])).await.map(|metadata| metadata.brokers).unwrap_or_default();
+    let resource = |group: &Str| DescribeConfigsResource {
+        resource_type: GROUP,
+        resource_name: group.clone(),
+        configuration_keys: Some(vec![KEY.into()]),
+    };
+    for batch in groups.chunks(BATCH_GROUPS) {
+        let request =
+            DescribeConfigsRequest { resources: batch.iter().map(resource).collect(), ..Default::default() };
+        let responses = join_all(brokers.iter().map(|broker| ask(cluster, broker.node_id, &request))).await;
+        for result in responses.into_iter().flatten().flat_map(|response| response.results) {
+            for value in
+                result.configs.iter().filter(|it| it.name == *KEY).filter_map(|it| it.value.as_deref())
+            {
+                // A broker without a partition of the group answers `{}`.
+                all.entry(result.resource_name.detached())
+                    .or_default()
+                    .extend(serde_json::from_str::<Activity>(value).ok());
+            }
+        }
+    }
+    all
+}

@@ -1,0 +1,166 @@
+//! Hides the secrets of connectors. Java's Connect returns passwords as they were given, so the console hides them
+//! itself, and puts them back into a config that returns with `HIDDEN` in their place.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::{LazyLock, Mutex, PoisonError};
+
+use axum::http::StatusCode;
+use barnabas_schema_client::escape;
+use gateway::{Access, ApiError, TargetConnect};
+use regex::Regex;
+
+use super::check::Definition;
+use super::{CLASS_KEY, Config};
+
+pub const HIDDEN: &str = "[hidden]";
+/// A shorter secret would be found in ordinary words.
+const SEARCHED_BYTES_MIN: usize = 4;
+const CLASSES_MAX: usize = 1000;
+
+/// Converters, transforms and clients have secrets too, and many plugins declare theirs as strings.
+static SECRET_KEY: LazyLock<Regex> = LazyLock::new(|| {
+    expression(
+        "password|passwd|passphrase|secret|credentials?$|token$|jaas.config|user.info|authorization$|pwd$\
+         |(api|access|account|private|keystore|license).?key$|keyfile$|connection.?string",
+    )
+});
+/// A login inside a URL, a connection string or a header.
+static SECRET_PART: LazyLock<Regex> = LazyLock::new(|| {
+    expression(
+        r#"(?:://[^/:@ ]*:([^@ ]+)@|(?:(?:password|pwd|secret|token|api.?key)"? *[=:]|bearer |basic ) *"?([^&;" ]+))"#,
+    )
+});
+/// Such as `${file:/run/secrets:db}`. It only says where a secret is.
+static VARIABLE: LazyLock<Regex> = LazyLock::new(|| expression(r"^\$\{[^{}:]+:[^{}]*\}$"));
+
+fn expression(text: &str) -> Regex {
+    regex::RegexBuilder::new(text).case_insensitive(true).build().expect("the expression is a constant")
+}
+
+/// The keys of the type PASSWORD, by the class of their plugin.
+#[derive(Default)]
+struct Declared(Mutex<HashMap<String, BTreeSet<String>>>);
+
+/// The secrets of one config.
+#[derive(Default)]
+pub struct Secrets {
+    keys: BTreeSet<String>,
+    /// The longest first, because one may contain another.
+    texts: Vec<String>,
+}
+
+impl Secrets {
+    /// Fails if Connect does not say which keys are passwords, unless it lacks the plugin.
+    pub async fn of(access: &Access, connect: &TargetConnect, config: &Config) -> Result<Secrets, ApiError> {
+        let Some(class) = config.get(CLASS_KEY) else { return Ok(Secrets::new(config, &BTreeSet::new())) };
+        let declared = access.shared::<Declared>();
+        let known = || declared.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(passwords) = known().get(class) {
+            return Ok(Secrets::new(config, passwords));
+        }
+        let path = format!("/connector-plugins/{}/config", escape(class.trim()));
+        let definitions: Vec<Definition> = match connect.get(&path).await {
+            Err(error) if matches!(error.status, StatusCode::NOT_FOUND | StatusCode::BAD_REQUEST) => {
+                return Ok(Secrets::new(config, &BTreeSet::new()));
+            }
+            outcome => outcome?,
+        };
+        let passwords =
+            definitions.into_iter().filter(|it| it.kind == "PASSWORD").map(|it| it.name).collect();
+        let (secrets, mut known) = (Secrets::new(config, &passwords), known());
+        if known.len() < CLASSES_MAX {
+            known.insert(class.clone(), passwords);
+        }
+        Ok(secrets)
+    }
+
+    pub fn new(config: &Config, passwords: &BTreeSet<String>) -> Secrets {
+        let mut secrets = Secrets::default();
+        let is_secret = |text: &&str| !text.is_empty() && !VARIABLE.is_match(text);
+        for (key, value) in config {
+            let is_named = passwords.contains(key) || SECRET_KEY.is_match(key);
+            let parts = SECRET_PART.captures_iter(value).filter_map(|found| found.get(1).or(found.get(2)));
+            let texts = parts.map(|part| part.as_str()).chain(is_named.then_some(value.as_str()));
+            for text in texts.filter(is_secret) {
+                secrets.keys.insert(key.clone());
+                secrets.texts.extend((text.len() >= SEARCHED_BYTES_MIN).then(|| text.to_owned()));
+            }
+        }
+        secrets.texts.sort_by_key(|text| std::cmp::Reverse(text.len()));
+        secrets
+    }
+
+    pub fn hide_in_config(&self, mut config: Config) -> Config {
+        let secret = config.iter_mut().filter(|(key, _)| self.keys.contains(*key));
+        secret.for_each(|(_, value)| HIDDEN.clone_into(value));
+        config
+    }
+
+    /// For traces and error messages, which may quote a value.
+    pub fn hide_in_text(&self, text: &str) -> String {
+        self.texts.iter().fold(text.to_owned(), |text, secret| match HIDDEN.contains(secret.as_str()) {
+            // Each such replacement would make the text longer for the next.
+            true => text,
+            false => text.replace(secret, HIDDEN),
+        })
+    }
+
+    pub fn hide_in_error(&self, error: ApiError) -> ApiError {
+        ApiError { message: self.hide_in_text(&error.message), ..error }
+    }
+}
+
+/// Replaces each `HIDDEN` by the stored value. Barnabas' workers return `HIDDEN` too, and then do the same themselves.
+pub fn restore(config: &mut Config, stored: &Config) -> Result<(), ApiError> {
+    for (key, value) in config.iter_mut().filter(|(_, value)| *value == HIDDEN) {
+        let missing =
+            || ApiError::bad_request(format!("{key} is {HIDDEN}, but no value is stored for it. Enter it."));
+        value.clone_from(stored.get(key).ok_or_else(missing)?);
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn secrets_are_found_by_their_type_their_key_and_their_form() {
+        let passwords = BTreeSet::from(["pin".to_owned()]);
+        for (key, value, is_hidden) in [
+            ("pin", "hunter2", true),
+            ("connection.PASSWORD", "hunter2", true),
+            ("aws.secret.access.key", "hunter2", true),
+            ("value.converter.basic.auth.user.info", "hunter2", true),
+            ("consumer.override.sasl.jaas.config", "Module required password=\"hunter2\";", true),
+            ("connection.url", "jdbc:postgresql://db/shop?user=ann&password=hunter2&ssl=true", true),
+            ("uri", "mongodb://ann:hunter2@db/", true),
+            ("headers", "Authorization: Bearer hunter2", true),
+            ("uri", "mongodb://ann:${env:DB}@db/", false),
+            ("connection.password", "${file:/run/secrets:db}", false),
+            ("connection.password", "", false),
+            ("connection.url", "jdbc:postgresql://db:5432/shop", false),
+            ("key.converter", "org.apache.kafka.connect.storage.StringConverter", false),
+            ("oauth2.access.token.url", "https://login/token", false),
+        ] {
+            let config = Config::from([(key.to_owned(), value.to_owned())]);
+            let secrets = Secrets::new(&config, &passwords);
+            assert_eq!(secrets.hide_in_config(config)[key], if is_hidden { HIDDEN } else { value }, "{key}");
+            assert_eq!(secrets.hide_in_text("hunter2 is wrong") == "[hidden] is wrong", is_hidden, "{key}");
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+        #[test]
+        fn a_hidden_config_is_restored(
+            config in prop::collection::btree_map("password|url|a.token|b", "(x://u:|pwd=|é|@|\\$\\{a:|\\}|s){0,6}", 0..4),
+        ) {
+            let mut shown = Secrets::new(&config, &BTreeSet::new()).hide_in_config(config.clone());
+            restore(&mut shown, &config).unwrap();
+            prop_assert_eq!(shown, config);
+        }
+    }
+}
