@@ -34,6 +34,8 @@ const STEPS: &[&str] = &[
     "schema-registry --broker kafka",
     "connect-cluster",
     "quotas",
+    "queue-bench",
+    "queue-chaos",
     "torture",
     "upgrade",
     "package --test",
