@@ -27,6 +27,7 @@ const STEPS: &[&str] = &[
     "acl-referee",
     "tls-referee",
     "dsl-referee",
+    "connect-referee",
     "console-referee",
     "console-bench",
     "services-bench",

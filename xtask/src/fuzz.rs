@@ -38,6 +38,7 @@ const TARGETS: &[(&str, &[&str])] = &[
     ("console", &["--lib", "fuzz::"]),
     ("rest", &["--lib", "fuzz::"]),
     ("connect-worker", &["--lib"]),
+    ("connect", &["--lib", "fuzz::"]),
     ("schema-registry", &["--lib", "fuzz::"]),
     ("connectors", &["--lib", "fuzz::"]),
     ("connect-converters", &["--test", "converters", "fuzz::"]),

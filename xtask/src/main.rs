@@ -11,6 +11,7 @@ mod codegen;
 mod compat;
 mod connect_bench;
 mod connect_cluster;
+mod connect_referee;
 mod connect_rest;
 mod console;
 mod console_bench;
@@ -86,6 +87,8 @@ enum Command {
     ServicesBench(services_bench::ServicesBench),
     /// Replace Kafka Connect's workers one by one, and kill a worker among 500 connectors
     ConnectCluster(connect_cluster::ConnectCluster),
+    /// Compare the REST API of Connect with Apache Kafka's, and drive it with a third party's client: docs/CONNECT.md
+    ConnectReferee(connect_referee::ConnectReferee),
     /// Run the tests of the console's API against Apache Kafka
     ConsoleReferee,
     /// Test GSSAPI with a real KDC: clients of Kafka and Barnabas log in, and nodes log in to each other
@@ -151,6 +154,7 @@ fn main() -> Result<()> {
         Command::ConsoleBench(bench) => bench.run(),
         Command::ServicesBench(bench) => bench.run(),
         Command::ConnectCluster(proof) => proof.run(),
+        Command::ConnectReferee(referee) => referee.run(),
         Command::ConsoleReferee => console_referee::run(),
         Command::Kerberos => kerberos::run(),
         Command::Library(library) => library.run(),

@@ -62,7 +62,7 @@ pub fn of_clap<T: clap::CommandFactory>(name: &str) -> Command {
 
 /// The commands that are specific to Barnabas, as opposed to the Kafka tools.
 pub fn own() -> Vec<Command> {
-    vec![
+    let mut commands = vec![
         of_clap::<node::Start>("server"),
         of_clap::<node::Start>("server-start"),
         of_clap::<node::Check>("check-config"),
@@ -79,5 +79,7 @@ pub fn own() -> Vec<Command> {
         of_clap::<crate::links::Arguments>("links"),
         Command::new("version", &[], &[]),
         Command::new("help", &[], &[]),
-    ]
+    ];
+    commands.extend(crate::connect::completions());
+    commands
 }

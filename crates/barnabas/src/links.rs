@@ -14,7 +14,7 @@ use clap::Parser;
 #[command(
     bin_name = "barnabas links",
     after_help = "Kafka's tools also get a name without .sh.
-Even --force keeps kafka-run-class.sh, Confluent's schema-registry-start, and the scripts of tools that Barnabas lacks, such as Connect.
+Even --force keeps kafka-run-class.sh, connect-*.sh, Confluent's schema-registry-start, and the scripts of tools that Barnabas lacks.
 
 Examples:
   barnabas links ~/.cargo/bin
@@ -50,9 +50,13 @@ fn names() -> Vec<String> {
 }
 
 /// The names that never replace a script. Barnabas lacks these tools, and Kafka's scripts for them call
-/// `kafka-run-class.sh`. A script that starts Confluent's registry stays too, because that is a service of its own.
+/// `kafka-run-class.sh`. Connect's scripts stay because they may run Java plugins, and the script of Confluent's registry
+/// because that is a service of its own.
 fn optional_names() -> impl Iterator<Item = String> {
-    let tools = crate::missing_tools::names().chain(["kafka-run-class"]).map(|name| format!("{name}.sh"));
+    let tools = crate::missing_tools::names()
+        .chain(["kafka-run-class"])
+        .chain(crate::connect::NAMES)
+        .map(|name| format!("{name}.sh"));
     tools.chain(["schema-registry-start".to_owned()])
 }
 

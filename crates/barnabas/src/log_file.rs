@@ -4,11 +4,13 @@
 //! thread checks every second whether to rotate the file. Writing threads never wait for a rotation.
 
 use std::fs::{self, File, OpenOptions};
-use std::io;
+use std::io::{self, Write};
+use std::os::fd::AsFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use anyhow::Context;
 use tools::dates;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -28,6 +30,19 @@ pub struct Limits {
 pub fn open(path: &Path) -> io::Result<File> {
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
     OpenOptions::new().create(true).append(true).open(path)
+}
+
+/// Calls `run` with the output redirected to the file, if there is one. A fatal error is also written to the original
+/// standard error, so that a failed start is not silent.
+pub fn run_with(
+    path: Option<&Path>,
+    limits: Limits,
+    run: impl FnOnce() -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    let Some(path) = path else { return run() };
+    let mut original = File::from(io::stderr().as_fd().try_clone_to_owned()?);
+    redirect_output(path, limits).with_context(|| format!("cannot write to {}", path.display()))?;
+    run().inspect_err(|error| drop(writeln!(original, "barnabas: {error:#}")))
 }
 
 /// Redirects all further output of this process to the file at `path`.

@@ -9,6 +9,7 @@ use std::process::ExitCode;
 mod arguments;
 mod cluster;
 mod completion;
+mod connect;
 mod console;
 mod container;
 mod daemon;
@@ -80,6 +81,7 @@ fn run(name: &str, mut arguments: Vec<OsString>) -> ExitCode {
     let short = name.strip_prefix("kafka-").unwrap_or(name);
     if !matches!(short, "server" | "server-start" | "container" | "console")
         && !short.starts_with("schema-registry")
+        && !connect::SERVICES.contains(&short)
     {
         tools::exit_when_output_closes();
     }
@@ -91,6 +93,7 @@ fn run(name: &str, mut arguments: Vec<OsString>) -> ExitCode {
         "check-config" => node::check_config(arguments),
         "run-class" => run_class::run(&arguments[1..]),
         "console" => console::run(arguments),
+        _ if connect::NAMES.contains(&short) => connect::run(short, arguments),
         "container" => container::run(arguments),
         "links" => links::run(arguments),
         "schema-registry" | "schema-registry-start" => schema_registry::run(arguments),

@@ -1,15 +1,7 @@
 //! The Apache Kafka scripts that Barnabas does not implement. Running one prints which feature is missing.
 
-const CONNECT: &str =
-    "Barnabas has no Kafka Connect of its own yet. Run Apache Kafka's script against this cluster";
-
-const MISSING: &[(&str, &str)] = &[
-    ("connect-distributed", CONNECT),
-    ("connect-mirror-maker", CONNECT),
-    ("connect-plugin-path", CONNECT),
-    ("connect-standalone", CONNECT),
-    ("kafka-jmx", "Barnabas has no JMX. It serves Prometheus metrics at barnabas.metrics.listener"),
-];
+const MISSING: &[(&str, &str)] =
+    &[("kafka-jmx", "Barnabas has no JMX. It serves Prometheus metrics at barnabas.metrics.listener")];
 
 /// The names of the scripts, without `.sh`.
 pub fn names() -> impl Iterator<Item = &'static str> {

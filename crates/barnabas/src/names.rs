@@ -23,6 +23,12 @@ Keep the schemas of Avro, Protobuf and JSON records:
   schema-registry [FILE]                    a registry with Confluent's API and properties, on 127.0.0.1:8081.
                                             `barnabas --schema-registry` runs it inside the node
 
+Move records between Kafka and other systems with Kafka Connect:
+  connect-standalone FILE [CONNECTOR]...    one worker, with its REST API on 127.0.0.1:8083
+  connect-distributed FILE                  a worker of a cluster. `barnabas --connect` runs one inside the node
+  connect-mirror-maker FILE                 copies topics between clusters, as MirrorMaker 2 does
+  connect-plugin-path list                  the built-in connectors, converters and transforms
+
 Try a cluster of several nodes on this machine:
   cluster start|status|stop                 for example: barnabas cluster start --nodes 3
                                             status --watch shows leaders, lag and in-sync replicas every second
@@ -77,6 +83,7 @@ pub fn is_tool(name: &str) -> bool {
     name.starts_with("kafka-")
         || name.starts_with("zookeeper-")
         || name == "schema-registry-start"
+        || crate::connect::NAMES.contains(&name)
         || crate::missing_tools::names().any(|tool| tool == name)
 }
 

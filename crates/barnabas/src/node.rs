@@ -1,13 +1,9 @@
 //! `barnabas server`, which runs a node, and `barnabas check-config`.
 
 use std::ffi::OsString;
-use std::fs::File;
-use std::io::Write;
-use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anyhow::Context;
 use clap::Parser;
 use server::configuration::secrets::{suggests_secret, without_value};
 use server::configuration::{ConfigurationValues, environment_variables};
@@ -22,7 +18,7 @@ use crate::{daemon, log_file, schema_registry};
 #[command(after_help = "Examples:
   barnabas server
   barnabas server --port 19092 --data second
-  barnabas server --schema-registry
+  barnabas server --schema-registry --connect
   barnabas server config/server.properties
   barnabas server config/server.properties --override log.dirs=/data --override num.partitions=3
 
@@ -54,6 +50,9 @@ struct Overrides {
     /// Runs a schema registry too, on 127.0.0.1:8081 unless barnabas.schema.registry.listener is set
     #[arg(long)]
     schema_registry: bool,
+    /// Runs a Kafka Connect worker too, on 127.0.0.1:8083 unless connect.listeners is set
+    #[arg(long)]
+    connect: bool,
     /// Overrides a value of the file; can be repeated
     #[arg(long = "override", value_name = "KEY=VALUE")]
     values: Vec<String>,
@@ -81,12 +80,10 @@ pub fn start(arguments: Vec<OsString>) -> ExitCode {
     let start: Start = crate::arguments::parse(arguments.clone());
     let outcome = if start.daemon {
         arguments.retain(|word| word != "--daemon");
-        let log = start.log_file.unwrap_or_else(daemon::default_log);
-        daemon::start(&arguments[1..], &log).map(drop)
-    } else if let Some(path) = &start.log_file {
-        run_with_log_file(&start, path)
+        let log = start.log_file.unwrap_or_else(|| daemon::default_log("kafkaServer.out"));
+        daemon::start("server", &arguments[1..], &log).map(drop)
     } else {
-        run(&start)
+        log_file::run_with(start.log_file.as_deref(), start.log_limits, || run(&start))
     };
     exit_code(outcome)
 }
@@ -108,15 +105,6 @@ pub fn check_end(end: ProcessEnd) -> anyhow::Result<()> {
         ProcessEnd::Stopped => Ok(()),
         ProcessEnd::Failed(reason) => anyhow::bail!(reason),
     }
-}
-
-/// Runs the node with its output redirected to a log file. A fatal error is also written to the original standard
-/// error, so that a failed start is not silent.
-fn run_with_log_file(start: &Start, path: &Path) -> anyhow::Result<()> {
-    let mut original = File::from(std::io::stderr().as_fd().try_clone_to_owned()?);
-    log_file::redirect_output(path, start.log_limits)
-        .with_context(|| format!("cannot write to {}", path.display()))?;
-    run(start).inspect_err(|error| drop(writeln!(original, "barnabas: {error:#}")))
 }
 
 pub fn check_config(arguments: Vec<OsString>) -> ExitCode {
@@ -175,6 +163,9 @@ fn given(file: Option<&PathBuf>, overrides: &Overrides) -> Result<ConfigurationV
     let key = schema_registry::LISTENER;
     if overrides.schema_registry && given.values().get(key).is_none_or(String::is_empty) {
         given.add_override(&format!("{key}={AUTO}")).map_err(|error| error.to_string())?;
+    }
+    if overrides.connect {
+        given.add_override(&format!("{}=true", crate::connect::ENABLE)).map_err(|error| error.to_string())?;
     }
     if let Some(folder) = &overrides.data {
         given.set_data(folder).map_err(|error| error.to_string())?;

@@ -9,7 +9,7 @@ Starts the tool of Barnabas that matches a Java class of Apache Kafka.
 
 Usage: kafka-run-class.sh [-daemon] CLASS [ARGUMENTS]
 
-Only the class kafka.Kafka can run with -daemon. The options -name, -loggc, -D... and -X... have no effect.
+Only kafka.Kafka and the workers of Connect can run with -daemon. The options -name, -loggc, -D... and -X... have no effect.
 
 Examples:
   kafka-run-class.sh org.apache.kafka.tools.GetOffsetShell --bootstrap-server localhost:9092 --topic orders
@@ -102,8 +102,8 @@ fn tool_line(arguments: &[OsString]) -> Result<Vec<OsString>, String> {
             class => break tool_of(class)?,
         }
     };
-    if daemon.is_some() && !tool.ends_with("-server-start") {
-        return Err("only the class kafka.Kafka can run with -daemon".to_owned());
+    if daemon.is_some() && !tool.ends_with("-server-start") && !crate::connect::SERVICES.contains(&tool) {
+        return Err("only kafka.Kafka and the workers of Connect can run with -daemon".to_owned());
     }
     Ok(tool.split(' ').map(OsString::from).chain(daemon).chain(rest).collect())
 }

@@ -1,5 +1,5 @@
-//! The HTTP services of a node, the console and the schema registry, and what they share: addresses, and the listener
-//! whose TLS and logins they get.
+//! The HTTP services of a node, the console, the schema registry and Connect, and what they share: addresses, and the
+//! listener whose TLS and logins they get.
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::sync::Arc;
@@ -10,6 +10,7 @@ use metadata::configs::{Listener, StaticConfig};
 use server::configuration::ConfigurationValues;
 use server::services::NodeHandle;
 
+use crate::connect::NodeConnect;
 use crate::console::NodeConsole;
 use crate::schema_registry::NodeRegistry;
 
@@ -31,7 +32,10 @@ impl NodeServices {
     pub fn check(config: &StaticConfig) -> Result<(Vec<String>, Vec<String>)> {
         let ports: Vec<u16> = config.listeners.iter().map(|listener| listener.port).collect();
         let node = NodeHandle::new(Arc::new(config.clone()), &ports);
-        let (mut warnings, lines) = NodeRegistry::check(&node)?;
+        let (mut warnings, mut lines) = NodeRegistry::check(&node)?;
+        let (of_connect, has_connect) = NodeConnect::check(&node)?;
+        warnings.extend(of_connect);
+        lines.extend(has_connect.then(|| "Kafka Connect: a worker runs in the node".to_owned()));
         warnings.extend(NodeConsole::check(&node)?);
         Ok((warnings, lines))
     }
@@ -39,8 +43,11 @@ impl NodeServices {
     /// Returns the lines that announce the services.
     pub fn start(&self, node: &Arc<NodeHandle>) -> Result<Vec<String>> {
         let registry = self.registry.start(node)?;
-        let console = self.console.start(node, registry.for_console, None)?;
-        Ok(registry.line.into_iter().chain(console).collect())
+        let connect = NodeConnect::start(node)?;
+        let connect_line = connect.as_ref().map(|connect| format!("Kafka Connect: {}", connect.url));
+        let console =
+            self.console.start(node, registry.for_console, connect.as_ref().map(|it| it.url.as_str()))?;
+        Ok(registry.line.into_iter().chain(connect_line).chain(console).collect())
     }
 }
 

@@ -1,1 +1,34 @@
-//! Kafka Connect: its REST API, its plugins and how a worker starts.
+//! Kafka Connect: its REST API, its plugins and how a worker starts. `docs/CONNECT.md` is the manual.
+//!
+//! A program runs a worker with connectors of its own by calling [`main`].
+
+mod files;
+mod flow;
+#[cfg(test)]
+mod fuzz;
+#[cfg(test)]
+#[path = "../../../fuzz/fuzzing.rs"]
+mod fuzzing;
+mod own_program;
+mod plan;
+mod rest;
+mod running;
+mod settings;
+
+pub use connect_api as api;
+use connect_api::Plugins;
+pub use connect_worker::Mode;
+pub use files::{NewConnector, read_properties};
+pub use own_program::main;
+pub use plan::{Options, Plan};
+pub use running::Connect;
+
+/// The connectors, converters, transforms and predicates of Barnabas.
+pub fn built_in_plugins() -> Plugins {
+    let mut plugins = Plugins::default();
+    connect_converters::register(&mut plugins);
+    connect_transforms::register(&mut plugins);
+    connect_mirror::register(&mut plugins);
+    connectors::register(&mut plugins);
+    plugins
+}

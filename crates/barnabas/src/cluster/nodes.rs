@@ -83,7 +83,7 @@ fn launch_and_wait(folder: &Folder, nodes: &[Node], launched: &mut BTreeMap<u16,
                     );
                 }
             } else if folder.running_pid(id).is_none() {
-                let child = crate::daemon::start(&[folder.properties(id).into()], &folder.log(id))?;
+                let child = crate::daemon::start("server", &[folder.properties(id).into()], &folder.log(id))?;
                 folder.write_pid(id, launched.entry(id).or_insert(child).id())?;
             }
         }

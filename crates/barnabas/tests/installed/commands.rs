@@ -37,7 +37,7 @@ fn a_mistake_gets_one_line() {
         let text = user.expect(code, &format!("barnabas {line}"), part);
         assert_eq!(text.lines().count(), 1, "{text}");
     }
-    user.expect(1, "exec -a connect-standalone.sh barnabas f", "no Kafka Connect");
+    user.expect(1, "exec -a connect-standalone.sh barnabas f", "f: No such file");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Tests the command line as a new user sees it: a binary outside the checkout, run from a shell.
 
 mod commands;
+mod connect;
 mod console;
 mod outage;
 mod queues;

@@ -1,0 +1,143 @@
+//! The Connect worker of a node. Each of the node's `connect.*` keys is a property of a distributed worker, which is a
+//! client of its own node and stops before the node does.
+
+use anyhow::{Context, Error, Result, bail, ensure};
+use client::Properties;
+use connect::{Connect, Mode, Options, Plan};
+use metadata::configs::Listener;
+use server::node::warn;
+use server::services::{NodeHandle, Stage};
+
+use crate::services;
+
+pub const ENABLE: &str = "connect.enable";
+const PREFIX: &str = "connect.";
+/// Either of these turns the worker on too. Other keys do not, because older files may have a stray `connect.timeout.ms`.
+const ENABLING: [&str; 2] = ["listeners", "group.id"];
+const DEFAULT_GROUP: &str = "barnabas-connect";
+const JSON: &str = "org.apache.kafka.connect.json.JsonConverter";
+
+/// What the rest of the node learns about its worker.
+pub struct NodeConnect {
+    pub url: String,
+}
+
+impl NodeConnect {
+    /// Fails as the start would. Returns the warnings, and whether the node has a worker.
+    pub fn check(node: &NodeHandle) -> Result<(Vec<String>, bool)> {
+        Ok(plan(node)?.map_or_else(|| (unused(node), false), |plan| (warnings(&plan), true)))
+    }
+
+    pub fn start(node: &NodeHandle) -> Result<Option<NodeConnect>> {
+        let Some(mut plan) = plan(node)? else {
+            unused(node).iter().for_each(|warning| warn(warning));
+            return Ok(None);
+        };
+        warnings(&plan).iter().for_each(|warning| warn(warning));
+        plan.set_log_directives = Some(server::set_further_directives);
+        let connect = Connect::start(plan).map_err(Error::msg).context("connect.*")?;
+        let url = connect.url().unwrap_or_default().to_owned();
+        node.at(Stage::Stopping, move |_| drop(connect));
+        Ok(Some(NodeConnect { url }))
+    }
+}
+
+fn warnings(plan: &Plan) -> Vec<String> {
+    plan.warnings.iter().map(|warning| format!("connect.*: {warning}")).collect()
+}
+
+fn unused(node: &NodeHandle) -> Vec<String> {
+    let keys = node.config.given.keys().filter(|key| key.starts_with(PREFIX) && *key != ENABLE);
+    keys.map(|key| format!("{key} has no effect without {ENABLE}=true")).collect()
+}
+
+fn plan(node: &NodeHandle) -> Result<Option<Plan>> {
+    let own = node
+        .config
+        .given
+        .iter()
+        .filter_map(|(key, value)| Some((key.strip_prefix(PREFIX)?.to_owned(), value.clone())));
+    let mut given: Properties = own.collect();
+    let is_enabled = match given.remove("enable") {
+        Some(value) => value
+            .to_ascii_lowercase()
+            .parse()
+            .ok()
+            .with_context(|| format!("{ENABLE} must be true or false"))?,
+        None => ENABLING.iter().any(|key| given.get(*key).is_some_and(|value| !value.is_empty())),
+    };
+    if !is_enabled {
+        return Ok(None);
+    }
+    ensure!(
+        node.config.roles.broker,
+        "connect.*: only a broker has a Connect worker, because the worker is its client"
+    );
+    let listener = services::safest_listener(node).context("connect.*")?;
+    let mut properties = protection(node, listener, &given)?;
+    properties.extend(storage(node, given.get("group.id").map_or(DEFAULT_GROUP, String::as_str)));
+    properties.extend(own_login(node, &given)?);
+    properties.extend(given);
+    let callers =
+        services::caller_properties(node, listener, &node.address(&listener.name).unwrap_or_default());
+    let options = Options { node_callers: Some(callers), ..Options::new(Mode::Distributed, properties) };
+    Plan::worker(options).map(Some).map_err(Error::msg).context("connect.*")
+}
+
+/// The REST API has the TLS and the logins of the node's safest listener, unless the settings name others.
+fn protection(node: &NodeHandle, listener: &Listener, given: &Properties) -> Result<Properties> {
+    let mut properties = Properties::new();
+    if !given.contains_key("authentication.method") && !given.contains_key("rest.extension.classes") {
+        if services::needs_certificate(node, listener) {
+            bail!(
+                "connect.*: listener {} needs a client certificate, so Connect cannot check its callers there. Set \
+                 connect.rest.extension.classes for a password file, or connect.authentication.method=NONE",
+                listener.name
+            );
+        }
+        if listener.protocol.has_sasl() {
+            properties.insert("authentication.method".to_owned(), "BASIC".to_owned());
+        }
+    }
+    let has_https = given.get("listeners").is_some_and(|urls| urls.to_ascii_lowercase().contains("https:"));
+    if has_https
+        && listener.protocol.has_tls()
+        && !given.keys().any(|key| key.starts_with("listeners.https."))
+    {
+        let keys = node.ssl_properties(listener).into_iter();
+        properties.extend(keys.map(|(key, value)| (format!("listeners.https.{key}"), value)));
+    }
+    Ok(properties)
+}
+
+fn storage(node: &NodeHandle, group: &str) -> Properties {
+    let replicas = node.config.i32("offsets.topic.replication.factor").to_string();
+    let fixed = [("group.id", group), ("key.converter", JSON), ("value.converter", JSON)];
+    let mut properties: Properties =
+        fixed.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
+    for (kind, name) in [("config", "configs"), ("offset", "offsets"), ("status", "status")] {
+        properties.insert(format!("{kind}.storage.topic"), format!("{group}-{name}"));
+        properties.insert(format!("{kind}.storage.replication.factor"), replicas.clone());
+    }
+    properties
+}
+
+/// The worker and its connectors log in as the node does at other brokers, unless the settings name another cluster or
+/// another login for them.
+fn own_login(node: &NodeHandle, given: &Properties) -> Result<Properties> {
+    let is_given = |prefix: &str| {
+        ["bootstrap.servers", "security.protocol"]
+            .iter()
+            .any(|key| given.contains_key(&format!("{prefix}{key}")))
+    };
+    let mut login = node.own_login()?;
+    let mut properties: Properties = login.remove_entry("bootstrap.servers").into_iter().collect();
+    // The node's settings for its own listeners are unknown to clients.
+    login.retain(|key, _| client::property_names(client::ClientKind::Admin).any(|known| known == key));
+    for prefix in
+        ["", "producer.", "consumer.", "admin."].into_iter().filter(|it| !is_given("") && !is_given(it))
+    {
+        properties.extend(login.iter().map(|(key, value)| (format!("{prefix}{key}"), value.clone())));
+    }
+    Ok(properties)
+}

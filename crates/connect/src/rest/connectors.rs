@@ -1,0 +1,197 @@
+//! `/connectors`. Each config leaves with its secrets masked, also one that a leader on the JVM has answered. A mask that
+//! comes back stands for the stored secret.
+
+use client::Properties;
+use connect_cluster::{Error, Herder, SIGNATURE_ALGORITHM_HEADER, SIGNATURE_HEADER, Signature, TargetState};
+use serde_json::{Map, Value, json};
+
+use super::call::{Call, Outcome, answer};
+use super::routes::Action;
+use super::{Api, bodies};
+
+pub async fn list(herder: &Herder, call: &Call) -> Outcome {
+    let (names, expansions) = (herder.connectors().await?, call.parameters("expand"));
+    if expansions.is_empty() {
+        return answer(200, names);
+    }
+    let mut all = Map::new();
+    for name in names {
+        match expanded(herder, &name, &expansions).await {
+            Ok(parts) => drop(all.insert(name, parts)),
+            // The connector has just been created or deleted.
+            Err(error) if error.status() == 404 => {}
+            Err(error) => return Err(error),
+        }
+    }
+    answer(200, all)
+}
+
+async fn expanded(herder: &Herder, name: &str, expansions: &[String]) -> Result<Value, Error> {
+    let mut parts = json!({});
+    if expansions.iter().any(|it| it == "info") {
+        parts["info"] = info(herder, name).await?;
+    }
+    if expansions.iter().any(|it| it == "status") {
+        parts["status"] = json!(herder.connector_status(name).await?);
+    }
+    Ok(parts)
+}
+
+async fn info(herder: &Herder, name: &str) -> Result<Value, Error> {
+    let mut info = herder.connector_info(name).await?;
+    info.config = herder.worker().masked(&info.config, &info.config);
+    Ok(json!(info))
+}
+
+pub async fn create(api: &Api, herder: &Herder, call: &Call) -> Outcome {
+    let new = bodies::new_connector(&call.json()?)?;
+    let mut body = json!({"name": new.name, "config": new.config});
+    match new.initial_state {
+        Some(TargetState::Paused) => body["initial_state"] = json!("PAUSED"),
+        Some(TargetState::Stopped) => body["initial_state"] = json!("STOPPED"),
+        Some(TargetState::Started) | None => {}
+    }
+    let created = herder.create_connector(&new.name, new.config.clone(), new.initial_state).await;
+    let change = Change { api, herder, call, config: new.config };
+    change.finish(created.and_then(|info| answer(201, info)), &body).await
+}
+
+/// The stored config of a connector, or nothing if it does not exist.
+pub async fn stored_config(herder: &Herder, name: &str) -> Result<Properties, Error> {
+    match herder.connector_info(name).await {
+        Err(error) if error.status() == 404 => Ok(Properties::new()),
+        found => Ok(found?.config),
+    }
+}
+
+async fn put(api: &Api, herder: &Herder, call: &Call, name: &str) -> Outcome {
+    let config = bodies::named_config(&call.json()?, name)?;
+    let config = herder.worker().unmasked(&config, &stored_config(herder, name).await?);
+    let (put, body) = (herder.put_connector(name, config.clone()).await, json!(config));
+    let outcome = put.and_then(|(is_new, info)| answer(if is_new { 201 } else { 200 }, info));
+    Change { api, herder, call, config }.finish(outcome, &body).await
+}
+
+async fn patch(api: &Api, herder: &Herder, call: &Call, name: &str) -> Outcome {
+    let (json, mut config) = (call.json()?, stored_config(herder, name).await?);
+    let (mut patch, given) = (bodies::patch(&json)?, bodies::config(&json)?);
+    given.get("name").map_or(Ok(()), |included| bodies::check_name(included, name))?;
+    let unmasked = herder.worker().unmasked(&given, &config);
+    // The leader keeps the value of a key that the patch lacks.
+    patch.retain(|key, _| given.get(key) == unmasked.get(key));
+    config.extend(unmasked);
+    let outcome = herder.patch_connector(name, patch.clone()).await.and_then(|info| answer(200, info));
+    Change { api, herder, call, config }.finish(outcome, &json!(patch)).await
+}
+
+/// A request that changes a config.
+struct Change<'a> {
+    api: &'a Api,
+    herder: &'a Herder,
+    call: &'a Call,
+    /// The new config, with its secrets.
+    config: Properties,
+}
+
+impl Change<'_> {
+    /// Sends `body` to the leader if `outcome` asks for that, and removes the secrets from the answer.
+    async fn finish(&self, outcome: Outcome, body: &Value) -> Outcome {
+        let outcome = match outcome {
+            Err(Error::Forward(Some(url))) => {
+                self.api.peers.forward(self.call, &url, body.to_string().into()).await
+            }
+            outcome => outcome,
+        };
+        let mut answer = outcome.map_err(|error| self.without_secrets(&error))?;
+        if let Some(config) = answer.body.get_mut("config") {
+            let plain = bodies::config(config).unwrap_or_default();
+            *config = json!(self.herder.worker().masked(&plain, &plain));
+        }
+        Ok(answer)
+    }
+
+    /// Kafka quotes a config as `{key=value, ...}`, and a wrong value as `Invalid value VALUE for`.
+    fn without_secrets(&self, error: &Error) -> Error {
+        let mut message = error.to_string();
+        for (key, mask) in self.herder.worker().masked(&self.config, &self.config) {
+            if let Some(secret) = self.config.get(&key).filter(|secret| **secret != mask) {
+                message = message.replace(&format!("{key}={secret}"), &format!("{key}={mask}"));
+                message = message.replace(&format!("value {secret} for"), &format!("value {mask} for"));
+            }
+        }
+        Error::new(error.status(), message)
+    }
+}
+
+pub async fn act(api: &Api, herder: &Herder, call: &Call, name: &str, action: Action) -> Outcome {
+    match act_here(api, herder, call, name, action).await {
+        Err(Error::Forward(Some(url))) => api.peers.forward(call, &url, call.body.clone()).await,
+        outcome => outcome,
+    }
+}
+
+async fn act_here(api: &Api, herder: &Herder, call: &Call, name: &str, action: Action) -> Outcome {
+    match action {
+        Action::Info => answer(200, info(herder, name).await?),
+        Action::Config => answer(200, &info(herder, name).await?["config"]),
+        Action::Put => put(api, herder, call, name).await,
+        Action::Patch => patch(api, herder, call, name).await,
+        Action::Delete => answer(204, herder.delete_connector(name).await?),
+        Action::Status => answer(200, herder.connector_status(name).await?),
+        Action::Topics | Action::ResetTopics => topics(herder, name, action == Action::ResetTopics).await,
+        Action::SetState(state) => answer(
+            if state == TargetState::Stopped { 204 } else { 202 },
+            herder.set_target_state(name, state).await?,
+        ),
+        Action::Restart => {
+            match ["includeTasks", "onlyFailed"].map(|flag| call.flag(flag).unwrap_or(false)) {
+                [false, false] => answer(204, herder.restart_connector(name).await?),
+                [tasks, only_failed] => {
+                    answer(202, herder.restart_connector_and_tasks(name, tasks, only_failed).await?)
+                }
+            }
+        }
+        Action::Tasks => tasks(herder, name).await,
+        Action::TaskStatus(task) => answer(200, herder.task_status(name, task).await?),
+        Action::RestartTask(task) => answer(204, herder.restart_task(name, task).await?),
+        Action::Offsets => answer(200, json!({"offsets": herder.offsets(name).await?})),
+        Action::AlterOffsets => {
+            let offsets = bodies::offsets(&call.json()?)?;
+            answer(200, json!({"message": herder.alter_offsets(name, offsets).await?}))
+        }
+        Action::ResetOffsets => answer(200, json!({"message": herder.reset_offsets(name).await?})),
+        Action::PutTasks => {
+            answer(204, herder.put_task_configs(name, &call.body, signature(api, call)?).await?)
+        }
+        Action::Fence => answer(204, herder.fence_zombies(name, &call.body, signature(api, call)?).await?),
+    }
+}
+
+async fn tasks(herder: &Herder, name: &str) -> Outcome {
+    let (config, mut tasks) = (herder.connector_info(name).await?.config, herder.task_configs(name).await?);
+    tasks.iter_mut().for_each(|task| task.config = herder.worker().masked(&config, &task.config));
+    answer(200, tasks)
+}
+
+async fn topics(herder: &Herder, name: &str, resets: bool) -> Outcome {
+    let settings = herder.worker().settings();
+    match (settings.tracks_topics, resets) {
+        (false, _) => Err(Error::new(403, "Topic tracking is disabled.")),
+        (true, false) => answer(200, json!({name: {"topics": herder.active_topics(name).await?}})),
+        (true, true) if settings.allows_topic_reset => answer(202, herder.reset_active_topics(name).await?),
+        (true, true) => Err(Error::new(403, "Topic tracking reset is disabled.")),
+    }
+}
+
+/// Where callers need a login, a request of a worker always needs a signature.
+fn signature(api: &Api, call: &Call) -> Result<Option<Signature>, Error> {
+    match call.header(SIGNATURE_ALGORITHM_HEADER).zip(call.header(SIGNATURE_HEADER)) {
+        None if api.logins.are_needed() => {
+            Err(Error::new(400, "Internal request missing required signature"))
+        }
+        found => Ok(found.map(|(algorithm, value)| Signature {
+            algorithm: algorithm.to_owned(),
+            value: value.to_owned(),
+        })),
+    }
+}

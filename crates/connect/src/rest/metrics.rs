@@ -1,0 +1,155 @@
+//! The numbers of tasks: `/metrics` has this worker's for Prometheus, and `/barnabas/metrics` has all workers' as JSON.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::{Display, Write};
+use std::time::Duration;
+
+use client::AclOperation;
+use connect_cluster::{ConnectorStatus, Error, Health, Herder, State};
+use connect_worker::TaskMetrics;
+use futures_util::future::join_all;
+use serde_json::{Value, json};
+
+use super::Api;
+use super::call::{Call, Outcome, answer, escape};
+
+/// How long another worker may take to answer.
+const PEER_TIME: Duration = Duration::from_secs(2);
+
+type Counter = (&'static str, &'static str, fn(&TaskMetrics) -> u64);
+
+const COUNTERS: [Counter; 11] = [
+    ("records_in", "Records that the task has polled from its source or read from Kafka.", |it| {
+        it.records_in
+    }),
+    ("records_out", "Records that Kafka has acknowledged or the sink has accepted.", |it| it.records_out),
+    ("bytes", "Bytes of keys and values in Kafka.", |it| it.bytes),
+    ("records_filtered", "Records that transforms have dropped.", |it| it.records_filtered),
+    ("records_skipped", "Records that were skipped after an error.", |it| it.records_skipped),
+    ("errors", "Errors of single records.", |it| it.errors),
+    ("retries", "Operations that were tried again.", |it| it.retries),
+    ("dead_letters", "Records written to the dead letter topic.", |it| it.dead_letters),
+    ("commits", "Commits of offsets.", |it| it.commits),
+    ("failed_commits", "Commits of offsets that have failed.", |it| it.failed_commits),
+    ("restarts", "Automatic restarts after a failure.", |it| it.restarts),
+];
+
+async fn statuses(herder: &Herder, only: Option<&String>) -> Result<Vec<ConnectorStatus>, Error> {
+    let mut statuses = Vec::new();
+    for name in herder.connectors().await?.iter().filter(|name| only.is_none_or(|only| only == *name)) {
+        statuses.extend(herder.connector_status(name).await.ok());
+    }
+    Ok(statuses)
+}
+
+/// `?connector=NAME` selects one connector. `?forward=false` leaves the other workers out.
+pub async fn of_tasks(api: &Api, herder: &Herder, call: &Call) -> Outcome {
+    let only = call.parameter("connector");
+    let (mut tasks, mut unreachable) = (own_tasks(api, herder, call, only.as_ref()).await, Vec::new());
+    if call.flag("forward") != Some(false) {
+        let statuses = statuses(herder, only.as_ref()).await?;
+        let assigned =
+            statuses.iter().flat_map(|it| &it.tasks).filter(|task| task.state != State::Unassigned);
+        let others: BTreeSet<&str> =
+            assigned.map(|task| &*task.worker_id).filter(|id| *id != api.worker_id()).collect();
+        let query = only.map(|name| format!("&connector={}", escape(&name))).unwrap_or_default();
+        let path = format!("/barnabas/metrics?forward=false{query}");
+        let answers = join_all(others.iter().map(|id| api.peers.get(call, id, &path, PEER_TIME))).await;
+        for (id, answer) in others.iter().zip(answers) {
+            match answer {
+                Ok(answer) => tasks.extend(answer.body["tasks"].as_array().into_iter().flatten().cloned()),
+                Err(error) => unreachable.push(json!({"worker_id": id, "reason": error.to_string()})),
+            }
+        }
+    }
+    answer(200, json!({"tasks": tasks, "unreachable": unreachable}))
+}
+
+async fn own_tasks(api: &Api, herder: &Herder, call: &Call, only: Option<&String>) -> Vec<Value> {
+    let mut tasks = herder.worker().metrics();
+    tasks.retain(|task| only.is_none_or(|only| *only == task.connector));
+    let has_data =
+        tasks.iter().flat_map(|task| &task.last_failure).any(|it| it.key.is_some() || it.value.is_some());
+    // A caller that may change connectors can copy any topic anyway.
+    if has_data && api.logins.check(&call.head.headers, AclOperation::Alter).await.is_err() {
+        tasks
+            .iter_mut()
+            .flat_map(|task| &mut task.last_failure)
+            .for_each(|it| (it.key, it.value) = (None, None));
+    }
+    let with_worker = |task: &TaskMetrics| {
+        let mut json = json!(task);
+        json["worker_id"] = json!(api.worker_id());
+        json
+    };
+    tasks.iter().map(with_worker).collect()
+}
+
+pub async fn prometheus(api: &Api, herder: &Herder) -> String {
+    let (mut out, tasks, group) = (String::new(), herder.worker().metrics(), herder.group());
+    let is_healthy = herder.health() == Health::Healthy;
+    for (name, help, value) in [
+        ("healthy", "Whether the worker handles requests.", u64::from(is_healthy)),
+        ("leader", "Whether the worker leads its group.", group.is_leader.into()),
+        ("rebalancing", "Whether a rebalance is under way.", group.is_rebalancing.into()),
+        ("rebalances_total", "Rebalances that the worker has completed.", group.rebalances),
+        ("connectors", "Connectors on this worker.", herder.worker().connectors().len() as u64),
+        ("tasks", "Tasks on this worker.", tasks.len() as u64),
+    ] {
+        family(&mut out, &format!("worker_{name}"), help, vec![(String::new(), value)]);
+    }
+    let statuses =
+        if is_healthy { tokio::time::timeout(PEER_TIME, statuses(herder, None)).await.ok() } else { None };
+    let own = statuses.iter().flatten().flatten().filter(|it| it.connector.worker_id == api.worker_id());
+    let states = own
+        .map(|it| (format!("connector={},state={}", label(&it.name), label(it.connector.state.name())), 1));
+    family(
+        &mut out,
+        "connector_state",
+        "1 for the state of each connector on this worker.",
+        states.collect(),
+    );
+    let states = tasks.iter().map(|task| (format!("{},state={}", labels(task), label(&task.state)), 1));
+    family(&mut out, "task_state", "1 for the state of each task on this worker.", states.collect());
+    for (name, help, value) in COUNTERS {
+        let samples = tasks.iter().map(|task| (labels(task), value(task))).collect();
+        family(&mut out, &format!("task_{name}_total"), help, samples);
+    }
+    for (name, samples) in gauges(&tasks) {
+        family(&mut out, &format!("plugin_{name}"), "A number that the connector's plugin reports.", samples);
+    }
+    out
+}
+
+/// The samples of the plugins' own numbers, by name.
+fn gauges(tasks: &[TaskMetrics]) -> BTreeMap<String, Vec<(String, f64)>> {
+    let plain = |name: &str| name.replace(|it: char| !it.is_ascii_alphanumeric(), "_");
+    let mut families: BTreeMap<String, Vec<_>> = BTreeMap::new();
+    for (task, gauge) in tasks.iter().flat_map(|task| task.gauges.iter().map(move |gauge| (task, gauge))) {
+        let own: String =
+            gauge.labels.iter().map(|(key, value)| format!(",{}={}", plain(key), label(value))).collect();
+        families.entry(plain(&gauge.name)).or_default().push((labels(task) + &own, gauge.value));
+    }
+    families
+}
+
+fn labels(task: &TaskMetrics) -> String {
+    format!("connector={},task=\"{}\"", label(&task.connector), task.task)
+}
+
+fn family(out: &mut String, name: &str, help: &str, samples: Vec<(String, impl Display)>) {
+    let kind = if name.ends_with("_total") { "counter" } else { "gauge" };
+    let name = format!("barnabas_connect_{name}");
+    let _ = writeln!(out, "# HELP {name} {help}\n# TYPE {name} {kind}");
+    for (labels, value) in samples {
+        let _ = if labels.is_empty() {
+            writeln!(out, "{name} {value}")
+        } else {
+            writeln!(out, "{name}{{{labels}}} {value}")
+        };
+    }
+}
+
+fn label(value: &str) -> String {
+    format!("\"{}\"", value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n"))
+}

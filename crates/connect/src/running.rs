@@ -1,0 +1,128 @@
+//! A running process of Connect. Its herders share one thread, and each listener has one.
+
+use std::sync::Arc;
+
+use base64::Engine;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use futures_util::future::join_all;
+use tokio::runtime::{Builder, Runtime};
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::{oneshot, watch};
+
+use crate::Plan;
+use crate::rest::{self, Api, Loggers, Peers};
+use crate::settings::{Listeners, Passwords, Sockets};
+
+const READER: &str = "barnabas-console";
+
+/// A worker, or MirrorMaker. Dropping it stops the connectors and waits for that. Its ports close with the process.
+pub struct Connect {
+    url: Option<String>,
+    reader_password: Option<String>,
+    stop: watch::Sender<bool>,
+    thread: Option<std::thread::JoinHandle<Result<(), String>>>,
+    /// Closes when the thread ends.
+    ended: oneshot::Receiver<()>,
+}
+
+impl Connect {
+    /// Binds the listeners and returns. The worker reaches its cluster in the background.
+    pub fn start(plan: Plan) -> Result<Connect, String> {
+        let Plan { flows, listeners, logins, headers, is_in_node, set_log_directives, .. } = plan;
+        let sockets = listeners.as_ref().map(|listeners| listeners.bind(is_in_node)).transpose()?;
+        let advertised = sockets.as_ref().map(|sockets| sockets.advertised.clone());
+        let reader_password = (is_in_node && logins.are_needed()).then(random_password).transpose()?;
+        let tls = listeners.as_ref().map(|listeners| listeners.tls.clone()).unwrap_or_default();
+        let api = Arc::new(Api {
+            herders: Default::default(),
+            cluster_id: watch::Sender::new(None),
+            logins,
+            reader: reader_password.clone().map(|password| Passwords::of([(READER.to_owned(), password)])),
+            headers,
+            loggers: Loggers::new(set_log_directives),
+            peers: Peers { tls, advertised: advertised.clone() },
+        });
+        let runtime = runtime()?;
+        let herders = runtime
+            .block_on(async { flows.iter().map(|it| it.start(&api)).collect::<Result<Vec<_>, _>>() })?;
+        listeners.zip(sockets).map_or(Ok(()), |(listeners, sockets)| serve(&api, &listeners, sockets))?;
+
+        let (stop, (end, ended)) = (watch::Sender::new(false), oneshot::channel());
+        let runs = flows.into_iter().zip(herders).map(|(flow, herder)| {
+            let (run, stop) = (flow.run(Arc::clone(&api), herder, stop.subscribe()), stop.clone());
+            // When one flow fails, the others stop too.
+            async move { run.await.inspect_err(|_| stop.send_modify(|stops| *stops = true)) }
+        });
+        let all = join_all(runs);
+        let run = move || {
+            let outcome = runtime.block_on(all).into_iter().collect();
+            runtime.shutdown_background();
+            drop::<oneshot::Sender<()>>(end);
+            outcome
+        };
+        let thread =
+            std::thread::Builder::new().name("connect".to_owned()).spawn(run).map_err(|it| it.to_string())?;
+        let url = advertised.map(|listener| listener.to_string());
+        Ok(Connect { url, reader_password, stop, thread: Some(thread), ended })
+    }
+
+    /// The advertised URL, without a slash at its end. MirrorMaker may have none.
+    pub fn url(&self) -> Option<&str> {
+        self.url.as_deref()
+    }
+
+    /// `USER:PASSWORD` of a random login that may only read at this worker. Only a worker inside a node has one, if its
+    /// callers need a login.
+    pub fn reader_login(&self) -> Option<String> {
+        self.reader_password.as_ref().map(|password| format!("{READER}:{password}"))
+    }
+
+    /// Waits for SIGINT or SIGTERM, and stops. The error says why the worker has ended by itself.
+    pub fn run_until_signal(mut self) -> Result<(), String> {
+        let waited = runtime()?.block_on(async {
+            let (mut interrupt, mut terminate) =
+                (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+            tokio::select! {
+                _ = interrupt.recv() => {}
+                _ = terminate.recv() => {}
+                _ = &mut self.ended => {}
+            }
+            std::io::Result::Ok(())
+        });
+        self.end().and(waited.map_err(|error| error.to_string()))
+    }
+
+    fn end(&mut self) -> Result<(), String> {
+        self.stop.send_replace(true);
+        self.thread
+            .take()
+            .map_or(Ok(()), |thread| thread.join().unwrap_or_else(|_| Err("Connect has crashed".to_owned())))
+    }
+}
+
+impl Drop for Connect {
+    fn drop(&mut self) {
+        if let Err(error) = self.end() {
+            tracing::error!("Connect has ended: {error}");
+        }
+    }
+}
+
+fn runtime() -> Result<Runtime, String> {
+    Builder::new_current_thread().enable_all().build().map_err(|error| error.to_string())
+}
+
+fn serve(api: &Arc<Api>, listeners: &Listeners, sockets: Sockets) -> Result<(), String> {
+    for (listener, socket) in sockets.all {
+        let security = listener.has_tls.then(|| rest::security(listeners.tls_of(&listener))).transpose()?;
+        rest::serve(api, (listener, socket), security, listeners.has_admin_paths)
+            .map_err(|error| error.to_string())?;
+    }
+    Ok(())
+}
+
+fn random_password() -> Result<String, String> {
+    let mut bytes = [0; 24];
+    aws_lc_rs::rand::fill(&mut bytes).map_err(|_| "the system gives no random numbers")?;
+    Ok(BASE64_URL_SAFE_NO_PAD.encode(bytes))
+}

@@ -1,0 +1,72 @@
+//! Logins, the pages of other sites, and the paths of each listener.
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use connect::{Mode, Options, Plan};
+use test_node::TestNode;
+
+use crate::support::{Worker, properties};
+
+fn login(user_and_password: &str) -> String {
+    format!("Authorization:Basic~{}", BASE64_STANDARD.encode(user_and_password))
+}
+
+#[test]
+fn the_cluster_checks_callers_and_their_rights() {
+    let node = TestNode::secured(&[("group.initial.rebalance.delay.ms", "0")]);
+    let mut callers = node.properties();
+    callers.retain(|key, _| !key.starts_with("sasl."));
+    let options =
+        Options::new(Mode::Distributed, properties(node.properties(), "authentication.method=BASIC"));
+    let worker = Worker::start(Options { node_callers: Some(callers), ..options });
+    let (admin, ann) = (login("admin:admin-secret"), login("ann:ann-secret"));
+    let reader = login(&worker.connect.reader_login().unwrap());
+    assert!(worker.expect(401, "GET /connectors").headers.contains_key("www-authenticate"));
+    for (status, request) in [
+        (401, format!("GET /connectors {}", login("admin:wrong"))),
+        (401, "GET /metrics".to_owned()),
+        (403, format!("GET /connectors {ann}")),
+        (200, format!("GET /connectors {admin}")),
+        (200, format!("GET /connectors {reader}")),
+        (401, format!("DELETE /connectors/a {reader}")),
+        (403, format!("DELETE /connectors/a {ann}")),
+        (404, format!("DELETE /connectors/a {admin}")),
+        (400, "POST /connectors/a/tasks []".to_owned()),
+        (403, "POST /connectors/a/tasks X-Connect-Authorization:AAAA X-Connect-Request-Signature-Algorithm:HmacSHA256 []".to_owned()),
+    ] {
+        worker.expect(status, &request);
+    }
+}
+
+#[test]
+fn a_worker_without_a_broker_answers_and_admits_only_the_named_sites() {
+    let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let lines = format!(
+        "bootstrap.servers={}\nadmin.listeners=\naccess.control.allow.origin=https://ui\n\
+         access.control.allow.methods=GET,PUT\nresponse.http.headers.config=set X-Frame-Options: SAMEORIGIN",
+        closed.local_addr().unwrap()
+    );
+    drop(closed);
+    let worker = Worker::distributed(properties(Default::default(), &lines));
+    assert_eq!(worker.expect(503, "GET /health").headers["x-frame-options"], "SAMEORIGIN");
+    worker.expect(404, "GET /admin/loggers");
+    worker.expect(421, "GET /connector-plugins Host:rebound.invalid");
+    let validate = r#"/connector-plugins/FileStreamSink/config/validate Origin:SITE {"connector.class":"FileStreamSink"}"#;
+    let allowed = worker.expect(200, &format!("PUT {}", validate.replace("SITE", "https://ui")));
+    assert_eq!(allowed.headers["access-control-allow-origin"], "https://ui");
+    worker.expect(403, &format!("PUT {}", validate.replace("SITE", "https://other")));
+    worker.expect(403, "DELETE /connectors/a Origin:https://ui");
+    let preflight = worker.expect(200, "OPTIONS /connectors Origin:https://ui");
+    assert_eq!(preflight.headers["access-control-allow-methods"], "GET,PUT");
+}
+
+#[test]
+fn an_open_listener_without_a_login_gets_one_warning() {
+    let warnings = |lines: &str| {
+        let all = properties(Default::default(), &format!("bootstrap.servers=localhost:1\n{lines}"));
+        Plan::worker(Options::new(Mode::Distributed, all)).unwrap().warnings
+    };
+    assert_eq!(warnings(""), [""; 0]);
+    let open = warnings("listeners=http://:1,http://0.0.0.0:2");
+    assert!(open.len() == 1 && open[0].contains("without a login"), "{open:?}");
+}
