@@ -13,7 +13,9 @@ pub(crate) fn split(full_name: &str) -> (&str, &str) {
 pub(crate) fn valid(name: &str, scrubs: bool) -> Result<Cow<'_, str>> {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
     let starts_with_digit = name.starts_with(|first: char| first.is_ascii_digit());
-    if !name.is_empty() && !starts_with_digit && name.bytes().all(is_plain) {
+    // Avro's Java library also takes letters beyond ASCII.
+    let has_only_letters = !scrubs && name.chars().all(|one| one.is_alphanumeric() || one == '_');
+    if !name.is_empty() && !starts_with_digit && (name.bytes().all(is_plain) || has_only_letters) {
         return Ok(name.into());
     }
     if !scrubs || name.is_empty() {

@@ -150,6 +150,19 @@ fn records_of_other_programs_are_read_and_written_again() {
 }
 
 #[test]
+fn a_named_struct_can_be_used_twice() {
+    let row = SchemaBuilder::structure().name("db.orders.Value").optional().field("id", Type::Int32).build();
+    let envelope = SchemaBuilder::structure().name("db.orders.Envelope");
+    let envelope = envelope.field("before", row.clone()).field("after", row.clone()).build();
+    let after = Struct::from_values(row, vec![1.into()]);
+    let data = Struct::from_values(envelope, vec![Value::Null, after.into()]).into();
+    for name in CONVERTERS {
+        let read = Subject::new(name, &format!("twice-{name}"), &[]).round_trip(&data);
+        assert_eq!(read.value.to_string(), "Struct{after=Struct{id=1}}");
+    }
+}
+
+#[test]
 fn references_are_followed() {
     let cases = [
         (
