@@ -145,7 +145,7 @@ public class MirrorReferee {
         check(doubled + " records are doubled", doubled == 0 || !args[3].equals("enabled"));
         doubled = 0;
         ours.destroy();
-        ours.waitFor();
+        check("Barnabas stops at SIGTERM", ours.waitFor() == 0);
         javaCopies();
         check("Java went on from our offsets", doubled == 0);
     }
