@@ -48,6 +48,9 @@ class Worker:
         """Sends a request, again while the group is in a rebalance."""
         def answered():
             status, answer = self.send(method, path, body)
+            # Kafka's worker gives 500 instead of 409 for some requests.
+            if status == 500 and self.kind == 'java' and 'a rebalance is expected' in answer['message']:
+                return None
             assert status < 300 or status == 409, f'{method} {path} at {self.kind}: {status} {answer}'
             return status != 409 and [answer]
         return until(f'{method} {path}', answered)[0]
