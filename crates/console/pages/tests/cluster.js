@@ -152,6 +152,8 @@ export class Cluster {
       "value.converter": "org.apache.kafka.connect.storage.StringConverter",
       "offset.storage.file.filename": join(this.folder, "connect.offsets"),
       "offset.flush.interval.ms": 500,
+      // A failed task then stays failed while a scenario looks at it.
+      "auto.restart.enable": false,
     });
     start([BINARY, "connect-standalone", file], join(this.folder, "connect.log"));
     await until("Connect", async () => (await fetch(`${url}/health`)).ok);

@@ -31,7 +31,7 @@ function Name({ row }: { row: ConnectorRow }) {
       </a>
       {row.error && (
         <div class="minor">
-          <small class="bad">
+          <small class="bad connector-error">
             <Visible text={row.error} />
           </small>
         </div>

@@ -35,6 +35,7 @@ async function createSink(user, file) {
     "value.converter": "org.apache.kafka.connect.json.JsonConverter",
     "value.converter.schemas.enable": false,
     "errors.log.include.messages": true,
+    "consumer.override.security.protocol": "PLAINTEXT",
     "consumer.override.ssl.key.password": SECRET,
   };
   await user.open("Connectors");
@@ -54,7 +55,6 @@ async function mend(user) {
   assert.doesNotMatch(await user.page.content(), new RegExp(SECRET));
   await user.look("connector-config");
   await user.press("Edit");
-  await user.main.getByText("Error Handling", { exact: true }).click();
   await user.fill("errors.tolerance", "all");
   await user.see("Connect finds no problem");
   await user.press("JSON");
