@@ -178,10 +178,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         &["connect-api", "client", "schemas", "barnabas-schema-client", "barnabas-serdes"],
     ),
     ("connect-transforms", &["connect-api"]),
-    (
-        "connect-worker",
-        &["connect-api", "connect-converters", "client", "records", "protocol", "text", "settings"],
-    ),
+    ("connect-worker", &["connect-api", "client", "text", "settings"]),
     ("connect-cluster", &["connect-worker", "client", "settings"]),
     ("connectors", &["connect-api", "platform", "text", "tls", "schemas"]),
     ("connect-mirror", &["connect-api", "client", "records", "protocol", "text", "settings"]),
