@@ -134,9 +134,13 @@ pub fn hide_in_warnings(secrets: &Secrets) {
     SECRETS.set(secrets.clone());
 }
 
+pub fn warn(text: &str) {
+    tracing::warn!("{}", SECRETS.with_borrow(|secrets| secrets.scrub(text)));
+}
+
 pub fn cluster_options(properties: &Properties) -> Result<ClusterOptions, Error> {
     let mut options = ClusterOptions::from_properties(properties)?;
-    options.config.warn = |text| tracing::warn!("{}", SECRETS.with_borrow(|secrets| secrets.scrub(text)));
+    options.config.warn = warn;
     Ok(options)
 }
 

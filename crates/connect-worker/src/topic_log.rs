@@ -12,7 +12,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep};
 
 use crate::clients::{self, with_retries};
-use crate::topics::NewTopic;
+use crate::topics::{self, NewTopic};
 use crate::{Error, WorkerSettings};
 
 /// How long `open` waits for enough brokers to hold a new topic. The brokers may start together with the worker.
@@ -88,7 +88,7 @@ impl TopicLog {
         topic: &InternalTopic,
         on_record: Box<dyn FnMut(ConsumerRecord) + Send>,
     ) -> Result<TopicLog, Error> {
-        let partitions = prepare(&clients::cluster(&clients.admin)?, topic).await?;
+        let partitions = prepare(&topics::cluster(&clients.admin)?, topic).await?;
         clients.producer.remove("enable.idempotence");
         clients.producer.extend([("acks", "all"), ("linger.ms", "0")].map(|(a, b)| (a.into(), b.into())));
         let producer = clients::producer(&clients::with_producer_defaults(clients.producer))?;

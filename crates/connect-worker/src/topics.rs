@@ -4,7 +4,18 @@ use client::messages::create_topics_request::{CreatableTopic, CreatableTopicConf
 use client::{Admin, Cluster, ErrorCode, Properties};
 
 use crate::Error;
-use crate::clients::with_retries;
+use crate::clients::{self, with_retries};
+
+/// A client that expects topics to be missing, and does not warn about them.
+pub fn cluster(admin: &Properties) -> Result<Cluster, Error> {
+    let mut options = clients::cluster_options(admin)?;
+    options.config.warn = |text| {
+        if !text.ends_with("UNKNOWN_TOPIC_OR_PARTITION") {
+            clients::warn(text);
+        }
+    };
+    Ok(Cluster::with_options(options))
+}
 
 /// The settings with which a missing topic is created.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,12 +30,12 @@ pub struct NewTopic {
 }
 
 impl NewTopic {
-    /// Creates the topic unless it exists. Returns the number of its partitions.
-    pub async fn ensure(&self, cluster: &Cluster, name: &str) -> Result<usize, Error> {
-        self.try_ensure(cluster, name).await.map_err(|error| self.explain(name, error))
+    /// Creates the topic unless it exists. `admin` are the properties of an admin client.
+    pub async fn ensure(&self, admin: &Properties, name: &str) -> Result<(), Error> {
+        self.try_ensure(&cluster(admin)?, name).await.map(drop).map_err(|error| self.explain(name, error))
     }
 
-    /// Like `ensure`, with the broker's error code.
+    /// Like `ensure`, with the number of partitions or the broker's error code.
     pub async fn try_ensure(&self, cluster: &Cluster, name: &str) -> Result<usize, client::Error> {
         let attempt = || async {
             cluster.forget(name);

@@ -73,11 +73,10 @@ impl ConnectChaos {
         let (start, mut random, mut faults) = (Instant::now(), Random::new(self.seed), [0; 3]);
         for number in 0.. {
             if number % FAULTS_BETWEEN_CHECKS == 0 {
+                let time = start.elapsed().as_secs();
                 catch_up(&mut run, &mut groups)?;
-                println!(
-                    "    {} s, {number} faults: all lines so far have arrived",
-                    start.elapsed().as_secs()
-                );
+                let later = start.elapsed().as_secs() - time;
+                println!("    {time} s, {number} faults: all lines so far have arrived {later} s later");
             }
             if start.elapsed() >= duration {
                 break;

@@ -43,7 +43,7 @@ impl<'a> DeadLetters<'a> {
             configs: Default::default(),
         };
         let admin = config.client(ClientKind::Admin, &format!("connector-dlq-adminclient-{}", run.id))?;
-        settings.ensure(&clients::cluster(&admin)?, topic).await?;
+        settings.ensure(&admin, topic).await?;
         let properties =
             config.client(ClientKind::Producer, &format!("connector-dlq-producer-{}", run.id))?;
         let producer = clients::producer(&clients::with_producer_defaults(properties))?;

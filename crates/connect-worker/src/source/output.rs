@@ -15,11 +15,11 @@ use tokio::time::Instant;
 use super::submitted::{BatchId, Submitted};
 use super::topic::Topic;
 use super::transaction_error;
+use crate::FailedRecord;
 use crate::config::TopicCreation;
 use crate::pipeline::Encoded;
 use crate::task::TaskRun;
 use crate::tolerance::{Failure, Stage};
-use crate::{FailedRecord, clients};
 
 /// The most bytes that a record needs beside its key, value and headers, and that a header needs beside its texts.
 const RECORD_OVERHEAD: usize = 31;
@@ -144,9 +144,7 @@ impl<'a> Output<'a> {
         self.send_open(target).await?;
         if let Some(settings) = self.creation.settings_of(name) {
             let id = format!("connector-adminclient-{}", self.run.id);
-            settings
-                .ensure(&clients::cluster(&self.run.connector.client(ClientKind::Admin, &id)?)?, name)
-                .await?;
+            settings.ensure(&self.run.connector.client(ClientKind::Admin, &id)?, name).await?;
         }
         let topic = Topic::look_up(&self.cluster, name, record.partition.unwrap_or(0)).await?;
         match self.topic_numbers.get(name) {
