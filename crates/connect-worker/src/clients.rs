@@ -119,7 +119,7 @@ pub fn with_producer_defaults(mut properties: Properties) -> Properties {
 
 /// A producer that sends nothing after its runtime has ended.
 pub fn producer(properties: &Properties) -> Result<Producer, Error> {
-    let producer = Producer::from_properties(cluster(properties)?, properties)?;
+    let producer = Producer::new(cluster(properties)?, ProducerConfig::from_properties(properties)?);
     producer.end_with_runtime();
     Ok(producer)
 }

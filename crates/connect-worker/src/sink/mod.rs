@@ -24,8 +24,9 @@ use crate::{State, TargetState, clients};
 
 /// After this time without records the consumer saves its work.
 const IDLE_AFTER: Duration = Duration::from_secs(10);
-/// The share of the time for a stop, in percent, that the sink gets. The rest is for leaving the group.
-const WORK_ENDS: u32 = 90;
+/// The shares of the time for a stop, in percent, at which the task gives up its commit, and its leaving the group.
+const WORK_ENDS: u32 = 85;
+const LEAVING_ENDS: u32 = 97;
 /// The longest wait. It keeps instants from overflowing.
 const WAIT_MAX: Duration = Duration::from_secs(86_400);
 
@@ -68,8 +69,9 @@ pub async fn run(run: &TaskRun<'_>) -> Result<()> {
     let outcome = run.instance.within_grace(WORK_ENDS, work).await;
     let Sink { mut task, consumer, .. } = sink;
     // A member that does not leave keeps its partitions until its session times out.
-    let _ =
-        tokio::join!(timeout(run.settings.graceful_timeout, consumer.close()), run.stop_plugin(task.stop()));
+    let leaving =
+        run.instance.within_grace(LEAVING_ENDS, timeout(run.settings.graceful_timeout, consumer.close()));
+    tokio::join!(leaving, run.stop_plugin(task.stop()));
     outcome.unwrap_or_else(|| {
         Err(Error::failed("The sink has not finished its work in time, so its offsets are not committed."))
     })

@@ -62,8 +62,10 @@ pub async fn transactional_producer(
     task: u32,
 ) -> Result<TransactionalProducer, Error> {
     let properties = transactional_properties(config, task)?;
-    let (options, config) =
-        (clients::cluster_options(&properties)?, TransactionalConfig::from_properties(&properties)?);
+    let options = clients::cluster_options(&properties)?;
+    let mut config = TransactionalConfig::from_properties(&properties)?;
+    // The worker and the connector have logged them at their starts.
+    config.warnings.clear();
     TransactionalProducer::init(options, config).await.map_err(|error| transaction_error(&error.0))
 }
 
