@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use connect_worker::{Event, State};
 
-use crate::fencing;
 use crate::local::Local;
 use crate::publisher::Publisher;
 use crate::rules::job::Job;
 use crate::rules::status::{Status, StatusRecord};
 use crate::shared::{Shared, wall_clock_ms};
+use crate::{Error, fencing};
 
 /// A longer trace is cut, so that the broker accepts the record.
 const TRACE_BYTES_MAX: usize = 32 << 10;
@@ -50,6 +50,17 @@ impl Local {
             None if self.configs.config_of(&job).is_some() => self.report(&job, status),
             None => self.write_status(StatusRecord::Job(job, None)),
         }
+    }
+
+    /// Shows a connector as failed, because its tasks can never be published.
+    pub fn fail_connector(&mut self, name: &str, error: &Error) {
+        tracing::error!("The tasks of connector {name} cannot be published: {error}");
+        let job = Job::instance(name);
+        let version = self.runs.get(&job).and_then(|run| run.reported.as_ref()?.version.clone());
+        self.on_status(
+            job,
+            connect_worker::Status { state: State::Failed, trace: Some(error.to_string()), version },
+        );
     }
 
     /// Writes the status of one of this worker's jobs.

@@ -76,21 +76,21 @@ async fn permit(
     let mut failure = Error::Forward(None);
     for tries in 0..TRIES {
         let read = shared.read_to_end(CONFIG_TOPIC_TIME_LIMIT).await;
-        let (current, is_fenced) = shared
+        let (current, may_start) = shared
             .read(|local| (local.runs.get(job).map(|run| run.offset), local.configs.fencing(name).is_none()));
         if current.is_none() {
             return Err(format!(
                 "Cannot start source task {job} as it has already been revoked from this worker"
             ));
         }
-        if current != offset || (check == WriteCheck::Verify && !is_fenced) {
+        if current != offset || (check == WriteCheck::Verify && !may_start) {
             return Err(format!(
                 "Cannot start source task {job} with exactly-once support as the connector has already generated a \
                  new set of task configs"
             ));
         }
         let outcome = match read {
-            Ok(()) if is_fenced => return Ok(()),
+            Ok(()) if may_start => return Ok(()),
             Ok(()) => match fence_round(shared, name).await {
                 Err(Error::Forward(Some(url))) => {
                     ask_leader(shared, url, "PUT", [name, "fence"], Vec::new()).await

@@ -249,7 +249,7 @@ impl Group {
             let rounds = &mut local.rounds;
             rounds.term += u64::from(member.is_leader() && !was_leader);
             rounds.completed += 1;
-            (rounds.generation, rounds.is_joining, rounds.is_fenced, rounds.trouble) =
+            (rounds.generation, rounds.is_joining, rounds.has_failed_write, rounds.trouble) =
                 (generation, false, false, None);
             local.become_ready();
             local.reconcile_all();

@@ -19,6 +19,11 @@ use crate::rules::session_key::{KeyRules, SessionKey};
 use crate::shared::{CONFIG_TOPIC_TIME_LIMIT, Shared, backoff, wall_clock_ms};
 use crate::{Error, InternalRequest};
 
+/// The HTTP status for a config that does not fit into a record.
+pub const TOO_LARGE: u16 = 413;
+/// The default of `max.request.size`.
+const REQUEST_BYTES_DEFAULT: usize = 1 << 20;
+const BATCH_OVERHEAD_BYTES: usize = 100;
 const PATH_SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
 
 #[derive(Default)]
@@ -42,7 +47,7 @@ impl Leader {
         };
         term()?;
         let mut writer = Arc::clone(&shared.writer).lock_owned().await;
-        shared.until(|local| !local.rounds.is_fenced || !local.is_leader()).await;
+        shared.until(|local| !local.rounds.has_failed_write || !local.is_leader()).await;
         let now = term()?;
         if shared.exactly_once() != ExactlyOnce::Disabled
             && writer.transactional.as_ref().is_none_or(|(claimed, _)| *claimed != now)
@@ -58,6 +63,7 @@ impl Leader {
     /// Writes the records and waits until the state has them. The write goes on if the caller stops waiting.
     pub async fn write(self, records: Vec<ConfigRecord>) -> Result<(), Error> {
         let Leader { shared, mut writer } = self;
+        check_sizes(&shared, &records)?;
         let write = async move {
             let Some((_, producer)) = &mut writer.transactional else {
                 return write_plainly(&shared, records).await;
@@ -66,7 +72,7 @@ impl Leader {
             if let Err(error) = in_time(commit(producer, &topic, records)).await {
                 writer.transactional = None;
                 shared.update(|local| {
-                    local.rounds.is_fenced = true;
+                    local.rounds.has_failed_write = true;
                     local.member.iter_mut().for_each(Member::request_join);
                 });
                 return Err(error);
@@ -75,6 +81,23 @@ impl Leader {
         };
         tokio::spawn(write).await.map_err(Error::internal)?
     }
+}
+
+/// Refuses what the producer would refuse, because a failed transaction costs the group a rebalance.
+fn check_sizes(shared: &Shared, records: &[ConfigRecord]) -> Result<(), Error> {
+    let given = shared.worker.settings().properties.get("max.request.size");
+    let limit = given.and_then(|text| text.trim().parse().ok()).unwrap_or(REQUEST_BYTES_DEFAULT);
+    for (key, value) in records.iter().filter(|_| shared.distributed.is_some()).map(ConfigRecord::encode) {
+        let bytes = key.len() + value.map_or(0, |value| value.len()) + BATCH_OVERHEAD_BYTES;
+        if bytes > limit {
+            let message = format!(
+                "The record {key} of the config topic has {bytes} bytes, but max.request.size is {limit}. Make the \
+                 config smaller, or raise that setting of the workers and max.message.bytes of the topic"
+            );
+            return Err(Error::new(TOO_LARGE, message));
+        }
+    }
+    Ok(())
 }
 
 /// Writes without a transaction. Any worker may do so for a pause, a resume and a log level.
@@ -197,12 +220,7 @@ pub async fn perform_duties(shared: &Arc<Shared>, rules: &KeyRules) {
 /// Returns when the next key is due.
 async fn maintain(shared: &Arc<Shared>, rules: &KeyRules) -> Result<Option<i64>, Error> {
     let leader = Leader::acquire(shared).await?;
-    let due_ms = || {
-        shared.read(|local| {
-            let is_needed = local.member.as_ref().is_some_and(Member::is_sessioned);
-            rules.replace_at_ms(local.configs.session_key.as_ref()).filter(|_| is_needed)
-        })
-    };
+    let due_ms = || shared.read(|local| rules.replace_at_ms(local.configs.session_key.as_ref()));
     let mut records = shared.read(|local| {
         local.member.iter().flat_map(|member| member.repairs(&local.configs)).collect::<Vec<_>>()
     });

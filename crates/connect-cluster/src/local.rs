@@ -65,7 +65,7 @@ pub struct Rounds {
     /// How often this worker has become the leader.
     pub term: u64,
     /// A transaction has failed, perhaps because there is a new leader. The next round will tell.
-    pub is_fenced: bool,
+    pub has_failed_write: bool,
     /// Why the worker is outside its group.
     pub trouble: Option<String>,
 }

@@ -11,7 +11,7 @@ use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
 use crate::Error;
-use crate::leader::{Leader, ask_leader};
+use crate::leader::{Leader, TOO_LARGE, ask_leader};
 use crate::rules::config_record::ConfigRecord;
 use crate::shared::{CONFIG_TOPIC_TIME_LIMIT, Shared, backoff};
 
@@ -65,6 +65,9 @@ async fn run(shared: Arc<Shared>, name: String, signals: Arc<Signals>) {
     loop {
         tries = 0;
         while let Err(error) = publish(&shared, &name, &tasks).await {
+            if error.status() == TOO_LARGE {
+                return shared.update(|local| local.fail_connector(&name, &error));
+            }
             pause(&name, &error, &mut tries).await;
         }
         shared.update(|_| signals.has_published.store(true, Ordering::Relaxed));

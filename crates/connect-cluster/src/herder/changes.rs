@@ -18,6 +18,8 @@ use crate::{ConnectorInfo, ConnectorStatus, ConnectorType, Error};
 
 /// How long an answer waits for a connector or a task to start. The start goes on after that.
 const START_TIME_LIMIT: Duration = Duration::from_secs(10);
+/// How long a change of offsets waits for the tasks at all workers to stop.
+const STOP_TIME_LIMIT: Duration = Duration::from_secs(30);
 
 impl Herder {
     async fn lead(&self) -> Result<Leader, Error> {
@@ -249,10 +251,15 @@ impl Herder {
         Ok(self.shared.worker.reset_offsets(name, &config).await?)
     }
 
-    /// Makes sure that no task of the connector can still commit an offset, as far as this worker can.
+    /// Makes sure that no task of the connector can still commit an offset, at any worker of the group.
     async fn prepare_offsets(&self, name: &str) -> Result<Properties, Error> {
         let config = self.stopped_config(name).await?;
-        self.until_stopped(name).await;
+        let have_stopped = |local: &Local| {
+            !local.is_stopping(name)
+                && !local.member.as_ref().is_some_and(|member| member.may_run_tasks(name))
+        };
+        let late = |_| Error::new(409, format!("Tasks of connector {name} are still stopping. Try again"));
+        timeout(STOP_TIME_LIMIT, self.shared.until(have_stopped)).await.map_err(late)?;
         if self.shared.exactly_once() == ExactlyOnce::Enabled && self.kind(&config) == ConnectorType::Source {
             fence_round(&self.shared, name).await?;
         }

@@ -6,7 +6,6 @@ use super::Herder;
 use crate::fencing::fence_round;
 use crate::publisher::write_tasks;
 use crate::rules::config_record::properties;
-use crate::rules::member::Member;
 use crate::{Error, Signature};
 
 impl Herder {
@@ -42,11 +41,9 @@ impl Herder {
             )));
         };
         self.started().await?;
-        self.shared.read(|local| match local.member.as_ref().is_some_and(Member::is_sessioned) {
-            true => {
-                distributed.config.keys.verify(local.configs.session_key.as_ref(), body, signature.as_ref())
-            }
-            false => Ok(()),
-        })
+        // Kafka skips this check unless all members allow the protocol `sessioned`. These requests need no login, so any
+        // member could then open them to all callers. Kafka's workers sign under every protocol if there is a key.
+        let rules = &distributed.config.keys;
+        self.shared.read(|local| rules.verify(local.configs.session_key.as_ref(), body, signature.as_ref()))
     }
 }

@@ -11,7 +11,7 @@ use client::Properties;
 use connect_worker::TargetState;
 
 use super::config_record::ConfigRecord;
-use super::job::{Job, Jobs};
+use super::job::{Job, Jobs, has_task};
 use super::session_key::SessionKey;
 
 /// A config, and the offset of the record that has put it into effect.
@@ -162,8 +162,7 @@ impl ConfigState {
     pub fn jobs(&self, running: &Jobs) -> Jobs {
         let mut jobs = Jobs::new();
         for name in self.names() {
-            let is_confirmed = running.range(Job::all_of(name)).any(|job| job.task.is_some());
-            let tasks = if is_confirmed { self.last_tasks(name) } else { self.tasks(name) };
+            let tasks = if has_task(running, name) { self.last_tasks(name) } else { self.tasks(name) };
             jobs.insert(Job::instance(name));
             jobs.extend((0..tasks.len() as u32).map(|task| Job::task(name, task)));
         }

@@ -17,6 +17,10 @@ pub struct Job {
 
 pub type Jobs = BTreeSet<Job>;
 
+pub fn has_task(jobs: &Jobs, connector: &str) -> bool {
+    jobs.range(Job::all_of(connector)).any(|job| job.task.is_some())
+}
+
 impl Job {
     pub fn instance(connector: &str) -> Job {
         Job { connector: connector.to_owned(), task: None }

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use super::assignor::{Assignor, Load, assign_eagerly};
 use super::config_record::{ConfigRecord, Restart};
 use super::config_state::ConfigState;
-use super::job::{Job, Jobs};
+use super::job::{Job, Jobs, has_task};
 use super::wire::{Assignment, Claim, Protocol};
 
 /// The answer to the leader's JoinGroup.
@@ -72,11 +72,6 @@ impl Member {
         self.last.as_ref().map(|last| last.leader_url.as_str())
     }
 
-    /// Whether requests between workers need a signature.
-    pub fn is_sessioned(&self) -> bool {
-        self.protocol == Protocol::Sessioned
-    }
-
     /// Only the leader knows the other workers.
     pub fn worker_urls(&self) -> Vec<String> {
         self.loads.iter().map(|load| load.url.clone()).collect()
@@ -87,6 +82,15 @@ impl Member {
         owner.map(|load| load.url.as_str())
     }
 
+    /// Whether a worker has had or got a task of the connector in the last round. A worker that must stop a task joins
+    /// the next round only when the task has stopped.
+    pub fn may_run_tasks(&self, connector: &str) -> bool {
+        self.loads
+            .iter()
+            .flat_map(|load| [&load.keep, &load.start, &load.stop])
+            .any(|jobs| has_task(jobs, connector))
+    }
+
     /// The jobs that this leader holds back, because their owners have left.
     pub fn waiting(&self) -> &Jobs {
         self.assignor.waiting()
@@ -95,7 +99,6 @@ impl Member {
     /// What the leader writes for connectors whose tasks it has lost to compaction. The owner of such a connector may
     /// still see the tasks, and would never publish them again. An empty commit gives all workers the same view.
     pub fn repairs(&self, configs: &ConfigState) -> Vec<ConfigRecord> {
-        let has_task = |jobs: &Jobs, name: &str| jobs.range(Job::all_of(name)).any(|job| job.task.is_some());
         let is_assigned = |name: &str| {
             self.loads.iter().any(|load| has_task(&load.keep, name) || has_task(&load.start, name))
         };

@@ -11,7 +11,7 @@ pub enum Protocol {
     Eager = 0,
     /// A rebalance stops only the jobs that move (KIP-415).
     Compatible = 1,
-    /// The same, and requests between workers are signed (KIP-507).
+    /// The same, and a leader of Apache Kafka checks the signatures of requests between workers (KIP-507).
     Sessioned = 2,
 }
 

@@ -43,7 +43,9 @@ async fn only_the_tasks_of_a_leaving_worker_move() {
     until("the restart", async || (copies("moving", task).started > started).then_some(())).await;
 
     workers.get(leader).set_target_state("moving", TargetState::Stopped).await.unwrap();
-    until("the stop", async || (0..6).all(|task| copies("moving", task).running == 0).then_some(())).await;
+    workers.get(leader).reset_offsets("moving").await.unwrap();
+    assert!((0..6).all(|task| copies("moving", task).running == 0));
+    assert_eq!(workers.get(follower).offsets("moving").await.unwrap(), []);
     workers.get(follower).set_target_state("moving", TargetState::Started).await.unwrap();
     workers.settled("moving", 6).await;
     workers.get(leader).delete_connector("moving").await.unwrap();
@@ -82,8 +84,27 @@ async fn a_group_changes_to_the_eager_protocol_and_back() {
     workers.start(&node, "b", "connect.protocol=eager").await.unwrap();
     workers.settled("eager", 4).await;
     assert!((0..4).all(|task| copies("eager", task).started > 1));
+    assert_eq!(workers.get("a").put_task_configs("eager", b"[]", None).await.unwrap_err().status(), 400);
     workers.stop("b").await;
     workers.settled("eager", 4).await;
+}
+
+#[tokio::test]
+async fn a_config_that_fits_no_record_is_refused() {
+    let (node, workers) = (node(), Arc::<Workers>::default());
+    workers.start(&node, "a", "max.request.size=2000").await.unwrap();
+    let (herder, mut config) = (workers.get("a"), counter("large", 1));
+    let mut padding = 2000;
+    // The first config that fits is too large for a task, which has `task.class` too.
+    loop {
+        config.insert("padding".into(), "x".repeat(padding));
+        let Err(refusal) = herder.put_connector("large", config.clone()).await else { break };
+        assert_eq!(refusal.status(), 413);
+        padding -= 10;
+    }
+    let trace =
+        until("the failure", async || herder.connector_status("large").await.ok()?.connector.trace).await;
+    assert!(trace.contains("task-large-0") && trace.contains("max.request.size"), "{trace}");
 }
 
 #[tokio::test]
