@@ -297,6 +297,17 @@ fn the_latest_offset_is_kept_although_nothing_is_acknowledged() {
 }
 
 #[test]
+fn a_consumer_that_has_left_an_empty_partition_gets_its_first_record() {
+    let mut case = Case::new(1, &[]);
+    case.configure("share.auto.offset.reset", "latest");
+    let [mut a, mut again] = ["a", "a"].map(|id| case.consumer(id, 0));
+    assert_eq!(case.fetch(&mut a, 9, &[]), []);
+    case.node.disconnect(a.connection);
+    case.produce(0, batch(&["x"]));
+    assert_eq!(case.fetch(&mut again, 9, &[]), [(0, 0, 0, 1)]);
+}
+
+#[test]
 fn an_empty_group_is_reset_and_deleted() {
     let mut case = Case::new(1, &[]);
     // This keeps the queue in memory after its session, so it has to notice the reset.
@@ -433,7 +444,7 @@ fn a_hundred_thousand_delayed_records_do_not_hold_up_one_that_is_due() {
         for number in first..first + 10_000 {
             let text = (3_600_000 + number / 10).to_string();
             let header = RecordHeader { key: b"barnabas.deliver.after", value: Some(text.as_bytes()) };
-            records.append(now_ms, None, None, &[header]).unwrap();
+            records.append(now_ms, None, Some(b"x"), &[header]).unwrap();
         }
         case.produce(0, records.build().unwrap());
     }
@@ -444,6 +455,8 @@ fn a_hundred_thousand_delayed_records_do_not_hold_up_one_that_is_due() {
     assert_eq!(case.reply(&a).as_ref().map(acquired), Some(vec![(0, 100_000, 100_000, 1)]));
     case.produce(0, batch(&["next"]));
     assert_eq!(case.fetch(&mut a, 9, &[(0, 100_000, 100_000, ACCEPT)]), [(0, 100_001, 100_001, 1)]);
+    case.configure("barnabas.share.delivery.times.enable", "false");
+    assert_eq!(case.fetch(&mut a, 9, &[]), [(0, 0, 8, 1)]);
 }
 
 #[test]

@@ -81,6 +81,21 @@ impl SharePartition {
         partition
     }
 
+    /// Applies new settings. A record stops waiting if its kind of delay is switched off.
+    pub fn reconfigure(&mut self, settings: Settings) {
+        self.settings = settings;
+        for (range, status) in self.select(0..i64::MAX, |state| matches!(state, State::Delayed { .. })) {
+            let still_waits = if status.deliveries == 0 {
+                settings.has_delivery_times
+            } else {
+                settings.retry_delay_ms > 0
+            };
+            if !still_waits {
+                self.spans.set(range, status.with(State::Available));
+            }
+        }
+    }
+
     /// All records below this offset are complete.
     pub fn start_offset(&self) -> i64 {
         self.spans.start()
@@ -117,9 +132,10 @@ impl SharePartition {
         holders
     }
 
-    /// Whether the stored state says everything, so that the share partition can be dropped and loaded again.
+    /// Whether the stored state says everything, so that the share partition can be dropped and loaded again. A load
+    /// finds the delivery times again, and restarts the retry delays.
     pub fn is_at_rest(&self) -> bool {
-        self.is_stored(self.version()) && self.next_deadline().is_none() && !self.has_dead_letters()
+        self.is_stored(self.version()) && self.spans.acquired_count == 0 && !self.has_dead_letters()
     }
 
     /// The version that includes all changes so far.

@@ -7,6 +7,9 @@
 //! one. So it is not sent while the lower one is archiving, and a letter that is fenced all the same has never been
 //! written: it gets an id of its own.
 
+use std::collections::BTreeMap;
+use std::ops::Range;
+
 use actor::event::Level;
 use actor::message::RequestContext;
 use bytes::Bytes;
@@ -30,6 +33,8 @@ const PRODUCERS: i64 = 16_384;
 const EPOCHS: i64 = 32_000;
 /// The most letters that a queue has in flight.
 const ROUND_MAX: usize = 32;
+/// A round reads no further batch for its copies after this many bytes.
+const ROUND_BYTES_MAX: usize = 4 << 20;
 /// The topic config with which a topic accepts dead letters.
 const GROUP_ENABLE: &str = "errors.deadletterqueue.group.enable";
 
@@ -86,14 +91,13 @@ impl Shard {
         let (round, source, has_copy) = (letters.planned.take(), queue.id, queue.config.copies_records);
         match self.dead_letter_partition(turn, &topic, source.partition) {
             Ok(target) => {
-                for record in round.into_iter().flat_map(|(_, records)| records) {
-                    self.send_dead_letter(
-                        turn,
-                        id,
-                        Letter { record, has_own_producer: false, has_copy },
-                        (&topic, target),
-                    );
-                }
+                let records = round.into_iter().flat_map(|(_, records)| records);
+                let letters = Vec::from_iter(records.map(|record| Letter {
+                    record,
+                    has_own_producer: false,
+                    has_copy,
+                }));
+                self.send_letters(turn, id, &letters, (&topic, target));
             }
             Err(reason) => self.pause_dead_letters(turn, id, &topic, &reason),
         }
@@ -135,22 +139,36 @@ impl Shard {
         }
     }
 
-    fn send_dead_letter(
+    /// Sends the first letters, or all of them. The others stay archiving, and are in the next round.
+    fn send_letters(
         &mut self,
         turn: &mut Turn,
         id: QueueId,
-        letter: Letter,
+        letters: &[Letter],
         (topic, target): (&Str, TopicIdPartition),
     ) {
         let Some(queue) = self.shares.queues.get(id) else { return };
         let Some(source) = self.partitions.get_mut(&queue.id) else { return };
-        match build(queue, source, letter, turn.now.wall_ms) {
-            Ok(batch) => {
-                queue.letters.in_flight += 1;
-                let (ask, purpose) = (Ask::Produce(topic.clone(), batch), Purpose::DeadLetter(id, letter));
-                self.shares.errands.push(Errand::new(turn, queue.group.clone(), target, ask, purpose));
+        let mut originals = Originals::default();
+        for &letter in letters {
+            let offset = Offset(letter.offset());
+            if originals.bytes_read > ROUND_BYTES_MAX && !originals.offsets.contains(&offset) {
+                break;
             }
-            Err(reason) => self.pause_dead_letters(turn, id, topic, &reason),
+            let copy =
+                if letter.has_copy { originals.take(source, offset, letters) } else { Ok([None, None]) };
+            let batch =
+                match copy.and_then(|copy| build(queue, &source.topic, letter, copy, turn.now.wall_ms)) {
+                    Ok(batch) => batch,
+                    Err(reason) => return self.pause_dead_letters(turn, id, topic, &reason),
+                };
+            queue.letters.in_flight += 1;
+            let (ask, purpose) = (Ask::Produce(topic.clone(), batch), Purpose::DeadLetter(id, letter));
+            self.shares.errands.push(Errand::new(turn, queue.group.clone(), target, ask, purpose));
+        }
+        // The shard serves other requests before the next round.
+        if originals.bytes_read > 0 {
+            queue.letters.next_round_us = turn.after_ms(1);
         }
     }
 
@@ -172,11 +190,11 @@ impl Shard {
                 queue.records.iter_mut().for_each(|records| records.archive(offset..offset + 1));
             }
             ErrorCode::InvalidProducerEpoch if !letter.has_own_producer => {
-                self.send_dead_letter(turn, id, Letter { has_own_producer: true, ..letter }, target);
+                self.send_letters(turn, id, &[Letter { has_own_producer: true, ..letter }], target);
             }
             // The headers still say where the record is.
             ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge if letter.has_copy => {
-                self.send_dead_letter(turn, id, Letter { has_copy: false, ..letter }, target);
+                self.send_letters(turn, id, &[Letter { has_copy: false, ..letter }], target);
             }
             error => self.pause_dead_letters(turn, id, topic, &error.to_string()),
         }
@@ -215,14 +233,20 @@ fn creatable(name: &Str) -> CreatableTopic {
 }
 
 /// The batch of one letter, with Kafka's headers.
-fn build(queue: &Queue, source: &mut Partition, letter: Letter, now_ms: i64) -> Result<Bytes, String> {
+fn build(
+    queue: &Queue,
+    topic: &str,
+    letter: Letter,
+    [key, value]: KeyAndValue,
+    now_ms: i64,
+) -> Result<Bytes, String> {
     let DeadLetter { offset, deliveries } = letter.record;
     let message = match deliveries >= queue.config.settings.delivery_limit {
         true => "Offset delivery count exceeded the threshold.",
         false => "Offset rejected by client.",
     };
     let texts = [
-        ("__dlq.errors.topic", source.topic.to_string()),
+        ("__dlq.errors.topic", topic.to_owned()),
         ("__dlq.errors.partition", queue.id.partition.to_string()),
         ("__dlq.errors.offset", offset.to_string()),
         ("__dlq.errors.group", queue.group.to_string()),
@@ -232,7 +256,6 @@ fn build(queue: &Queue, source: &mut Partition, letter: Letter, now_ms: i64) -> 
     let headers = texts
         .each_ref()
         .map(|(key, text)| RecordHeader { key: key.as_bytes(), value: Some(text.as_bytes()) });
-    let [key, value] = if letter.has_copy { copy(source, Offset(offset))? } else { [None, None] };
     let (mut producer_id, producer_epoch) = producer(queue, letter);
     if is_planted(Planted::DeadLetterDoubled) {
         producer_id.0 ^= now_ms;
@@ -247,18 +270,41 @@ fn build(queue: &Queue, source: &mut Partition, letter: Letter, now_ms: i64) -> 
     batch.build().map_err(|error| error.to_string())
 }
 
-/// The key and the value of a record. It has neither if it is deleted or cannot be decoded.
-fn copy(source: &mut Partition, offset: Offset) -> Result<[Option<Vec<u8>>; 2], String> {
-    if offset < source.log.log_start_offset() || offset >= source.log.log_end_offset() {
-        return Ok([None, None]);
+type KeyAndValue = [Option<Vec<u8>>; 2];
+
+/// The records that a round copies. Each batch is decoded once.
+#[derive(Default)]
+struct Originals {
+    /// The offsets of the batch that was read last, and those of its records that have a letter in the round.
+    offsets: Range<Offset>,
+    records: BTreeMap<Offset, KeyAndValue>,
+    bytes_read: usize,
+}
+
+impl Originals {
+    /// A record that is deleted or cannot be decoded has neither key nor value.
+    fn take(
+        &mut self,
+        source: &mut Partition,
+        offset: Offset,
+        round: &[Letter],
+    ) -> Result<KeyAndValue, String> {
+        let is_in_log = (source.log.log_start_offset()..source.log.log_end_offset()).contains(&offset);
+        if is_in_log && !self.offsets.contains(&offset) {
+            let bytes = source.log.read_bytes(offset, 1).map_err(|error| error.to_string())?;
+            let Some(Ok(batch)) = Batches::new(&bytes).next() else { return Ok([None, None]) };
+            let data = batch.data(BATCH_BYTES_MAX).ok();
+            self.offsets = batch.base_offset()..batch.next_offset();
+            self.bytes_read += data.as_ref().map_or(BATCH_BYTES_MAX, |data| data.len());
+            let records = data.iter().flat_map(|data| batch.records(data).map_while(Result::ok));
+            let wanted =
+                records.filter(|record| round.iter().any(|letter| letter.offset() == record.offset.0));
+            self.records = wanted
+                .map(|one| (one.offset, [one.key, one.value].map(|bytes| bytes.map(<[u8]>::to_vec))))
+                .collect();
+        }
+        Ok(self.records.remove(&offset).unwrap_or_default())
     }
-    let bytes = source.log.read_bytes(offset, 1).map_err(|error| error.to_string())?;
-    let found = Batches::new(&bytes).next().and_then(Result::ok).and_then(|batch| {
-        let data = batch.data(BATCH_BYTES_MAX).ok()?;
-        let record = batch.records(&data).map_while(Result::ok).find(|record| record.offset == offset)?;
-        Some([record.key, record.value].map(|bytes| bytes.map(<[u8]>::to_vec)))
-    });
-    Ok(found.unwrap_or_default())
 }
 
 /// The producer of a letter. Its id lies far above those that controllers hand out. The formula must never change.

@@ -16,6 +16,9 @@ use super::reader::Reader;
 use crate::purgatory::Purgatory;
 use crate::shard::{Origin, Shard, Turn};
 
+/// The time after which a queue wakes the next probe, if its records are still available.
+const PROBE_PAUSE_MS: i64 = 2;
+
 type Results = Vec<(TopicIdPartition, Result<Acquired, ErrorCode>)>;
 
 /// The parts that wait. A connection has at most one on each shard.
@@ -129,9 +132,9 @@ impl Shard {
         }
     }
 
-    /// Gives the records of a queue to its waiting fetches. Returns true if the next turn must continue, because an
-    /// acquisition has only skipped records.
-    pub(super) fn serve_share_fetches(&mut self, turn: &mut Turn, queue_id: QueueId) -> bool {
+    /// Gives the records of a queue to its waiting fetches. Returns when to continue although nothing has changed:
+    /// at once if an acquisition has only skipped records, and soon if a probe's consumer may take other records.
+    pub(super) fn serve_share_fetches(&mut self, turn: &mut Turn, queue_id: QueueId) -> Option<u64> {
         // A reply can bring a new part at once, which must wait for the next turn.
         let (mut after, newest) = (Bound::Unbounded, WorkId(self.requests.last_work));
         while let Some(offset) = self.next_shared_offset(queue_id)
@@ -147,14 +150,18 @@ impl Shard {
             if (is_ready && is_probe) || !results.is_empty() {
                 self.leave_queues(id, &waiting);
                 self.reply_to_share_fetch(turn, &waiting, results);
+                // A probe leaves the records available. The acquisition that follows it serves the queue again.
+                if is_probe {
+                    return Some(turn.after_ms(PROBE_PAUSE_MS));
+                }
                 continue;
             }
             self.shares.fetches.parts.insert(id, deadline_us, waiting);
             if is_ready {
-                return self.next_shared_offset(queue_id).is_some_and(|next| next != offset);
+                return self.next_shared_offset(queue_id).filter(|next| *next != offset).map(|_| 0);
             }
         }
-        false
+        None
     }
 
     fn next_shared_offset(&mut self, id: QueueId) -> Option<i64> {

@@ -32,7 +32,8 @@ pub(super) const RETRY_MS: i64 = 1_000;
 enum Phase {
     /// The state is being read.
     Reading,
-    /// The state has no start offset. The queue chooses one, and stores it when the partition has had a record.
+    /// The state has no start offset. The queue chooses one, and stores it when the partition has had a record
+    /// or the last session has ended. Until then the group has no offset there, as in Kafka.
     Choosing,
     /// No record is delivered before this version is stored. Otherwise the next leader could start after the record.
     Starting(Version),
@@ -56,7 +57,7 @@ pub(super) struct Queue {
     pub acknowledgements: VecDeque<(Version, WorkId)>,
     pub letters: Letters,
     /// True while a queue that the search has created reads its state.
-    is_searched: bool,
+    loads_for_search: bool,
     /// The next three are in monotonic microseconds.
     pub timer_us: Option<u64>,
     next_write_us: u64,
@@ -68,7 +69,7 @@ impl Queue {
     pub fn reconfigure(&mut self, config: &ShareGroupConfig) {
         if self.config != *config {
             (self.config, self.headers) = (config.clone(), Headers::default());
-            self.records.iter_mut().for_each(|records| records.settings = config.settings);
+            self.records.iter_mut().for_each(|records| records.reconfigure(config.settings));
         }
     }
 
@@ -137,7 +138,9 @@ impl Queue {
         }
         let Some(records) = &mut self.records else { return Ok(()) };
         match self.phase {
-            Phase::Choosing if partition.replica.high_watermark() > Offset::ZERO => {
+            Phase::Choosing
+                if partition.replica.high_watermark() > Offset::ZERO || self.members.is_empty() =>
+            {
                 self.phase = Phase::Starting(records.store_start_offset());
             }
             Phase::Starting(version) if records.is_stored(version) => self.phase = Phase::Serving,
@@ -165,7 +168,7 @@ impl Queue {
         let is_done = |records: &SharePartition| {
             records.is_at_rest() && (self.kept_until_us <= now_us || records.sizes().spans == 0)
         };
-        self.members.is_empty() && self.records.as_ref().map_or(!self.is_searched, is_done)
+        self.members.is_empty() && self.records.as_ref().map_or(!self.loads_for_search, is_done)
     }
 
     fn next_deadline(&self, now_us: u64) -> Option<u64> {
@@ -201,7 +204,7 @@ impl Shard {
         turn: &Turn,
         group: &Str,
         partition: &TopicIdPartition,
-        is_searched: bool,
+        loads_for_search: bool,
     ) -> Result<QueueId, ErrorCode> {
         let leader_epoch = self.shared_partition(partition)?.replica.leader_epoch.0;
         let id = self.shares.queues.insert(Queue {
@@ -217,7 +220,7 @@ impl Shard {
             fetches: BTreeSet::new(),
             acknowledgements: VecDeque::new(),
             letters: Letters::default(),
-            is_searched,
+            loads_for_search,
             timer_us: None,
             next_write_us: 0,
             kept_until_us: 0,
@@ -238,7 +241,7 @@ impl Shard {
         self.shared_partition(partition)?;
         let queues = &mut self.shares.queues;
         let id = match queues.find(partition, &session.group) {
-            Some(id) if queues.get(id).is_some_and(|queue| !queue.is_searched) => id,
+            Some(id) if queues.get(id).is_some_and(|queue| !queue.loads_for_search) => id,
             searched => {
                 searched.and_then(|id| queues.remove(id));
                 self.create_queue(turn, &session.group, partition, false)?
@@ -297,7 +300,7 @@ impl Shard {
         {
             queue.advance(partition, turn.now)?;
         }
-        let has_more = self.serve_share_fetches(turn, id);
+        let serve_again_us = self.serve_share_fetches(turn, id);
         self.send_dead_letters(turn, id);
         self.answer_stored_acknowledgements(turn, id);
         let (Some(queue), now_us) = (self.shares.queues.get(id), turn.now.monotonic_us) else {
@@ -309,13 +312,13 @@ impl Shard {
         }
         if queue.is_unused(now_us) {
             // The search skips a partition with a queue, so it takes over from one that has not seen its state.
-            if queue.records.is_none() {
-                return Err(ErrorCode::NotLeaderOrFollower);
+            match queue.records {
+                None => self.end_queue(turn, id, ErrorCode::NotLeaderOrFollower),
+                Some(_) => self.drop_queue(turn, id, ErrorCode::NotLeaderOrFollower),
             }
-            self.drop_queue(turn, id, ErrorCode::NotLeaderOrFollower);
             return Ok(());
         }
-        let deadline_us = if has_more { Some(0) } else { queue.next_deadline(now_us) };
+        let deadline_us = serve_again_us.into_iter().chain(queue.next_deadline(now_us)).min();
         self.shares.queues.schedule(id, deadline_us);
         Ok(())
     }
@@ -346,7 +349,7 @@ impl Shard {
             (ErrorCode::None, Some(_)) if is_same => queue.phase = Phase::Serving,
             (ErrorCode::None, Some(_)) => self.end_queue(turn, id, ErrorCode::NotLeaderOrFollower),
             (ErrorCode::None, None) => {
-                (queue.state_epoch, queue.is_searched) = (stored.state_epoch, false);
+                (queue.state_epoch, queue.loads_for_search) = (stored.state_epoch, false);
                 queue.phase = if stored.start_offset < 0 { Phase::Choosing } else { Phase::Serving };
                 let (settings, now_us) = (queue.config.settings, turn.now.monotonic_us);
                 queue.records = (stored.start_offset >= 0)

@@ -9,6 +9,7 @@ use protocol::ErrorCode;
 use types::{Offset, TopicIdPartition};
 
 use super::errands::{Ask, Errand, Purpose};
+use crate::cluster::is_internal;
 use crate::internal_topics::InternalTopic;
 use crate::shard::{Shard, Turn};
 
@@ -40,7 +41,10 @@ impl Shard {
         while self.shares.search.can_continue()
             && let Some(id) = self.shares.search.partitions.pop_first()
         {
-            let led = self.shared_partition(&id).ok().filter(|led| led.log.log_end_offset() > Offset::ZERO);
+            let led = self
+                .shared_partition(&id)
+                .ok()
+                .filter(|led| led.log.log_end_offset() > Offset::ZERO && !is_internal(&led.topic));
             let Some(leader_epoch) = led.map(|led| led.replica.leader_epoch.0) else { continue };
             for group in self.shares.config.with_dead_letters() {
                 let coordinator =
@@ -55,11 +59,15 @@ impl Shard {
     }
 
     pub(super) fn on_state_searched(&mut self, turn: &Turn, errand: &Errand) {
-        self.shares.search.reads -= 1;
         let (id, group) = (errand.partition, &errand.group);
-        if errand.outcome.error == ErrorCode::CoordinatorNotAvailable {
-            return self.search_dead_letters(id);
+        if errand.outcome.error == ErrorCode::CoordinatorNotAvailable
+            && self.shares.queues.find(&id, group).is_none()
+            && let Ok(leader_epoch) = self.shared_partition(&id).map(|led| led.replica.leader_epoch.0)
+        {
+            let ask = Ask::State(Operation::Read { leader_epoch });
+            return self.shares.errands.push(Errand::new(turn, group.clone(), id, ask, Purpose::Search));
         }
+        self.shares.search.reads -= 1;
         // The queue reads the state again, because another queue may have changed it meanwhile.
         if share_partition::has_dead_letters(&errand.outcome.batches)
             && self.shares.queues.find(&id, group).is_none()
