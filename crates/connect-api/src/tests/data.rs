@@ -61,6 +61,6 @@ fn an_alias_names_exactly_one_class() {
             .err()
             .unwrap()
             .message()
-            .ends_with(": a.JsonConverter")
+            .contains(": a.JsonConverter. ")
     );
 }
