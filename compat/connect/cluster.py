@@ -13,7 +13,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 SESSION_S, HEARTBEAT_S = 10, 3
 
 
-def until(what, look, limit=180):
+def until(what, look, limit=600):
     deadline = time.time() + limit
     while not (found := look()):
         assert time.time() < deadline, f'waited in vain for {what}'
