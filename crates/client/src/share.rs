@@ -86,6 +86,13 @@ impl ShareConsumer {
         self.leaders.lock_duration
     }
 
+    /// About how long a record stays locked. It counts from the leader's response, which can be older than the poll that
+    /// has returned the record. `None` if this consumer does not hold the record.
+    pub fn lock_left(&self, partition: &TopicPartition, offset: i64) -> Option<Duration> {
+        let since = self.held.locked_since(partition, offset)?;
+        Some(self.lock_duration().unwrap_or(Duration::MAX).saturating_sub(since.elapsed()))
+    }
+
     /// Changes `max.poll.records` for the fetches that begin from now on. 0 counts as 1.
     pub fn set_max_poll_records(&mut self, count: usize) {
         self.leaders.config.max_poll_records = count.max(1);

@@ -59,6 +59,10 @@ impl Held {
         })
     }
 
+    pub fn locked_since(&self, partition: &TopicPartition, offset: i64) -> Option<Instant> {
+        Some(self.records.get(partition)?.get(&offset)?.1)
+    }
+
     pub fn take_all(&mut self) -> impl Iterator<Item = (Source, i64)> + use<> {
         std::mem::take(&mut self.records)
             .into_values()

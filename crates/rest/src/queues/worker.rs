@@ -12,7 +12,6 @@ use client::{
 };
 use gateway::ApiError;
 use serde::{Deserialize, Serialize};
-use tokio::time::Instant;
 use utoipa::ToSchema;
 
 use crate::errors::{ILLEGAL_STATE, NOT_HELD};
@@ -24,6 +23,8 @@ use crate::typed_records::Formats;
 const FETCH_WAIT: Duration = Duration::from_millis(250);
 /// An instance without requests leaves its group after this time, so that other members get its partitions.
 const MEMBERSHIP_IDLE_TIME: Duration = Duration::from_secs(60);
+/// By so much a lock can end earlier than this side thinks: the way of a response and of the next request.
+const LOCK_MARGIN: Duration = Duration::from_secs(1);
 
 /// The place of a record.
 #[derive(Deserialize, Serialize, ToSchema, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,6 +33,12 @@ pub struct Place {
     pub topic: String,
     partition_id: i32,
     offset: i64,
+}
+
+impl Place {
+    fn partition(&self) -> TopicPartition {
+        TopicPartition { topic: self.topic.as_str().into(), partition: self.partition_id }
+    }
 }
 
 #[derive(Serialize, ToSchema)]
@@ -47,7 +54,6 @@ pub struct Worker {
     consumer: ShareConsumer,
     formats: Formats,
     unsent: VecDeque<ShareRecord>,
-    polled: Instant,
 }
 
 impl Worker {
@@ -68,21 +74,22 @@ impl Worker {
         // The caller gets each failure, so the log need not.
         consumer.on_acknowledged(|_| {});
         consumer.subscribe(topics)?;
-        Ok(Worker { consumer, formats, unsent: VecDeque::new(), polled: Instant::now() })
+        Ok(Worker { consumer, formats, unsent: VecDeque::new() })
     }
 
     /// The JSON of a response with up to `count` records.
     pub async fn take(&mut self, count: usize, wait: Duration) -> Result<Vec<u8>, ApiError> {
-        if self.unsent.is_empty() || self.lock_left().is_zero() {
+        self.unsent.retain(|record| !lock_left(&self.consumer, record).is_zero());
+        if self.unsent.is_empty() {
             self.unsent = self.poll(count, wait).await.map_err(refusal)?.into();
-            self.polled = Instant::now();
         }
         let records = Vec::from_iter(self.unsent.iter().take(count).map(|one| one.record.clone()));
         let decoded = self.formats.decode(records).await?;
         decoded.iter().try_for_each(|parts| self.formats.check(parts))?;
-        let mut out = br#"{"records":["#.to_vec();
+        let (mut out, mut locks) = (br#"{"records":["#.to_vec(), Vec::new());
         for (index, parts) in decoded.iter().enumerate() {
             let Some(record) = self.unsent.pop_front() else { break };
+            locks.push(lock_left(&self.consumer, &record).as_millis());
             out.extend_from_slice(if index == 0 { br#"{"topic":"# } else { br#",{"topic":"# });
             write_json(&*record.topic, &mut out);
             out.push(b',');
@@ -92,15 +99,10 @@ impl Worker {
                 break;
             }
         }
-        let lock_ms = Some(self.lock_left().as_millis()).filter(|_| !decoded.is_empty());
         out.extend_from_slice(br#"],"lock_ms":"#);
-        write_json(&lock_ms, &mut out);
+        write_json(&locks.into_iter().min(), &mut out);
         out.push(b'}');
         Ok(out)
-    }
-
-    fn lock_left(&self) -> Duration {
-        self.consumer.lock_duration().unwrap_or(Duration::MAX).saturating_sub(self.polled.elapsed())
     }
 
     async fn poll(&mut self, count: usize, wait: Duration) -> Result<Vec<ShareRecord>, Error> {
@@ -111,11 +113,22 @@ impl Worker {
         }
     }
 
-    /// Returns when the leaders have answered.
+    /// Returns when the leaders have answered. A leader refuses all records of a partition if one lock has ended, so each
+    /// record whose lock may have ended gets a request of its own.
     pub async fn settle(&mut self, places: Vec<Place>, kind: AcknowledgeType) -> Vec<Failure> {
-        let noted = Vec::from_iter(BTreeSet::from_iter(places).into_iter().map(|place| {
-            let partition =
-                TopicPartition { topic: place.topic.as_str().into(), partition: place.partition_id };
+        let (late, others): (Vec<_>, Vec<_>) = BTreeSet::from_iter(places).into_iter().partition(|place| {
+            self.consumer.lock_left(&place.partition(), place.offset).is_some_and(|left| left < LOCK_MARGIN)
+        });
+        let mut failures = self.settle_together(others, kind).await;
+        for place in late {
+            failures.extend(self.settle_together(vec![place], kind).await);
+        }
+        failures
+    }
+
+    async fn settle_together(&mut self, places: Vec<Place>, kind: AcknowledgeType) -> Vec<Failure> {
+        let noted = Vec::from_iter(places.into_iter().map(|place| {
+            let partition = place.partition();
             let outcome = self.consumer.acknowledge_offset(&partition, place.offset, kind);
             (place, partition, outcome)
         }));
@@ -131,6 +144,11 @@ impl Worker {
         // The task goes on if the request is dropped.
         let _ = tokio::spawn(self.consumer.close()).await;
     }
+}
+
+fn lock_left(consumer: &ShareConsumer, record: &ShareRecord) -> Duration {
+    let partition = TopicPartition { topic: record.topic.clone(), partition: record.partition };
+    consumer.lock_left(&partition, record.offset).unwrap_or_default()
 }
 
 fn refusal(error: Error) -> ApiError {

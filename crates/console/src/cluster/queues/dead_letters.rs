@@ -1,5 +1,6 @@
 //! The dead letters of a share group: their list, and resending their originals.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use axum::Json;
@@ -150,7 +151,13 @@ pub async fn resend_dead_letters(
         }
         LettersToResend::Ids(ids) => {
             let parsed = ids.iter().map(|id| id.parse()).collect::<Result<_, client::Error>>();
-            parsed.map_err(|error| ApiError::bad_request(error.to_string()))?
+            let ids: Vec<LetterId> = parsed.map_err(|error| ApiError::bad_request(error.to_string()))?;
+            // Groups can share a topic.
+            let page = newest(&letters, path.group_id, false).await?;
+            let of_group = BTreeSet::from_iter(page.letters.iter().map(|letter| letter.id));
+            let (own, others): (Vec<_>, Vec<_>) = ids.into_iter().partition(|id| of_group.contains(id));
+            others.into_iter().for_each(|id| counts.add(id, Resent::NotFound));
+            own
         }
         LettersToResend::UntilMs(until_ms) => {
             let page = newest(&letters, path.group_id, true).await?;
@@ -178,7 +185,9 @@ impl ResentLetters {
             Resent::Sent | Resent::SentCopy => (&mut self.sent, None),
             Resent::AlreadyResent => (&mut self.already_resent, None),
             Resent::Deleted | Resent::Withdrawn => (&mut self.lost, None),
-            Resent::NotFound => (&mut self.failed, Some(format!("There is no dead letter {id}."))),
+            Resent::NotFound => {
+                (&mut self.failed, Some(format!("{id} is not among the group's newest letters.")))
+            }
             Resent::Failed(error) => (&mut self.failed, Some(error.to_string())),
         };
         *count += 1;
