@@ -45,8 +45,7 @@ impl NodeServices {
         let registry = self.registry.start(node)?;
         let connect = NodeConnect::start(node)?;
         let connect_line = connect.as_ref().map(|connect| format!("Kafka Connect: {}", connect.url));
-        let console =
-            self.console.start(node, registry.for_console, connect.as_ref().map(|it| it.url.as_str()))?;
+        let console = self.console.start(node, registry.for_console, connect.as_ref())?;
         Ok(registry.line.into_iter().chain(connect_line).chain(console).collect())
     }
 }

@@ -2,6 +2,7 @@
 
 mod changes;
 mod internal;
+mod signatures;
 
 use std::sync::{Arc, OnceLock};
 

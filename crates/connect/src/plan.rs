@@ -97,6 +97,12 @@ impl Plan {
         let resolved = plan.internal_rest.as_ref().map(client::resolve_properties).transpose();
         let rest =
             resolved.map_err(|error| error.to_string())?.map(|(properties, _)| properties.into_owned());
+        if rest.as_ref().is_some_and(|rest| rest.contains_key("rest.extension.classes")) {
+            warnings.push(
+                "rest.extension.classes has no effect: MirrorMaker's port takes only signed requests"
+                    .to_owned(),
+            );
+        }
         let listeners = rest.as_ref().map(checked_listeners).transpose()?;
         warnings
             .extend(listeners.iter().flat_map(|it| flows.iter().find_map(|flow| loopback_warning(it, flow))));
@@ -148,20 +154,26 @@ fn checked_listeners(properties: &Properties) -> Result<Listeners, String> {
 }
 
 fn listener_warnings(listeners: &Listeners, logins: &Logins) -> Vec<String> {
-    let open = listeners.all.iter().filter(|it| !it.is_on_loopback());
-    let warning = match logins.are_needed() {
-        false => open.filter(|it| !it.is_admin).find(|it| !listeners.needs_certificate(it)).map(|listener| {
-            format!(
-                "other machines can call {listener} without a login, and so read and write this user's files through \
-                 connectors. Set authentication.method=BASIC or rest.extension.classes: see CONNECT.md"
-            )
-        }),
-        true => open.into_iter().find(|it| !it.has_tls).map(|it| format!("{it} has no TLS, so the network sees passwords")),
-    };
+    let open = || listeners.all.iter().filter(|it| !it.is_on_loopback());
+    let mut warnings = Vec::new();
+    if logins.are_needed() {
+        let plain = open().find(|it| !it.has_tls);
+        warnings.extend(plain.map(|it| format!("{it} has no TLS, so the network sees passwords")));
+    } else {
+        for (is_admin, danger) in
+            [(false, "read and write this user's files"), (true, "change the log levels")]
+        {
+            let found = open().find(|it| it.is_admin == is_admin && !listeners.needs_certificate(it));
+            let advice = "Set authentication.method=BASIC or rest.extension.classes: see CONNECT.md";
+            warnings.extend(found.map(|it| {
+                format!("other machines can call {it} without a login, and so {danger}. {advice}")
+            }));
+        }
+    }
     let is_unused =
         listeners.all.iter().all(|it| !it.has_tls) && listeners.tls.contains_key("ssl.client.auth");
     let unused = is_unused.then(|| "ssl.client.auth has no effect without an https listener".to_owned());
-    warning.into_iter().chain(unused).collect()
+    warnings.into_iter().chain(unused).collect()
 }
 
 /// The workers of a group are probably on several machines if its brokers are on another one.

@@ -1,6 +1,6 @@
 //! A running process of Connect. Its herders share one thread, and each listener has one.
 
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
@@ -19,6 +19,8 @@ const READER: &str = "barnabas-console";
 pub struct Connect {
     url: Option<String>,
     reader_password: Option<String>,
+    /// Lets the thread begin. `None` once it has.
+    gate: Option<mpsc::Sender<()>>,
     stop: watch::Sender<bool>,
     thread: Option<std::thread::JoinHandle<Result<(), String>>>,
     /// Closes when the thread ends.
@@ -28,6 +30,18 @@ pub struct Connect {
 impl Connect {
     /// Binds the listeners and returns. The worker reaches its cluster in the background.
     pub fn start(plan: Plan) -> Result<Connect, String> {
+        let mut connect = Connect::bind(plan)?;
+        connect.begin();
+        Ok(connect)
+    }
+
+    /// Lets a worker of `bind` reach its cluster.
+    pub fn begin(&mut self) {
+        self.gate.take().inspect(|gate| gate.send(()).unwrap_or_default());
+    }
+
+    /// Like `start`, but the worker leaves its cluster alone until `begin`. Its API says meanwhile that it is starting.
+    pub fn bind(plan: Plan) -> Result<Connect, String> {
         let Plan { flows, listeners, logins, headers, is_in_node, set_log_directives, .. } = plan;
         let sockets = listeners.as_ref().map(|listeners| listeners.bind(is_in_node)).transpose()?;
         let advertised = sockets.as_ref().map(|sockets| sockets.advertised.clone());
@@ -53,9 +67,9 @@ impl Connect {
             // When one flow fails, the others stop too.
             async move { run.await.inspect_err(|_| stop.send_modify(|stops| *stops = true)) }
         });
-        let all = join_all(runs);
+        let (all, (gate, opened)) = (join_all(runs), mpsc::channel());
         let run = move || {
-            let outcome = runtime.block_on(all).into_iter().collect();
+            let outcome = opened.recv().map_or(Ok(()), |()| runtime.block_on(all).into_iter().collect());
             runtime.shutdown_background();
             drop::<oneshot::Sender<()>>(end);
             outcome
@@ -63,7 +77,7 @@ impl Connect {
         let thread =
             std::thread::Builder::new().name("connect".to_owned()).spawn(run).map_err(|it| it.to_string())?;
         let url = advertised.map(|listener| listener.to_string());
-        Ok(Connect { url, reader_password, stop, thread: Some(thread), ended })
+        Ok(Connect { url, reader_password, gate: Some(gate), stop, thread: Some(thread), ended })
     }
 
     /// The advertised URL, without a slash at its end. MirrorMaker may have none.
@@ -93,6 +107,7 @@ impl Connect {
     }
 
     fn end(&mut self) -> Result<(), String> {
+        self.gate = None;
         self.stop.send_replace(true);
         self.thread
             .take()

@@ -1,5 +1,5 @@
 //! The Connect worker of a node. Each of the node's `connect.*` keys is a property of a distributed worker, which is a
-//! client of its own node and stops before the node does.
+//! client of its own node. So it begins when the node is ready, and stops before the node does.
 
 use anyhow::{Context, Error, Result, bail, ensure};
 use client::Properties;
@@ -14,12 +14,15 @@ pub const ENABLE: &str = "connect.enable";
 const PREFIX: &str = "connect.";
 /// Either of these turns the worker on too. Other keys do not, because older files may have a stray `connect.timeout.ms`.
 const ENABLING: [&str; 2] = ["listeners", "group.id"];
+const LOGIN_KEYS: [&str; 2] = ["authentication.method", "rest.extension.classes"];
 const DEFAULT_GROUP: &str = "barnabas-connect";
 const JSON: &str = "org.apache.kafka.connect.json.JsonConverter";
 
 /// What the rest of the node learns about its worker.
 pub struct NodeConnect {
     pub url: String,
+    /// `USER:PASSWORD` of a login that may only read, if callers need a login.
+    pub reader_login: Option<String>,
 }
 
 impl NodeConnect {
@@ -35,10 +38,14 @@ impl NodeConnect {
         };
         warnings(&plan).iter().for_each(|warning| warn(warning));
         plan.set_log_directives = Some(server::set_further_directives);
-        let connect = Connect::start(plan).map_err(Error::msg).context("connect.*")?;
+        let mut connect = Connect::bind(plan).map_err(Error::msg).context("connect.*")?;
         let url = connect.url().unwrap_or_default().to_owned();
-        node.at(Stage::Stopping, move |_| drop(connect));
-        Ok(Some(NodeConnect { url }))
+        let reader_login = connect.reader_login();
+        node.at(Stage::Ready, move |node| {
+            connect.begin();
+            node.at(Stage::Stopping, move |_| drop(connect));
+        });
+        Ok(Some(NodeConnect { url, reader_login }))
     }
 }
 
@@ -58,6 +65,9 @@ fn plan(node: &NodeHandle) -> Result<Option<Plan>> {
         .iter()
         .filter_map(|(key, value)| Some((key.strip_prefix(PREFIX)?.to_owned(), value.clone())));
     let mut given: Properties = own.collect();
+    // An empty value, as Kafka's templates have it, must not take the place of a default that protects.
+    let is_of_protection = |key: &str| LOGIN_KEYS.contains(&key) || key.ends_with("security.protocol");
+    given.retain(|key, value| !is_of_protection(key) || value.contains(char::is_alphanumeric));
     let is_enabled = match given.remove("enable") {
         Some(value) => value
             .to_ascii_lowercase()
@@ -87,7 +97,7 @@ fn plan(node: &NodeHandle) -> Result<Option<Plan>> {
 /// The REST API has the TLS and the logins of the node's safest listener, unless the settings name others.
 fn protection(node: &NodeHandle, listener: &Listener, given: &Properties) -> Result<Properties> {
     let mut properties = Properties::new();
-    if !given.contains_key("authentication.method") && !given.contains_key("rest.extension.classes") {
+    if !LOGIN_KEYS.iter().any(|key| given.contains_key(*key)) {
         if services::needs_certificate(node, listener) {
             bail!(
                 "connect.*: listener {} needs a client certificate, so Connect cannot check its callers there. Set \

@@ -14,6 +14,7 @@ use server::node::warn;
 use server::services::NodeHandle;
 
 use super::{FIRST_PORT, Plan, bind, https};
+use crate::connect::NodeConnect;
 use crate::services::{self, check_address, is_loopback, read_properties, setting};
 
 const LISTENER: &str = "barnabas.console.listener";
@@ -40,12 +41,12 @@ impl NodeConsole {
         plan(node, None)?.map_or_else(|| Ok(unused(&node.config)), |plan| plan.check().context(LISTENER))
     }
 
-    /// Returns the line that announces the console. `own_connect` is the URL of the node's Connect.
+    /// Returns the line that announces the console.
     pub fn start(
         &self,
         node: &Arc<NodeHandle>,
         registry: Option<TargetRegistry>,
-        own_connect: Option<&str>,
+        own_connect: Option<&NodeConnect>,
     ) -> Result<Vec<String>> {
         let reserved = self.socket.lock().unwrap_or_else(PoisonError::into_inner).take();
         let mut plan = match plan(node, own_connect) {
@@ -98,7 +99,7 @@ fn unused(config: &StaticConfig) -> Vec<String> {
         .collect()
 }
 
-fn plan(node: &Arc<NodeHandle>, own_connect: Option<&str>) -> Result<Option<Plan>> {
+fn plan(node: &Arc<NodeHandle>, own_connect: Option<&NodeConnect>) -> Result<Option<Plan>> {
     let config = &node.config;
     let Some(address) = setting(config, LISTENER) else { return Ok(None) };
     check_address(address).context(LISTENER)?;
@@ -147,7 +148,7 @@ fn target(
     node: &NodeHandle,
     listener: &Listener,
     address: &str,
-    own_connect: Option<&str>,
+    own_connect: Option<&NodeConnect>,
 ) -> Result<Target> {
     let mut properties = services::caller_properties(node, listener, address);
     if let Some(path) = setting(&node.config, CLIENT_FILE) {
@@ -171,12 +172,15 @@ fn target(
 }
 
 /// Names the Connect of the settings, or else the node's own. The keys of the client file stay as they are.
-fn add_connect(config: &StaticConfig, own_url: Option<&str>, properties: &mut Properties) {
+fn add_connect(config: &StaticConfig, own: Option<&NodeConnect>, properties: &mut Properties) {
     let urls = config.list(CONNECT_URL).join(",");
     if !urls.is_empty() {
         properties.insert("connect.url".to_owned(), urls);
     }
-    let Some(url) = own_url.filter(|_| !properties.contains_key("connect.url")) else { return };
+    let Some(NodeConnect { url, reader_login }) = own.filter(|_| !properties.contains_key("connect.url"))
+    else {
+        return;
+    };
     // A worker that other machines can reach gives their visitors no more through the console.
     let listeners = config.given.get("connect.listeners").map_or("", String::as_str);
     let mut hosts = listeners.split(',').filter_map(|url| Some(url.split_once("://")?.1.rsplit_once(':')?.0));
@@ -185,6 +189,12 @@ fn add_connect(config: &StaticConfig, own_url: Option<&str>, properties: &mut Pr
         ("caller.login".to_owned(), (!properties.contains_key("connect.basic.auth.user.info")).to_string()),
         ("allow.anonymous".to_owned(), hosts.any(|host| matches!(host, "" | "0.0.0.0" | "[::]")).to_string()),
     ];
+    // Only the alerts use this login, because each caller brings another.
+    let callers_log_in = properties.get("security.protocol").is_some_and(|name| name.starts_with("SASL_"))
+        && !properties.contains_key("sasl.jaas.config");
+    own.extend(
+        reader_login.clone().filter(|_| callers_log_in).map(|it| ("basic.auth.user.info".to_owned(), it)),
+    );
     if url.starts_with("https:") && !properties.keys().any(|key| key.starts_with("connect.ssl.")) {
         own.extend(properties.clone().into_iter().filter(|(key, _)| key.starts_with("ssl.")));
     }

@@ -101,3 +101,18 @@ fn a_mistake_ends_the_command_with_its_reason() {
         user.expect(code, &format!("barnabas connect-{line}"), part);
     }
 }
+
+#[test]
+fn an_empty_key_leaves_the_login_of_a_secured_node_on() {
+    let user = User::new();
+    user.run(0, "barnabas secure --host localhost --folder s");
+    let check = "barnabas check-config s/node-1.properties --override connect.listeners=http://0.0.0.0:1 --override connect.";
+    for key in ["rest.extension.classes=", "rest.extension.classes=,", "authentication.method="] {
+        user.expect(
+            0,
+            &format!("{check}{key}"),
+            "http://0.0.0.0:1 has no TLS, so the network sees passwords",
+        );
+    }
+    user.expect(0, &format!("{check}authentication.method=NONE"), "http://0.0.0.0:1 without a login");
+}

@@ -2,10 +2,11 @@
 //! comes back stands for the stored secret.
 
 use client::Properties;
-use connect_cluster::{Error, Herder, SIGNATURE_ALGORITHM_HEADER, SIGNATURE_HEADER, Signature, TargetState};
+use connect_cluster::{Error, Herder, Signature, TargetState};
 use serde_json::{Map, Value, json};
 
 use super::call::{Call, Outcome, answer};
+use super::peers::signature_of;
 use super::routes::Action;
 use super::{Api, bodies};
 
@@ -33,6 +34,7 @@ async fn expanded(herder: &Herder, name: &str, expansions: &[String]) -> Result<
     }
     if expansions.iter().any(|it| it == "status") {
         parts["status"] = json!(herder.connector_status(name).await?);
+        mask_traces(herder, name, &mut parts["status"]).await?;
     }
     Ok(parts)
 }
@@ -124,9 +126,39 @@ impl Change<'_> {
 }
 
 pub async fn act(api: &Api, herder: &Herder, call: &Call, name: &str, action: Action) -> Outcome {
-    match act_here(api, herder, call, name, action).await {
-        Err(Error::Forward(Some(url))) => api.peers.forward(call, &url, call.body.clone()).await,
-        outcome => outcome,
+    let mut answer = match act_here(api, herder, call, name, action).await {
+        Err(Error::Forward(Some(url))) => api.peers.forward(call, &url, call.body.clone()).await?,
+        outcome => outcome?,
+    };
+    if matches!(action, Action::Status | Action::TaskStatus(_) | Action::Restart) {
+        mask_traces(herder, name, &mut answer.body).await?;
+    }
+    Ok(answer)
+}
+
+/// Masks the connector's secrets in the traces of a status, because a worker on the JVM does not.
+async fn mask_traces(herder: &Herder, name: &str, status: &mut Value) -> Result<(), Error> {
+    let mut found = Vec::new();
+    traces(status, &mut found);
+    if found.is_empty() {
+        return Ok(());
+    }
+    let config = stored_config(herder, name).await?;
+    for (key, mask) in herder.worker().masked(&config, &config) {
+        if let Some(secret) = config.get(&key).filter(|secret| !secret.is_empty() && **secret != mask) {
+            found.iter_mut().for_each(|trace| **trace = trace.replace(secret, &mask));
+        }
+    }
+    Ok(())
+}
+
+fn traces<'a>(status: &'a mut Value, found: &mut Vec<&'a mut String>) {
+    for (key, value) in status.as_object_mut().into_iter().flatten() {
+        match value {
+            Value::String(text) => found.extend((key == "trace").then_some(text)),
+            Value::Array(tasks) => tasks.iter_mut().for_each(|task| traces(task, found)),
+            connector => traces(connector, found),
+        }
     }
 }
 
@@ -185,13 +217,10 @@ async fn topics(herder: &Herder, name: &str, resets: bool) -> Outcome {
 
 /// Where callers need a login, a request of a worker always needs a signature.
 fn signature(api: &Api, call: &Call) -> Result<Option<Signature>, Error> {
-    match call.header(SIGNATURE_ALGORITHM_HEADER).zip(call.header(SIGNATURE_HEADER)) {
+    match signature_of(&call.head.headers) {
         None if api.logins.are_needed() => {
             Err(Error::new(400, "Internal request missing required signature"))
         }
-        found => Ok(found.map(|(algorithm, value)| Signature {
-            algorithm: algorithm.to_owned(),
-            value: value.to_owned(),
-        })),
+        found => Ok(found),
     }
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Display, Write};
 use std::time::Duration;
 
+use axum::http::request::Parts;
 use client::AclOperation;
 use connect_cluster::{ConnectorStatus, Error, Health, Herder, State};
 use connect_worker::TaskMetrics;
@@ -12,6 +13,7 @@ use serde_json::{Value, json};
 
 use super::Api;
 use super::call::{Call, Outcome, answer, escape};
+use super::peers::{signature_of, signed_text};
 
 /// How long another worker may take to answer.
 const PEER_TIME: Duration = Duration::from_secs(2);
@@ -45,16 +47,18 @@ async fn statuses(herder: &Herder, only: Option<&String>) -> Result<Vec<Connecto
 /// `?connector=NAME` selects one connector. `?forward=false` leaves the other workers out.
 pub async fn of_tasks(api: &Api, herder: &Herder, call: &Call) -> Outcome {
     let only = call.parameter("connector");
-    let (mut tasks, mut unreachable) = (own_tasks(api, herder, call, only.as_ref()).await, Vec::new());
+    let (mut tasks, mut unreachable) = (own_tasks(api, herder, only.as_ref()), Vec::new());
     if call.flag("forward") != Some(false) {
         let statuses = statuses(herder, only.as_ref()).await?;
         let assigned =
             statuses.iter().flat_map(|it| &it.tasks).filter(|task| task.state != State::Unassigned);
-        let others: BTreeSet<&str> =
-            assigned.map(|task| &*task.worker_id).filter(|id| *id != api.worker_id()).collect();
+        let others: BTreeSet<&str> = assigned
+            .map(|task| &*task.worker_id)
+            .filter(|id| *id != api.worker_id() && !id.contains('/'))
+            .collect();
         let query = only.map(|name| format!("&connector={}", escape(&name))).unwrap_or_default();
         let path = format!("/barnabas/metrics?forward=false{query}");
-        let answers = join_all(others.iter().map(|id| api.peers.get(call, id, &path, PEER_TIME))).await;
+        let answers = join_all(others.iter().map(|id| api.peers.get(herder, id, &path, PEER_TIME))).await;
         for (id, answer) in others.iter().zip(answers) {
             match answer {
                 Ok(answer) => tasks.extend(answer.body["tasks"].as_array().into_iter().flatten().cloned()),
@@ -62,21 +66,29 @@ pub async fn of_tasks(api: &Api, herder: &Herder, call: &Call) -> Outcome {
             }
         }
     }
+    let mut failures: Vec<_> =
+        tasks.iter_mut().filter_map(|task| task.get_mut("last_failure")?.as_object_mut()).collect();
+    // A caller that may change connectors can copy any topic anyway.
+    if !failures.is_empty()
+        && !is_from_worker(api, herder, &call.head)
+        && api.logins.check(&call.head.headers, AclOperation::Alter).await.is_err()
+    {
+        failures
+            .iter_mut()
+            .for_each(|failure| failure.extend(["key", "value"].map(|it| (it.to_owned(), Value::Null))));
+    }
     answer(200, json!({"tasks": tasks, "unreachable": unreachable}))
 }
 
-async fn own_tasks(api: &Api, herder: &Herder, call: &Call, only: Option<&String>) -> Vec<Value> {
+/// Whether another worker of the group has signed this request for the numbers of tasks.
+pub fn is_from_worker(api: &Api, herder: &Herder, head: &Parts) -> bool {
+    let text = signed_text(&api.worker_id(), head.uri.path_and_query().map_or("", |it| it.as_str()));
+    signature_of(&head.headers).is_some_and(|signature| herder.is_signed(&text, &signature))
+}
+
+fn own_tasks(api: &Api, herder: &Herder, only: Option<&String>) -> Vec<Value> {
     let mut tasks = herder.worker().metrics();
     tasks.retain(|task| only.is_none_or(|only| *only == task.connector));
-    let has_data =
-        tasks.iter().flat_map(|task| &task.last_failure).any(|it| it.key.is_some() || it.value.is_some());
-    // A caller that may change connectors can copy any topic anyway.
-    if has_data && api.logins.check(&call.head.headers, AclOperation::Alter).await.is_err() {
-        tasks
-            .iter_mut()
-            .flat_map(|task| &mut task.last_failure)
-            .for_each(|it| (it.key, it.value) = (None, None));
-    }
     let with_worker = |task: &TaskMetrics| {
         let mut json = json!(task);
         json["worker_id"] = json!(api.worker_id());

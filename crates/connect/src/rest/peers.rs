@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use axum::body::{Body, Bytes};
-use axum::http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
-use axum::http::{HeaderMap, HeaderValue, Method, Request};
+use axum::http::header::{ACCEPT, CONTENT_TYPE};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Request};
 use client::Properties;
-use connect_cluster::{Error, InternalRequest, SIGNATURE_ALGORITHM_HEADER, SIGNATURE_HEADER};
+use connect_cluster::{
+    Error, Herder, InternalRequest, SIGNATURE_ALGORITHM_HEADER, SIGNATURE_HEADER, Signature,
+};
 use serde_json::Value;
 
 use super::call::{Answer, Call, Outcome};
@@ -15,6 +17,23 @@ use crate::settings::Listener;
 
 /// The headers of a caller that the other worker gets.
 const PASSED_ON: [&str; 3] = ["authorization", SIGNATURE_HEADER, SIGNATURE_ALGORITHM_HEADER];
+
+/// What the signature of `Peers::get` covers. It names the worker, so no other worker accepts it.
+pub fn signed_text(worker_id: &str, path: &str) -> String {
+    format!("GET {worker_id}{path}")
+}
+
+pub fn signature_of(headers: &HeaderMap) -> Option<Signature> {
+    let text = |name: &str| Some(headers.get(name)?.to_str().ok()?.to_owned());
+    Some(Signature { algorithm: text(SIGNATURE_ALGORITHM_HEADER)?, value: text(SIGNATURE_HEADER)? })
+}
+
+fn signature_headers(signature: Option<&Signature>) -> HeaderMap {
+    let pairs = signature
+        .into_iter()
+        .flat_map(|it| [(SIGNATURE_HEADER, &it.value), (SIGNATURE_ALGORITHM_HEADER, &it.algorithm)]);
+    pairs.filter_map(|(name, value)| Some((name.parse::<HeaderName>().ok()?, value.parse().ok()?))).collect()
+}
 
 /// How this worker reaches the others.
 pub struct Peers {
@@ -56,11 +75,11 @@ impl Peers {
         self.send(call.head.method.clone(), &target, headers, body, REQUEST_TIME).await
     }
 
-    /// Asks the worker with this id, with the login of the caller.
-    pub async fn get(&self, call: &Call, worker_id: &str, path: &str, limit: Duration) -> Outcome {
-        let login = call.head.headers.get(AUTHORIZATION).map(|login| (AUTHORIZATION, login.clone()));
+    /// Asks the worker with this id. Ids come from the status topic, so the worker gets a signature and no caller's login.
+    pub async fn get(&self, herder: &Herder, worker_id: &str, path: &str, limit: Duration) -> Outcome {
+        let headers = signature_headers(herder.sign(&signed_text(worker_id, path)).as_ref());
         let url = format!("{}://{worker_id}{path}", if self.has_tls() { "https" } else { "http" });
-        self.send(Method::GET, &url, login.into_iter().collect(), Bytes::new(), limit).await
+        self.send(Method::GET, &url, headers, Bytes::new(), limit).await
     }
 
     pub async fn send_internal(&self, request: InternalRequest, prefix: &str) -> Result<(), Error> {
@@ -70,14 +89,7 @@ impl Peers {
                 "Several nodes of MirrorMaker need dedicated.mode.enable.internal.rest=true",
             ));
         }
-        let mut headers = HeaderMap::new();
-        let signed = request
-            .signature
-            .iter()
-            .flat_map(|it| [(SIGNATURE_HEADER, &it.value), (SIGNATURE_ALGORITHM_HEADER, &it.algorithm)]);
-        headers.extend(signed.filter_map(|(name, value)| {
-            Some((name.parse::<axum::http::HeaderName>().ok()?, value.parse().ok()?))
-        }));
+        let headers = signature_headers(request.signature.as_ref());
         let url = format!("{}/{prefix}{}", request.worker_url.trim_end_matches('/'), request.path);
         let method = request.method.parse().unwrap_or(Method::POST);
         self.send(method, &url, headers, request.body.into(), REQUEST_TIME).await.map(drop)

@@ -116,7 +116,8 @@ impl Port {
         let segments = segments(head.uri.path());
         let path: Vec<&str> = segments.iter().map(String::as_str).collect();
         let (herder, route) = self.route(head, &path)?;
-        if !route.is_internal() {
+        let is_signed = route == Route::TaskMetrics && metrics::is_from_worker(&self.api, &herder, head);
+        if !route.is_internal() && !is_signed {
             self.check_login(head).await?;
         }
         let body = gateway::read_body(body, BODY_BYTES_MAX).await;

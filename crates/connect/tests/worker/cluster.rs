@@ -25,7 +25,8 @@ fn a_follower_passes_requests_on_and_no_answer_has_a_secret() {
     follower.wait_for("GET /metrics", "\nbarnabas_connect_worker_leader 0\n", 1);
 
     let secret = "consumer.override.ssl.key.password";
-    let config = json!({"connector.class": "FileStreamSink", "file": folder.path().join("out"), "topics": "t", "tasks.max": 2, secret: "canary"});
+    let config = json!({"connector.class": "FileStreamSink", "file": folder.path().join("out"), "topics": "t", "tasks.max": 2,
+        "consumer.override.security.protocol": "PLAINTEXT", secret: "canary"});
     let created =
         follower.expect(201, &format!("POST /connectors {}", json!({"name": "a/b", "config": config})));
     assert_eq!(created.json["config"][secret], "[hidden]");
@@ -36,7 +37,9 @@ fn a_follower_passes_requests_on_and_no_answer_has_a_secret() {
     }
     let masked = &created.json["config"];
     for (status, request) in [
-        (200, format!("PUT {path}/config {masked}")),
+        (204, format!("POST {path}/tasks/0/restart")),
+        (204, format!("POST {path}/tasks/1/restart")),
+        (200, format!("PUT {path}/config {}", masked.to_string().replace("\"t\"", "\"u\""))),
         (200, format!("PATCH {path}/config {masked}")),
         (200, format!("PUT /connector-plugins/FileStreamSink/config/validate {masked}")),
         (400, format!("PATCH {path}/config {}", json!({"connector.class": null}))),
@@ -45,8 +48,6 @@ fn a_follower_passes_requests_on_and_no_answer_has_a_secret() {
         (200, format!("GET {path}/config")),
         (200, format!("GET {path}/tasks")),
         (200, "GET /connectors?expand=info&expand=status".to_owned()),
-        (204, format!("POST {path}/tasks/0/restart")),
-        (204, format!("POST {path}/tasks/1/restart")),
     ] {
         assert!(!follower.expect(status, &request).text.contains("canary"), "{request}");
     }

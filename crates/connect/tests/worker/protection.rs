@@ -25,6 +25,7 @@ fn the_cluster_checks_callers_and_their_rights() {
     for (status, request) in [
         (401, format!("GET /connectors {}", login("admin:wrong"))),
         (401, "GET /metrics".to_owned()),
+        (401, "GET /barnabas/metrics X-Connect-Authorization:AAAA X-Connect-Request-Signature-Algorithm:HmacSHA256".to_owned()),
         (403, format!("GET /connectors {ann}")),
         (200, format!("GET /connectors {admin}")),
         (200, format!("GET /connectors {reader}")),
@@ -36,6 +37,14 @@ fn the_cluster_checks_callers_and_their_rights() {
     ] {
         worker.expect(status, &request);
     }
+
+    // A worker gathers the numbers of another with a signature. It would get 401 with the login of the reader.
+    let other = Worker::distributed(properties(node.properties(), "authentication.method=BASIC"));
+    other.wait_for(&format!("GET /health {admin}"), "\"healthy\"", 1);
+    let failing = r#"{"connector.class":"FileStreamSink","topics":"t","tasks.max":2,"file":"no/canary","a.password":"canary"}"#;
+    other.expect(201, &format!("PUT /connectors/a/config {admin} {failing}"));
+    worker.wait_for(&format!("GET /barnabas/metrics {reader}"), r#""task":"#, 2);
+    worker.wait_for(&format!("GET /connectors/a/status {reader}"), "no/[hidden]", 2);
 }
 
 #[test]

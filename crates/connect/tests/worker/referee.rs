@@ -62,12 +62,22 @@ fn reduced(json: &Value) -> Value {
                 if it["errors"] == json!([]) { it["value"].clone() } else { it["errors"].clone() }
             };
             let values = configs.iter().map(|config| &config["value"]).filter(|value| !value.is_null());
-            (key.clone(), values.map(|it| (it["name"].as_str().unwrap().to_owned(), outcome(it))).collect())
+            (
+                key.clone(),
+                values.map(|it| (it["name"].as_str().unwrap().to_owned(), reduced(&outcome(it)))).collect(),
+            )
         }
         _ => (key.clone(), reduced(value)),
     };
     match json {
+        // Kafka lists names in the order of a hash table.
+        Value::Array(names) if names.iter().all(Value::is_string) => {
+            let mut names: Vec<Value> = names.iter().map(reduced).collect();
+            names.sort_by_key(Value::to_string);
+            names.into()
+        }
         Value::Array(items) => items.iter().map(reduced).collect(),
+        Value::String(text) => text.split("Invalid regex:").next().into(),
         Value::Object(object) => {
             object.iter().filter(|(key, _)| *key != "documentation").map(entry).collect()
         }

@@ -49,8 +49,7 @@ pub fn properties(login: Properties, lines: &str) -> Properties {
 
 #[track_caller]
 pub fn wait_until(mut holds: impl FnMut() -> Result<(), String>) {
-    let end =
-        Instant::now() + Duration::from_secs(std::env::var("WAIT").map_or(120, |it| it.parse().unwrap()));
+    let end = Instant::now() + Duration::from_secs(120);
     while let Err(reason) = holds() {
         assert!(Instant::now() < end, "{reason}");
         std::thread::sleep(Duration::from_millis(10));
@@ -63,6 +62,7 @@ impl Worker {
     }
 
     pub fn start(options: Options) -> Worker {
+        let _ = tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_test_writer().try_init();
         Worker { connect: Connect::start(Plan::worker(options).unwrap()).unwrap(), tls: Properties::new() }
     }
 

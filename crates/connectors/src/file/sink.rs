@@ -6,8 +6,8 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use connect_api::{
-    Config, ConfigDef, Error, KAFKA_VERSION, Key, Result, SinkConnector, SinkContext, SinkRecord, SinkTask,
-    Value,
+    Config, ConfigDef, Error, KAFKA_VERSION, Key, Result, SinkConnector, SinkContext, SinkOffsetChanges,
+    SinkRecord, SinkTask, Value,
 };
 
 use super::file_name;
@@ -25,6 +25,10 @@ impl SinkConnector for FileSink {
     fn config_def() -> ConfigDef {
         let doc = "The file to append to. Without it, the lines go to standard output.";
         ConfigDef::new().key(Key::string("file").optional().high().doc(doc))
+    }
+
+    async fn alter_offsets(_: &Config, _: &SinkOffsetChanges) -> Result<bool> {
+        Ok(true)
     }
 }
 
