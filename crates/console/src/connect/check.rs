@@ -109,8 +109,9 @@ pub async fn check_config(
     let checked = connect.call(Method::PUT, &path, Some(&json!(config))).await;
     let mut checked: CheckedConfig = checked.map_err(|error| secrets.hide_in_error(error))?;
     for verdict in checked.configs.iter_mut().filter_map(|key| key.verdict.as_mut()) {
-        verdict.recommended_values.retain(Option::is_some);
-        verdict.errors = verdict.errors.iter().flatten().map(|it| Some(secrets.hide_in_text(it))).collect();
+        for texts in [&mut verdict.errors, &mut verdict.recommended_values] {
+            *texts = texts.iter().flatten().map(|it| Some(secrets.hide_in_text(it))).collect();
+        }
     }
     Ok(Json(checked))
 }

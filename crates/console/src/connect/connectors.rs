@@ -113,6 +113,12 @@ impl Connector {
         Secrets::of(access, connect, &config.collect::<Config>()).await
     }
 
+    /// There are no figures while those of a running task are missing, because a sum of the others would mislead.
+    fn complete<'a>(&self, figures: &'a [Figures]) -> &'a [Figures] {
+        let mut running = self.status.tasks.iter().filter(|task| task.state == "RUNNING");
+        if running.all(|task| figures.iter().any(|it| it.task == task.id)) { figures } else { &[] }
+    }
+
     /// Without `secrets`, no trace is shown.
     fn row(
         &self,
@@ -121,6 +127,7 @@ impl Connector {
         lags: &GroupLags,
         secrets: Option<&Secrets>,
     ) -> ConnectorRow {
+        let figures = self.complete(figures);
         let trace = secrets.zip(self.status.first_trace()).map(|(secrets, it)| secrets.hide_in_text(it));
         ConnectorRow {
             name: name.to_owned(),
@@ -270,7 +277,11 @@ pub async fn connector_detail(
         group: connector.group(&path.connector),
         dead_letter_topic: connector.value("errors.deadletterqueue.topic.name").map(str::to_owned),
         has_context_headers: has_headers.is_some_and(|text| text.eq_ignore_ascii_case("true")),
-        dead_letters: figures.iter().map(|task| task.dead_letters).reduce(u64::saturating_add),
+        dead_letters: connector
+            .complete(figures)
+            .iter()
+            .map(|task| task.dead_letters)
+            .reduce(u64::saturating_add),
         topics,
         failed: reading.tasks().filter(|task| task.trace.is_some()).collect(),
         failed_records: if for_content.is_ok() { reading.failed_records() } else { Vec::new() },

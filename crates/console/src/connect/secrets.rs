@@ -20,7 +20,7 @@ const CLASSES_MAX: usize = 1000;
 /// Converters, transforms and clients have secrets too, and many plugins declare theirs as strings.
 static SECRET_KEY: LazyLock<Regex> = LazyLock::new(|| {
     expression(
-        "password|passwd|passphrase|secret|credentials?$|token$|jaas.config|user.info|authorization$|pwd$\
+        "password|passwd|passphrase|secret|credentials?$|token$|jaas.config|user.info|authorization$|pwd$|[._]pass$\
          |(api|access|account|private|keystore|license).?key$|keyfile$|connection.?string",
     )
 });
@@ -29,6 +29,10 @@ static SECRET_PART: LazyLock<Regex> = LazyLock::new(|| {
     expression(
         r#"(?:://[^/:@ ]*:([^@ ]+)@|(?:(?:password|pwd|secret|token|api.?key)"? *[=:]|bearer |basic ) *"?([^&;" ]+))"#,
     )
+});
+/// The keys that say where a connector sends its secrets.
+static DESTINATION_KEY: LazyLock<Regex> = LazyLock::new(|| {
+    expression(r"^connector\.class$|host|(^|[._])(ur[il]s?|servers?|endpoints?|address(es)?|port)$")
 });
 /// Such as `${file:/run/secrets:db}`. It only says where a secret is.
 static VARIABLE: LazyLock<Regex> = LazyLock::new(|| expression(r"^\$\{[^{}:]+:[^{}]*\}$"));
@@ -111,13 +115,21 @@ impl Secrets {
 }
 
 /// Replaces each `HIDDEN` by the stored value. Barnabas' workers return `HIDDEN` too, and then do the same themselves.
+/// A stored secret goes to no other plugin and no other address.
 pub fn restore(config: &mut Config, stored: &Config) -> Result<(), ApiError> {
+    let Some(hidden) = config.iter().find(|(_, value)| *value == HIDDEN).map(|(key, _)| key.clone()) else {
+        return Ok(());
+    };
     for (key, value) in config.iter_mut().filter(|(_, value)| *value == HIDDEN) {
         let missing =
             || ApiError::bad_request(format!("{key} is {HIDDEN}, but no value is stored for it. Enter it."));
         value.clone_from(stored.get(key).ok_or_else(missing)?);
     }
-    Ok(())
+    let is_moved = |key: &&String| config.get(*key) != stored.get(*key) && DESTINATION_KEY.is_match(key);
+    match config.keys().chain(stored.keys()).find(is_moved) {
+        Some(key) => Err(ApiError::bad_request(format!("{key} has changed, so enter {hidden} again."))),
+        None => Ok(()),
+    }
 }
 
 #[cfg(test)]
@@ -131,6 +143,7 @@ mod tests {
         let passwords = BTreeSet::from(["pin".to_owned()]);
         for (key, value, is_hidden) in [
             ("pin", "hunter2", true),
+            ("mqtt.pass", "hunter2", true),
             ("connection.PASSWORD", "hunter2", true),
             ("aws.secret.access.key", "hunter2", true),
             ("value.converter.basic.auth.user.info", "hunter2", true),

@@ -2,7 +2,7 @@
 //!
 //! With `REST_TEST_BOOTSTRAP=127.0.0.1:PORT` it runs against that cluster, which may be Apache Kafka. The cluster must be
 //! new, have one broker with the id 1 and `auto.create.topics.enable=false`, and the logins of `TestNode::secured`.
-//! Its internal topics must do with one replica.
+//! Its internal topics must do with one replica, and `log.initial.task.delay.ms` must keep retention from a record of 2025.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};

@@ -105,6 +105,9 @@ fn secrets_stay_hidden_and_keep_their_values() {
     let sent = json!(["PUT", "/connectors/a%2Fb/config", "Basic Y29uc29sZTp4", {"pin": "hunter2"}]);
     check(changes.lock().unwrap().last().unwrap(), sent);
 
+    let moved =
+        json!({"config": {"connector.class": "x.Db", "pin": "[hidden]", "db.url": "y"}, "connector": "a/b"});
+    site.refuses("POST", "/connector-plugins/check", moved, 400, "db.url has changed, so enter pin again");
     site.refuses("POST", "/connectors", json!({"name": "copy", "config": config}), 400, "pin is [hidden]");
     let new = json!({"name": "c", "config": {"connector.class": "x.Db", "pin": "hunter2"}});
     site.refuses("POST", "/connectors", new, 400, "[hidden] is too short");
