@@ -18,8 +18,8 @@ use crate::{daemon, log_file};
     after_help = "The REST API is on 127.0.0.1:8083, unless the file sets listeners. BARNABAS_LOG=info logs more.
 
 Examples:
-  barnabas connect-standalone config/connect-standalone.properties config/connect-file-source.properties
-  barnabas connect-standalone worker.properties sink.json --override bootstrap.servers=kafka-1:9092"
+  barnabas connect-standalone worker.properties source.properties sink.json
+  barnabas connect-standalone worker.properties --override bootstrap.servers=kafka-1:9092"
 )]
 pub struct Standalone {
     /// The worker's properties, as for Kafka
@@ -38,7 +38,7 @@ pub struct Standalone {
 
 Examples:
   barnabas connect-distributed config/connect-distributed.properties
-  barnabas connect-distributed config/connect-distributed.properties --override listeners=http://127.0.0.1:8084"
+  barnabas connect-distributed worker.properties --override listeners=http://127.0.0.1:8084"
 )]
 pub struct Distributed {
     /// The worker's properties, as for Kafka
