@@ -55,6 +55,10 @@ impl ConnectReferee {
         test.args(["test", "--package", "connect", "--test", "worker", "referee::"]).current_dir(root());
         test.env("CONNECT_TEST_TABLE", &table).env("CONNECT_TEST_BOOTSTRAP", kafka.settings.bootstrap());
         ensure!(test.status()?.success(), "our worker does not answer as Kafka's does");
+        let mut test = Command::new(cargo_program());
+        test.args(["test", "--package", "connect-worker", "--test", "worker"]).current_dir(root());
+        test.env("CONNECT_TEST_BOOTSTRAP", kafka.settings.bootstrap());
+        ensure!(test.status()?.success(), "tasks fail on Apache Kafka");
         drive_with_client(&python, &kafka, &folder)?;
         println!(
             "connect-referee: on Apache Kafka, our worker answers as Kafka's does, and kafka-connect-py drives it"

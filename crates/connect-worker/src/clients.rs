@@ -69,9 +69,17 @@ pub fn with_prefix(properties: &Properties, prefix: &str) -> Properties {
     found.map(|(name, value)| (name.to_owned(), value.clone())).collect()
 }
 
-/// The overrides of a connector for one kind of client.
+/// The overrides of a connector for one kind of client. With `config.providers`, the client would read files itself.
 pub fn overrides(connector: &Properties, kind: ClientKind) -> Properties {
-    with_prefix(connector, &format!("{}override.", prefix(kind)))
+    let mut overrides = with_prefix(connector, &format!("{}override.", prefix(kind)));
+    overrides.retain(|name, _| !name.starts_with("config.providers"));
+    overrides
+}
+
+/// Whether a setting says where a client connects to, and so where its login goes.
+pub fn is_address(name: &str) -> bool {
+    let last = name.rsplit('.').next().unwrap_or(name);
+    ["servers", "controllers", "url", "urls", "uri", "host", "hosts", "hostname", "endpoint"].contains(&last)
 }
 
 /// The properties of one client of a connector.
@@ -90,6 +98,13 @@ pub fn of_connector(
     properties.retain(|name, _| kind == ClientKind::Admin || name == "bootstrap.servers");
     properties.insert("client.id".to_owned(), client_id.to_owned());
     properties.extend(with_prefix(&settings.properties, prefix(kind)));
+    // The worker's logins never go to an address that a connector has chosen.
+    if overrides.iter().any(|(name, value)| is_address(name) && properties.get(name) != Some(value)) {
+        let is_login = |name: &str| {
+            name.starts_with("ssl.key") || (name.starts_with("sasl.") && name != "sasl.mechanism")
+        };
+        properties.retain(|name, _| !is_login(name));
+    }
     properties.extend(overrides);
     properties.retain(|name, _| !name.starts_with("config.providers") && name != "listeners");
     Ok(properties)
@@ -165,5 +180,37 @@ pub async fn with_retries<T, F: Future<Output = Result<T, client::Error>>>(
         }
         tokio::time::sleep(cluster.config().backoff(tries)).await;
         tries = tries.saturating_add(1);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Mode;
+    use crate::testing::properties;
+
+    #[test]
+    fn the_login_of_the_worker_stays_with_its_brokers() {
+        let worker = properties(
+            "bootstrap.servers=ours:1\nkey.converter=K\nvalue.converter=V\noffset.storage.file.filename=o
+             security.protocol=SASL_PLAINTEXT\nsasl.jaas.config=top
+             producer.security.protocol=SASL_PLAINTEXT\nproducer.sasl.jaas.config=prefixed",
+        );
+        let settings = WorkerSettings::read(&worker, Mode::Standalone, &|_| false).unwrap();
+        for (kind, connector, login) in [
+            (ClientKind::Admin, "admin.override.bootstrap.servers=ours:1", Some("top")),
+            (ClientKind::Admin, "admin.override.bootstrap.servers=other:1", None),
+            (ClientKind::Producer, "producer.override.config.providers=file", Some("prefixed")),
+            (
+                ClientKind::Producer,
+                "producer.override.sasl.oauthbearer.token.endpoint.url=http://other",
+                None,
+            ),
+            (ClientKind::Consumer, "", None),
+        ] {
+            let found = of_connector(&settings, &properties(connector), kind, "").unwrap();
+            assert_eq!(found.get("sasl.jaas.config").map(String::as_str), login, "{connector}");
+            assert!(!overrides(&properties(connector), kind).contains_key("config.providers"));
+        }
     }
 }

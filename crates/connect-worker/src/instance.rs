@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -55,6 +56,8 @@ pub struct Instance {
     /// True once the thread has ended or is abandoned, and `Unassigned` is reported.
     pub is_released: watch::Sender<bool>,
     pub meter: Meter,
+    /// Set by a task whose restart would write the same records again and fail again.
+    pub forbids_restart: AtomicBool,
     graceful_timeout: Duration,
     version: Option<String>,
     /// None after the last event.
@@ -84,6 +87,7 @@ impl Instance {
             has_ended: watch::Sender::new(false),
             is_released: watch::Sender::new(false),
             meter: Meter::new(totals),
+            forbids_restart: AtomicBool::new(false),
             graceful_timeout,
             version: plugin.map(|plugin| plugin.version.to_owned()),
             events: Mutex::new(Some(events)),
@@ -111,6 +115,11 @@ impl Instance {
 
     pub async fn released(&self) {
         let _ = self.is_released.subscribe().wait_for(|is_released| *is_released).await;
+    }
+
+    /// Runs `work`, unless a stop comes first.
+    pub async fn until_stop<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        self.within_grace(0, work).await
     }
 
     /// Runs `work`. After a stop it may go on until this share of `task.shutdown.graceful.timeout.ms` has passed.

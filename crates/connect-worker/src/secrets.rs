@@ -121,6 +121,11 @@ impl Secrets {
         other.0.iter().for_each(|(secret, replacement)| self.add(secret, replacement));
     }
 
+    /// `keep` gets each secret and its replacement.
+    pub fn retain(&mut self, keep: impl Fn(&str, &str) -> bool) {
+        self.0.retain(|(secret, replacement)| keep(secret, replacement));
+    }
+
     /// Replaces each secret in the text.
     pub fn scrub(&self, text: &str) -> String {
         let mut clean = String::with_capacity(text.len());

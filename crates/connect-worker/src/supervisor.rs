@@ -5,6 +5,7 @@
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
@@ -40,9 +41,14 @@ pub fn start(
         own.has_ended.send_replace(true);
     });
     if let Err(error) = started {
-        fail(instance, &error.into());
-        instance.has_ended.send_replace(true);
+        refuse(instance, error);
     }
+}
+
+/// Fails an instance that gets no thread.
+pub fn refuse(instance: &Instance, error: Error) {
+    fail(instance, &error.into());
+    instance.has_ended.send_replace(true);
 }
 
 fn supervise(
@@ -68,6 +74,7 @@ fn supervise(
         if instance.is_stopping() {
             return instance.warn(format_args!("The stop has failed: {error}"));
         }
+        let delays = delays.filter(|_| !instance.forbids_restart.load(Ordering::Relaxed));
         delay = delays.map(|delays| delays.next(delay, started.elapsed()));
         let due = delay.map(|delay| now_ms().saturating_add(delay.as_millis() as i64));
         instance.meter.update(|totals| totals.next_restart_ms = due);

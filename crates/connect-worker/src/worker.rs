@@ -102,6 +102,18 @@ impl Worker {
         target: TargetState,
     ) {
         let (instance, predecessor) = self.add(Subject::Task(id.clone()), connector_config, target, None);
+        let limit = self.settings().tasks_max;
+        if self
+            .active()
+            .filter(|one| matches!(one.subject, Subject::Task(_)) && !*one.has_ended.borrow())
+            .count()
+            > limit
+        {
+            let text = format!(
+                "This worker already runs {limit} tasks. Lower tasks.max, add workers or raise worker.tasks.max. Then restart the task."
+            );
+            return supervisor::refuse(&instance, Error::Failed(text));
+        }
         let (shared, id) = (Arc::clone(&self.shared), id.clone());
         let (connector_config, task_config) = (connector_config.clone(), task_config.clone());
         supervisor::start(&instance, predecessor, self.settings().restart_delays, async move |instance| {
@@ -302,7 +314,7 @@ impl Worker {
 
     async fn with_config<T: Send + 'static>(
         &self,
-        action: &str,
+        action: &'static str,
         name: &str,
         raw: &Properties,
         work: impl AsyncFnOnce(&config::ConnectorConfig) -> Result<T, Error> + Send + 'static,

@@ -11,7 +11,7 @@ use crate::pipeline::{self, converter_kind};
 use crate::worker::Shared;
 
 /// Each task has a thread, and its config is written to the config topic.
-const TASKS_MAX: i64 = 10_000;
+pub const TASKS_MAX: i64 = 10_000;
 /// The most transforms, predicates or groups of topics in one config.
 pub const ALIASES_MAX: usize = 200;
 const VERSION_DOC: &str = "Has no effect: one version of each plugin is built in.";

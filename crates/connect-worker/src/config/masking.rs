@@ -3,27 +3,13 @@
 use client::Properties;
 use connect_api::{ConfigType, Key, Plugins};
 
+use crate::clients::is_address;
 use crate::pipeline::{CONVERTER_KEYS, converter_kind};
 use crate::secrets::{HIDDEN, pieces};
 
-/// The ends of the names of secrets, for keys of clients and of plugins that are not built in.
-const SECRET_ENDINGS: [&str; 15] = [
-    "password",
-    "passwd",
-    ".pass",
-    "pwd",
-    "passphrase",
-    "secret",
-    "token",
-    "credentials",
-    "jaas.config",
-    "user.info",
-    "keystore.key",
-    "private.key",
-    "secret.key",
-    "access.key",
-    "api.key",
-];
+/// The ends of the names of secrets, without separators, for keys of clients and of plugins that are not built in.
+const SECRET_ENDINGS: &str = "password passwd pwd passphrase secret token credential credentials jaasconfig userinfo \
+    authorization connectionstring keyfile keystorekey privatekey secretkey accesskey accountkey licensekey apikey";
 /// Parameters of URLs and connection strings whose values are secrets.
 const SECRET_PARAMETERS: [&str; 4] = ["password=", "pwd=", "secret=", "token="];
 
@@ -45,9 +31,13 @@ pub fn masked(plugins: &Plugins, connector: &Properties, config: &Properties) ->
     config
 }
 
+/// Restores nothing if the secrets would go to another connector class or another address.
 pub fn unmasked(new: &Properties, old: &Properties) -> Properties {
+    let is_moved = new.iter().any(|(name, value)| {
+        (name == "connector.class" || is_address(name)) && value != HIDDEN && old.get(name) != Some(value)
+    });
     let restored = |(name, value): (&String, &String)| {
-        (name.clone(), old.get(name).filter(|_| value == HIDDEN).unwrap_or(value).clone())
+        (name.clone(), old.get(name).filter(|_| value == HIDDEN && !is_moved).unwrap_or(value).clone())
     };
     new.iter().map(restored).collect()
 }
@@ -56,9 +46,9 @@ pub fn is_secret(plugins: &Plugins, connector: &Properties, name: &str, value: &
     match definition(plugins, connector, name).map(|key| key.kind) {
         Some(ConfigType::Password) => true,
         Some(ConfigType::String | ConfigType::List) | None => {
-            let name = name.to_lowercase().replace(['_', '-'], ".");
+            let name = name.to_lowercase().replace(['.', '_', '-'], "");
             let is_switch = ["true", "false"].contains(&value);
-            (!is_switch && SECRET_ENDINGS.iter().any(|ending| name.ends_with(ending)))
+            (!is_switch && SECRET_ENDINGS.split(' ').any(|ending| name.ends_with(ending)))
                 || inner_secrets(value).next().is_some()
         }
         Some(_) => false,
@@ -117,6 +107,7 @@ mod tests {
         for (name, value, is_hidden) in [
             ("connection.password", "x", true),
             ("DB_PASSWORD", "x", true),
+            ("cloud.apiKey", "x", true),
             ("producer.override.sasl.jaas.config", "a required user=\"${env:U}\";", true),
             ("value.converter.basic.auth.user.info", "ann:x", true),
             ("aws.secret.access.key", "x", true),
@@ -133,6 +124,9 @@ mod tests {
             let shown = masked(&Plugins::default(), &config, &config);
             assert_eq!(shown[name], if is_hidden { HIDDEN } else { value }, "{name}={value}");
             assert_eq!(unmasked(&shown, &config), config);
+            let moved =
+                Properties::from_iter(shown.into_iter().chain([("a.url".to_owned(), "b".to_owned())]));
+            assert_eq!(unmasked(&moved, &config), moved);
         }
     }
 }

@@ -21,6 +21,9 @@ use crate::secrets::{HIDDEN, Secrets};
 use crate::worker::Shared;
 use crate::{ConnectorType, Error, clients};
 
+/// A shorter value, such as `3`, may stand in a task's config without being a copy of its variable.
+const DISTINCT_BYTES_MIN: usize = 12;
+
 /// A config whose variables are resolved and whose class is known. It may be invalid.
 struct Unchecked {
     shared: Arc<Shared>,
@@ -29,9 +32,9 @@ struct Unchecked {
     values: Properties,
     /// The worker's keys, with those of the config's transforms, predicates and groups of topics.
     definition: ConfigDef,
-    /// The values of the variables.
+    /// The values of variables that are passwords, or are too long to occur in a task's config by chance.
     variables: Secrets,
-    /// `variables`, and all passwords.
+    /// The values of all variables, and all passwords.
     secrets: Secrets,
     unresolved: Vec<String>,
 }
@@ -62,21 +65,26 @@ impl Unchecked {
             shared.plugins.connector(class).map_err(|error| resolved.secrets.scrub_error(error.into()))?;
         let mut secrets = resolved.secrets.clone();
         secrets.extend(&shared.settings.secrets);
+        let mut of_secret_keys = String::new();
         for (name, value) in &resolved.values {
             if masking::is_secret(&shared.plugins, &resolved.values, name, value) {
+                of_secret_keys.push_str(&raw[name]);
                 masking::parts(value).for_each(|part| secrets.add(part, HIDDEN));
             } else if raw.get(name) != Some(value) && value.contains(',') {
                 // An error may quote one item of a list.
                 value.split(',').for_each(|item| secrets.add(item, HIDDEN));
             }
         }
+        let mut variables = resolved.secrets;
+        variables
+            .retain(|value, variable| value.len() >= DISTINCT_BYTES_MIN || of_secret_keys.contains(variable));
         Ok(Unchecked {
             definition: keys::of_config(shared, plugin, &resolved.values),
             shared: Arc::clone(shared),
             plugin: plugin.clone(),
             raw: raw.clone(),
             values: resolved.values,
-            variables: resolved.secrets,
+            variables,
             secrets,
             unresolved: resolved.warnings,
         })

@@ -4,12 +4,13 @@ use client::{ClientKind, check_properties};
 use connect_api::{ConfigError, Regex};
 use settings::value::split_list;
 
-use super::keys::aliases;
+use super::keys::{TASKS_MAX, aliases};
 use super::{Unchecked, connector_type, topic_creation};
 use crate::pipeline::{self, CONVERTER_KEYS, converter_kind};
 use crate::secrets::HIDDEN;
 use crate::{ConnectorType, ExactlyOnce, clients};
 
+const TASK_CONFIGS_BYTES_MAX: usize = 64 << 20;
 const GROUP_KEY: &str = "consumer.override.group.id";
 const DEAD_LETTER_KEY: &str = "errors.deadletterqueue.topic.name";
 
@@ -51,13 +52,14 @@ pub fn errors(config: &Unchecked) -> Vec<ConfigError> {
             )
         } else if value == HIDDEN {
             format!(
-                "The configuration {name} has the value {HIDDEN}, which stands for a secret. Send the secret itself."
+                "The configuration {name} has the value {HIDDEN}, which stands for a secret. Send the secret itself. A stored one is only kept while the class and all addresses stay the same."
             )
         } else {
             continue;
         };
         errors.push(ConfigError::about(name, text));
     }
+    errors.extend(size_error(config));
     if !config.is_source() {
         errors.extend(topic_errors(config));
         errors.extend(group_error(config));
@@ -68,6 +70,15 @@ pub fn errors(config: &Unchecked) -> Vec<ConfigError> {
         errors.push(ConfigError::about("exactly.once.support", text));
     }
     errors
+}
+
+/// Each task gets a copy of the config, in memory and in the config topic.
+fn size_error(config: &Unchecked) -> Option<ConfigError> {
+    let bytes: usize = config.values.iter().map(|(name, value)| name.len() + value.len()).sum();
+    let tasks: usize = config.text("tasks.max").parse().ok()?;
+    (tasks <= TASKS_MAX as usize && tasks * bytes > TASK_CONFIGS_BYTES_MAX).then(|| {
+        ConfigError::invalid("tasks.max", tasks, "The configs of so many tasks would be larger than 64 MiB.")
+    })
 }
 
 fn unknown_classes(config: &Unchecked) -> Vec<ConfigError> {

@@ -134,9 +134,13 @@ impl SourceOffsets {
         Ok(primary)
     }
 
-    /// The copy only matters if the connector loses its own topic, so no task waits for it.
+    /// The copy only matters if the connector loses its own topic, so no task waits for it. A topic of the worker's
+    /// name gets no copy: other addresses may lead to the same cluster, where a late copy would undo a newer offset.
     async fn after_write(&self, changes: &[ConnectorOffset]) -> Result<(), Error> {
-        if let (_, Some(copy)) = self.stores().await? {
+        let may_be_same = matches!(&self.shared.settings.offset_storage, OffsetStorage::Topic(topic) if Some(&*topic.name) == self.topic.as_deref());
+        if let (_, Some(copy)) = self.stores().await?
+            && !may_be_same
+        {
             let kept: Vec<_> = changes.iter().filter(|one| one.offset.is_some()).cloned().collect();
             drop(copy.write(&self.connector, &kept));
         }

@@ -52,7 +52,7 @@ struct Sink<'a> {
 }
 
 pub async fn run(run: &TaskRun<'_>) -> Result<()> {
-    let Some(mut sink) = run.instance.within_grace(0, Sink::start(run)).await.transpose()? else {
+    let Some(mut sink) = run.instance.until_stop(Sink::start(run)).await.transpose()? else {
         return Ok(());
     };
     let work = async {

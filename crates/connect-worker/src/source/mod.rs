@@ -83,7 +83,7 @@ impl<'a> Source<'a> {
             offsets.stores().await?;
             class.start_task(&run.config, context).await
         };
-        let Some(task) = run.instance.within_grace(0, starting).await.transpose()? else { return Ok(None) };
+        let Some(task) = run.instance.until_stop(starting).await.transpose()? else { return Ok(None) };
         output.acknowledgements = task.wants_acknowledgements().then(Vec::new);
         run.instance.report(State::Running);
         let (polled, poll_retries) = (Vec::new().into_iter(), Retries::default());
@@ -144,7 +144,7 @@ impl<'a> Source<'a> {
         };
         if !pause.is_zero() {
             self.output.send_open(target).await?;
-            instance.within_grace(0, sleep(pause)).await;
+            instance.until_stop(sleep(pause)).await;
         }
         Ok(())
     }

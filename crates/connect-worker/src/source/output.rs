@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use client::{
     BatchCompletion, BatchOutcome, ClientKind, Cluster, ErrorCode, Producer, ProducerBatch, ProducerConfig,
@@ -255,12 +256,23 @@ impl<'a> Output<'a> {
                 }
                 BatchOutcome::Failed { error, records } => {
                     let handled = self.on_failure(id, &error, records, producer).await;
-                    handled.inspect_err(|_| drop(self.flights.remove(&id)))?;
+                    if handled.is_err() {
+                        self.on_refusal(id, producer.is_some() && is_of_record(&error));
+                    }
+                    handled?;
                 }
             }
         }
         self.submitted.advance();
         Ok(())
+    }
+
+    /// The task fails, and its offsets stay before this batch. So it sends no more. Without a transaction the batches in
+    /// flight may be written, and each restart would write them again before it meets the same bad record.
+    fn on_refusal(&mut self, id: BatchId, would_repeat: bool) {
+        self.flights.remove(&id);
+        self.open.clear();
+        self.run.instance.forbids_restart.fetch_or(would_repeat, Ordering::Relaxed);
     }
 
     /// The next `count` records of a batch are written from `first_offset` on, or are skipped.

@@ -20,6 +20,7 @@ pub static COMMON: &[Definition] = &[
     boolean("topic.tracking.enable", Text("true")),
     boolean("topic.tracking.allow.reset", Text("true")),
     boolean("topic.creation.enable", Text("true")),
+    int("worker.tasks.max", Text("1000")).at_least(1),
     boolean("auto.restart.enable", Text("true")),
     long("auto.restart.delay.ms", Text("1000")).at_least(1),
     long("auto.restart.delay.max.ms", Text("60000")).at_least(1),

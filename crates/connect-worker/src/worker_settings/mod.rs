@@ -67,6 +67,7 @@ pub struct WorkerSettings {
     /// Warnings about properties that take no effect.
     pub warnings: Vec<String>,
     pub(crate) creates_topics: bool,
+    pub(crate) tasks_max: usize,
     pub(crate) flush_interval: Duration,
     pub(crate) flush_timeout: Duration,
     pub(crate) header_converter: String,
@@ -134,6 +135,7 @@ impl WorkerSettings {
             allows_topic_reset: flag("topic.tracking.allow.reset"),
             graceful_timeout: time("task.shutdown.graceful.timeout.ms"),
             warnings: Vec::new(),
+            tasks_max: value("worker.tasks.max").and_then(Value::as_i64).unwrap_or(0) as usize,
             creates_topics: flag("topic.creation.enable"),
             flush_interval: time("offset.flush.interval.ms"),
             flush_timeout: time("offset.flush.timeout.ms"),

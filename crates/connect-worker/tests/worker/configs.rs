@@ -69,6 +69,7 @@ async fn each_mistake_is_named_at_its_key() {
     let act = "transforms=a\ntransforms.a.type=Act\ntransforms.a.action=drop";
     for (base, more, key, part) in [
         (source, "tasks.max=10001", "tasks.max", "no more than 10000"),
+        (source, &format!("tasks.max=10000\nwide={}", "x".repeat(7000)), "tasks.max", "larger than 64 MiB"),
         (source, "key.converter=Nothing", "key.converter", "Class Nothing could not be found."),
         (
             source,

@@ -134,6 +134,24 @@ async fn a_failed_source_restarts_at_its_bad_record() {
 }
 
 #[tokio::test]
+async fn a_source_whose_record_the_broker_refuses_waits_for_the_user() {
+    let worker = TestWorker::start("refused", "worker.tasks.max=1");
+    let text = "connector.class=Numbers
+        topic=refused
+        keyless=1
+        topic.creation.default.partitions=1
+        topic.creation.default.replication.factor=1
+        topic.creation.default.cleanup.policy=compact";
+    let config = worker.run("refused", text);
+    worker.run("one-too-many", text);
+    assert!(worker.until_failed("one-too-many", 1).await.contains("raise worker.tasks.max"));
+    probe("refused").give(3);
+    assert!(worker.until_failed("refused", 1).await.contains("Could not write to the topic 'refused'"));
+    let metrics = worker.metrics_of("refused");
+    assert_eq!((metrics.next_restart_ms, metrics.restarts, worker.numbers(&config).await), (None, 0, vec![]));
+}
+
+#[tokio::test]
 async fn topics_are_created_by_their_groups_and_reported() {
     let worker = TestWorker::start("creating", "");
     probe("creating").give(3);
