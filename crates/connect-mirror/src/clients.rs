@@ -105,9 +105,14 @@ impl Side {
         Cluster::from_properties(&settings).map_err(Error::config)
     }
 
-    /// Warns of the settings of clients that stand under the cluster's prefix, where they have no effect.
+    /// Warns of the settings of clients that stand where they have no effect.
     pub fn warn_of_misplaced(self, config: &Config) {
-        let side = self.name();
+        let (side, effective) = (self.name(), self.settings(config, ClientKind::Admin));
+        for key in
+            config.originals().keys().filter(|key| is_connection_key(key) && !effective.contains_key(*key))
+        {
+            warn!("'{key}' does not apply to the {side} cluster. For that, write {side}.cluster.{key}.");
+        }
         for key in
             config.with_prefix(&format!("{side}.cluster.")).keys().filter(|key| !is_connection_key(key))
         {

@@ -94,7 +94,7 @@ async fn repeat(
             retry_delay = RETRY_DELAY_FIRST;
             sleep(interval).await;
         } else {
-            sleep(retry_delay).await;
+            sleep(interval.map_or(retry_delay, |interval| interval.min(retry_delay))).await;
             retry_delay = (retry_delay * 2).min(RETRY_DELAY_MAX);
         }
         has_succeeded = attempt(&config, what, job()).await;

@@ -28,6 +28,9 @@ const DELETE: i8 = 1;
 /// A controller limits the records of one request, and the answers of many topics are large.
 const TOPICS_PER_REQUEST: usize = 50;
 
+/// Each topic to copy, with the number of its partitions and that of its copy.
+type Counts = BTreeMap<String, (i32, Option<i32>)>;
+
 pub struct Topics {
     source: Admin,
     target: Admin,
@@ -77,8 +80,7 @@ impl Topics {
             && !self.policy.is_cycle(topic)
     }
 
-    /// Each topic to copy, with the number of its partitions and that of its copy.
-    async fn list(&self) -> Result<BTreeMap<String, (i32, Option<i32>)>> {
+    async fn list(&self) -> Result<Counts> {
         let of =
             |alias: &str, error| Error::from(error).context(format_args!("listing the topics of {alias}"));
         let topics = partition_counts(&self.source).await.map_err(|error| of(&self.policy.source, error))?;
@@ -90,41 +92,51 @@ impl Topics {
         Ok(topics.into_iter().filter(|(topic, _)| self.is_copied(topic)).map(with_copy).collect())
     }
 
-    /// Creates the missing topics and partitions, and then gives all partitions to the tasks. The tasks also get those
-    /// that the target has refused, because the worker or the broker may create them.
+    /// Creates the missing topics and partitions, and then gives the tasks each partition that has a copy. A task would
+    /// wait for a missing one, and its other topics with it.
     pub async fn refresh(&self, work: &Work) -> Result<()> {
-        let (topics, mut failures) = (self.list().await?, Failures::default());
+        let (mut topics, mut failures) = (self.list().await?, Failures::default());
         let missing: Vec<String> =
             topics.iter().filter(|(_, (_, copy))| copy.is_none()).map(|(name, _)| name.clone()).collect();
         for names in missing.chunks(TOPICS_PER_REQUEST) {
-            self.create(names, &topics, &mut failures).await?;
+            self.create(names, &mut topics, &mut failures).await?;
         }
-        for (topic, (count, _)) in
-            topics.iter().filter(|(_, (count, copy))| copy.is_some_and(|copy| copy < *count))
-        {
-            let name = self.policy.remote_topic(topic);
-            let grown =
-                CreatePartitionsTopic { name: name.as_str().into(), count: *count, assignments: None };
-            match self.target.create_partitions(vec![grown]).await {
-                Ok(()) => info!("Increased the size of {name} to {count} partitions."),
-                // The broker's list of topics was behind.
-                Err(error) if error.code() == Some(ErrorCode::InvalidPartitions) => {}
-                Err(error) => failures.add(format_args!("adding partitions to {name}"), error),
+        for (topic, (count, copy)) in &mut topics {
+            if copy.is_some_and(|copy| copy < *count) {
+                match self.grow(topic, *count).await {
+                    Ok(()) => *copy = Some(*count),
+                    Err(error) => {
+                        failures.add(format_args!("adding partitions to the copy of {topic}"), error)
+                    }
+                }
             }
         }
-        let partitions = topics
-            .iter()
-            .flat_map(|(topic, (count, _))| (0..*count).map(move |index| format!("{topic}-{index}")));
+        // With these keys, the worker may write to another topic, or create the copy itself.
+        let is_up_to_worker = self
+            .config
+            .originals()
+            .keys()
+            .any(|key| key.starts_with("topic.creation.") || key == "transforms");
+        let partitions = topics.iter().flat_map(|(topic, (count, copy))| {
+            let usable = if is_up_to_worker { *count } else { copy.unwrap_or(0).min(*count) };
+            (0..usable).map(move |index| format!("{topic}-{index}"))
+        });
         work.update(partitions.collect());
         failures.into_result()
     }
 
-    async fn create(
-        &self,
-        names: &[String],
-        topics: &BTreeMap<String, (i32, Option<i32>)>,
-        failures: &mut Failures,
-    ) -> Result<()> {
+    async fn grow(&self, topic: &str, count: i32) -> Result<(), client::Error> {
+        let name = self.policy.remote_topic(topic);
+        let grown = CreatePartitionsTopic { name: name.as_str().into(), count, assignments: None };
+        match self.target.create_partitions(vec![grown]).await {
+            // The broker's list of topics was behind.
+            Err(error) if error.code() == Some(ErrorCode::InvalidPartitions) => Ok(()),
+            other => other.inspect(|()| info!("Increased the size of {name} to {count} partitions.")),
+        }
+    }
+
+    /// Creates the copies of these topics, and notes their partitions in `topics`.
+    async fn create(&self, names: &[String], topics: &mut Counts, failures: &mut Failures) -> Result<()> {
         let mut copies = Vec::new();
         for (name, entries) in topic_configs(&self.source, names).await? {
             let entries =
@@ -141,13 +153,18 @@ impl Topics {
                     .collect(),
             });
         }
-        for (name, outcome) in self.target.create_topics(copies).await? {
+        for (copy, outcome) in self.target.create_topics(copies).await? {
             match outcome {
-                Ok(()) => info!("Created the remote topic {name}."),
+                Ok(()) => info!("Created the remote topic {copy}."),
                 Err(error) if error.code() == Some(ErrorCode::TopicAlreadyExists) => {}
                 Err(error) => {
-                    failures.add(&self.policy.target, creation_failure(&name, error, "replication.factor"))
+                    failures.add(&self.policy.target, creation_failure(&copy, error, "replication.factor"));
+                    continue;
                 }
+            }
+            let original = names.iter().find(|name| self.policy.remote_topic(name) == copy);
+            if let Some((count, of_copy)) = original.and_then(|name| topics.get_mut(name)) {
+                *of_copy = Some(*count);
             }
         }
         Ok(())

@@ -154,6 +154,10 @@ fn records_topics_configs_and_acls_follow_the_source() {
         )
         .await;
         create(&pair.source, "target.orders", &[]).await;
+        // The name of its copy is too long, so the target refuses it.
+        let refused = "r".repeat(249);
+        create(&pair.source, &refused, &[]).await;
+        pair.produce(&refused, 7..8).await;
         pair.produce("orders", 0..4).await;
         let mut mirror =
             pair.start::<MirrorSource>(&[("tasks.max", "2"), ("use.defaults.from", "target")]).await;
