@@ -71,12 +71,19 @@ pub struct LetterPage {
 pub struct DeadLetters {
     cluster: Cluster,
     topic: String,
+    resends_copies: bool,
 }
 
 impl DeadLetters {
     /// Sends no request yet.
     pub fn new(cluster: &Cluster, topic: &str) -> DeadLetters {
-        DeadLetters { cluster: cluster.clone(), topic: topic.to_owned() }
+        DeadLetters { cluster: cluster.clone(), topic: topic.to_owned(), resends_copies: false }
+    }
+
+    /// Lets `resend` write a letter's copy if the original is deleted. It is off at first: any writer of this topic can
+    /// make up a letter, and its copy would be written with the caller's rights to the topic that the letter names.
+    pub fn with_copies(self, resends_copies: bool) -> DeadLetters {
+        DeadLetters { resends_copies, ..self }
     }
 
     /// The topic in the group's config `errors.deadletterqueue.topic.name`, if that is set.
@@ -130,7 +137,13 @@ impl DeadLetters {
     /// The letter at this place, if there is one.
     pub async fn get(&self, id: LetterId) -> Result<Option<DeadLetter>, Error> {
         let mut scanner = Scanner::new(&self.cluster);
-        let mut letters = self.read(&mut scanner, &[id], IsolationLevel::ReadCommitted).await?;
+        let Some(partition) = self.partitions().await?.into_iter().find(|one| one.partition == id.partition)
+        else {
+            return Ok(None);
+        };
+        let end = scanner.end(&partition, IsolationLevel::ReadCommitted).await?;
+        let marks = marks(&mut scanner, &partition, id.offset, end).await?;
+        let mut letters = letters_at(&mut scanner, &partition, &[id.offset], end, &marks).await?;
         originals::note_deleted(&self.cluster, &mut letters).await;
         Ok(letters.pop())
     }
@@ -138,29 +151,6 @@ impl DeadLetters {
     /// Reads the record that each letter names. The result has the order of `letters`.
     pub async fn originals(&self, letters: &[DeadLetter]) -> Result<Vec<Original>, Error> {
         originals::read(&mut Scanner::new(&self.cluster), letters).await
-    }
-
-    /// The letters with these sorted ids. `up_to` says whether the marks are read up to the last stable offset, or up to
-    /// the high watermark, which waits for open transactions.
-    async fn read(
-        &self,
-        scanner: &mut Scanner,
-        ids: &[LetterId],
-        up_to: IsolationLevel,
-    ) -> Result<Vec<DeadLetter>, Error> {
-        let mut letters = Vec::new();
-        for partition in self.partitions().await? {
-            let offsets: Vec<i64> =
-                ids.iter().filter(|id| id.partition == partition.partition).map(|id| id.offset).collect();
-            let Some(&first) = offsets.first() else { continue };
-            let end = scanner.end(&partition, up_to).await?;
-            let marks = marks(scanner, &partition, first, end).await?;
-            let mut each = |record| {
-                letters.extend(DeadLetter::parse(record, &marks).map(|letter| letter.detached(usize::MAX)))
-            };
-            scanner.read_offsets(&partition, &offsets, end, &mut each).await?;
-        }
-        Ok(letters)
     }
 
     async fn partitions(&self) -> Result<Vec<TopicPartition>, Error> {
@@ -176,6 +166,21 @@ impl LetterFilter {
         self.group.as_ref().is_none_or(|group| *group == letter.group)
             && !(self.skips_resent && letter.resent_at.is_some())
     }
+}
+
+/// The letters at these sorted offsets, with their whole copies.
+async fn letters_at(
+    scanner: &mut Scanner,
+    partition: &TopicPartition,
+    offsets: &[i64],
+    end: i64,
+    marks: &BTreeMap<i64, i64>,
+) -> Result<Vec<DeadLetter>, Error> {
+    let mut letters = Vec::new();
+    let mut each =
+        |record| letters.extend(DeadLetter::parse(record, marks).map(|letter| letter.detached(usize::MAX)));
+    scanner.read_offsets(partition, offsets, end, &mut each).await?;
+    Ok(letters)
 }
 
 /// The offsets of resent letters, each with the time of its mark.

@@ -88,7 +88,10 @@ async fn copies_stand_in_for_deleted_originals_and_a_refused_record_stops_no_oth
     let refused = letters.resend(&ids, Some("needs-keys")).await.unwrap();
     assert!(refused.values().all(|outcome| matches!(outcome, Resent::Failed(_))), "{refused:?}");
     queue.admin.delete_records(&queue.partition(0), 1).await.unwrap();
-    assert_eq!(resend(&letters, &ids).await, ["SentCopy", "Sent"]);
+    assert!(resend(&letters, &ids[..1]).await[0].contains("resend that letter by itself"));
+    let letters = letters.with_copies(true);
+    assert_eq!(resend(&letters, &ids[..1]).await, ["SentCopy"]);
+    assert_eq!(resend(&letters, &ids).await, ["AlreadyResent", "Sent"]);
     assert_eq!(take(&mut queue.consumer(&[]), 2).await[0].value.clone().unwrap(), "0");
 }
 

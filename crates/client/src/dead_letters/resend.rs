@@ -33,7 +33,7 @@ const WAIT_MAX: Duration = Duration::from_secs(600);
 pub enum Resent {
     /// The original is written again.
     Sent,
-    /// The original is deleted, so the letter's copy is written. A copy lacks the original's headers.
+    /// The original is deleted, so the letter's copy is written, as `with_copies` allows. A copy lacks the original's headers.
     SentCopy,
     /// The letter was resent before.
     AlreadyResent,
@@ -111,34 +111,63 @@ impl DeadLetters {
         to_topic: Option<&str>,
         outcomes: &mut Outcomes,
     ) -> Result<(), Error> {
-        self.partitions().await?;
+        let partitions = self.partitions().await?;
         let mut config = TransactionalConfig::new(self.transactional_id());
         // The topic decides how large a record may be.
         config.producer.max_request_bytes = config.producer.buffer_bytes_max;
         let init = TransactionalProducer::init(self.cluster.options().clone(), config);
         let mut producer = init.await.map_err(|error| error.0)?;
         let mut scanner = Scanner::new(&self.cluster);
-        let mut letters = self.read(&mut scanner, ids, IsolationLevel::ReadUncommitted).await?;
+        for partition in partitions {
+            let offsets = Vec::from_iter(
+                ids.iter().filter(|id| id.partition == partition.partition).map(|id| id.offset),
+            );
+            let Some(&first) = offsets.first() else { continue };
+            // Reading up to the high watermark waits for open transactions, so no mark is missed.
+            let end = scanner.end(&partition, IsolationLevel::ReadUncommitted).await?;
+            let marks = super::marks(&mut scanner, &partition, first, end).await?;
+            for offsets in offsets.chunks(TRANSACTION_LETTERS_MAX) {
+                let letters = super::letters_at(&mut scanner, &partition, offsets, end, &marks).await?;
+                let prepared = self.prepare_all(&mut scanner, letters, to_topic, outcomes).await;
+                if prepared.is_empty() || self.write(&mut producer, &prepared, outcomes).await?.is_none() {
+                    continue;
+                }
+                // One record that is refused must not hold up the others.
+                for one in prepared.chunks(1) {
+                    let refusal = self.write(&mut producer, one, outcomes).await?;
+                    outcomes.extend(refusal.map(|error| (one[0].0, Resent::Failed(error))));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Letters with nothing to send get their outcomes. A partition that cannot be read fails only its own letters.
+    async fn prepare_all(
+        &self,
+        scanner: &mut Scanner,
+        mut letters: Vec<DeadLetter>,
+        to_topic: Option<&str>,
+        outcomes: &mut Outcomes,
+    ) -> Vec<Prepared> {
         let resent = letters.extract_if(.., |letter| letter.resent_at.is_some());
         outcomes.extend(resent.map(|letter| (letter.id, Resent::AlreadyResent)));
-        for letters in letters.chunks(TRANSACTION_LETTERS_MAX) {
-            let mut prepared = Vec::new();
-            for (letter, original) in letters.iter().zip(originals::read(&mut scanner, letters).await?) {
+        letters.sort_by(|left, right| left.source.cmp(&right.source));
+        let mut prepared = Vec::new();
+        for letters in letters.chunk_by(|left, right| left.source == right.source) {
+            let originals = originals::read(scanner, letters).await.unwrap_or_else(|error| {
+                outcomes.extend(letters.iter().map(|letter| (letter.id, Resent::Failed(error.clone()))));
+                *scanner = Scanner::new(&self.cluster);
+                Vec::new()
+            });
+            for (letter, original) in letters.iter().zip(originals) {
                 match self.prepare(letter, original, to_topic).await {
                     Ok(one) => prepared.push(one),
                     Err(outcome) => _ = outcomes.insert(letter.id, outcome),
                 }
             }
-            if self.write(&mut producer, &prepared, outcomes).await?.is_none() {
-                continue;
-            }
-            // One record that is refused must not hold up the others.
-            for one in prepared.chunks(1) {
-                let refusal = self.write(&mut producer, one, outcomes).await?;
-                outcomes.extend(refusal.map(|error| (one[0].0, Resent::Failed(error))));
-            }
         }
-        Ok(())
+        prepared
     }
 
     /// Fails with the letter's outcome if there is nothing to send.
@@ -150,6 +179,11 @@ impl DeadLetters {
     ) -> Result<Prepared, Resent> {
         let (key, value, mut headers, outcome) = match original {
             Original::Found(record) => (record.key, record.value, record.headers, Resent::Sent),
+            Original::Deleted if letter.has_copy() && !self.resends_copies => {
+                let text =
+                    "The original is deleted. Look at the letter's copy, and resend that letter by itself.";
+                return Err(Resent::Failed(Error::Config(text.to_owned())));
+            }
             Original::Deleted if letter.has_copy() => {
                 (letter.key.clone(), letter.value.clone(), Vec::new(), Resent::SentCopy)
             }

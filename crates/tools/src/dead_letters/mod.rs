@@ -28,6 +28,10 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
         integer("limit", "count", "The most letters to list (default: 1000).").default_value("1000"),
         text("after", "partition:offset", "Lists the letters after this one, as the next page."),
         text("to-topic", "name", "Writes the records to this topic instead of their own."),
+        flag(
+            "copies",
+            "With --all: also resends the copies of deleted originals. Trust all writers of the topic.",
+        ),
         flag("dry-run", "Prints the letters that would be tried, and writes nothing."),
         flag("json", "Prints JSON."),
         text("bootstrap-server", "host:port,…", "The brokers to connect to."),
@@ -43,9 +47,10 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
 };
 
 /// The options that only some actions use.
-const ACTIONS_OF_OPTIONS: [(&str, &[&str]); 8] = [
+const ACTIONS_OF_OPTIONS: [(&str, &[&str]); 9] = [
     ("letter", &["show", "resend"]),
     ("all", &["resend"]),
+    ("copies", &["resend"]),
     ("to-topic", &["resend"]),
     ("dry-run", &["resend"]),
     ("open", &["list"]),
@@ -71,6 +76,7 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
         } else if parsed.has("show") {
             view::show(&letters, &ids, parsed.has("json")).await
         } else {
+            let letters = letters.with_copies(parsed.has("letter") || parsed.has("copies"));
             resend::run(&letters, filter, ids, parsed).await
         }
     })

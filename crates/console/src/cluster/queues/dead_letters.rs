@@ -144,6 +144,7 @@ pub async fn resend_dead_letters(
     Body(wanted): Body<LettersToResend>,
 ) -> Result<Json<ResentLetters>, ApiError> {
     let (letters, seat) = open(&access, &path.group_id).await?;
+    let letters = letters.with_copies(matches!(wanted, LettersToResend::Ids(_)));
     let mut counts = ResentLetters::default();
     let ids: Vec<LetterId> = match wanted {
         LettersToResend::Ids(ids) if ids.len() > LETTERS_MAX => {
