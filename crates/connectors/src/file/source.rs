@@ -47,7 +47,11 @@ impl SourceConnector for FileSource {
     }
 
     fn supports_exactly_once(config: &Config) -> Option<bool> {
-        Some(file_name(config).is_some())
+        // A pipe has no offsets.
+        Some(
+            file_name(config)
+                .is_some_and(|name| std::fs::metadata(name).ok().is_none_or(|file| file.is_file())),
+        )
     }
 
     async fn alter_offsets(config: &Config, offsets: &SourceOffsetChanges) -> Result<bool> {

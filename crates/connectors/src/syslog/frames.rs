@@ -3,8 +3,9 @@
 
 use bytes::{Buf, Bytes, BytesMut};
 
-/// A longer message comes in pieces.
-pub const MESSAGE_BYTES_MAX: usize = 64 << 10;
+/// A longer message comes in pieces. A record holds the text three times, and JSON can make six bytes of one. With this
+/// size, it still fits into a request of 1 MiB.
+pub const MESSAGE_BYTES_MAX: usize = 48 << 10;
 const DIGITS_MAX: usize = 9;
 
 #[derive(Default)]

@@ -1,7 +1,9 @@
 //! The socket of a syslog task, and its connections. They all end when the listener is dropped.
 
+use std::cell::Cell;
 use std::net::IpAddr;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::rc::Rc;
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use connect_api::{Config, Error, Result, Str};
@@ -9,14 +11,15 @@ use tls::{Authority, Properties, ServerTls, Validity};
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio::sync::mpsc::Sender;
-use tokio::task::JoinSet;
+use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
 use super::frames::{Frames, MESSAGE_BYTES_MAX};
 use crate::lines::decode_utf_8;
 
-const CONNECTIONS_MAX: usize = 4096;
+/// A further connection ends the one that has been silent longest. Senders connect again by themselves.
+const CONNECTIONS_MAX: usize = 1024;
 const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(10);
 /// The pause after a socket's error, such as a lack of file descriptors.
 const BACKOFF: Duration = Duration::from_millis(100);
@@ -82,52 +85,70 @@ pub fn acceptor(config: &Config) -> Result<Option<TlsAcceptor>> {
 async fn receive(socket: UdpSocket, queue: Sender<Received>) {
     // The kernel drops what does not fit while the task sends a batch. It may grant less.
     let _ = rustix::net::sockopt::set_socket_recv_buffer_size(&socket, 8 << 20);
-    let mut buffer = vec![0; MESSAGE_BYTES_MAX];
+    let mut buffer = vec![0; 1 << 16];
     loop {
         match socket.recv_from(&mut buffer).await {
-            Ok((size, sender)) => deliver(&buffer[..size], sender.ip(), &queue).await,
-            Err(_) => sleep(BACKOFF).await,
-        }
-    }
-}
-
-async fn accept(listener: TcpListener, tls: Option<TlsAcceptor>, queue: Sender<Received>) {
-    let mut connections = JoinSet::new();
-    loop {
-        while connections.try_join_next().is_some() {}
-        if connections.len() >= CONNECTIONS_MAX {
-            tracing::warn!("syslog has {CONNECTIONS_MAX} connections. Further senders wait");
-            connections.join_next().await;
-        }
-        match listener.accept().await {
-            Ok((stream, sender)) => {
-                drop(connections.spawn_local(serve(stream, sender.ip(), tls.clone(), queue.clone())))
+            Ok((size, sender)) => {
+                for piece in buffer[..size].chunks(MESSAGE_BYTES_MAX) {
+                    deliver(piece, sender.ip(), &queue).await;
+                }
             }
             Err(_) => sleep(BACKOFF).await,
         }
     }
 }
 
-async fn serve(stream: TcpStream, sender: IpAddr, tls: Option<TlsAcceptor>, queue: Sender<Received>) {
-    // A sender may be silent for days, so only the kernel can tell that it is gone.
-    let _ = rustix::net::sockopt::set_socket_keepalive(&stream, true);
-    let Some(tls) = tls else { return read(stream, sender, &queue).await };
-    match timeout(HANDSHAKE_TIME_MAX, tls.accept(stream)).await {
-        Ok(Ok(stream)) => read(stream, sender, &queue).await,
-        Ok(Err(error)) => tracing::info!("the TLS handshake of the syslog sender {sender} failed: {error}"),
-        Err(_) => tracing::info!("the syslog sender {sender} did not finish its TLS handshake"),
+async fn accept(listener: TcpListener, tls: Option<TlsAcceptor>, queue: Sender<Received>) {
+    let (mut tasks, mut connections) = (JoinSet::new(), Vec::<(AbortHandle, Rc<Cell<Instant>>)>::new());
+    loop {
+        let Ok((stream, address)) = listener.accept().await else {
+            sleep(BACKOFF).await;
+            continue;
+        };
+        while tasks.try_join_next().is_some() {}
+        connections.retain(|(task, _)| !task.is_finished());
+        if connections.len() >= CONNECTIONS_MAX {
+            let quietest = (0..connections.len()).min_by_key(|&index| connections[index].1.get());
+            connections.swap_remove(quietest.unwrap_or(0)).0.abort();
+        }
+        let heard_at = Rc::new(Cell::new(Instant::now()));
+        let connection =
+            Connection { sender: address.ip(), queue: queue.clone(), heard_at: heard_at.clone() };
+        connections.push((tasks.spawn_local(connection.serve(stream, tls.clone())), heard_at));
     }
 }
 
-async fn read(mut stream: impl AsyncRead + Unpin, sender: IpAddr, queue: &Sender<Received>) {
-    let mut frames = Frames::default();
-    loop {
-        while let Some(message) = frames.next() {
-            deliver(&message, sender, queue).await;
+struct Connection {
+    sender: IpAddr,
+    queue: Sender<Received>,
+    heard_at: Rc<Cell<Instant>>,
+}
+
+impl Connection {
+    async fn serve(self, stream: TcpStream, tls: Option<TlsAcceptor>) {
+        // A sender may be silent for days, so only the kernel can tell that it is gone.
+        let _ = rustix::net::sockopt::set_socket_keepalive(&stream, true);
+        let Some(tls) = tls else { return self.read(stream).await };
+        match timeout(HANDSHAKE_TIME_MAX, tls.accept(stream)).await {
+            Ok(Ok(stream)) => self.read(stream).await,
+            Ok(Err(error)) => {
+                tracing::info!("the TLS handshake of the syslog sender {} failed: {error}", self.sender)
+            }
+            Err(_) => tracing::info!("the syslog sender {} did not finish its TLS handshake", self.sender),
         }
-        frames.buffer.reserve(4096);
-        if !stream.read_buf(&mut frames.buffer).await.is_ok_and(|size| size > 0) {
-            return deliver(&frames.buffer, sender, queue).await;
+    }
+
+    async fn read(&self, mut stream: impl AsyncRead + Unpin) {
+        let mut frames = Frames::default();
+        loop {
+            while let Some(message) = frames.next() {
+                self.heard_at.set(Instant::now());
+                deliver(&message, self.sender, &self.queue).await;
+            }
+            frames.buffer.reserve(4096);
+            if !stream.read_buf(&mut frames.buffer).await.is_ok_and(|size| size > 0) {
+                return deliver(&frames.buffer, self.sender, &self.queue).await;
+            }
         }
     }
 }

@@ -27,6 +27,12 @@ struct Unfinished {
 impl Entries {
     /// Takes a line, and returns the entry that is now whole.
     pub fn push(&mut self, line: Line, rules: &Rules, now: Instant) -> Result<Option<Line>> {
+        // A writer that keeps its position after a truncation leaves a hole, which reads as NULs.
+        let line = match line.text.strip_prefix('\0').map(|rest| rest.trim_start_matches('\0')) {
+            Some("") => return Ok(None),
+            Some(rest) => Line { text: rest.into(), ..line },
+            None => line,
+        };
         let Some(start) = &rules.start else { return Ok(Some(line)) };
         if let Some(entry) = &mut self.0
             && entry.text.len() + line.text.len() < rules.bytes_max

@@ -33,7 +33,7 @@ impl SourceConnector for TailSource {
             .key(milliseconds("multiline.timeout.ms", 2000, "How long the last entry waits for more lines."))
             .key(
                 Key::int("record.max.bytes")
-                    .default(256 << 10)
+                    .default(128 << 10)
                     .between(16, 64 << 20)
                     .low()
                     .doc("A longer line or entry is written in pieces."),

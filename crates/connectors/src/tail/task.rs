@@ -20,16 +20,20 @@ use crate::idle::Idle;
 
 /// More files wait until an open one is read to its end.
 const OPEN_FILES_MAX: usize = 256;
+/// How long the offset of a closed file is kept after its last match. A scan can miss a file that is being renamed, and
+/// the stored offset may be older.
+const REMEMBERED: Duration = Duration::from_secs(900);
 const MATCHES_MAX: usize = 100_000;
 
 /// A device and an inode.
 type FileId = (u64, u64);
 
-/// A file that matches and is not open.
+/// A file that was read and is not open.
 struct Closed {
     offset: SourceOffset,
     size: u64,
     at: SystemTime,
+    matched_at: Instant,
 }
 
 pub struct TailTask {
@@ -180,13 +184,18 @@ impl TailTask {
                     let entries = file.finish(is_gone, &self.rules, now)?;
                     records.extend(self.records(&file, entries));
                     let (offset, size) = (file.offset(), file.read_position());
-                    self.closed.insert(id, Closed { offset, size, at: SystemTime::now() });
+                    self.closed.insert(id, Closed { offset, size, at: SystemTime::now(), matched_at: now });
                     continue;
                 }
             }
             self.open.push_back((id, file));
         }
-        self.closed.retain(|id, _| matching.contains(id));
+        self.closed.retain(|id, closed| {
+            if matching.contains(id) {
+                closed.matched_at = now;
+            }
+            now < closed.matched_at + REMEMBERED
+        });
         Ok(records)
     }
 

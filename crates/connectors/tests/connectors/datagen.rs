@@ -1,3 +1,5 @@
+//! Generated data: restarts, annotations, and schemas that are refused.
+
 use connect_api::testing::{SourceTest, run};
 use connect_api::{Regex, Result};
 use connectors::DatagenSource;

@@ -1,3 +1,5 @@
+//! The file source and the file sink.
+
 use connect_api::testing::{SinkTest, SourceTest, run};
 use connect_api::{Data, Record};
 use connectors::{FileSink, FileSource};

@@ -1,3 +1,5 @@
+//! Syslog over TCP, UDP and TLS.
+
 use std::net::{Ipv4Addr, TcpListener, UdpSocket};
 
 use connect_api::testing::{SourceTest, run};

@@ -1,3 +1,5 @@
+//! Log files through rotation, truncation and restarts.
+
 use std::fs;
 use std::path::Path;
 
@@ -67,6 +69,16 @@ fn a_rewritten_file_is_read_from_its_start_even_if_it_is_longer() {
         fs::write(&log, "while the task is down\n").unwrap();
         source.crash().await.unwrap();
         assert_eq!(take(&mut source, 1).await, ["while the task is down"]);
+    });
+}
+
+#[test]
+fn a_hole_is_skipped() {
+    run(async {
+        let folder = tempfile::tempdir().unwrap();
+        append(&folder.path().join("app.log"), "\0".repeat(100) + "after\n");
+        let mut source = start(folder.path(), "*.log", &[("record.max.bytes", "16")]).await;
+        assert_eq!(take(&mut source, 1).await, ["after"]);
     });
 }
 
