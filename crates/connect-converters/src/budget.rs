@@ -1,6 +1,6 @@
 //! Limits for reading. With a wide schema or a large default, a few bytes can stand for many values.
 
-use connect_api::{Error, Result, Value};
+use connect_api::{Error, Result, Schema, Value};
 
 /// The memory that the value of one record may still take.
 pub(crate) struct Budget(usize);
@@ -14,6 +14,16 @@ impl Budget {
     #[inline]
     pub fn spend_values(&mut self, count: usize) -> Result<()> {
         self.spend(count * size_of::<Value>())
+    }
+
+    /// Pays for the names of a struct's fields: a later converter writes them out for each struct.
+    #[inline]
+    pub fn spend_names(&mut self, schema: &Schema) -> Result<()> {
+        self.spend(schema.fields().iter().map(|field| field.name.as_bytes_ref().len()).sum())
+    }
+
+    pub fn bytes_left(&self) -> usize {
+        self.0
     }
 
     /// Pays for a copy of a value, with its text: a later converter writes that out for each copy.

@@ -1,22 +1,28 @@
 //! `Flatten` replaces nested structs, or nested maps without a schema, by fields whose names are their paths.
 
+use std::cell::Cell;
+
 use connect_api::{Config, ConfigDef, Error, Key, Map, Result, Schema, SchemaBuilder, Struct, Type, Value};
 
 use crate::Made;
 use crate::shape::{self, Cache, Defaults, Part};
 
 const PURPOSE: &str = "flattening";
+/// Each path repeats the names above it, so the paths of one record can be far larger than the record.
+const PATH_BYTES_MAX: usize = 64 << 20;
 
 pub fn keys() -> ConfigDef {
     ConfigDef::new().key(Key::string("delimiter").default(".").doc("Stands between the names of a path."))
 }
 
 pub fn make(config: &Config, part: Part) -> Made {
-    let (paths, mut cache) = (Paths { delimiter: config.string("delimiter").to_owned() }, Cache::default());
+    let (paths, mut cache) =
+        (Paths { delimiter: config.string("delimiter").to_owned(), bytes: Cell::new(0) }, Cache::default());
     part.transform(move |data| {
         if data.value.is_null() {
             return Ok(());
         }
+        paths.bytes.set(0);
         if data.schema.is_none() {
             let (map, mut flat) = (shape::as_map(&mut data.value, PURPOSE)?, Map::new());
             paths.add_entries(std::mem::take(map), "", &mut flat)?;
@@ -39,6 +45,8 @@ pub fn make(config: &Config, part: Part) -> Made {
 
 struct Paths {
     delimiter: String,
+    /// The size of all paths of the current record.
+    bytes: Cell<usize>,
 }
 
 /// What the fields of a struct inherit from it.
@@ -49,13 +57,18 @@ struct Parent<'a> {
 }
 
 impl Paths {
-    fn join(&self, prefix: &str, name: impl std::fmt::Display) -> String {
-        format!("{prefix}{}{name}", if prefix.is_empty() { "" } else { &self.delimiter })
+    fn join(&self, prefix: &str, name: impl std::fmt::Display) -> Result<String> {
+        let path = format!("{prefix}{}{name}", if prefix.is_empty() { "" } else { &self.delimiter });
+        self.bytes.set(self.bytes.get() + path.len());
+        if self.bytes.get() > PATH_BYTES_MAX {
+            return Err(Error::data("The flattened names of the record would have more than 64 MiB"));
+        }
+        Ok(path)
     }
 
     fn add_entries(&self, map: Map, prefix: &str, flat: &mut Map) -> Result<()> {
         for (key, value) in map {
-            let (path, class) = (self.join(prefix, key), value.java_class());
+            let (path, class) = (self.join(prefix, key)?, value.java_class());
             match value {
                 Value::Map(nested) => self.add_entries(nested, &path, flat)?,
                 Value::Struct(_) => {
@@ -81,7 +94,7 @@ impl Paths {
         mut flat: SchemaBuilder,
     ) -> Result<SchemaBuilder> {
         for field in schema.fields() {
-            let path = self.join(parent.path, &field.name);
+            let path = self.join(parent.path, &field.name)?;
             let is_optional = parent.is_optional || field.schema.is_optional();
             let inherited = || parent.default?.as_struct()?.values().get(field.index);
             let default = field.schema.default_value().or_else(inherited);

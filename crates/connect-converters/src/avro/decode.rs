@@ -37,12 +37,16 @@ impl Decoder<'_> {
             Wire::String => Str::from_bytes(self.sized()?).into(),
             Wire::Bytes => from_bytes(schema()?, self.sized()?)?,
             Wire::Fixed(size) => from_bytes(schema()?, self.take(*size)?)?,
-            Wire::Enum(symbols) => symbols[self.index(symbols.len())?].clone().into(),
+            Wire::Enum(symbols) => {
+                let symbol = symbols[self.index(symbols.len())?].clone().into();
+                self.budget.copy(&symbol)?
+            }
             Wire::Array(items) => self.array(|decoder| decoder.value(items))?,
             Wire::Map(entry) => {
                 self.map(|decoder| Ok((decoder.value(&entry.0)?, decoder.value(&entry.1)?)))?
             }
             Wire::Record(fields) => {
+                self.budget.spend_names(schema()?)?;
                 let mut values = Vec::with_capacity(fields.len());
                 fields.iter().try_for_each(|field| self.value(field).map(|value| values.push(value)))?;
                 Struct::from_values(schema()?.clone(), values).into()

@@ -151,10 +151,11 @@ impl JsonConverter {
             return Ok(Ok(schema.clone()));
         }
         let (node, text) = parser.value_and_text()?;
-        Ok(self
-            .schemas
-            .get_or_make(&text.into(), || Ok((envelope::read_schema(&node, reader)?, text.len())))
-            .cloned())
+        // Defaults can take far more memory than their text.
+        let before = reader.budget.bytes_left();
+        let make =
+            || Ok((envelope::read_schema(&node, reader)?, text.len() + before - reader.budget.bytes_left()));
+        Ok(self.schemas.get_or_make(&text.into(), make).cloned())
     }
 }
 

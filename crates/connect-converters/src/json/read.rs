@@ -16,7 +16,7 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 
 pub(crate) struct Reader {
     style: Style,
-    budget: Budget,
+    pub budget: Budget,
 }
 
 impl Reader {
@@ -134,6 +134,7 @@ impl Reader {
                 node.type_name()
             )));
         };
+        self.budget.spend_names(schema)?;
         let mut nodes = vec![None; schema.fields().len()];
         for (index, (name, member)) in members.iter().enumerate() {
             let in_place =

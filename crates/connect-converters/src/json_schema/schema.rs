@@ -109,6 +109,9 @@ impl<'a> Reader<'a> {
                 !nulls.is_empty(),
             ));
         }
+        if !properties.is_empty() {
+            self.add_properties_of_branches(branches, &mut properties)?;
+        }
         if !types.is_empty() {
             let typed = types
                 .iter()
@@ -197,6 +200,20 @@ impl<'a> Reader<'a> {
             self.properties(inner, found)?;
             self.expansion.leave();
         }
+        Ok(())
+    }
+
+    /// An object with properties of its own also has those of its branches, which would otherwise be dropped.
+    fn add_properties_of_branches(
+        &mut self,
+        branches: Vec<Part<'a>>,
+        found: &mut Vec<Property<'a>>,
+    ) -> Result<()> {
+        let (mut names, mut more) =
+            (BTreeSet::from_iter(found.iter().map(|property| property.name)), Vec::new());
+        branches.into_iter().try_for_each(|branch| self.properties(branch, &mut more))?;
+        let new = more.into_iter().filter(|property| names.insert(property.name));
+        found.extend(new.map(|property| Property { is_required: false, ..property }));
         Ok(())
     }
 

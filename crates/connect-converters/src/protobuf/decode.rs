@@ -29,6 +29,7 @@ impl Decoder {
     fn structure(&mut self, schema: &Schema, message: &DynamicMessage) -> Result<Value> {
         let descriptor = message.descriptor();
         self.budget.spend_values(descriptor.fields().len())?;
+        self.budget.spend_names(schema)?;
         let (mut fields, mut values) = (schema.fields().iter(), Vec::with_capacity(schema.fields().len()));
         for (oneof, union) in oneofs(&descriptor).zip(&mut fields) {
             let branches = oneof.fields().zip(union.schema.fields());

@@ -250,12 +250,16 @@ impl Converter for RegistryConverter {
     }
 }
 
-/// A registry that is down, or refuses the login, says nothing about the record.
+/// A registry that is down, refuses the login or lacks the subject says nothing about the record. Only a schema that is
+/// unknown, invalid or incompatible does.
 fn failure(error: RegistryError) -> Error {
     match error {
         RegistryError::Unavailable(_) => Error::retriable(error),
         RegistryError::Config(_) => Error::config(error),
-        RegistryError::Refused { status: 401 | 403, .. } => Error::failed(error),
+        RegistryError::Refused { code: 40403, .. } | RegistryError::Refused { status: 409 | 422, .. } => {
+            Error::data(error)
+        }
+        RegistryError::Refused { .. } => Error::failed(error),
         _ => Error::data(error),
     }
 }

@@ -5,16 +5,30 @@ use serde_json::Value as Json;
 
 /// The objects of an array each get the fields of all, so the work grows with the square of their number.
 const MERGED_FIELDS_MAX: usize = 1000;
+/// Limits the names of the schema, which repeat the path above them, and the fields of all structs.
+const EXPANDED_BYTES_MAX: usize = 64 << 20;
 
-/// `None` if the text is not an object or an array, or if an array mixes types. `name` becomes the name of the schema.
+/// `None` if the text is not an object or an array, if an array mixes types, or if it is too large. `name` becomes the name of the schema.
 /// With `keeps_nulls`, a null is a field of optional bytes; otherwise it is left out.
 pub fn expand(text: &str, name: &str, keeps_nulls: bool) -> Option<Data> {
     text.starts_with(['{', '[']).then_some(())?;
     // The parser limits the depth.
     let json: Json = serde_json::Deserializer::from_str(text).into_iter().next()?.ok()?;
+    let mut bytes_left = EXPANDED_BYTES_MAX.checked_sub(path_bytes(&json, name.len()))?;
     let schema = infer(&json, Some(name), keeps_nulls).ok()??;
-    let value = convert(&json, &schema)?;
+    let value = convert(&json, &schema, &mut bytes_left)?;
     Some(Data::new(schema, value))
+}
+
+/// The size of all paths in `json`, whose own path has `own` bytes.
+fn path_bytes(json: &Json, own: usize) -> usize {
+    own + match json {
+        Json::Array(items) => items.iter().map(|item| path_bytes(item, own)).sum(),
+        Json::Object(members) => {
+            members.iter().map(|(name, value)| path_bytes(value, own + 1 + name.len())).sum()
+        }
+        _ => 0,
+    }
 }
 
 struct MixedArray;
@@ -87,7 +101,7 @@ fn merge(known: &Schema, other: &Schema) -> SchemaBuilder {
     })
 }
 
-fn convert(json: &Json, schema: &Schema) -> Option<Value> {
+fn convert(json: &Json, schema: &Schema, bytes_left: &mut usize) -> Option<Value> {
     Some(match (json, schema.kind()) {
         (Json::Null, _) => Value::Null,
         (Json::Bool(value), Type::Boolean) => (*value).into(),
@@ -95,10 +109,14 @@ fn convert(json: &Json, schema: &Schema) -> Option<Value> {
         (Json::Number(number), Type::Int32) => i32::try_from(number.as_i64()?).ok()?.into(),
         (Json::Number(number), Type::Int64) => number.as_i64()?.into(),
         (Json::Number(number), Type::Float64) => number.as_f64()?.into(),
-        (Json::Array(items), Type::Array) => {
-            items.iter().map(|item| convert(item, schema.value_schema()?)).collect::<Option<Vec<_>>>()?.into()
-        }
+        (Json::Array(items), Type::Array) => items
+            .iter()
+            .map(|item| convert(item, schema.value_schema()?, bytes_left))
+            .collect::<Option<Vec<_>>>()?
+            .into(),
         (Json::Object(members), Type::Struct) => {
+            let bytes = schema.fields().iter().map(|field| size_of::<Value>() + field.name.len());
+            *bytes_left = bytes_left.checked_sub(bytes.sum())?;
             // A member that the schema lacks would be lost.
             let has_content =
                 |value: &Json| !value.is_null() && value.as_array().is_none_or(|items| !items.is_empty());
@@ -106,10 +124,9 @@ fn convert(json: &Json, schema: &Schema) -> Option<Value> {
                 .iter()
                 .all(|(name, value)| schema.field(name).is_some() || !has_content(value))
                 .then_some(())?;
-            let values = schema
-                .fields()
-                .iter()
-                .map(|field| convert(members.get(&*field.name).unwrap_or(&Json::Null), &field.schema));
+            let values = schema.fields().iter().map(|field| {
+                convert(members.get(&*field.name).unwrap_or(&Json::Null), &field.schema, bytes_left)
+            });
             Struct::from_values(schema.clone(), values.collect::<Option<_>>()?).into()
         }
         _ => return None,

@@ -36,6 +36,7 @@ impl<'a> Annotations<'a> {
 
     /// `plan`, or its schema with the annotated options.
     pub fn with_options(&self, plan: Plan) -> Result<Plan> {
+        self.check_effects(&plan.schema)?;
         let plan = match self.0.get("options") {
             Some(options) => Annotations::options(plan.schema, options)?,
             None => plan,
@@ -55,10 +56,31 @@ impl<'a> Annotations<'a> {
         })
     }
 
+    fn check_effects(&self, schema: &Schema) -> Result<()> {
+        let usable: &[&str] = match schema.kind() {
+            _ if self.0.get("options").is_some() => &["options", "prefix", "suffix"],
+            Type::Boolean => &["odds", "iteration"],
+            Type::String => &["length", "regex", "iteration", "prefix", "suffix"],
+            Type::Bytes | Type::Array if schema.logical().is_none() => &["length"],
+            Type::Map => &["length", "keys"],
+            Type::Struct => &[],
+            _ => &["range", "iteration"],
+        };
+        let has_effect =
+            |name: &str, json: &Json| usable.contains(&name) && (name != "range" || json.is_object());
+        match self.0.as_object().into_iter().flatten().find(|(name, json)| !has_effect(name, json)) {
+            Some((name, _)) => Err(wrong(&format!("this {name} has no effect on this type"))),
+            None => Ok(()),
+        }
+    }
+
     pub fn options(schema: Schema, options: &Json) -> Result<Plan> {
         let options = options.as_array().filter(|options| !options.is_empty());
         let options =
             options.ok_or_else(|| wrong("options must be a list with at least one value, not a file"))?;
+        if (options.len() as u64).saturating_mul(parts(&schema)) > LENGTH_MAX {
+            return Err(wrong("the options have more than a million values"));
+        }
         let read = |json| value(&schema, json).ok_or_else(|| wrong("an option does not fit the type"));
         let size_max = options.iter().map(|json| json.to_string().len() as u64).max().unwrap_or(1);
         Ok(Plan { maker: Maker::Options(options.iter().map(read).collect::<Result<_>>()?), schema, size_max })
@@ -174,6 +196,10 @@ fn integer_bounds(schema: &Schema) -> Option<Range<i128>> {
         (_, Type::Int64) => Some(-(1 << 63)..1 << 63),
         _ => None,
     }
+}
+
+fn parts(schema: &Schema) -> u64 {
+    1 + schema.fields().iter().map(|field| &field.schema).chain(schema.value_schema()).map(parts).sum::<u64>()
 }
 
 /// An option as a value of the schema.

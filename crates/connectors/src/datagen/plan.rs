@@ -39,6 +39,8 @@ struct Planner<'a> {
     named: HashMap<String, (&'a Json, String)>,
     depth: usize,
     steps: u64,
+    /// The size of the definitions that were planned again.
+    repeated_bytes: usize,
 }
 
 impl<'a> Planner<'a> {
@@ -96,6 +98,12 @@ impl<'a> Planner<'a> {
                 let found = self.named.get(&full_name(name, namespace)).or(self.named.get(name)).cloned();
                 let (json, namespace) =
                     found.ok_or_else(|| Error::config(format_args!("the type {name} is unknown")))?;
+                self.repeated_bytes += json.to_string().len();
+                if self.repeated_bytes > SIZE_MAX as usize {
+                    return Err(Error::config(
+                        "the schema has more than 1 MiB if each named type is written out",
+                    ));
+                }
                 self.plan(json, &namespace)
             }
         }
@@ -118,6 +126,11 @@ impl<'a> Planner<'a> {
         let (mut schema, mut makers, mut size_max) = (SchemaBuilder::structure().name(&name), Vec::new(), 1);
         for field in json["fields"].as_array().into_iter().flatten() {
             let name = field["name"].as_str().unwrap_or_default();
+            if field.get("arg.properties").is_some() {
+                return Err(Error::config(format_args!(
+                    "{name}: move arg.properties from the field into its type"
+                )));
+            }
             let plan = self.plan(&field["type"], inner).map_err(|error| error.context(name))?;
             (schema, size_max) = (schema.try_field(name, plan.schema)?, size_max + plan.size_max);
             makers.push(plan.maker);

@@ -70,6 +70,8 @@ fn annotations_shape_the_values() {
 fn a_schema_that_cannot_work_is_refused_with_its_field() {
     let cases = [
         (r#"["null","R"]"#, "contains itself"),
+        (r#"{"type":"int","arg.properties":{"regex":"a"}}"#, "this regex has no effect"),
+        (r#""int","arg.properties":{}"#, "from the field into its type"),
         (r#"["int","string"]"#, "f: a union must have"),
         (r#"{"type":"int","arg.properties":{"rnage":{}}}"#, "f: arg.properties: rnage is none of"),
         (r#"{"type":"int","arg.properties":{"options":["a"]}}"#, "does not fit"),
