@@ -2,14 +2,18 @@
 //! settings, `producer.*` and its like, and the connector's `producer.override.*` as far as the policy allows them.
 
 use std::cell::RefCell;
+use std::collections::VecDeque;
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
 
 use client::{ClientKind, Cluster, ClusterOptions, Producer, ProducerConfig, Properties};
 
 use crate::secrets::Secrets;
-use crate::{Error, WorkerSettings};
+use crate::{Error, WorkerSettings, lock};
 
 /// The longest time that Kafka's settings can hold. A task waits for brokers instead of failing.
 const FOR_EVER_MS: &str = "2147483647";
+const RECENT_WARNINGS_MAX: usize = 100;
 
 /// `connector.client.config.override.policy`.
 #[derive(Clone, Debug)]
@@ -149,8 +153,18 @@ pub fn hide_in_warnings(secrets: &Secrets) {
     SECRETS.set(secrets.clone());
 }
 
+/// Logs each text at most once a minute. While a broker is away, every client repeats the same one.
 pub fn warn(text: &str) {
-    tracing::warn!("{}", SECRETS.with_borrow(|secrets| secrets.scrub(text)));
+    static RECENT: Mutex<VecDeque<(Instant, String)>> = Mutex::new(VecDeque::new());
+    let text = SECRETS.with_borrow(|secrets| secrets.scrub(text));
+    let mut recent = lock(&RECENT);
+    recent.retain(|(at, _)| at.elapsed() < Duration::from_secs(60));
+    if recent.iter().all(|(_, known)| *known != text) {
+        recent.truncate(RECENT_WARNINGS_MAX - 1);
+        recent.push_front((Instant::now(), text.clone()));
+        drop(recent);
+        tracing::warn!("{text}");
+    }
 }
 
 pub fn cluster_options(properties: &Properties) -> Result<ClusterOptions, Error> {
