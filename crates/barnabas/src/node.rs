@@ -21,6 +21,7 @@ use crate::{daemon, log_file, schema_registry};
   barnabas server --schema-registry --connect
   barnabas server config/server.properties
   barnabas server config/server.properties --override log.dirs=/data --override num.partitions=3
+  barnabas server --override barnabas.console.listener=127.0.0.1:18080
 
 Environment: KAFKA_LOG_DIRS sets log.dirs, BARNABAS_SHARDS sets barnabas.shards, and so on. BARNABAS_LOG=info logs more.")]
 #[command(version, group = clap::ArgGroup::new("to_file").multiple(true))]

@@ -3,4 +3,5 @@
 
 mod consumer;
 mod dead_letters;
+mod late_topic;
 mod queue;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use protocol::ErrorCode;
 use tokio::runtime::Handle;
@@ -271,6 +272,9 @@ impl Consumer {
     }
 }
 
+/// The longest time between two looks at a subscribed topic that does not exist.
+const MISSING_TOPIC_PAUSE_MAX: Duration = Duration::from_secs(5);
+
 /// The subscribed topics and their partition counts, which the group leader watches for changes during its generation.
 struct Watched {
     subscription: Subscription,
@@ -285,7 +289,10 @@ impl Watched {
     async fn watch(self, group: Arc<Group>) {
         // Enforce a minimum interval, because Kafka allows `metadata.max.age.ms=0`, which would make this a busy loop.
         let age = self.cluster.config().metadata_max_age.max(PAUSE);
-        let mut pause = age;
+        // A missing topic is often being created, so look again soon.
+        let lacks_topic = matches!(&self.subscription, Subscription::Topics(names) if names.iter().any(|name| !self.counts.contains_key(name)));
+        let (mut pause, age) =
+            if lacks_topic { (PAUSE, age.min(MISSING_TOPIC_PAUSE_MAX)) } else { (age, age) };
         loop {
             sleep(pause).await;
             pause = match self.partition_counts(&group).await {
@@ -295,7 +302,7 @@ impl Watched {
                     group.fail(error);
                     age
                 }
-                Ok(_) => age,
+                Ok(_) => pause.saturating_mul(2).min(age),
             };
         }
     }

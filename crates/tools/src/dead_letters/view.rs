@@ -17,6 +17,9 @@ pub async fn list(letters: &DeadLetters, filter: &LetterFilter, as_json: bool) -
     }
     if page.letters.is_empty() {
         say!("The topic {} has no such dead letters.", letters.topic());
+        eprintln!(
+            "If you expect some: they need share.version=2, and the log of the brokers says why a topic gets none."
+        );
         return Ok(());
     }
     let titles = ["LETTER", "TIME", "GROUP", "TOPIC", "PARTITION", "OFFSET", "DELIVERIES", "STATE", "REASON"];
