@@ -384,7 +384,11 @@ fn an_unstable_level_is_refused_unless_all_nodes_enable_it() {
         node
     };
     let mut with_broker = with("true");
-    with_broker.join(1);
+    // A broker of an older release supports fewer levels.
+    let mut older = with_broker.registration(1);
+    let levels = older.features.iter_mut().filter(|feature| feature.name == "metadata.version");
+    levels.for_each(|feature| feature.max_supported_version = 30);
+    with_broker.run(|controller, context| controller.register_broker(&older, 4, context));
     for (mut node, message) in [
         (with("false"), Some("Local controller 1 only supports versions 7-30")),
         (with_broker, Some("Broker 1 only supports versions 7-30")),

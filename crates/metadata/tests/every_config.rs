@@ -4,10 +4,10 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use metadata::configs::UpdateMode;
 use metadata::configs::registry::{self, Scope};
 use metadata::configs::synonyms::of_topic_config;
 use metadata::configs::unsupported::{is_refused, reason_without_effect};
+use metadata::configs::{UpdateMode, group};
 
 /// The crates whose code runs in a node.
 const CRATES: &[&str] = &[
@@ -60,6 +60,10 @@ fn find_sources(directory: &Path, found: &mut Vec<PathBuf>) {
     }
 }
 
+/// The constants by which other code names configs, and which stand in the validation code.
+const CONSTANTS: [(&str, &str); 2] =
+    [("DEAD_LETTER_TOPIC", group::DEAD_LETTER_TOPIC), ("DEAD_LETTER_COPIES", group::DEAD_LETTER_COPIES)];
+
 /// The source code of a node, without its tests.
 fn sources() -> Vec<Source> {
     let crates = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
@@ -72,6 +76,9 @@ fn sources() -> Vec<Source> {
     files.retain(|path| !is_among(path, VALIDATION_CODE) && !is_test(path));
     let read = |path: PathBuf| {
         let text = fs::read_to_string(&path).unwrap();
+        let text = CONSTANTS
+            .iter()
+            .fold(text, |text, (constant, name)| text.replace(constant, &format!("{name:?}")));
         let text = text.split("\n#[cfg(test)]\nmod tests {").next().unwrap_or_default().to_owned();
         Source { text, fills_fields: is_among(&path, FIELDS) }
     };

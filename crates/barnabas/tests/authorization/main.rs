@@ -6,6 +6,7 @@ mod node;
 mod of_brokers;
 mod of_controllers;
 mod of_coordinators;
+mod of_queues;
 #[path = "../nodes/ports.rs"]
 mod ports;
 mod table;

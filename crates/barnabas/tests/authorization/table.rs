@@ -15,7 +15,7 @@ use tls::Validity;
 
 use crate::node::{Node, PASSWORD, Ports, entry};
 use crate::wire::{Connection, errors, numbers};
-use crate::{of_brokers, of_controllers, of_coordinators};
+use crate::{of_brokers, of_controllers, of_coordinators, of_queues};
 
 /// A topic, a group and a transactional id that exist.
 pub const TOPIC: &str = "orders";
@@ -37,6 +37,12 @@ const DIFFERENCES: &[(&str, &[&str])] = &[
     // These two requests are allowed, but invalid. Kafka and Barnabas validate them in a different order.
     ("broker TxnOffsetCommit v5", &["INVALID_PRODUCER_ID_MAPPING"]),
     ("controller AlterPartition v3", &["STALE_BROKER_EPOCH"]),
+    // These requests are allowed, but name no group. Kafka answers them without any partition, and so without an error.
+    ("broker InitializeShareGroupState v0", &["INVALID_REQUEST"]),
+    ("broker ReadShareGroupState v0", &["INVALID_REQUEST"]),
+    ("broker WriteShareGroupState v1", &["INVALID_REQUEST"]),
+    ("broker DeleteShareGroupState v0", &["INVALID_REQUEST"]),
+    ("broker ReadShareGroupStateSummary v1", &["INVALID_REQUEST"]),
 ];
 const REFUSED: &str = "CLUSTER_AUTHORIZATION_FAILED";
 
@@ -79,7 +85,8 @@ fn cases(facts: &Facts) -> Vec<(bool, Case)> {
         [of_brokers::cases(facts), of_coordinators::cases(facts), of_controllers::shared_cases(facts)];
     let of_controller = [of_controllers::shared_cases(facts), of_controllers::cases()];
     let of_broker = of_broker.into_iter().flatten().map(|case| (false, case));
-    of_broker.chain(of_controller.into_iter().flatten().map(|case| (true, case))).collect()
+    let of_queues = of_queues::cases(facts).into_iter().map(|case| (false, case));
+    of_broker.chain(of_controller.into_iter().flatten().map(|case| (true, case))).chain(of_queues).collect()
 }
 
 #[test]
