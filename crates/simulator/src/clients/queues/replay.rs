@@ -115,8 +115,12 @@ impl Program for Replay {
                     self.on_taken(api, range);
                 }
             }
-            (response, Step::Reset) if !actor::response_error::first_error(response).is_error() => {
-                self.step = Step::Take
+            // A reset can also fail for its partition alone.
+            (Response::AlterShareGroupOffsets(response), Step::Reset) => {
+                let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+                if response.error_code == 0 && partitions.all(|one| one.error_code == 0) {
+                    self.step = Step::Take;
+                }
             }
             _ => self.step = Step::Reset,
         }
