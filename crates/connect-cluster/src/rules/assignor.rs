@@ -98,8 +98,8 @@ impl Assignor {
         self.waiting_until_ms = (!self.waiting.is_empty()).then_some(until);
     }
 
-    /// Stops jobs of workers that have too many. If two rounds in a row would do so, workers are joining one after the
-    /// other, and a pause of 40, 1,600, 64,000 ... ms lets them gather. Returns what is left of the pause.
+    /// Stops jobs of workers that have too many. If the last round has also stopped jobs, more workers are probably about
+    /// to join. The assignor then waits: 40 ms at first, and 40 times longer each time. Returns the time left to wait.
     fn even_out(&mut self, now_ms: u64, workers: &mut [Load]) -> u64 {
         let surplus: Vec<(usize, Job)> =
             [false, true].iter().flat_map(|kind| surplus(workers, *kind)).collect();
