@@ -30,5 +30,17 @@ pub fn built_in_plugins() -> Plugins {
     connect_transforms::register(&mut plugins);
     connect_mirror::register(&mut plugins);
     connectors::register(&mut plugins);
+    #[cfg(feature = "jdbc")]
+    connect_jdbc::register(&mut plugins);
+    #[cfg(feature = "messaging")]
+    connect_messaging::register(&mut plugins);
+    #[cfg(feature = "mysql")]
+    connect_mysql::register(&mut plugins);
+    #[cfg(feature = "objects")]
+    connect_objects::register(&mut plugins);
+    #[cfg(feature = "postgres")]
+    connect_postgres::register(&mut plugins);
+    #[cfg(feature = "web")]
+    connect_web::register(&mut plugins);
     plugins
 }

@@ -1,0 +1,1 @@
+//! Debezium's records and settings, which the sources of database changes share.

@@ -1,0 +1,1 @@
+//! Connections to PostgreSQL and MySQL, for the connectors of databases.
