@@ -1,4 +1,4 @@
-//! The keys of a plugin. A key that a user sets is known and works, is refused with a reason, or is reported as unknown.
+//! The keys of a plugin. A key that a user sets works, is refused with a reason, or is named in a warning.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -35,17 +35,22 @@ pub struct CheckedKey {
     pub visible: bool,
 }
 
-/// A key that the plugin does not know. Its text is the warning.
+/// A key that the plugin does not read. Its text is the warning.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnknownKey {
     /// The key's name.
     pub name: String,
     /// A known key with a similar name.
     pub suggestion: Option<String>,
+    /// Why the key has no effect, if [`ConfigDef::without_effect`] names it.
+    pub reason: Option<&'static str>,
 }
 
 impl fmt::Display for UnknownKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(reason) = self.reason {
+            return write!(f, "The key {:?} has no effect. {reason}", self.name);
+        }
         write!(f, "The key {:?} is unknown and has no effect.", self.name)?;
         self.suggestion.iter().try_for_each(|known| write!(f, " Did you mean {known:?}?"))
     }
@@ -57,6 +62,7 @@ pub struct ConfigDef {
     keys: Vec<Key>,
     pub(super) patterns: Vec<(String, &'static str)>,
     refusals: Vec<Refusal>,
+    pub(super) without_effect: Vec<(Vec<String>, &'static str)>,
     group: Option<String>,
 }
 
@@ -104,6 +110,13 @@ impl ConfigDef {
         self
     }
 
+    /// Accepts the keys that match one of the patterns, and makes the worker warn that they have no effect. `reason` is a
+    /// whole sentence. A key, a [`ConfigDef::pattern`] or a refusal that matches too wins.
+    pub fn without_effect(mut self, patterns: &[&str], reason: &'static str) -> ConfigDef {
+        self.without_effect.push((patterns.iter().map(ToString::to_string).collect(), reason));
+        self
+    }
+
     /// Adds everything of `other`, with `prefix` before each name. The prefix may be empty.
     pub fn embed(mut self, prefix: &str, other: &ConfigDef) -> ConfigDef {
         let prefixed = |name: &String| format!("{prefix}{name}");
@@ -118,6 +131,9 @@ impl ConfigDef {
         self.patterns.extend(other.patterns.iter().map(|(pattern, doc)| (prefixed(pattern), *doc)));
         self.refusals
             .extend(other.refusals.iter().map(|one| Refusal { pattern: prefixed(&one.pattern), ..*one }));
+        for (patterns, reason) in &other.without_effect {
+            self.without_effect.push((patterns.iter().map(prefixed).collect(), *reason));
+        }
         self
     }
 
@@ -175,8 +191,17 @@ impl ConfigDef {
         let unknown = properties.keys().filter(|name| !is_known(name));
         let similar = |name| settings::did_you_mean(name, self.keys.iter().map(|key| key.name.as_str()));
         unknown
-            .map(|name| UnknownKey { name: name.clone(), suggestion: similar(name).map(str::to_owned) })
+            .map(|name| UnknownKey {
+                name: name.clone(),
+                suggestion: similar(name).map(str::to_owned),
+                reason: self.why_without_effect(name),
+            })
             .collect()
+    }
+
+    fn why_without_effect(&self, name: &str) -> Option<&'static str> {
+        let mut groups = self.without_effect.iter();
+        groups.find(|group| group.0.iter().any(|pattern| matches(pattern, name))).map(|group| group.1)
     }
 
     fn read(&self, properties: &Properties) -> (Config, Vec<CheckedKey>) {

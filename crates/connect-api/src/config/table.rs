@@ -28,6 +28,9 @@ impl ConfigDef {
                 refusal.reason,
             );
         }
+        for (patterns, reason) in &self.without_effect {
+            row(&patterns.join("`, `"), "no effect", "none", reason);
+        }
         table
     }
 }

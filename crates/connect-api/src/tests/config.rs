@@ -56,6 +56,17 @@ fn each_key_works_or_is_refused_or_is_reported() {
 }
 
 #[test]
+fn a_key_without_effect_is_accepted_with_a_warning() {
+    let keys = keys().without_effect(&["threads", "si*"], "A task has one thread.");
+    assert!(keys.markdown().ends_with("| `threads`, `si*` | no effect | none | A task has one thread. |\n"));
+    let keys = ConfigDef::new().embed("p.", &keys);
+    let given = properties(&[("p.topic", "t"), ("p.size", "6"), ("p.silo", "1")]);
+    assert!(keys.parse(&given).is_ok());
+    let warnings: Vec<_> = keys.unknown(&given).iter().map(ToString::to_string).collect();
+    assert_eq!(warnings, ["The key \"p.silo\" has no effect. A task has one thread."]);
+}
+
+#[test]
 fn a_password_is_never_shown() {
     let given = properties(&[("topic", "t"), ("secret", "hunter2"), ("size", "6")]);
     let checked = keys().validate(&given);
