@@ -31,5 +31,5 @@ pub use credentials::Credentials;
 pub use lazy::lazy;
 pub use login::{Accounts, Attempt, Security};
 pub use mechanisms::Mechanisms;
-pub use server::{Limits, Server, Service, start, start_with_hosts};
+pub use server::{Limits, Server, Service, serve, start, start_with_hosts};
 pub use streamed::streamed;

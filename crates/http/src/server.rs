@@ -9,6 +9,7 @@ use std::{io, thread};
 use axum::Router;
 use axum::http::request::Parts;
 use tokio::sync::Semaphore;
+use tokio::task::JoinSet;
 
 use crate::{Security, connection};
 
@@ -125,24 +126,42 @@ fn run(
     let mut runtime = tokio::runtime::Builder::new_current_thread();
     runtime.enable_all().thread_name("http-worker").build()?.block_on(async {
         socket.set_nonblocking(true)?;
-        let mut first = Some((tokio::net::TcpStream::from_std(socket)?, peer));
+        let first = (tokio::net::TcpStream::from_std(socket)?, peer);
         let listener = tokio::net::TcpListener::from_std(nonblocking(listener)?)?;
-        let places = Arc::new(Semaphore::new(server.service.limits.connections));
-        while let Ok(place) = Arc::clone(&places).acquire_owned().await {
-            let (socket, peer) = match first.take() {
-                Some(first) => first,
-                None => accept(&listener).await,
-            };
-            let server = Arc::clone(server);
-            tokio::spawn(async move {
-                if let Err(error) = connection::serve(server, socket, peer.ip()).await {
-                    tracing::debug!("http: connection of {peer}: {error}");
-                }
-                drop(place);
-            });
-        }
+        serve_connections(server, &listener, Some(first)).await;
         Ok(())
     })
+}
+
+/// Serves the listener on the caller's runtime, under every host name. Dropping the future closes the port and all
+/// connections.
+pub async fn serve(listener: tokio::net::TcpListener, service: Service, security: Option<Security>) {
+    let security = RwLock::new(security.map(Arc::new));
+    let server = Arc::new(Server { service, hosts: None, security, cross_site: OnceLock::new() });
+    serve_connections(&server, &listener, None).await;
+}
+
+async fn serve_connections(
+    server: &Arc<Server>,
+    listener: &tokio::net::TcpListener,
+    mut first: Option<(tokio::net::TcpStream, SocketAddr)>,
+) {
+    let places = Arc::new(Semaphore::new(server.service.limits.connections));
+    let mut connections = JoinSet::new();
+    while let Ok(place) = Arc::clone(&places).acquire_owned().await {
+        let (socket, peer) = match first.take() {
+            Some(first) => first,
+            None => accept(listener).await,
+        };
+        while connections.try_join_next().is_some() {}
+        let server = Arc::clone(server);
+        connections.spawn(async move {
+            if let Err(error) = connection::serve(server, socket, peer.ip()).await {
+                tracing::debug!("http: connection of {peer}: {error}");
+            }
+            drop(place);
+        });
+    }
 }
 
 fn nonblocking(listener: &TcpListener) -> io::Result<TcpListener> {
