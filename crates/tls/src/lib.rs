@@ -32,5 +32,5 @@ pub use replace::{Pattern, Replacement};
 pub use rules::PrincipalRules;
 pub use server::ServerTls;
 pub use settings::Properties;
-pub use store::private_key;
+pub use store::{private_key, trusted_certificates};
 pub use trial::trial_handshake;

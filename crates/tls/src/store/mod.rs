@@ -14,3 +14,4 @@ mod trusted;
 pub use keys::private_key;
 pub(crate) use keys::{Identity, KeyStore};
 pub(crate) use trusted::TrustStore;
+pub use trusted::trusted_certificates;

@@ -26,6 +26,12 @@ const SYSTEM_BUNDLES: &[&str] = &[
 /// A larger store is a copy of a public list, in which some certificates have always expired.
 const CERTIFICATES_WITH_WARNINGS_MAX: usize = 20;
 
+/// The certificates that the `ssl.truststore.*` settings name, in DER, for a library that sets up TLS by itself.
+pub fn trusted_certificates(properties: &Properties) -> Result<Vec<Vec<u8>>, Error> {
+    let store = TrustStore::load(properties, &mut Vec::new())?;
+    Ok(store.certificates.iter().map(|certificate| certificate.der.to_vec()).collect())
+}
+
 pub(crate) struct TrustStore {
     /// Never empty.
     pub certificates: Vec<Certificate>,
