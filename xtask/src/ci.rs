@@ -10,7 +10,7 @@ use anyhow::{Result, ensure};
 
 use crate::process::Process;
 use crate::shell::{self, cargo, root};
-use crate::{codegen, services_bench, tidy};
+use crate::{codegen, connectors, services_bench, tidy};
 
 /// The simulator runs in CI. Each entry gives the number of nodes and the number of seeds, which
 /// always start at 1. Use `cargo xtask sim --first` to run other seeds.
@@ -25,6 +25,7 @@ pub fn run() -> Result<()> {
     codegen::check()?;
     let build = Background::build()?;
     services_bench::check()?;
+    connectors::check()?;
     cargo(&["clippy", "--workspace", "--all-targets", "--", "-D", "warnings"])?;
     test_and_build(build)?;
     let simulations = SIMULATED.into_iter().map(Background::simulation).collect::<Result<Vec<_>>>()?;
@@ -52,6 +53,7 @@ fn test_and_build(build: Background) -> Result<()> {
 
 fn test_with_clients() -> Result<()> {
     xtask("library --quick")?;
+    xtask("connectors test --quick")?;
     // Test the release binary with real clients. CI uses only the clients that are quick to install.
     xtask("compat")?;
     xtask("compat --secure")?;

@@ -13,6 +13,7 @@ mod connect_bench;
 mod connect_cluster;
 mod connect_referee;
 mod connect_rest;
+mod connectors;
 mod console;
 mod console_bench;
 mod console_referee;
@@ -89,6 +90,9 @@ enum Command {
     ConnectCluster(connect_cluster::ConnectCluster),
     /// Compare the REST API of Connect with Apache Kafka's, and drive it with a third party's client: docs/CONNECT.md
     ConnectReferee(connect_referee::ConnectReferee),
+    /// Test the connectors against real databases, stores and brokers: compat/connectors
+    #[command(subcommand)]
+    Connectors(connectors::Connectors),
     /// Run the tests of the console's API against Apache Kafka
     ConsoleReferee,
     /// Test GSSAPI with a real KDC: clients of Kafka and Barnabas log in, and nodes log in to each other
@@ -155,6 +159,7 @@ fn main() -> Result<()> {
         Command::ServicesBench(bench) => bench.run(),
         Command::ConnectCluster(proof) => proof.run(),
         Command::ConnectReferee(referee) => referee.run(),
+        Command::Connectors(connectors) => connectors.run(),
         Command::ConsoleReferee => console_referee::run(),
         Command::Kerberos => kerberos::run(),
         Command::Library(library) => library.run(),

@@ -1,0 +1,1 @@
+"""Starts brokers, workers and other servers as private processes on loopback."""

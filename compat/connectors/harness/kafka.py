@@ -1,0 +1,121 @@
+"""Barnabas nodes, and the client `confluent-kafka` for them."""
+
+import contextlib
+import os
+import pathlib
+import time
+from collections.abc import Iterable, Mapping
+from typing import Any, Self
+
+import confluent_kafka
+from confluent_kafka.admin import AdminClient, NewTopic
+
+from harness.process import ROOT, Service, free_port, until
+
+BINARY = pathlib.Path(os.environ.get("BARNABAS_BINARY", ROOT / "target/debug/barnabas"))
+Text = bytes | str | None
+
+
+def write_properties(path: pathlib.Path, properties: Mapping[str, object]) -> pathlib.Path:
+    path.write_text("".join(f"{key}={value}\n" for key, value in properties.items()))
+    return path
+
+
+class Node(Service):
+    def __init__(self, folder: pathlib.Path, port: int, properties: Mapping[str, object]) -> None:
+        super().__init__(folder)
+        self.address = f"127.0.0.1:{port}"
+        self.file = write_properties(folder / "server.properties", {"log.dirs": folder / "data", **properties})
+        self.run([BINARY, "storage", "format", "-t", "Y29ubmVjdG9ycy10ZXN0cw", "-c", self.file])
+
+    def command(self) -> list[object]:
+        return [BINARY, "server", self.file]
+
+    def is_ready(self) -> bool:
+        admin = AdminClient({"bootstrap.servers": self.address, "log_level": 0, "reconnect.backoff.max.ms": 100})
+        return bool(admin.list_topics(timeout=1).brokers)
+
+
+class Kafka:
+    """A cluster in which every node has a replica of everything."""
+
+    def __init__(self, folder: pathlib.Path, nodes: int = 1) -> None:
+        ports = [(free_port(), free_port()) for _ in range(nodes)]
+        shared = {
+            "process.roles": "broker,controller",
+            "controller.quorum.voters": ",".join(f"{id}@127.0.0.1:{port}" for id, (_, port) in enumerate(ports, 1)),
+            "controller.listener.names": "CONTROLLER",
+            "barnabas.metrics.listener": "",
+            "group.initial.rebalance.delay.ms": 0,
+            "message.max.bytes": 32 << 20,
+            "default.replication.factor": nodes,
+            "min.insync.replicas": nodes // 2 + 1,
+            "offsets.topic.replication.factor": nodes,
+            "offsets.topic.num.partitions": 3,
+            "transaction.state.log.replication.factor": nodes,
+            "transaction.state.log.min.isr": nodes // 2 + 1,
+            "transaction.state.log.num.partitions": 3,
+        }
+        self.nodes = []
+        for id, (port, controller) in enumerate(ports, 1):
+            own = {"node.id": id, "listeners": f"PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}"}
+            self.nodes.append(Node(folder / f"node-{id}", port, shared | own))
+        self.bootstrap = ",".join(node.address for node in self.nodes)
+        self._client = {"bootstrap.servers": self.bootstrap, "log_level": 0}
+
+    def __enter__(self) -> Self:
+        for node in self.nodes:
+            node.launch()
+        for node in self.nodes:
+            node.wait()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for node in self.nodes:
+            node.kill()
+
+    def create(self, topic: str, partitions: int = 1) -> None:
+        admin = AdminClient(self._client)
+        admin.create_topics([NewTopic(topic, partitions)])[topic].result()
+
+    def producer(self) -> Any:
+        """An idempotent producer that never gives up on a record."""
+        more = {"enable.idempotence": True, "message.max.bytes": 32 << 20, "message.timeout.ms": 0}
+        return confluent_kafka.Producer(self._client | more)
+
+    def consumer(self) -> Any:
+        """A consumer of committed records, for `assign`. It reports the end of each partition."""
+        more = {"group.id": "reader", "enable.auto.commit": False, "enable.partition.eof": True}
+        return confluent_kafka.Consumer(self._client | more | {"fetch.wait.max.ms": 20})
+
+    def produce(self, topic: str, records: Iterable[tuple[Text, Text]], **more: object) -> None:
+        """Writes pairs of key and value. `more` may have `partition`, `timestamp` and `headers`."""
+        producer, errors = self.producer(), []
+        for key, value in records:
+            while len(producer) > 50_000:
+                producer.poll(0.05)
+            producer.produce(topic, value, key, on_delivery=lambda error, _: errors.append(error), **more)
+        assert producer.flush(120) == 0 and not any(errors), next(filter(None, errors), "not delivered")
+
+    def records(self, topic: str, count: int = 0, seconds: float = 120) -> list[Any]:
+        """All committed messages of a topic. Waits until there are at least `count`."""
+        found: list[Any] = []
+        with contextlib.closing(self.consumer()) as consumer:
+
+            def partitions() -> list[int]:
+                return list(consumer.list_topics(topic, timeout=30).topics[topic].partitions)
+
+            unread = set(until(f"the topic {topic}", partitions, seconds) if count else partitions())
+            start = confluent_kafka.OFFSET_BEGINNING
+            consumer.assign([confluent_kafka.TopicPartition(topic, partition, start) for partition in unread])
+            deadline = time.monotonic() + seconds
+            while unread or len(found) < count:
+                if time.monotonic() > deadline:
+                    raise TimeoutError(f"{topic} has {len(found)} records after {seconds} s, and not {count}")
+                if (message := consumer.poll(0.2)) is None:
+                    continue
+                if not message.error():
+                    found.append(message)
+                elif message.error().code() == confluent_kafka.KafkaError._PARTITION_EOF:
+                    unread.discard(message.partition())
+        return found

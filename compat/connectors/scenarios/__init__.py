@@ -1,0 +1,1 @@
+"""What `chaos.py` runs. Each module has a list `SCENARIOS`."""

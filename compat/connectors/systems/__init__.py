@@ -1,0 +1,1 @@
+"""The other systems: one module installs, starts and kills each."""

@@ -1,0 +1,60 @@
+"""Debian's PostgreSQL, with logical replication."""
+
+import pathlib
+from collections.abc import Mapping
+from typing import Any
+
+import psycopg
+
+from harness import install
+from harness.process import Service, free_port
+
+
+class Postgres(Service):
+    """The user `postgres` logs in with SCRAM."""
+
+    login, password = "postgres", "pg-secret"
+
+    def __init__(self, folder: pathlib.Path, settings: Mapping[str, object] | None = None) -> None:
+        self.programs = install.debian("postgresql", "usr/lib/postgresql/*/bin/postgres").parent
+        super().__init__(folder, user="postgres")
+        self.port = free_port()
+        self.settings = {
+            "listen_addresses": "127.0.0.1",
+            "port": self.port,
+            "unix_socket_directories": folder,
+            "wal_level": "logical",
+            "max_replication_slots": 100,
+            "max_wal_senders": 30,
+            # A killed process loses nothing that it has written.
+            "fsync": "off",
+            **(settings or {}),
+        }
+        (folder / "password").write_text(self.password)
+        logins = ["-U", self.login, "--pwfile=password", "-A", "scram-sha-256"]
+        self.run([self.programs / "initdb", "-D", "data", "--no-sync", "-E", "UTF8", "--locale=C", *logins])
+
+    def command(self) -> list[object]:
+        return [self.programs / "postgres", "-D", "data", *(f"--{key}={value}" for key, value in self.settings.items())]
+
+    def is_ready(self) -> bool:
+        return bool(self.sql("select 1"))
+
+    def connect(self, database: str = "postgres") -> psycopg.Connection[Any]:
+        """A connection that commits each statement."""
+        return psycopg.connect(
+            host="127.0.0.1",
+            port=self.port,
+            user=self.login,
+            password=self.password,
+            dbname=database,
+            autocommit=True,
+            client_encoding="UTF8",
+            connect_timeout=30,
+        )
+
+    def sql(self, text: str, parameters: Any = None, database: str = "postgres") -> list[Any]:
+        """Runs statements on a new connection. Returns the rows of the first."""
+        with self.connect(database) as connection:
+            cursor = connection.execute(text.encode(), parameters)
+            return cursor.fetchall() if cursor.description else []
