@@ -48,7 +48,8 @@ fn run(plugins: Plugins, files: &[PathBuf]) -> Result<(), String> {
 }
 
 fn start_logging() {
-    let first = std::env::var("BARNABAS_LOG").unwrap_or_else(|_| "warn".to_owned());
+    // rustls warns of each odd handshake, so any client could fill the log.
+    let first = format!("rustls=off,{}", std::env::var("BARNABAS_LOG").as_deref().unwrap_or("warn"));
     let lines = tracing_subscriber::fmt().with_writer(std::io::stderr).with_target(false).with_ansi(false);
     let lines =
         lines.log_internal_errors(false).with_env_filter(EnvFilter::new(&first)).with_filter_reloading();

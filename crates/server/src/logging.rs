@@ -33,13 +33,12 @@ static DIRECTIVES: Mutex<(Option<String>, String)> = Mutex::new((None, String::n
 /// Starts logging. `BARNABAS_LOG` sets the filter (`info`, `debug`, `server=debug`). `BARNABAS_LOG_FORMAT=json`
 /// writes one JSON object a line.
 pub fn start() {
-    let filter = EnvFilter::try_from_env("BARNABAS_LOG").unwrap_or_else(|_| EnvFilter::new(DEFAULT));
     // Turn off `log_internal_errors`, so that a failure to write a log line cannot cause a panic.
     let lines = tracing_subscriber::fmt()
         .with_writer(std::io::stderr)
         .with_target(false)
         .log_internal_errors(false)
-        .with_env_filter(filter);
+        .with_env_filter(env_filter(&initial_directives()));
     macro_rules! start {
         ($lines:expr) => {{
             let lines = $lines.with_filter_reloading();
@@ -71,8 +70,18 @@ fn reload(change: impl FnOnce(&mut (Option<String>, String))) {
     change(&mut directives);
     let own = directives.0.clone().unwrap_or_else(|| filter_of(&initial_levels()));
     if let Some(reload) = RELOAD.get() {
-        reload(EnvFilter::new(format!("{own},{}", directives.1).trim_end_matches(',')));
+        reload(env_filter(&format!("{own},{}", directives.1)));
     }
+}
+
+/// rustls warns of each odd handshake, so any client could fill the log. It logs only if a directive names it.
+fn env_filter(directives: &str) -> EnvFilter {
+    EnvFilter::new(format!("rustls=off,{directives}").trim_end_matches(','))
+}
+
+fn initial_directives() -> String {
+    let chosen = std::env::var("BARNABAS_LOG").ok().filter(|text| EnvFilter::try_new(text).is_ok());
+    chosen.unwrap_or_else(|| DEFAULT.to_owned())
 }
 
 /// Converts the levels to directives of `EnvFilter`.
@@ -104,8 +113,7 @@ pub fn abort_on_panic() {
 
 /// The log levels that `start` has set: the level of `root`, and the level of each logger that overrides it.
 pub fn initial_levels() -> Levels {
-    let chosen = std::env::var("BARNABAS_LOG").ok().filter(|text| EnvFilter::try_new(text).is_ok());
-    levels(chosen.as_deref().unwrap_or(DEFAULT))
+    levels(&initial_directives())
 }
 
 fn levels(filter: &str) -> Levels {
