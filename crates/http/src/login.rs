@@ -27,6 +27,30 @@ pub struct Security {
     pub accounts: Arc<dyn Accounts>,
 }
 
+impl Security {
+    /// HTTPS without logins, for a service that checks its callers itself.
+    pub fn https(certificates: Certificates) -> Security {
+        Security {
+            certificates: Some(certificates),
+            mechanisms: None,
+            failure_delay: Duration::ZERO,
+            accounts: Arc::new(NoAccounts),
+        }
+    }
+}
+
+struct NoAccounts;
+
+impl Accounts for NoAccounts {
+    fn scram(&self, _: &str, _: &str) -> Option<ScramCredential> {
+        None
+    }
+
+    fn report(&self, attempt: Attempt<'_>) {
+        attempt.failure.inspect(|reason| tracing::debug!("HTTPS: {}: {reason}", attempt.address));
+    }
+}
+
 /// What logins need from the node. No method may block.
 pub trait Accounts: Send + Sync {
     fn scram(&self, mechanism: &str, user: &str) -> Option<ScramCredential>;

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use anyhow::{Context, Result, bail, ensure};
+use barnabas_http::{Certificates, Security};
 use client::Properties;
 use console::Alerts;
 use gateway::{Target, TargetRegistry};
@@ -13,7 +14,7 @@ use server::configuration::{ConfigurationValues, ValueSource};
 use server::node::warn;
 use server::services::NodeHandle;
 
-use super::{FIRST_PORT, Plan, bind, https};
+use super::{FIRST_PORT, Plan, bind};
 use crate::connect::NodeConnect;
 use crate::services::{self, check_address, is_loopback, read_properties, setting};
 
@@ -76,7 +77,7 @@ impl NodeConsole {
                 if std::mem::replace(&mut *keys.lock().unwrap_or_else(PoisonError::into_inner), new.clone())
                     != new
                 {
-                    match https(new) {
+                    match Certificates::load(new).map(Security::https) {
                         Ok(security) => server.replace_security(security),
                         Err(error) => tracing::error!("the console keeps its certificates: {error:#}"),
                     }

@@ -7,10 +7,9 @@ mod in_node;
 use std::net::TcpListener;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use barnabas_http::{Accounts, Attempt, Certificates, Security, Server, Service};
+use barnabas_http::{Certificates, Security, Server, Service};
 use client::Properties;
 use console::{Alerts, Watching};
 use gateway::{Gateway, Options, Target};
@@ -109,32 +108,7 @@ impl Plan {
         let limits = gateway::limits(&gateway);
         let router = barnabas_http::lazy(move || gateway::router(gateway, console::routes()));
         let service = Service { router, is_public: |_| false, limits };
-        let security = self.keys.map(https).transpose()?;
+        let security = self.keys.map(Certificates::load).transpose()?.map(Security::https);
         Ok((barnabas_http::start_with_hosts(socket, service, security, Some(hosts))?, url))
-    }
-}
-
-/// HTTPS alone: the cluster checks the logins.
-fn https(keys: Properties) -> Result<Security> {
-    let certificates = Some(Certificates::load(keys)?);
-    Ok(Security {
-        certificates,
-        mechanisms: None,
-        failure_delay: Duration::ZERO,
-        accounts: Arc::new(NoAccounts),
-    })
-}
-
-struct NoAccounts;
-
-impl Accounts for NoAccounts {
-    fn scram(&self, _: &str, _: &str) -> Option<sasl::ScramCredential> {
-        None
-    }
-
-    fn report(&self, attempt: Attempt<'_>) {
-        if let Some(reason) = attempt.failure {
-            tracing::debug!("console: {}: {reason}", attempt.address);
-        }
     }
 }

@@ -11,7 +11,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::{Json, Router};
-use barnabas_http::{Accounts, Attempt, Certificates, KeepAlive, Limits, Security, Service};
+use barnabas_http::{Certificates, KeepAlive, Limits, Security, Service};
 use client::Properties;
 use connect_api::KAFKA_VERSION;
 use connect_cluster::{Error, Health, Herder};
@@ -26,28 +26,9 @@ use crate::settings::Listener;
 /// How long `GET /` waits for the id of a cluster that has not answered yet.
 const CLUSTER_ID_TIME: Duration = Duration::from_secs(2);
 
-/// Loads the certificates of an HTTPS listener.
+/// Loads the certificates of an HTTPS listener. `Logins` checks the passwords, so that workers pass without one.
 pub fn security(tls: &Properties) -> Result<Security, String> {
-    let certificates = Some(Certificates::load(tls.clone()).map_err(|error| error.to_string())?);
-    Ok(Security {
-        certificates,
-        mechanisms: None,
-        failure_delay: Duration::ZERO,
-        accounts: Arc::new(NoAccounts),
-    })
-}
-
-/// `Logins` checks the passwords, so that the requests of workers can pass without one.
-struct NoAccounts;
-
-impl Accounts for NoAccounts {
-    fn scram(&self, _: &str, _: &str) -> Option<sasl::ScramCredential> {
-        None
-    }
-
-    fn report(&self, attempt: Attempt<'_>) {
-        attempt.failure.inspect(|reason| tracing::debug!("Connect: {}: {reason}", attempt.address));
-    }
+    Certificates::load(tls.clone()).map(Security::https).map_err(|error| error.to_string())
 }
 
 struct Port {
