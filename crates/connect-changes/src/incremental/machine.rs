@@ -1,0 +1,236 @@
+//! The steps of incremental snapshots: applying signals, reading chunks, and closing windows.
+
+use std::rc::Rc;
+
+use connect_api::{Config, Error, JsonMap, Result, Value};
+use tracing::{info, warn};
+
+use super::progress::{Job, Progress, Range};
+use super::signal::Signal;
+use super::window::Window;
+use super::{ChunkQuery, Chunks};
+use crate::envelope::{new_id, now_ns};
+use crate::logical::zoned_timestamp_text;
+use crate::settings::{choice, count};
+use crate::{Change, Row, Settings, Table, TableId};
+
+const OPEN: &str = "snapshot-window-open";
+const CLOSE: &str = "snapshot-window-close";
+
+pub(crate) struct IncrementalSettings {
+    chunk_size: usize,
+    /// Whether the close watermark is the deletion of the open one.
+    deletes_watermarks: bool,
+    reads_signal_table: bool,
+}
+
+impl IncrementalSettings {
+    pub fn new(config: &Config) -> Result<IncrementalSettings> {
+        Ok(IncrementalSettings {
+            chunk_size: count(config, "incremental.snapshot.chunk.size"),
+            deletes_watermarks: choice(config, "incremental.snapshot.watermarking.strategy")
+                == "insert_delete",
+            reads_signal_table: config
+                .list("signal.enabled.channels")
+                .iter()
+                .any(|channel| channel == "source"),
+        })
+    }
+}
+
+pub(crate) struct Incremental {
+    settings: Rc<Settings>,
+    progress: Progress,
+    window: Option<Window>,
+}
+
+impl Incremental {
+    pub fn new(settings: Rc<Settings>, stored: &JsonMap) -> Incremental {
+        Incremental { settings, progress: Progress::read(stored), window: None }
+    }
+
+    /// The members for the offset.
+    pub fn stored(&self) -> JsonMap {
+        self.progress.write()
+    }
+
+    pub fn tables_left(&self) -> usize {
+        self.progress.jobs.len()
+    }
+
+    pub fn has_work(&self) -> bool {
+        !self.progress.signals.is_empty() || self.next_job().is_some()
+    }
+
+    /// Looks at a change from the log. Returns true if it is the window's close watermark.
+    pub fn on_change(&mut self, table: &Table, change: &Change) -> bool {
+        if let Some(window) = self.window.as_mut().filter(|window| window.table.id() == table.id()) {
+            window.on_change(&self.settings, table, change);
+        }
+        let (Change::Create(row) | Change::Delete(row)) = change else { return false };
+        if self.settings.signal_table.as_ref() != Some(table.id()) {
+            return false;
+        }
+        let [id, kind, data] =
+            [0, 1, 2].map(|index| row.get(index).and_then(Value::as_str).unwrap_or_default());
+        let is_insert = matches!(change, Change::Create(_));
+        if is_insert && ![OPEN, CLOSE].contains(&kind) && self.settings.incremental.reads_signal_table {
+            match Signal::new(id, kind, data) {
+                Ok(signal) => self.progress.signals.push_back(signal),
+                Err(error) => warn!("The signal {id:?} is ignored. {error}"),
+            }
+        }
+        let window_id = id.strip_suffix(if is_insert { "-close" } else { "-open" });
+        self.window.as_ref().is_some_and(|window| Some(&*window.id) == window_id)
+    }
+
+    /// Applies the waiting signals, and reads the next chunk unless a window is open.
+    pub async fn step(&mut self, database: &mut impl Chunks) -> Result<()> {
+        while let Some(signal) = self.progress.signals.front().cloned() {
+            match self.apply(&signal, database).await {
+                Err(error) if error.is_retriable() => return Err(error),
+                Err(error) => warn!("The signal {:?} is ignored. {error}", signal.id),
+                Ok(()) => {}
+            }
+            self.progress.signals.pop_front();
+        }
+        let Some(job) = self.next_job().cloned() else { return Ok(()) };
+        match self.read(&job, database).await {
+            Ok(Some(window)) => self.window = Some(window),
+            Ok(None) => self.finish_table(Ok(())),
+            Err(error) if error.is_retriable() => return Err(error),
+            Err(error) => self.finish_table(Err(error)),
+        }
+        Ok(())
+    }
+
+    /// The rows to write. The progress counts them as written.
+    pub fn close_window(&mut self) -> Option<(Table, Vec<Row>)> {
+        let mut window = self.window.take()?;
+        match (window.next.take(), &mut self.progress.range) {
+            (Some(next), Some(range)) => range.after = Some(next),
+            _ => self.finish_table(Ok(())),
+        }
+        Some(window.into_rows())
+    }
+
+    fn next_job(&self) -> Option<&Job> {
+        self.progress.jobs.front().filter(|_| self.window.is_none() && !self.progress.is_paused)
+    }
+
+    async fn apply(&mut self, signal: &Signal, database: &mut impl Chunks) -> Result<()> {
+        match &*signal.kind {
+            "execute-snapshot" => self.start(signal, database.tables().await?)?,
+            "stop-snapshot" => self.stop(signal)?,
+            "pause-snapshot" => self.progress.is_paused = !self.progress.jobs.is_empty(),
+            "resume-snapshot" => self.progress.is_paused = false,
+            "log" => info!("The signal {:?} says: {}", signal.id, signal.data["message"]),
+            other => return Err(Error::data(format_args!("The type {other:?} is unknown."))),
+        }
+        Ok(())
+    }
+
+    fn start(&mut self, signal: &Signal, mut tables: Vec<TableId>) -> Result<()> {
+        tables.retain(|table| {
+            self.settings.captures(table) && self.settings.signal_table.as_ref() != Some(table)
+        });
+        let selected = signal.select(&tables)?;
+        if selected.is_empty() {
+            return Err(Error::data("Its data-collections name no captured table."));
+        }
+        for table in selected {
+            let job = Job {
+                table: table.clone(),
+                condition: signal.condition(table),
+                surrogate_key: signal.surrogate_key(),
+            };
+            // The first job may be half done, so it does not stand for a new request.
+            if !self.progress.jobs.iter().skip(1).any(|waiting| *waiting == job) {
+                info!("The signal {:?} asks for an incremental snapshot of {table}.", signal.id);
+                self.progress.jobs.push_back(job);
+            }
+        }
+        self.progress.signal_id.clone_from(&signal.id);
+        Ok(())
+    }
+
+    fn stop(&mut self, signal: &Signal) -> Result<()> {
+        let tables: Vec<TableId> = self.progress.jobs.iter().map(|job| job.table.clone()).collect();
+        let stopped =
+            if signal.names().is_empty() { tables.iter().collect() } else { signal.select(&tables)? };
+        if tables.first().is_some_and(|current| stopped.contains(&current)) {
+            (self.window, self.progress.range) = (None, None);
+        }
+        self.progress.jobs.retain(|job| !stopped.contains(&&job.table));
+        self.progress.is_paused &= !self.progress.jobs.is_empty();
+        stopped.iter().for_each(|table| info!("The incremental snapshot of {table} is stopped."));
+        Ok(())
+    }
+
+    fn finish_table(&mut self, result: Result<()>) {
+        let Some(Job { table, .. }) = self.progress.jobs.pop_front() else { return };
+        self.progress.range = None;
+        self.progress.is_paused &= !self.progress.jobs.is_empty();
+        match result {
+            Ok(()) => info!("The incremental snapshot of {table} is complete."),
+            Err(error) => warn!("The incremental snapshot of {table} has failed. {error}"),
+        }
+    }
+
+    /// The next chunk, or `None` if the table is empty.
+    async fn read(&mut self, job: &Job, database: &mut impl Chunks) -> Result<Option<Window>> {
+        let definition = database.describe(&job.table).await?.filter(|_| self.settings.captures(&job.table));
+        let table = Table::new(
+            &self.settings,
+            definition.ok_or_else(|| Error::data("The table is gone or not captured."))?,
+        )?;
+        let (key, identity) = keys(&table, job)?;
+        let columns: Vec<String> =
+            key.iter().map(|index| table.definition().columns[*index].name.clone()).collect();
+        let limit = self.settings.incremental.chunk_size;
+        let condition = job.condition.as_deref();
+        let query =
+            ChunkQuery { table: table.definition(), key: &key, after: None, until: None, condition, limit };
+        if self.progress.range.as_ref().is_none_or(|range| range.columns != columns) {
+            self.progress.range =
+                database.greatest_key(&query).await?.map(|until| Range { columns, after: None, until });
+        }
+        let Some(range) = &self.progress.range else { return Ok(None) };
+        let id = new_id();
+        self.write_watermark(database, &id, true).await?;
+        let chunk = database
+            .rows(&ChunkQuery { after: range.after.as_deref(), until: Some(&range.until), ..query })
+            .await?;
+        self.write_watermark(database, &id, false).await?;
+        Ok(Some(Window::new(id, table, identity, chunk, limit)))
+    }
+
+    async fn write_watermark(&self, database: &mut impl Chunks, id: &str, opens: bool) -> Result<()> {
+        if self.settings.read_only {
+            return Ok(());
+        }
+        let table = self.settings.signal_table.as_ref();
+        let table = table.ok_or_else(|| Error::config("Set signal.data.collection, or read.only=true."))?;
+        let (word, kind) = if opens { ("open", OPEN) } else { ("close", CLOSE) };
+        if !opens && self.settings.incremental.deletes_watermarks {
+            return database.delete_signal(table, &format!("{id}-open")).await;
+        }
+        let data =
+            format!("{{\"{word}WindowTimestamp\": \"{}\"}}", zoned_timestamp_text(now_ns() / 1000, None));
+        database.insert_signal(table, [&format!("{id}-{word}"), kind, &data]).await
+    }
+}
+
+/// The columns that order the chunks, and those that identify a row.
+fn keys(table: &Table, job: &Job) -> Result<(Vec<usize>, Vec<usize>)> {
+    let primary = Some(table.definition().primary_key_indexes()).filter(|key| !key.is_empty());
+    let own = primary.or(Some(table.key_columns()).filter(|key| !key.is_empty()));
+    let order = match &job.surrogate_key {
+        Some(name) => table.definition().index_of(name).map(|index| vec![index]),
+        None => own.clone(),
+    };
+    let order = order.ok_or_else(|| {
+        Error::data("It needs a primary key, or a surrogate-key that names a unique column.")
+    })?;
+    Ok((order.clone(), own.unwrap_or(order)))
+}

@@ -1,0 +1,179 @@
+//! The shared keys of one connector, parsed.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use connect_api::{Config, Error, Result, SourcePartition, Str};
+
+use crate::columns::ColumnRules;
+use crate::filter::Filter;
+use crate::incremental::IncrementalSettings;
+use crate::names::{self, Adjustment};
+use crate::{Modes, Operation, SnapshotSettings, TableId};
+
+/// The kind of database. MariaDB counts as MySQL.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Family {
+    /// Tables stand in schemas.
+    Postgres,
+    /// Tables stand in databases.
+    MySql,
+}
+
+impl Family {
+    /// The word for a namespace in the names of keys.
+    pub(crate) fn namespace(self) -> &'static str {
+        match self {
+            Family::Postgres => "schema",
+            Family::MySql => "database",
+        }
+    }
+}
+
+/// The settings that both sources have.
+pub struct Settings {
+    /// `topic.prefix`, which also names the source in offsets.
+    pub prefix: Str,
+    /// How values are written.
+    pub modes: Modes,
+    /// The most records in one poll.
+    pub batch_size: usize,
+    /// How long a poll waits for a change.
+    pub poll_interval: Duration,
+    /// Whether incremental snapshots must not write to the database.
+    pub read_only: bool,
+    /// The statement that the source runs with each heartbeat.
+    pub heartbeat_query: Option<String>,
+    /// The first snapshot.
+    pub snapshot: SnapshotSettings,
+    /// The table of signals and watermarks.
+    pub signal_table: Option<TableId>,
+    pub(crate) family: Family,
+    pub(crate) columns: ColumnRules,
+    pub(crate) incremental: IncrementalSettings,
+    pub(crate) field_names: Adjustment,
+    pub(crate) includes_comments: bool,
+    pub(crate) writes_tombstones: bool,
+    pub(crate) skips_unchanged: bool,
+    /// For the parts that read their keys once.
+    pub(crate) config: Config,
+    schema_names: Adjustment,
+    namespaces: Filter,
+    tables: Filter,
+    skipped: Vec<String>,
+}
+
+impl Settings {
+    /// Reads a configuration that has passed [`crate::config_def`], and checks the keys that depend on each other.
+    pub fn new(config: &Config, family: Family) -> Result<Settings> {
+        let signal_table = text(config, "signal.data.collection").map(|name| {
+            TableId::parse(name).ok_or_else(|| {
+                Error::config(format_args!(
+                    "signal.data.collection must have the form {}.table.",
+                    family.namespace()
+                ))
+            })
+        });
+        Ok(Settings {
+            prefix: config.string("topic.prefix").into(),
+            modes: Modes::new(config)?,
+            batch_size: count(config, "max.batch.size"),
+            poll_interval: millis(config, "poll.interval.ms"),
+            read_only: config.boolean("read.only"),
+            heartbeat_query: text(config, "heartbeat.action.query").map(str::to_owned),
+            snapshot: SnapshotSettings::new(config)?,
+            signal_table: signal_table.transpose()?,
+            family,
+            columns: ColumnRules::new(config)?,
+            incremental: IncrementalSettings::new(config)?,
+            field_names: Adjustment::named(&choice(config, "field.name.adjustment.mode")),
+            includes_comments: config.boolean("include.schema.comments"),
+            writes_tombstones: config.boolean("tombstones.on.delete"),
+            skips_unchanged: config.boolean("skip.messages.without.change"),
+            config: config.clone(),
+            schema_names: Adjustment::named(&choice(config, "schema.name.adjustment.mode")),
+            namespaces: Filter::new(config, family.namespace())?,
+            tables: Filter::new(config, "table")?,
+            skipped: config.list("skipped.operations").to_vec(),
+        })
+    }
+
+    /// Whether the table's changes become records. The signal table always counts.
+    pub fn captures(&self, table: &TableId) -> bool {
+        self.signal_table.as_ref() == Some(table)
+            || self.captures_namespace(&table.namespace) && self.tables.allows(&table.to_string())
+    }
+
+    /// Whether the filters allow this schema or database.
+    pub fn captures_namespace(&self, namespace: &str) -> bool {
+        let is_built_in = match self.family {
+            Family::Postgres => namespace == "information_schema" || namespace.starts_with("pg_"),
+            Family::MySql => {
+                ["mysql", "performance_schema", "sys", "information_schema"].contains(&namespace)
+                    && self.config.boolean("table.ignore.builtin")
+            }
+        };
+        !is_built_in && self.namespaces.allows(namespace)
+    }
+
+    /// Whether `skipped.operations` names the operation.
+    pub fn skips(&self, operation: Operation) -> bool {
+        self.skipped.iter().any(|code| code == operation.code())
+    }
+
+    /// The one source partition.
+    pub fn partition(&self) -> SourcePartition {
+        SourcePartition::new([("server", self.prefix.as_str())])
+    }
+
+    /// Handles an event that cannot be read. `Ok` means that the source skips it.
+    pub fn on_bad_event(&self, error: Error) -> Result<()> {
+        match &*choice(&self.config, "event.processing.failure.handling.mode") {
+            "fail" => return Err(error),
+            "warn" => tracing::warn!("An event is skipped: {error}"),
+            _ => tracing::debug!("An event is skipped: {error}"),
+        }
+        Ok(())
+    }
+
+    /// The name after `schema.name.adjustment.mode`.
+    pub fn schema_name(&self, name: &str) -> String {
+        self.schema_names.schema(name)
+    }
+
+    /// The topic of the prefix, the delimiter and `suffix`. An empty suffix gives the prefix alone.
+    pub fn topic(&self, suffix: &str) -> Arc<str> {
+        let delimiter = if suffix.is_empty() { "" } else { self.config.string("topic.delimiter") };
+        names::topic(&format!("{}{delimiter}{suffix}", self.prefix), false)
+    }
+
+    pub(crate) fn table_topic(&self, table: &TableId) -> Arc<str> {
+        let name = [&*self.prefix, &table.namespace, &table.name].join(self.config.string("topic.delimiter"));
+        names::topic(&name, self.config.string("topic.naming.strategy").contains("Unicode"))
+    }
+
+    pub(crate) fn heartbeat_topic(&self) -> Arc<str> {
+        let string = |key| self.config.string(key);
+        let start = text(&self.config, "heartbeat.topics.prefix").unwrap_or(string("topic.heartbeat.prefix"));
+        let usual = [start, &self.prefix].join(string("topic.delimiter"));
+        text(&self.config, "topic.heartbeat.name").unwrap_or(&usual).into()
+    }
+}
+
+/// The value of a key that takes one of some words, in lower case.
+pub(crate) fn choice(config: &Config, key: &str) -> String {
+    config.string(key).to_ascii_lowercase()
+}
+
+/// A string that is set and not empty.
+pub(crate) fn text<'a>(config: &'a Config, key: &str) -> Option<&'a str> {
+    config.optional_string(key).filter(|text| !text.is_empty())
+}
+
+pub(crate) fn count(config: &Config, key: &str) -> usize {
+    usize::try_from(config.integer(key)).unwrap_or(0)
+}
+
+pub(crate) fn millis(config: &Config, key: &str) -> Duration {
+    Duration::from_millis(config.integer(key).unsigned_abs())
+}
