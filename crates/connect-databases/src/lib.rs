@@ -1,1 +1,7 @@
 //! Connections to PostgreSQL and MySQL, for the connectors of databases.
+
+pub mod postgres;
+
+#[cfg(test)]
+#[path = "../../../fuzz/fuzzing.rs"]
+mod fuzzing;
