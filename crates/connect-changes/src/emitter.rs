@@ -1,19 +1,15 @@
 //! Turns a source's events into the records of its polls.
 
 use std::rc::Rc;
-use std::sync::Arc;
-use std::time::{Duration, Instant};
 
-use connect_api::{
-    Data, Header, Metrics, Record, Result, Schema, SourceOffset, SourceRecord, Struct, Type, Value,
-};
+use connect_api::{Data, Header, Metrics, Record, Result, Schema, SourceOffset, SourceRecord, Value};
 
-use crate::envelope::{Envelopes, Event, now_ns};
+use crate::envelope::{Envelopes, Event, new_id, now_ns};
+use crate::heartbeat::Heartbeats;
 use crate::incremental::Incremental;
-use crate::logical::named;
 use crate::meters::Meters;
+use crate::notification::{Notification, Notifier};
 use crate::outbox::Outbox;
-use crate::settings::millis;
 use crate::transaction::Transactions;
 use crate::{Chunks, Operation, Place, Row, Settings, Snapshot, SourceLayout, Table, TableId};
 
@@ -37,14 +33,6 @@ pub enum Change {
     Read(Row, Snapshot),
 }
 
-struct Heartbeat {
-    interval: Duration,
-    last: Option<Instant>,
-    topic: Arc<str>,
-    key: Struct,
-    value: Schema,
-}
-
 /// Collects the records of one task.
 pub struct Emitter {
     settings: Rc<Settings>,
@@ -52,7 +40,10 @@ pub struct Emitter {
     outbox: Outbox,
     transactions: Option<Transactions>,
     incremental: Incremental,
-    heartbeat: Heartbeat,
+    heartbeats: Heartbeats,
+    notifier: Notifier,
+    /// The id of the first snapshot's notifications, while it runs.
+    snapshot_id: Option<String>,
     meters: Meters,
 }
 
@@ -65,23 +56,15 @@ impl Emitter {
         metrics: &Metrics,
     ) -> Emitter {
         let members = stored.map(SourceOffset::to_json).unwrap_or_default();
-        let structure = |name| {
-            named(Type::Struct, &settings.schema_name(&format!("io.debezium.connector.common.{name}")))
-        };
-        let key = structure("ServerNameKey").field("serverName", Type::String).build();
         let has_transactions = settings.config.boolean("provide.transaction.metadata");
         Emitter {
             outbox: Outbox::new(&settings, layout.connector, stored),
             envelopes: Envelopes::new(&settings, layout),
             transactions: has_transactions.then(|| Transactions::new(&settings, &members)),
             incremental: Incremental::new(settings.clone(), &members),
-            heartbeat: Heartbeat {
-                interval: millis(&settings.config, "heartbeat.interval.ms"),
-                last: None,
-                topic: settings.heartbeat_topic(),
-                key: Struct::from_values(key, vec![settings.prefix.clone().into()]),
-                value: structure("Heartbeat").field("ts_ms", Type::Int64).build(),
-            },
+            heartbeats: Heartbeats::new(&settings),
+            notifier: Notifier::new(&settings),
+            snapshot_id: None,
             meters: Meters::new(metrics),
             settings,
         }
@@ -138,7 +121,7 @@ impl Emitter {
     /// A transaction ends, and the offset moves.
     pub fn commit(&mut self, id: &str, time_us: i64, offset: SourceOffset) {
         if let Some(end) = self.transactions.as_mut().and_then(|transactions| transactions.end(id, time_us)) {
-            self.outbox.add(end);
+            self.outbox.add_plain(end);
         }
         self.meters.on_commit(time_us);
         self.advance(offset);
@@ -151,19 +134,12 @@ impl Emitter {
 
     /// Adds a heartbeat record if one is due, and returns whether it did.
     pub fn heartbeat(&mut self) -> bool {
-        let Heartbeat { interval, last, topic, key, value } = &mut self.heartbeat;
-        if interval.is_zero() || last.is_some_and(|last| last.elapsed() < *interval) {
-            return false;
-        }
-        *last = Some(Instant::now());
-        let value = Struct::from_values(value.clone(), vec![(now_ns() / 1_000_000).into()]);
-        self.outbox.add(Record::new(topic.clone(), value).with_key(key.clone()));
-        true
+        self.heartbeats.next().map(|record| self.outbox.add_plain(record)).is_some()
     }
 
     /// Adds a record that the source has made itself.
     pub fn push(&mut self, record: Record, offset: SourceOffset) {
-        self.outbox.add(record);
+        self.outbox.add_plain(record);
         self.advance(offset);
     }
 
@@ -203,9 +179,14 @@ impl Emitter {
         self.meters.connected.set(u8::from(is_connected).into());
     }
 
-    /// Tells the metrics whether the first snapshot runs.
-    pub fn set_snapshot_running(&self, is_running: bool) {
+    /// The first snapshot starts, or is complete.
+    pub fn set_snapshot_running(&mut self, is_running: bool) {
         self.meters.snapshot_running.set(u8::from(is_running).into());
+        let (id, kind) = match is_running {
+            true => (Some(self.snapshot_id.insert(new_id()).clone()), "STARTED"),
+            false => (self.snapshot_id.take(), "COMPLETED"),
+        };
+        self.notify(id.map(|id| Notification { id, subject: "Initial Snapshot", kind, details: Vec::new() }));
     }
 
     /// Does the next step of an incremental snapshot, if there is one. After an error it may be called again.
@@ -258,7 +239,7 @@ impl Emitter {
         self.meters.count(operation);
         let mut transaction = Value::Null;
         if let Some(transactions) = self.transactions.as_mut().filter(|_| operation != Operation::Read) {
-            transactions.begin_record().into_iter().for_each(|begin| self.outbox.add(begin));
+            transactions.begin_record().into_iter().for_each(|begin| self.outbox.add_plain(begin));
             transaction = transactions.count(table.id());
         }
         let record = |key: Data, value: Data| Record {
@@ -273,7 +254,15 @@ impl Emitter {
         }
     }
 
+    fn notify(&mut self, notifications: impl IntoIterator<Item = Notification>) {
+        for record in notifications.into_iter().filter_map(|notification| self.notifier.send(notification)) {
+            self.outbox.add_plain(record);
+        }
+    }
+
     fn store(&mut self, offset: Option<SourceOffset>) {
+        let notifications = std::mem::take(&mut self.incremental.notifications);
+        self.notify(notifications);
         let mut members = self.incremental.stored();
         members.extend(self.transactions.iter().flat_map(Transactions::stored));
         self.outbox.advance(offset, members);

@@ -42,7 +42,6 @@ pub fn config_def(family: Family) -> ConfigDef {
 }
 
 fn topics(keys: ConfigDef) -> ConfigDef {
-    let part = |name| Key::string(name).validator(topic_part).low();
     keys.group("Topics")
         .key(part("topic.prefix").non_empty().high().doc("The start of each topic's name. Offsets are stored under it, so never change it."))
         .key(part("topic.delimiter").default(".").doc("The text between the parts of a topic's name."))
@@ -193,10 +192,15 @@ fn signals(keys: ConfigDef) -> ConfigDef {
         .key(
             Key::list("signal.enabled.channels")
                 .default("source")
-                .items(&["source"], true)
+                .items(&["source", "kafka", "jmx"], true)
                 .low()
-                .doc("Where signals come from: `source` is the signal table."),
-        )
+                .doc("Where signals come from: `source` is the signal table, and `kafka` the signal topic. `jmx` has no effect."))
+        .key(Key::string("signal.kafka.topic").optional().low().doc("The signal topic. The default is `topic.prefix` and `-signal`."))
+        .key(Key::string("signal.kafka.bootstrap.servers").optional().low().doc("The brokers of the signal topic."))
+        .key(Key::string("signal.kafka.groupId").default("kafka-signal").low().doc("The group whose offset tells where to start if the connector has stored none."))
+        .pattern("signal.consumer.*", "Settings of the consumer of the signal topic, such as its login.")
+        .key(Key::list("notification.enabled.channels").default("").items(&["sink", "log", "jmx"], true).low().doc("Where the progress of snapshots is reported: `sink` is a topic, and `log` the worker's log. `jmx` has no effect."))
+        .key(part("notification.sink.topic.name").optional().doc("The topic of the channel `sink`."))
         .key(
             Key::int("incremental.snapshot.chunk.size")
                 .default(1024)
@@ -271,6 +275,11 @@ fn refusals(keys: ConfigDef) -> ConfigDef {
 
 fn patterns(name: &'static str) -> Key {
     Key::string(name).optional().validator(Patterns::validator)
+}
+
+/// A part of a topic's name.
+fn part(name: &'static str) -> Key {
+    Key::string(name).validator(topic_part).low()
 }
 
 fn switch(name: &'static str, default: bool) -> Key {

@@ -7,12 +7,14 @@ mod columns;
 mod emitter;
 mod envelope;
 mod filter;
+mod heartbeat;
 mod incremental;
 mod keys;
 pub mod logical;
 mod meters;
 mod modes;
 mod names;
+mod notification;
 mod outbox;
 mod settings;
 mod snapshot;
@@ -28,3 +30,11 @@ pub use names::TableId;
 pub use settings::{Family, Settings};
 pub use snapshot::{Plan, Snapshot, SnapshotMode, SnapshotSettings, Stored};
 pub use table::{Column, Row, Table, TableDefinition};
+
+#[cfg(test)]
+mod fuzz;
+#[cfg(test)]
+#[path = "../../../fuzz/fuzzing.rs"]
+mod fuzzing;
+#[cfg(test)]
+mod tests;

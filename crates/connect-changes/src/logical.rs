@@ -5,7 +5,6 @@ use connect_api::{Bytes, Schema, SchemaBuilder, Struct, Type, Value};
 pub(crate) const DAY_MICROS: i64 = 86_400_000_000;
 pub(crate) const ZONED_TIMESTAMP: &str = "io.debezium.time.ZonedTimestamp";
 pub(crate) const ZONED_TIME: &str = "io.debezium.time.ZonedTime";
-pub(crate) const UUID: &str = "io.debezium.data.Uuid";
 
 /// The days from 0000-03-01 to 1970-01-01.
 const EPOCH_DAY: i64 = 719_468;
@@ -24,7 +23,7 @@ pub fn json() -> SchemaBuilder {
 
 /// A UUID as text.
 pub fn uuid() -> SchemaBuilder {
-    named(Type::String, UUID)
+    named(Type::String, "io.debezium.data.Uuid")
 }
 
 /// An XML document as text.

@@ -3,13 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use connect_api::{Config, Error, Result, SourcePartition, Str};
+use connect_api::{Config, Error, Result, SchemaBuilder, SourcePartition, Str, Type};
 
 use crate::columns::ColumnRules;
 use crate::filter::Filter;
-use crate::incremental::IncrementalSettings;
 use crate::names::{self, Adjustment};
-use crate::{Modes, Operation, SnapshotSettings, TableId};
+use crate::{Modes, Operation, SnapshotSettings, TableId, logical};
 
 /// The kind of database. MariaDB counts as MySQL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,7 +49,6 @@ pub struct Settings {
     pub signal_table: Option<TableId>,
     pub(crate) family: Family,
     pub(crate) columns: ColumnRules,
-    pub(crate) incremental: IncrementalSettings,
     pub(crate) field_names: Adjustment,
     pub(crate) includes_comments: bool,
     pub(crate) writes_tombstones: bool,
@@ -74,7 +72,7 @@ impl Settings {
                 ))
             })
         });
-        Ok(Settings {
+        let settings = Settings {
             prefix: config.string("topic.prefix").into(),
             modes: Modes::new(config)?,
             batch_size: count(config, "max.batch.size"),
@@ -85,7 +83,6 @@ impl Settings {
             signal_table: signal_table.transpose()?,
             family,
             columns: ColumnRules::new(config)?,
-            incremental: IncrementalSettings::new(config)?,
             field_names: Adjustment::named(&choice(config, "field.name.adjustment.mode")),
             includes_comments: config.boolean("include.schema.comments"),
             writes_tombstones: config.boolean("tombstones.on.delete"),
@@ -95,7 +92,9 @@ impl Settings {
             namespaces: Filter::new(config, family.namespace())?,
             tables: Filter::new(config, "table")?,
             skipped: config.list("skipped.operations").to_vec(),
-        })
+        };
+        settings.check_channels()?;
+        Ok(settings)
     }
 
     /// Whether the table's changes become records. The signal table always counts.
@@ -152,11 +151,34 @@ impl Settings {
         names::topic(&name, self.config.string("topic.naming.strategy").contains("Unicode"))
     }
 
-    pub(crate) fn heartbeat_topic(&self) -> Arc<str> {
-        let string = |key| self.config.string(key);
-        let start = text(&self.config, "heartbeat.topics.prefix").unwrap_or(string("topic.heartbeat.prefix"));
-        let usual = [start, &self.prefix].join(string("topic.delimiter"));
-        text(&self.config, "topic.heartbeat.name").unwrap_or(&usual).into()
+    /// A struct of the records that do not belong to a table.
+    pub(crate) fn common_struct(&self, name: &str) -> SchemaBuilder {
+        logical::named(Type::Struct, &self.schema_name(&format!("io.debezium.connector.common.{name}")))
+    }
+
+    /// Whether `SUBJECT.enabled.channels` names the channel.
+    pub(crate) fn has_channel(&self, subject: &str, channel: &str) -> bool {
+        self.config.list(&format!("{subject}.enabled.channels")).iter().any(|enabled| enabled == channel)
+    }
+
+    fn check_channels(&self) -> Result<()> {
+        let needs = [
+            ("signal", "kafka", "signal.kafka.bootstrap.servers"),
+            ("notification", "sink", "notification.sink.topic.name"),
+        ];
+        for (subject, channel, key) in needs {
+            if self.has_channel(subject, channel) && text(&self.config, key).is_none() {
+                return Err(Error::config(format_args!(
+                    "{subject}.enabled.channels has {channel}, so set {key}."
+                )));
+            }
+            if self.has_channel(subject, "jmx") {
+                tracing::warn!(
+                    "The channel jmx in {subject}.enabled.channels has no effect. The worker has no JMX."
+                );
+            }
+        }
+        Ok(())
     }
 }
 

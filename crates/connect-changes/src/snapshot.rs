@@ -52,8 +52,8 @@ impl Snapshot {
     ) -> Snapshot {
         match (first_of_all, first_in_table, last_in_table, last_of_all) {
             (.., true) => Snapshot::Last,
-            (_, _, true, _) => Snapshot::LastInTable,
             (true, ..) => Snapshot::First,
+            (_, _, true, _) => Snapshot::LastInTable,
             (_, true, ..) => Snapshot::FirstInTable,
             _ => Snapshot::True,
         }

@@ -242,11 +242,9 @@ fn zero(schema: &Schema) -> Value {
 
 fn zero_text(schema_name: &str) -> &'static str {
     match schema_name {
-        logical::ZONED_TIMESTAMP => "1970-01-01T00:00:00.000000Z",
-        "io.debezium.time.IsoTimestamp" => "1970-01-01T00:00:00Z",
+        logical::ZONED_TIMESTAMP | "io.debezium.time.IsoTimestamp" => "1970-01-01T00:00:00Z",
         logical::ZONED_TIME | "io.debezium.time.IsoTime" => "00:00:00Z",
         "io.debezium.time.IsoDate" => "1970-01-01Z",
-        logical::UUID => "00000000-0000-0000-0000-000000000000",
         _ => "",
     }
 }

@@ -32,16 +32,11 @@ pub(crate) struct Transactions {
 
 impl Transactions {
     pub fn new(settings: &Settings, stored: &JsonMap) -> Transactions {
-        let structure = |name: &str| {
-            named(
-                Type::Struct,
-                &settings.schema_name(&format!("io.debezium.connector.common.TransactionMetadata{name}")),
-            )
-        };
         let collection =
             named(Type::Struct, "event.collection").optional().field("data_collection", Type::String);
         let collection = collection.field("event_count", Type::Int64).build();
-        let value = structure("Value")
+        let value = settings
+            .common_struct("TransactionMetadataValue")
             .field("status", Type::String)
             .field("id", Type::String)
             .field("event_count", Schema::optional(Type::Int64))
@@ -55,7 +50,7 @@ impl Transactions {
         });
         Transactions {
             topic: settings.topic(settings.config.string("topic.transaction")),
-            key: structure("Key").field("id", Type::String).build(),
+            key: settings.common_struct("TransactionMetadataKey").field("id", Type::String).build(),
             value: value.build(),
             collection,
             open: stored.get(ID).and_then(|id| Some((id.as_str()?.to_owned(), 0))),

@@ -2,51 +2,46 @@
 
 use std::rc::Rc;
 
-use connect_api::{Config, Error, JsonMap, Result, Value};
+use connect_api::{Error, JsonMap, Result, Value};
 use tracing::{info, warn};
 
 use super::progress::{Job, Progress, Range};
 use super::signal::Signal;
+use super::topic::SignalTopic;
 use super::window::Window;
 use super::{ChunkQuery, Chunks};
 use crate::envelope::{new_id, now_ns};
 use crate::logical::zoned_timestamp_text;
+use crate::notification::Notification;
 use crate::settings::{choice, count};
 use crate::{Change, Row, Settings, Table, TableId};
 
 const OPEN: &str = "snapshot-window-open";
 const CLOSE: &str = "snapshot-window-close";
 
-pub(crate) struct IncrementalSettings {
-    chunk_size: usize,
-    /// Whether the close watermark is the deletion of the open one.
-    deletes_watermarks: bool,
-    reads_signal_table: bool,
-}
-
-impl IncrementalSettings {
-    pub fn new(config: &Config) -> Result<IncrementalSettings> {
-        Ok(IncrementalSettings {
-            chunk_size: count(config, "incremental.snapshot.chunk.size"),
-            deletes_watermarks: choice(config, "incremental.snapshot.watermarking.strategy")
-                == "insert_delete",
-            reads_signal_table: config
-                .list("signal.enabled.channels")
-                .iter()
-                .any(|channel| channel == "source"),
-        })
-    }
-}
-
 pub(crate) struct Incremental {
+    /// The notifications that the emitter has not yet sent.
+    pub notifications: Vec<Notification>,
     settings: Rc<Settings>,
     progress: Progress,
     window: Option<Window>,
+    /// The rows of the current table that this task has read.
+    rows_read: usize,
+    reads_topic: bool,
+    topic: Option<SignalTopic>,
 }
 
 impl Incremental {
     pub fn new(settings: Rc<Settings>, stored: &JsonMap) -> Incremental {
-        Incremental { settings, progress: Progress::read(stored), window: None }
+        Incremental {
+            notifications: Vec::new(),
+            progress: Progress::read(stored),
+            window: None,
+            rows_read: 0,
+            reads_topic: settings.has_channel("signal", "kafka"),
+            topic: None,
+            settings,
+        }
     }
 
     /// The members for the offset.
@@ -59,7 +54,8 @@ impl Incremental {
     }
 
     pub fn has_work(&self) -> bool {
-        !self.progress.signals.is_empty() || self.next_job().is_some()
+        let topic_has_work = self.topic.as_ref().map_or(self.reads_topic, |topic| !topic.signals.is_empty());
+        topic_has_work || !self.progress.signals.is_empty() || self.next_job().is_some()
     }
 
     /// Looks at a change from the log. Returns true if it is the window's close watermark.
@@ -74,7 +70,7 @@ impl Incremental {
         let [id, kind, data] =
             [0, 1, 2].map(|index| row.get(index).and_then(Value::as_str).unwrap_or_default());
         let is_insert = matches!(change, Change::Create(_));
-        if is_insert && ![OPEN, CLOSE].contains(&kind) && self.settings.incremental.reads_signal_table {
+        if is_insert && ![OPEN, CLOSE].contains(&kind) && self.settings.has_channel("signal", "source") {
             match Signal::new(id, kind, data) {
                 Ok(signal) => self.progress.signals.push_back(signal),
                 Err(error) => warn!("The signal {id:?} is ignored. {error}"),
@@ -86,6 +82,7 @@ impl Incremental {
 
     /// Applies the waiting signals, and reads the next chunk unless a window is open.
     pub async fn step(&mut self, database: &mut impl Chunks) -> Result<()> {
+        self.receive_from_topic()?;
         while let Some(signal) = self.progress.signals.front().cloned() {
             match self.apply(&signal, database).await {
                 Err(error) if error.is_retriable() => return Err(error),
@@ -108,10 +105,47 @@ impl Incremental {
     pub fn close_window(&mut self) -> Option<(Table, Vec<Row>)> {
         let mut window = self.window.take()?;
         match (window.next.take(), &mut self.progress.range) {
-            (Some(next), Some(range)) => range.after = Some(next),
+            (Some(next), Some(range)) => {
+                let details = vec![
+                    ("current_collection_in_progress", window.table.id().to_string()),
+                    ("maximum_key", range.until.join(",")),
+                    ("last_processed_key", next.join(",")),
+                ];
+                range.after = Some(next);
+                self.notify("IN_PROGRESS", details);
+            }
             _ => self.finish_table(Ok(())),
         }
         Some(window.into_rows())
+    }
+
+    fn receive_from_topic(&mut self) -> Result<()> {
+        if self.reads_topic && self.topic.is_none() {
+            self.topic = Some(SignalTopic::start(&self.settings, self.progress.topic_offset)?);
+        }
+        while let Some((signal, next_offset)) =
+            self.topic.as_mut().and_then(|topic| topic.signals.try_recv().ok())
+        {
+            self.progress.signals.push_back(signal);
+            self.progress.topic_offset = Some(next_offset);
+        }
+        Ok(())
+    }
+
+    fn notify(&mut self, kind: &'static str, mut details: Vec<(&'static str, String)>) {
+        let tables: Vec<String> = self.progress.jobs.iter().map(|job| job.table.to_string()).collect();
+        if !tables.is_empty() {
+            details.push(("data_collections", tables.join(",")));
+        }
+        let id = Some(self.progress.signal_id.clone()).filter(|id| !id.is_empty()).unwrap_or_else(new_id);
+        self.notifications.push(Notification { id, subject: "Incremental Snapshot", kind, details });
+    }
+
+    fn pause(&mut self, pauses: bool) {
+        if !self.progress.jobs.is_empty() && self.progress.is_paused != pauses {
+            self.progress.is_paused = pauses;
+            self.notify(if pauses { "PAUSED" } else { "RESUMED" }, Vec::new());
+        }
     }
 
     fn next_job(&self) -> Option<&Job> {
@@ -122,8 +156,8 @@ impl Incremental {
         match &*signal.kind {
             "execute-snapshot" => self.start(signal, database.tables().await?)?,
             "stop-snapshot" => self.stop(signal)?,
-            "pause-snapshot" => self.progress.is_paused = !self.progress.jobs.is_empty(),
-            "resume-snapshot" => self.progress.is_paused = false,
+            "pause-snapshot" => self.pause(true),
+            "resume-snapshot" => self.pause(false),
             "log" => info!("The signal {:?} says: {}", signal.id, signal.data["message"]),
             other => return Err(Error::data(format_args!("The type {other:?} is unknown."))),
         }
@@ -151,6 +185,7 @@ impl Incremental {
             }
         }
         self.progress.signal_id.clone_from(&signal.id);
+        self.notify("STARTED", Vec::new());
         Ok(())
     }
 
@@ -159,7 +194,10 @@ impl Incremental {
         let stopped =
             if signal.names().is_empty() { tables.iter().collect() } else { signal.select(&tables)? };
         if tables.first().is_some_and(|current| stopped.contains(&current)) {
-            (self.window, self.progress.range) = (None, None);
+            (self.window, self.progress.range, self.rows_read) = (None, None, 0);
+        }
+        if !stopped.is_empty() {
+            self.notify("ABORTED", Vec::new());
         }
         self.progress.jobs.retain(|job| !stopped.contains(&&job.table));
         self.progress.is_paused &= !self.progress.jobs.is_empty();
@@ -168,12 +206,25 @@ impl Incremental {
     }
 
     fn finish_table(&mut self, result: Result<()>) {
-        let Some(Job { table, .. }) = self.progress.jobs.pop_front() else { return };
-        self.progress.range = None;
-        self.progress.is_paused &= !self.progress.jobs.is_empty();
+        let Some(table) = self.progress.jobs.front().map(|job| job.table.to_string()) else { return };
+        let status = match (&result, self.progress.range.take()) {
+            (Ok(()), Some(_)) => "SUCCEEDED",
+            (Ok(()), None) => "EMPTY",
+            (Err(_), _) => "SQL_EXCEPTION",
+        };
         match result {
             Ok(()) => info!("The incremental snapshot of {table} is complete."),
             Err(error) => warn!("The incremental snapshot of {table} has failed. {error}"),
+        }
+        let rows = std::mem::take(&mut self.rows_read).to_string();
+        self.notify(
+            "TABLE_SCAN_COMPLETED",
+            vec![("scanned_collection", table), ("total_rows_scanned", rows), ("status", status.to_owned())],
+        );
+        self.progress.jobs.pop_front();
+        if self.progress.jobs.is_empty() {
+            self.progress.is_paused = false;
+            self.notify("COMPLETED", Vec::new());
         }
     }
 
@@ -187,7 +238,7 @@ impl Incremental {
         let (key, identity) = keys(&table, job)?;
         let columns: Vec<String> =
             key.iter().map(|index| table.definition().columns[*index].name.clone()).collect();
-        let limit = self.settings.incremental.chunk_size;
+        let limit = count(&self.settings.config, "incremental.snapshot.chunk.size");
         let condition = job.condition.as_deref();
         let query =
             ChunkQuery { table: table.definition(), key: &key, after: None, until: None, condition, limit };
@@ -202,6 +253,7 @@ impl Incremental {
             .rows(&ChunkQuery { after: range.after.as_deref(), until: Some(&range.until), ..query })
             .await?;
         self.write_watermark(database, &id, false).await?;
+        self.rows_read += chunk.rows.len();
         Ok(Some(Window::new(id, table, identity, chunk, limit)))
     }
 
@@ -212,7 +264,9 @@ impl Incremental {
         let table = self.settings.signal_table.as_ref();
         let table = table.ok_or_else(|| Error::config("Set signal.data.collection, or read.only=true."))?;
         let (word, kind) = if opens { ("open", OPEN) } else { ("close", CLOSE) };
-        if !opens && self.settings.incremental.deletes_watermarks {
+        if !opens
+            && choice(&self.settings.config, "incremental.snapshot.watermarking.strategy") == "insert_delete"
+        {
             return database.delete_signal(table, &format!("{id}-open")).await;
         }
         let data =

@@ -11,8 +11,9 @@
 mod chunks;
 mod machine;
 mod progress;
-pub(crate) mod signal;
+mod signal;
+mod topic;
 mod window;
 
 pub use chunks::{Chunk, ChunkQuery, Chunks, KeyText};
-pub(crate) use machine::{Incremental, IncrementalSettings};
+pub(crate) use machine::Incremental;

@@ -19,6 +19,7 @@ const SURROGATE_KEY: &str = "incremental_snapshot_collections_surrogate_key";
 const SIGNAL_ID: &str = "incremental_snapshot_correlation_id";
 const RANGE: &str = "incremental_snapshot_range";
 const SIGNALS: &str = "incremental_snapshot_signals";
+const TOPIC_OFFSET: &str = "signal_topic_offset";
 const PAUSED: &str = "incremental_snapshot_paused";
 
 /// A table that waits for its snapshot.
@@ -41,13 +42,15 @@ pub(super) struct Range {
 
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Progress {
-    /// The signals that were read from the log and are not yet applied.
+    /// The signals that have arrived and are not yet applied.
     pub signals: VecDeque<Signal>,
     /// The id of the last signal that has added jobs.
     pub signal_id: String,
     pub jobs: VecDeque<Job>,
     pub range: Option<Range>,
     pub is_paused: bool,
+    /// The offset after the last signal from the signal topic.
+    pub topic_offset: Option<i64>,
 }
 
 impl Progress {
@@ -70,6 +73,7 @@ impl Progress {
             jobs: items(TABLES).iter().filter_map(job).collect(),
             range,
             is_paused: members.get(PAUSED) == Some(&Json::Bool(true)),
+            topic_offset: members.get(TOPIC_OFFSET).and_then(Json::as_i64),
         }
     }
 
@@ -86,6 +90,9 @@ impl Progress {
         }
         if let Some(Range { columns, after, until }) = &self.range {
             put(RANGE, json!([columns, after, until]).to_string().into());
+        }
+        if let Some(offset) = self.topic_offset {
+            put(TOPIC_OFFSET, offset.into());
         }
         if self.is_paused {
             put(PAUSED, true.into());

@@ -1,0 +1,97 @@
+//! Keys, names, modes and the plans of snapshots.
+
+use connect_api::Bytes;
+
+use super::*;
+use crate::names::Adjustment;
+
+#[test]
+fn the_manual_has_every_key() {
+    let page = include_str!("../../../../docs/CONNECT-CHANGES.md");
+    connect_api::testing::assert_documented(page, &config_def(Family::Postgres));
+}
+
+#[test]
+fn a_bad_setting_is_refused_with_advice() {
+    let check = |pairs: &[(&str, &str)], part: &str| {
+        let message = try_settings(pairs).err().unwrap().to_string();
+        assert!(message.contains(part) && !message.contains("pepper"), "{message}");
+    };
+    check(&[("table.include.list", "a"), ("table.exclude.list", "b")], "Remove one");
+    check(&[("table.include.list", "a(")], "Invalid regex");
+    check(&[("table.whitelist", "a")], "include.list");
+    check(&[("column.mask.hash.MD2.with.salt.pepper", "a")], "SHA-256");
+    check(&[("column.mask.with.many.chars", "a")], "LENGTH");
+    check(&[("message.key.columns", "s.t")], "table:column");
+    check(&[("signal.data.collection", "signals")], "schema.table");
+    check(&[("signal.enabled.channels", "kafka")], "signal.kafka.bootstrap.servers");
+    check(&[("snapshot.select.statement.overrides", "s.t")], "overrides.s.t");
+    check(&[("topic.prefix", "a b")], "letters");
+}
+
+#[test]
+fn patterns_match_whole_names_in_any_case() {
+    let settings = settings(&[
+        ("table.include.list", r"s\.a{1,2}, S.b,pg_catalog.*"),
+        ("signal.data.collection", "x.y"),
+    ]);
+    let names = ["s.a", "s.aa", "s.aaa", "s.B", "s.bb", "x.y", "pg_catalog.pg_class"];
+    let captured = names.map(|name| settings.captures(&TableId::parse(name).unwrap()));
+    assert_eq!(captured, [true, true, false, true, false, true, false]);
+}
+
+#[test]
+fn names_are_adjusted_as_debezium_adjusts_them() {
+    assert_eq!(&*settings(&[]).table_topic(&TableId::new("s", "odd-name$😀")), "p.s.odd-name___");
+    assert_eq!(Adjustment::Avro.schema("p.odd-name_.Key"), "p.odd_name_.Key");
+    assert_eq!(["1st", "grüße x.y"].map(|name| Adjustment::Avro.field(name)), ["_1st", "gr__e_x_y"]);
+    assert_eq!(Adjustment::AvroUnicode.schema("1.odd-name_.Key"), "_u0031.odd_u002dname_u005f.Key");
+    let clash = Table::new(
+        &settings(&[("field.name.adjustment.mode", "avro")]),
+        definition("t", Type::Int32, &["a b", "a-b"]),
+    );
+    assert!(clash.err().unwrap().message().contains("avro_unicode"));
+}
+
+#[test]
+fn modes_choose_the_values() {
+    let modes = |key, mode| settings(&[(key, mode)]).modes.clone();
+    let timestamp = |mode, digits| modes("time.precision.mode", mode).timestamp(-1500, digits).unwrap();
+    assert_eq!([timestamp("adaptive", 3), timestamp("adaptive", 4)], [Value::Int64(-2), Value::Int64(-1500)]);
+    assert_eq!(
+        [timestamp("connect", 6), timestamp("nanoseconds", 0)],
+        [Value::Timestamp(-2), Value::Int64(-1_500_000)]
+    );
+    assert_eq!(timestamp("isostring", 6), "1969-12-31T23:59:59.9985Z".into());
+    assert!(modes("time.precision.mode", "connect").time(-1, 6).is_err());
+    let decimal =
+        |mode, text| modes("decimal.handling.mode", mode).decimal(text, Some(2)).unwrap().to_string();
+    assert_eq!(
+        [decimal("precise", "1.5"), decimal("precise", "NaN"), decimal("string", "NaN")],
+        ["1.50", "null", "NAN"]
+    );
+    let binary =
+        |mode| modes("binary.handling.mode", mode).binary(Bytes::from_static(&[0xfb, 1])).to_string();
+    assert_eq!(["hex", "base64", "base64-url-safe"].map(binary), ["fb01", "+wE=", "-wE="]);
+}
+
+#[test]
+fn a_mode_and_an_offset_give_a_plan() {
+    let plans = |mode| {
+        let settings = settings(&[("snapshot.mode", mode)]);
+        [Stored::Nothing, Stored::SnapshotUnfinished, Stored::Streaming, Stored::Lost].map(|stored| {
+            match settings.snapshot.plan(stored).map(|plan| (plan.read_rows, plan.stream)) {
+                Ok((true, true)) => "both",
+                Ok((true, false)) => "rows",
+                Ok((false, true)) => "log",
+                Ok((false, false)) => "idle",
+                Err(_) => "error",
+            }
+        })
+    };
+    assert_eq!(plans("initial"), ["both", "both", "log", "error"]);
+    assert_eq!(plans("when_needed"), ["both", "both", "log", "both"]);
+    assert_eq!(plans("always"), ["both"; 4]);
+    assert_eq!(plans("initial_only"), ["rows", "rows", "idle", "idle"]);
+    assert_eq!(plans("no_data"), ["log", "log", "log", "error"]);
+}
