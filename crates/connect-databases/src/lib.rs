@@ -1,5 +1,6 @@
 //! Connections to PostgreSQL and MySQL, for the connectors of databases.
 
+pub mod mysql;
 pub mod postgres;
 
 #[cfg(test)]
