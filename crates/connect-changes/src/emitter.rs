@@ -179,10 +179,11 @@ impl Emitter {
         self.meters.connected.set(u8::from(is_connected).into());
     }
 
-    /// The first snapshot starts, or is complete.
+    /// Whether the first snapshot runs. A change from true to false means that it is complete.
     pub fn set_snapshot_running(&mut self, is_running: bool) {
         self.meters.snapshot_running.set(u8::from(is_running).into());
         let (id, kind) = match is_running {
+            true if self.snapshot_id.is_some() => return,
             true => (Some(self.snapshot_id.insert(new_id()).clone()), "STARTED"),
             false => (self.snapshot_id.take(), "COMPLETED"),
         };

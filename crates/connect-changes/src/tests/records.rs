@@ -109,3 +109,15 @@ fn a_required_column_without_a_value_gets_a_valid_one() {
     let table = Table::new(&settings, definition).unwrap();
     table.value_schema().validate(&table.value(vec![1.into()], &settings.modes)).unwrap();
 }
+
+#[test]
+fn the_first_snapshot_is_announced_once() {
+    let settings =
+        settings(&[("notification.enabled.channels", "sink"), ("notification.sink.topic.name", "news")]);
+    let mut emitter = emitter(&settings, None);
+    [false, true, true, false, false]
+        .into_iter()
+        .for_each(|is_running| emitter.set_snapshot_running(is_running));
+    let kind = |item: SourceRecord| field(&item.record.unwrap().value.value, "type").to_string();
+    assert_eq!(emitter.take().into_iter().map(kind).collect::<Vec<_>>(), ["STARTED", "COMPLETED"]);
+}
