@@ -10,7 +10,7 @@ use crate::incremental::Incremental;
 use crate::meters::Meters;
 use crate::notification::{Notification, Notifier};
 use crate::outbox::Outbox;
-use crate::transaction::Transactions;
+use crate::transaction::{self, Transactions};
 use crate::{Chunks, Operation, Place, Row, Settings, Snapshot, SourceLayout, Table, TableId};
 
 /// What has happened to a table.
@@ -153,6 +153,20 @@ impl Emitter {
         self.envelopes.source(table, snapshot, place)
     }
 
+    /// The schema of the field `transaction`.
+    pub fn transaction_schema(&self) -> &Schema {
+        &transaction::BLOCK
+    }
+
+    /// Counts a record in the open transaction, and returns its field `transaction`. It may add the BEGIN record.
+    pub fn count(&mut self, table: &TableId) -> Value {
+        let Some(transactions) = &mut self.transactions else { return Value::Null };
+        if let Some(begin) = transactions.begin_record() {
+            self.outbox.add_plain(begin);
+        }
+        transactions.count(table)
+    }
+
     /// The number of collected records.
     pub fn len(&self) -> usize {
         self.outbox.records.len()
@@ -238,11 +252,7 @@ impl Emitter {
             return self.meters.skipped.add(1.0);
         }
         self.meters.count(operation);
-        let mut transaction = Value::Null;
-        if let Some(transactions) = self.transactions.as_mut().filter(|_| operation != Operation::Read) {
-            transactions.begin_record().into_iter().for_each(|begin| self.outbox.add_plain(begin));
-            transaction = transactions.count(table.id());
-        }
+        let transaction = if operation == Operation::Read { Value::Null } else { self.count(table.id()) };
         let record = |key: Data, value: Data| Record {
             headers: header.iter().cloned().collect(),
             ..Record::new(table.topic().clone(), value).with_key(key)
