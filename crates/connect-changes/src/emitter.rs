@@ -11,7 +11,7 @@ use crate::meters::Meters;
 use crate::notification::{Notification, Notifier};
 use crate::outbox::Outbox;
 use crate::transaction::{self, Transactions};
-use crate::{Chunks, Operation, Place, Row, Settings, Snapshot, SourceLayout, Table, TableId};
+use crate::{Chunks, Family, Operation, Place, Row, Settings, Snapshot, SourceLayout, Table, TableId};
 
 /// What has happened to a table.
 #[derive(Clone, Debug, PartialEq)]
@@ -139,7 +139,11 @@ impl Emitter {
 
     /// Adds a record that the source has made itself.
     pub fn push(&mut self, record: Record, offset: SourceOffset) {
-        self.outbox.add_plain(record);
+        // Debezium gives MySQL's schema changes the context headers, and PostgreSQL's logical messages none.
+        match self.settings.family {
+            Family::MySql => self.outbox.add(record),
+            Family::Postgres => self.outbox.add_plain(record),
+        }
         self.advance(offset);
     }
 

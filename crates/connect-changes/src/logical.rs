@@ -73,7 +73,8 @@ pub fn enum_set(allowed: &[String]) -> SchemaBuilder {
 
 /// A shape in a plane.
 pub fn geometry() -> SchemaBuilder {
-    shape("Geometry")
+    let extensions = SchemaBuilder::map(Schema::of(Type::String), Schema::of(Type::String)).optional();
+    shape("Geometry").version(2).field("extensions", extensions)
 }
 
 /// A shape on the earth.
