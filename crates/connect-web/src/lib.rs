@@ -1,6 +1,32 @@
-//! The connectors of Elasticsearch, OpenSearch and HTTP.
+//! The connectors of Elasticsearch, OpenSearch and HTTP. `docs/CONNECT-SEARCH.md` and `docs/CONNECT-HTTP.md` describe them.
+
+mod confluent;
+mod delivery;
+mod keys;
+mod poll;
+mod search;
+mod sink;
+mod template;
+mod transport;
+mod webhook;
 
 use connect_api::Plugins;
 
 /// Adds all connectors of this crate to a catalog.
-pub fn register(_plugins: &mut Plugins) {}
+pub fn register(plugins: &mut Plugins) {
+    plugins.add_sink::<search::ElasticsearchSink>();
+    plugins.add_sink::<search::OpenSearchSink<3>>();
+    plugins.add_sink::<search::OpenSearchSink<4>>();
+    plugins.add_sink::<sink::ConfluentHttpSink>();
+    plugins.add_sink::<sink::AivenHttpSink>();
+    plugins.add_source::<poll::HttpSource>();
+    plugins.add_source::<webhook::WebhookSource>();
+}
+
+#[cfg(test)]
+mod fuzz;
+#[cfg(test)]
+#[path = "../../../fuzz/fuzzing.rs"]
+mod fuzzing;
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,111 @@
+//! Asks for the entities in turn, each when its pause has passed.
+
+use std::time::Duration;
+
+use connect_api::{Config, Data, Error, Record, Result, SourceContext, SourceRecord, SourceTask};
+use serde_json::Value as Json;
+use tokio::time::{Instant, sleep_until};
+
+use super::entity::{Entity, read_all};
+use super::paging::{Page, Place};
+use super::values;
+use crate::keys::millis;
+use crate::transport::shown;
+
+const WAIT_MAX: Duration = Duration::from_secs(1);
+
+struct Polled {
+    entity: Entity,
+    place: Place,
+    due: Instant,
+}
+
+pub struct PollTask {
+    entities: Vec<Polled>,
+    interval: Duration,
+    infers_schemas: bool,
+}
+
+impl SourceTask for PollTask {
+    async fn start(config: Config, context: SourceContext) -> Result<PollTask> {
+        let mut entities = Vec::new();
+        for entity in read_all(&config)? {
+            let place = entity.paging.resume(context.offsets.get(&entity.partition).await?.as_ref())?;
+            entities.push(Polled { entity, place, due: Instant::now() });
+        }
+        let envelopes = config.originals().get("value.converter.schemas.enable");
+        let infers_schemas = !envelopes.is_some_and(|word| word.trim().eq_ignore_ascii_case("false"));
+        Ok(PollTask { entities, interval: millis(&config, "request.interval.ms"), infers_schemas })
+    }
+
+    async fn poll(&mut self) -> Result<Vec<SourceRecord>> {
+        let Some(polled) = self.entities.iter_mut().min_by_key(|polled| polled.due) else {
+            return Ok(Vec::new());
+        };
+        sleep_until(polled.due.min(Instant::now() + WAIT_MAX)).await;
+        if Instant::now() < polled.due {
+            return Ok(Vec::new());
+        }
+        let answer = polled.ask().await?;
+        polled.entity.retry.reset();
+        polled.due = Instant::now() + self.interval;
+        let Page { records, next } = polled.entity.paging.page(&polled.place, answer)?;
+        let Entity { topic, partition, .. } = &polled.entity;
+        let record = |(json, place): (Json, Place)| {
+            let data = if self.infers_schemas {
+                values::with_schema(&json)
+            } else {
+                Data::schemaless(values::without_schema(&json))
+            };
+            Record::new(topic.clone(), data).at(partition, place.stored())
+        };
+        let mut records: Vec<_> = records.into_iter().map(record).collect();
+        if records.is_empty() && next != polled.place {
+            records.push(SourceRecord::offset_only(partition, next.stored()));
+        }
+        polled.place = next;
+        Ok(records)
+    }
+}
+
+impl Polled {
+    /// After a retriable error, `due` is the time of the next try.
+    async fn ask(&mut self) -> Result<Json> {
+        let request = self.entity.request(&self.place.offset)?;
+        let url = request.url.clone();
+        let (error, asked) = match self.entity.client.send(request).await {
+            Ok(response) if response.is_success() && response.is_cut => {
+                let advice = "Ask for smaller pages, or raise http.response.max.bytes";
+                return Err(Error::failed(format_args!(
+                    "The answer of {} is too large. {advice}.",
+                    shown(&url)
+                )));
+            }
+            Ok(response) if response.is_success() => match parse(&response.body) {
+                Ok(json) => return Ok(json),
+                Err(error) => (
+                    Error::retriable(format_args!("The answer of {} is not JSON: {error}", shown(&url))),
+                    None,
+                ),
+            },
+            Ok(response) if self.entity.retried_statuses.contains(response.status) => {
+                (Error::retriable(response.describe(&url)), response.retry_after)
+            }
+            Ok(response) => return Err(Error::failed(response.describe(&url))),
+            Err(error) if error.is_retriable() => (error, None),
+            Err(error) => return Err(error),
+        };
+        let pause = self.entity.retry.after_failure(asked);
+        self.due = Instant::now()
+            + pause.ok_or_else(|| Error::failed(format_args!("max.retries is used up. {error}")))?;
+        Err(error)
+    }
+}
+
+/// An empty body has no records.
+fn parse(body: &[u8]) -> serde_json::Result<Json> {
+    match body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body).trim_ascii() {
+        [] => Ok(Json::Null),
+        text => serde_json::from_slice(text),
+    }
+}

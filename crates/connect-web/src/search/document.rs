@@ -1,0 +1,121 @@
+//! A record's value as one line of JSON. It differs from the JSON converter in decimals and in maps, which a mapping
+//! must be able to describe.
+
+use std::io::Write;
+
+use connect_api::{Data, Error, Map, Result, Schema, Type, Value};
+
+/// The name, the schema and the value of one member of an object.
+pub type Member<'a> = (&'a str, Option<&'a Schema>, &'a Value);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Style {
+    /// `schema.ignore=true`: as the JSON converter writes it.
+    Converter,
+    CompactMaps,
+    MapsAsEntries,
+}
+
+impl Style {
+    /// Whether a map of this schema is an object.
+    pub fn is_object(self, map: &Schema) -> bool {
+        self != Style::MapsAsEntries && map.key_schema().is_some_and(|keys| keys.kind() == Type::String)
+    }
+}
+
+pub struct Document<'a> {
+    pub out: &'a mut Vec<u8>,
+    pub style: Style,
+}
+
+/// The members of a struct, or of a map with string keys. Other values are no objects.
+pub fn members(Data { schema, value }: &Data) -> Option<Vec<Member<'_>>> {
+    match value {
+        Value::Struct(fields) => {
+            Some(fields.iter().map(|(field, value)| (&*field.name, Some(&field.schema), value)).collect())
+        }
+        Value::Map(map) => entries(schema.as_ref(), map),
+        _ => None,
+    }
+}
+
+fn entries<'a>(schema: Option<&'a Schema>, map: &'a Map) -> Option<Vec<Member<'a>>> {
+    map.iter()
+        .map(|(key, value)| Some((key.as_str()?, schema.and_then(Schema::value_schema), value)))
+        .collect()
+}
+
+impl Document<'_> {
+    pub fn object<'v>(&mut self, members: impl IntoIterator<Item = Member<'v>>) -> Result<()> {
+        self.out.push(b'{');
+        for (index, (name, schema, value)) in members.into_iter().enumerate() {
+            self.comma(index);
+            self.string(name)?;
+            self.out.push(b':');
+            self.value(schema, value)?;
+        }
+        self.out.push(b'}');
+        Ok(())
+    }
+
+    fn value(&mut self, schema: Option<&Schema>, value: &Value) -> Result<()> {
+        let value = schema.map_or(value, |schema| schema.or_default(value));
+        match value {
+            Value::String(text) => self.string(text)?,
+            Value::Bytes(_) => self.string(&value.to_string())?,
+            Value::Float32(number) if !number.is_finite() => self.string(&value.to_string())?,
+            Value::Float64(number) if !number.is_finite() => self.string(&value.to_string())?,
+            Value::Decimal(decimal) if self.style == Style::Converter => {
+                self.value(None, &Value::Bytes(decimal.to_bytes().into()))?;
+            }
+            Value::Date(number) | Value::Time(number) => write!(self.out, "{number}")?,
+            Value::Timestamp(millis) => write!(self.out, "{millis}")?,
+            Value::Array(items) => {
+                self.array(items.iter().map(|item| (schema.and_then(Schema::value_schema), item)))?
+            }
+            Value::Map(map) => self.map(schema, map)?,
+            Value::Struct(fields) => {
+                self.object(fields.iter().map(|(field, value)| (&*field.name, Some(&field.schema), value)))?;
+            }
+            _ => write!(self.out, "{value}")?,
+        }
+        Ok(())
+    }
+
+    fn array<'v>(&mut self, items: impl IntoIterator<Item = (Option<&'v Schema>, &'v Value)>) -> Result<()> {
+        self.out.push(b'[');
+        for (index, (schema, item)) in items.into_iter().enumerate() {
+            self.comma(index);
+            self.value(schema, item)?;
+        }
+        self.out.push(b']');
+        Ok(())
+    }
+
+    fn map(&mut self, schema: Option<&Schema>, map: &Map) -> Result<()> {
+        if let Some(members) =
+            entries(schema, map).filter(|_| schema.is_none_or(|map| self.style.is_object(map)))
+        {
+            return self.object(members);
+        }
+        let (keys, values) = (schema.and_then(Schema::key_schema), schema.and_then(Schema::value_schema));
+        self.out.push(b'[');
+        for (index, (key, value)) in map.iter().enumerate() {
+            self.comma(index);
+            match self.style {
+                Style::Converter => self.array([(keys, key), (values, value)])?,
+                _ => self.object([("key", keys, key), ("value", values, value)])?,
+            }
+        }
+        self.out.push(b']');
+        Ok(())
+    }
+
+    fn string(&mut self, text: &str) -> Result<()> {
+        serde_json::to_writer(&mut *self.out, text).map_err(Error::data)
+    }
+
+    fn comma(&mut self, index: usize) {
+        self.out.extend((index > 0).then_some(b','));
+    }
+}

@@ -1,0 +1,79 @@
+//! Tells a replay from a topic that was created again.
+//!
+//! A document's version is the offset of its record. In a replay, a conflict with version N is followed by the record at
+//! offset N, with the same key. If that record does not come, the version is from another partition or an older topic.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use connect_api::{SinkOffsets, SinkRecord, TopicPartition, Value};
+
+/// A partition without records for this long counts as read to its end.
+const SILENCE: Duration = Duration::from_secs(10);
+const REPLAY_TIME_MAX: Duration = Duration::from_secs(300);
+
+struct Suspect {
+    offset: i64,
+    key: Value,
+    version: i64,
+    index: String,
+    deadline: Instant,
+    last_deadline: Instant,
+}
+
+/// For each partition, the first conflict that no record has explained yet.
+#[derive(Default)]
+pub struct Replays(BTreeMap<TopicPartition, Suspect>);
+
+impl Replays {
+    pub fn note_conflict(&mut self, record: &SinkRecord, index: &str, version: i64, now: Instant) {
+        self.0.entry(record.origin.partition.clone()).or_insert_with(|| Suspect {
+            offset: record.origin.offset,
+            key: record.record.key.value.clone(),
+            version,
+            index: index.to_owned(),
+            deadline: now + SILENCE,
+            last_deadline: now + REPLAY_TIME_MAX,
+        });
+    }
+
+    /// Takes the records of each try of a `put`.
+    pub fn note_records(&mut self, records: &[SinkRecord], now: Instant) {
+        self.0.retain(|partition, suspect| {
+            for record in records.iter().filter(|record| record.origin.partition == *partition) {
+                if record.origin.offset >= suspect.version {
+                    // Compaction may have removed the record of that offset, so a later one is no proof of anything.
+                    if record.record.key.value == suspect.key {
+                        return false;
+                    }
+                    suspect.last_deadline = suspect.last_deadline.min(now + SILENCE);
+                }
+                suspect.deadline = suspect.last_deadline.min(now + SILENCE);
+            }
+            true
+        });
+    }
+
+    /// The text for the user about a conflict that was no replay.
+    pub fn unexplained(&self, now: Instant) -> Option<(TopicPartition, String)> {
+        let (partition, suspect) = self.0.iter().find(|(_, suspect)| suspect.deadline <= now)?;
+        let Suspect { offset, version, index, .. } = suspect;
+        let text = format!(
+            "The record at offset {offset} of {partition} is not written: its document in '{index}' has the version \
+             {version}, and the partition has no record with that offset and key. Probably the topic was created again \
+             or has more partitions now, and more records are not written. Write to a new index, or use upserts."
+        );
+        Some((partition.clone(), text))
+    }
+
+    /// Keeps the offsets before the records that may not be written.
+    pub fn hold(&self, offsets: &mut SinkOffsets) {
+        for (partition, suspect) in &self.0 {
+            offsets.entry(partition.clone()).and_modify(|offset| *offset = suspect.offset.min(*offset));
+        }
+    }
+
+    pub fn forget(&mut self, partitions: &[TopicPartition]) {
+        self.0.retain(|partition, _| !partitions.contains(partition));
+    }
+}

@@ -1,0 +1,186 @@
+//! The nodes of a cluster: requests with failover, and the creation of indices, data streams and mappings.
+
+use std::io::Write;
+
+use connect_api::{Bytes, Config, ConfigError, Error, Properties, Result};
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use serde_json::{Value as Json, json};
+use ureq::Proxy;
+use ureq::http::Method;
+use url::Url;
+
+use super::settings::{Naming, Settings, Stream};
+use crate::keys::{given, has_stores, millis, needed};
+use crate::transport::{Client, Login, Options, Request, Response, encode, parse_url};
+
+const URL: &str = "connection.url";
+const ANSWER_BYTES_MAX: u64 = 64 << 20;
+
+pub struct Server {
+    client: Client,
+    /// The first is the node in use.
+    urls: Vec<Url>,
+    compresses: bool,
+}
+
+impl Server {
+    pub fn new(
+        config: &Config,
+        needs_tls: bool,
+        tls: (&'static str, Properties),
+        proxy: Option<Proxy>,
+    ) -> Result<Server, ConfigError> {
+        let listed = config.list(URL);
+        let has_tls = needs_tls || listed.iter().any(|url| url.to_ascii_lowercase().starts_with("https:"));
+        if has_stores(&tls.1) && !has_tls {
+            return Err(ConfigError::about(
+                URL,
+                "A trust store or a key store needs a URL that begins with https://.",
+            ));
+        }
+        let url =
+            |text: &String| match text.strip_prefix("http://").or((!text.contains("://")).then_some(text)) {
+                Some(rest) => parse_url(URL, &format!("{}://{rest}", if has_tls { "https" } else { "http" })),
+                None => parse_url(URL, text),
+            };
+        let client = Client::new(Options {
+            connect_time: millis(config, "connection.timeout.ms"),
+            read_time: millis(config, "read.timeout.ms"),
+            request_time: millis(config, "flush.timeout.ms"),
+            idle_time: millis(config, "max.connection.idle.time.ms"),
+            answer_bytes_max: ANSWER_BYTES_MAX,
+            tls: has_tls.then_some(tls),
+            proxy,
+            login: login(config)?,
+        })?;
+        let urls = listed.iter().map(url).collect::<Result<_, _>>()?;
+        Ok(Server { client, urls, compresses: config.boolean("connection.compression") })
+    }
+
+    /// The error for an answer that the caller cannot use. It is retriable if the cluster is busy or not whole.
+    pub fn error(&self, action: &str, response: &Response) -> Error {
+        let text = format!("Could not {action}. {}", response.describe(&self.urls[0]));
+        match response.status {
+            408 | 429 | 500.. => Error::retriable(text),
+            401 | 403 => Error::failed(format_args!("{text}. Check the login and its privileges.")),
+            _ => Error::failed(text),
+        }
+    }
+
+    pub async fn bulk(&mut self, mut lines: Vec<u8>) -> Result<Response> {
+        let mut headers = vec![("content-type".to_owned(), "application/x-ndjson".to_owned())];
+        if self.compresses {
+            let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+            encoder.write_all(&lines)?;
+            lines = encoder.finish()?;
+            headers.push(("content-encoding".to_owned(), "gzip".to_owned()));
+        }
+        let path = "_bulk?filter_path=error,items.*.status,items.*.error";
+        self.send(Method::POST, path, headers, Some(lines.into())).await
+    }
+
+    /// Asks each node in turn until one answers.
+    async fn send(
+        &mut self,
+        method: Method,
+        path: &str,
+        headers: Vec<(String, String)>,
+        body: Option<Bytes>,
+    ) -> Result<Response> {
+        let mut others = self.urls.len() - 1;
+        loop {
+            let url = parse_url(URL, &format!("{}/{path}", self.urls[0].as_str().trim_end_matches('/')))?;
+            let request =
+                Request { method: method.clone(), url, headers: headers.clone(), body: body.clone() };
+            let outcome = self.client.send(request).await;
+            if others == 0 || outcome.as_ref().is_ok_and(|response| !matches!(response.status, 502..=504)) {
+                return outcome;
+            }
+            others -= 1;
+            self.urls.rotate_left(1);
+        }
+    }
+
+    /// Fails unless the status is a success or one of `expected`.
+    async fn call(
+        &mut self,
+        method: Method,
+        path: &str,
+        body: Option<Json>,
+        expected: &[u16],
+    ) -> Result<Response> {
+        let headers =
+            body.iter().map(|_| ("content-type".to_owned(), "application/json".to_owned())).collect();
+        let response =
+            self.send(method.clone(), path, headers, body.map(|json| json.to_string().into())).await?;
+        match response.is_success() || expected.contains(&response.status) {
+            true => Ok(response),
+            false => Err(self.error(&format!("{method} /{path}"), &response)),
+        }
+    }
+
+    /// A user who may only write gets 403. The bulk request then tells whether the resource is there.
+    async fn is_missing(&mut self, path: &str) -> Result<bool> {
+        Ok(self.call(Method::HEAD, path, None, &[403, 404]).await?.status == 404)
+    }
+
+    /// Creates the index or the data stream if it is missing, and gives `mapping` to an index that has none.
+    pub async fn prepare(&mut self, settings: &Settings, name: &str, mapping: Option<Json>) -> Result<()> {
+        let path = encode(name);
+        if self.is_missing(&path).await? {
+            match (&settings.naming, &settings.stream) {
+                (Naming::Existing(_), _) => {
+                    return Err(Error::failed(format_args!(
+                        "The resource '{name}' does not exist. Create it first."
+                    )));
+                }
+                (_, Some(stream)) => return self.create_stream(stream, name).await,
+                // Another task may be faster. The bulk request tells of a name that the server refuses.
+                (_, None) => drop(self.call(Method::PUT, &path, Some(json!({})), &[400, 403]).await?),
+            }
+        }
+        let Some(mapping) = mapping.filter(|_| settings.stream.is_none()) else { return Ok(()) };
+        let path = format!("{path}/_mapping");
+        let response = self.call(Method::GET, &path, None, &[]).await?;
+        let indices: Json = serde_json::from_slice(&response.body).unwrap_or_default();
+        let is_unmapped = |index: &Json| index["mappings"].as_object().is_some_and(|rules| rules.is_empty());
+        if indices.as_object().is_some_and(|indices| indices.values().all(is_unmapped)) {
+            self.call(Method::PUT, &path, Some(mapping), &[]).await?;
+        }
+        Ok(())
+    }
+
+    async fn create_stream(&mut self, stream: &Stream, name: &str) -> Result<()> {
+        if let Some(template) = &stream.template {
+            let path = format!("_index_template/{}", encode(&template.replace("${stream}", name)));
+            if self.is_missing(&path).await? {
+                let data_stream = json!({"timestamp_field": {"name": stream.time_field}});
+                let template = json!({"index_patterns": [name], "priority": 200, "data_stream": data_stream});
+                self.call(Method::PUT, &path, Some(template), &[]).await?;
+            }
+        }
+        let response = self
+            .call(Method::PUT, &format!("_data_stream/{}", encode(name)), Some(json!({})), &[400])
+            .await?;
+        // Without a template for streams, a bulk request would create a plain index of this name.
+        if !response.is_success() && self.is_missing(&encode(name)).await? {
+            return Err(self.error(&format!("create the data stream '{name}'"), &response));
+        }
+        Ok(())
+    }
+}
+
+fn login(config: &Config) -> Result<Login, ConfigError> {
+    const KEY: &str = "connection.api.key";
+    match (given(config, "connection.username"), given(config, KEY)) {
+        (Some(_), Some(_)) => {
+            Err(ConfigError::about(KEY, "Set connection.username or connection.api.key, not both."))
+        }
+        (Some(user), None) => {
+            Ok(Login::basic(user, needed(config, "connection.password", "connection.username")?))
+        }
+        (None, Some(key)) => Login::header(KEY, format!("ApiKey {key}")),
+        (None, None) => Ok(Login::OfUrl),
+    }
+}

@@ -1,0 +1,203 @@
+//! How records become documents, and the keys that Confluent's class and Aiven's share.
+
+use std::collections::BTreeMap;
+
+use connect_api::{Config, ConfigDef, ConfigError, Error, Key, Result};
+
+use crate::delivery::Behavior;
+use crate::keys::{choice, count, group, list, number, secret, switch, text, word};
+
+const INDEX_BYTES_MAX: usize = 255;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Id {
+    Key,
+    /// `topic+partition+offset`
+    Coordinates,
+    /// The server chooses.
+    None,
+}
+
+pub enum Naming {
+    /// Text in which `${topic}` stands for the topic.
+    Pattern(String),
+    /// For each topic, an index, an alias or a data stream that the user has created.
+    Existing(BTreeMap<String, String>),
+}
+
+pub struct Stream {
+    pub time_field: String,
+    /// The first of these fields that a record has gives the time. If it has none, the record's timestamp does.
+    pub time_sources: Vec<String>,
+    /// The name of the index template that is created if it is missing. `${stream}` stands for the stream.
+    pub template: Option<String>,
+}
+
+/// Whether a key such as `key.ignore` holds for a topic.
+pub struct Topics(bool, Vec<String>);
+
+impl Topics {
+    fn read(config: &Config, key: &str) -> Topics {
+        Topics(config.boolean(key), config.list(&format!("topic.{key}")).to_vec())
+    }
+
+    pub fn contains(&self, topic: &str) -> bool {
+        self.0 || self.1.iter().any(|listed| listed == topic)
+    }
+}
+
+pub struct Settings {
+    pub naming: Naming,
+    pub stream: Option<Stream>,
+    pub ignores_key: Topics,
+    /// The id in the topics of `ignores_key`.
+    pub id_without_key: Id,
+    /// The id in the other topics.
+    pub id_with_key: Id,
+    pub ignores_schema: Topics,
+    pub has_compact_maps: bool,
+    pub upserts: bool,
+    pub version_header: Option<String>,
+    /// `behavior.on.null.values`
+    pub on_null: String,
+    pub on_invalid: Behavior,
+    pub on_malformed: Behavior,
+    /// `behavior.on.version.conflict`
+    pub on_conflict: String,
+    pub actions_max: usize,
+    pub bytes_max: usize,
+}
+
+impl Settings {
+    /// Reads the shared keys. The rest is as for plain indices.
+    pub fn new(config: &Config) -> Settings {
+        Settings {
+            naming: Naming::Pattern("${topic}".to_owned()),
+            stream: None,
+            ignores_key: Topics::read(config, "key.ignore"),
+            id_without_key: Id::Coordinates,
+            id_with_key: Id::Key,
+            ignores_schema: Topics::read(config, "schema.ignore"),
+            has_compact_maps: config.boolean("compact.map.entries"),
+            upserts: false,
+            version_header: None,
+            on_null: word(config, "behavior.on.null.values"),
+            on_invalid: if config.boolean("drop.invalid.message") { Behavior::Warn } else { Behavior::Fail },
+            on_malformed: Behavior::of(&word(config, "behavior.on.malformed.documents")),
+            on_conflict: word(config, "behavior.on.version.conflict"),
+            actions_max: count(config, "batch.size"),
+            bytes_max: count(config, "bulk.size.bytes"),
+        }
+    }
+
+    /// Refuses an upsert, named in `key`, that cannot work.
+    pub fn check_upsert(&self, key: &str) -> Result<(), ConfigError> {
+        let reason = match self.upserts {
+            true if self.stream.is_some() => "A data stream only appends documents",
+            true if self.id_without_key == Id::None => "An upsert needs the id of its document",
+            _ => return Ok(()),
+        };
+        Err(ConfigError::about(key, format!("{reason}. Set {key}=insert.")))
+    }
+
+    pub fn index_of(&self, topic: &str) -> Result<String> {
+        match &self.naming {
+            Naming::Pattern(pattern) => Ok(index_name(&pattern.replace("${topic}", topic))),
+            Naming::Existing(names) => names.get(topic).cloned().ok_or_else(|| {
+                Error::failed(format_args!(
+                    "The mapping of topics to resources lacks the topic '{topic}'. Add it."
+                ))
+            }),
+        }
+    }
+}
+
+/// The name that both originals make of a topic.
+pub fn index_name(topic: &str) -> String {
+    let mut name = topic.to_lowercase().replace(':', "_");
+    name.truncate(name.floor_char_boundary(INDEX_BYTES_MAX));
+    match name.strip_prefix(['-', '_', '+']).unwrap_or(&name) {
+        "." => "dot".to_owned(),
+        ".." => "dotdot".to_owned(),
+        name => name.to_owned(),
+    }
+}
+
+/// Reads the `topic:resource` pairs in `key`. They are needed unless `usage_key` has its default.
+pub fn existing(
+    config: &Config,
+    usage_key: &str,
+    is_used: bool,
+    key: &str,
+) -> Result<Option<Naming>, ConfigError> {
+    let mut names = BTreeMap::new();
+    for item in config.list(key) {
+        let pair = item.split_once(':').map(|(topic, name)| (topic.trim(), name.trim()));
+        let pair = pair.filter(|(topic, name)| !topic.is_empty() && !["", ".", ".."].contains(name));
+        if pair.is_none_or(|(topic, name)| names.insert(topic.to_owned(), name.to_owned()).is_some()) {
+            return Err(ConfigError::invalid(key, item, "write topic:resource, once for each topic"));
+        }
+    }
+    if is_used == names.is_empty() {
+        return Err(ConfigError::about(key, format!("Set both {usage_key} and {key}, or neither.")));
+    }
+    Ok(is_used.then_some(Naming::Existing(names)))
+}
+
+pub fn connection_keys() -> ConfigDef {
+    let keys = vec![
+        Key::list("connection.url")
+            .items(&[], false)
+            .high()
+            .doc("The nodes. The task moves to the next when one fails."),
+        text("connection.username", "The user of a basic login."),
+        secret("connection.password", "The password of that user."),
+        secret("connection.api.key", "An API key in its encoded form, instead of a user."),
+        switch("connection.compression", false, "Compresses requests with gzip."),
+        number("connection.timeout.ms", 1000, 1, "The time for a connection."),
+        number("read.timeout.ms", 3000, 1, "How long the server may be silent."),
+        number("max.connection.idle.time.ms", 60_000, -1, "How long an unused connection is kept."),
+        number("batch.size", 2000, 1, "The most records in one request."),
+        number(
+            "bulk.size.bytes",
+            5 << 20,
+            -1,
+            "The most bytes in a request of several records. -1 is no limit.",
+        ),
+        number(
+            "max.retries",
+            5,
+            0,
+            "How often a request without any success is repeated before the task fails.",
+        ),
+        number("retry.backoff.ms", 100, 0, "The first pause before a retry. It doubles, up to a minute."),
+    ];
+    group(ConfigDef::new(), "Connection", keys).without_effect(
+        &["linger.ms", "max.in.flight.requests", "max.buffered.records", "flush.synchronously"],
+        "A task writes each poll at once, one request at a time.",
+    )
+}
+
+pub fn document_keys(definition: ConfigDef) -> ConfigDef {
+    let keys = vec![
+        switch("key.ignore", false, "Makes the id `topic+partition+offset` instead of the record's key.")
+            .high(),
+        list("topic.key.ignore", "The topics for which `key.ignore` is true."),
+        switch("schema.ignore", false, "Creates no mapping from the schema."),
+        list("topic.schema.ignore", "The topics for which `schema.ignore` is true."),
+        switch(
+            "compact.map.entries",
+            true,
+            "Writes a map with string keys as an object, not as a list of entries.",
+        ),
+        switch("drop.invalid.message", false, "Skips a record that has no usable key, version or value."),
+        choice(
+            "behavior.on.malformed.documents",
+            &["fail", "warn", "ignore", "report"],
+            "For a document that the server refuses: `fail`, `warn`, `ignore` or `report`.",
+        ),
+    ];
+    group(definition, "Documents", keys)
+        .without_effect(&["type.name"], "Indices have had no types since Elasticsearch 7.")
+        .refuse_unless("topic.index.map", &[""], "Rename the topic with the transform RegexRouter.")
+}

@@ -1,0 +1,238 @@
+//! Writes the records of a `put` in bulk requests, one at a time. A `put` returns only when the server has answered for
+//! each record, so every offset behind it is safe to commit.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use connect_api::{
+    Config, Error, ErrorKind, Gauge, Result, SinkContext, SinkOffsets, SinkRecord, TopicPartition, Type,
+};
+
+use super::action::{Action, Operation};
+use super::answer::{Outcome, blames_an_action, outcomes};
+use super::document::Style;
+use super::mapping::mapping;
+use super::replays::Replays;
+use super::server::Server;
+use super::settings::{Id, Settings};
+use crate::delivery::{Behavior, Delivery, place_of};
+use crate::transport::{Backoff, Retry};
+
+/// A router by date makes new indices for ever.
+const PREPARED_MAX: usize = 1000;
+
+pub struct Writer {
+    settings: Settings,
+    server: Server,
+    delivery: Delivery,
+    /// The indices that exist, and whether their mappings are checked.
+    prepared: BTreeSet<(String, bool)>,
+    /// The `Retry-After` of the last answer.
+    asked_pause: Option<Duration>,
+    replays: Replays,
+    conflicts: Gauge,
+}
+
+impl Writer {
+    pub fn new(config: &Config, context: SinkContext, settings: Settings, server: Server) -> Writer {
+        let conflicts = context.metrics.gauge("search_version_conflicts", &[]);
+        let delivery = Delivery::new(config, context, Retry::new(config, Backoff::Doubling));
+        let (prepared, asked_pause, replays) = Default::default();
+        Writer { settings, server, delivery, prepared, asked_pause, replays, conflicts }
+    }
+
+    pub async fn put(&mut self, records: &[SinkRecord]) -> Result<()> {
+        let outcome = self.write(records).await;
+        self.replays.note_records(records, Instant::now());
+        match outcome {
+            Err(error) if error.is_retriable() => {
+                let again = self.delivery.again(&error, self.asked_pause.take());
+                Err(again.unwrap_or_else(|| Error::failed(format_args!("max.retries is used up. {error}"))))
+            }
+            outcome => {
+                self.delivery.end_put();
+                outcome
+            }
+        }
+    }
+
+    async fn write(&mut self, records: &[SinkRecord]) -> Result<()> {
+        let (mut batch, mut bytes) = (Vec::new(), 0);
+        for record in records {
+            let Some(action) = self.action(record)? else { continue };
+            self.prepare(&action).await?;
+            bytes += action.lines.len();
+            if batch.len() >= self.settings.actions_max || bytes > self.settings.bytes_max {
+                self.send(&std::mem::take(&mut batch)).await?;
+                bytes = action.lines.len();
+            }
+            batch.push(action);
+        }
+        self.send(&batch).await
+    }
+
+    /// `None` if the record needs no request.
+    fn action<'a>(&mut self, record: &'a SinkRecord) -> Result<Option<Action<'a>>> {
+        if self.delivery.is_done(record) {
+            return Ok(None);
+        }
+        let (behavior, error) = match Action::new(&self.settings, record) {
+            Ok(Some(mut action)) => match action.write_lines(&self.settings) {
+                Ok(()) => return Ok(Some(action)),
+                Err(error) => (self.settings.on_malformed, error),
+            },
+            Err(error) if error.kind() == ErrorKind::Data => (self.settings.on_invalid, error),
+            other => return other,
+        };
+        self.delivery.give_up(record, behavior, &error).map(|()| None)
+    }
+
+    async fn prepare(&mut self, action: &Action<'_>) -> Result<()> {
+        let record = &action.record.record;
+        let style = self.settings.style_of(&record.topic);
+        let schema = record
+            .value
+            .schema
+            .as_ref()
+            .filter(|schema| schema.kind() == Type::Struct && style != Style::Converter);
+        let entry = (action.index.clone(), schema.is_some());
+        if !self.prepared.contains(&entry) {
+            self.server
+                .prepare(&self.settings, &action.index, schema.map(|schema| mapping(schema, style)))
+                .await?;
+            if self.prepared.len() >= PREPARED_MAX {
+                self.prepared.clear();
+            }
+            self.prepared.insert(entry);
+        }
+        Ok(())
+    }
+
+    /// A request that is refused as a whole is sent in halves, until the action to blame is alone.
+    async fn send(&mut self, batch: &[Action<'_>]) -> Result<()> {
+        let mut parts = vec![batch];
+        while let Some(part) = parts.pop() {
+            if part.is_empty() {
+                continue;
+            }
+            let lines: Vec<&[u8]> = part.iter().map(|action| &action.lines[..]).collect();
+            let response = self.server.bulk(lines.concat()).await?;
+            self.asked_pause = response.retry_after;
+            let is_refused =
+                response.status == 413 || (response.status == 400 && blames_an_action(&response.body));
+            let error = || self.server.error("write the documents", &response);
+            match part {
+                _ if response.is_success() => {
+                    let unusable = || {
+                        Error::failed(format_args!(
+                            "{}. That is no bulk answer. Check connection.url.",
+                            error()
+                        ))
+                    };
+                    let outcomes = outcomes(&response.body, part.len()).ok_or_else(unusable)?;
+                    self.settle(part, outcomes)?;
+                }
+                _ if !is_refused => return Err(error()),
+                [action] => self.delivery.give_up(action.record, self.settings.on_malformed, &error())?,
+                _ => {
+                    let (first, second) = part.split_at(part.len() / 2);
+                    parts.extend([second, first]);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns a retriable error if some actions must be sent again.
+    fn settle(&mut self, actions: &[Action<'_>], outcomes: Vec<Outcome>) -> Result<()> {
+        let (mut waiting, mut busy) = (BTreeSet::new(), None);
+        for (action, outcome) in actions.iter().zip(outcomes) {
+            let document = action.id.as_ref().map(|id| (&action.index, id));
+            let outcome = match (outcome, action.operation) {
+                // An earlier change of this document is sent again, so this one must follow it again.
+                _ if document.is_some_and(|document| waiting.contains(&document)) => continue,
+                (Outcome::NoIndex(_), Operation::Delete) => Outcome::Done,
+                (Outcome::Conflict(_), Operation::Update) => {
+                    Outcome::Busy("others change the document".to_owned())
+                }
+                (outcome, _) => outcome,
+            };
+            match outcome {
+                Outcome::Done => self.delivery.finish(action.record),
+                Outcome::Conflict(version) => self.on_conflict(action, version)?,
+                Outcome::Malformed(reason) => {
+                    let error =
+                        Error::data(format_args!("'{}' refuses the document: {reason}", action.index));
+                    self.delivery.give_up(action.record, self.settings.on_malformed, &error)?;
+                }
+                Outcome::Busy(reason) => {
+                    waiting.extend(document);
+                    busy = Some(Error::retriable(format_args!(
+                        "'{}' takes no documents now: {reason}",
+                        action.index
+                    )));
+                    continue;
+                }
+                Outcome::NoIndex(reason) | Outcome::Failed(reason) => {
+                    let record = place_of(action.record);
+                    return Err(Error::failed(format_args!(
+                        "{record} cannot be written to '{}': {reason}",
+                        action.index
+                    )));
+                }
+            }
+            self.delivery.note_success();
+        }
+        busy.map_or(Ok(()), Err)
+    }
+
+    fn on_conflict(&mut self, action: &Action<'_>, version: Option<i64>) -> Result<()> {
+        self.conflicts.add(1.0);
+        let (record, settings) = (action.record, &self.settings);
+        let is_same_record = match action.version {
+            Some(_) => version == action.version,
+            None => settings.id_of(&record.record.topic) == Id::Coordinates,
+        };
+        let offset = version.filter(|_| action.version.is_some() && settings.version_header.is_none());
+        if let (Some(offset), false) = (offset, is_same_record) {
+            self.replays.note_conflict(record, &action.index, offset, Instant::now());
+        }
+        let behavior = match &*settings.on_conflict {
+            _ if is_same_record => None,
+            "fail" if offset.is_some() => None,
+            "ignore" if action.version.is_some() => None,
+            // A data stream keeps the first document of an id. It cannot tell a replay from a later record of the key.
+            "ignore" | "warn" => Some(Behavior::Warn),
+            _ => Some(Behavior::Fail),
+        };
+        let Some(behavior) = behavior else {
+            self.delivery.finish(record);
+            return Ok(());
+        };
+        let text = "keeps the document that it has with this id. See behavior.on.version.conflict.";
+        self.delivery.give_up(record, behavior, &Error::data(format_args!("'{}' {text}", action.index)))
+    }
+
+    pub fn check_conflicts(&mut self) -> Result<()> {
+        while let Some((partition, text)) = self.replays.unexplained(Instant::now()) {
+            if self.settings.on_conflict == "fail" {
+                return Err(Error::failed(text));
+            }
+            tracing::warn!("The connector {}: {text}", self.delivery.context.connector);
+            self.replays.forget(&[partition]);
+        }
+        Ok(())
+    }
+
+    pub fn safe_offsets(&self, mut current: SinkOffsets) -> SinkOffsets {
+        if self.settings.on_conflict == "fail" {
+            self.replays.hold(&mut current);
+        }
+        current
+    }
+
+    pub fn forget(&mut self, partitions: &[TopicPartition]) {
+        self.delivery.forget(partitions);
+        self.replays.forget(partitions);
+    }
+}

@@ -1,0 +1,67 @@
+//! The HTTP sinks. Confluent's class and Aiven's differ only in how they fill `Plan`.
+
+mod aiven;
+pub(crate) mod confluent;
+mod plan;
+mod reporter;
+mod sender;
+
+use connect_api::{
+    Config, ConfigDef, ConfigError, Result, SinkConnector, SinkContext, SinkRecord, SinkTask, TopicPartition,
+};
+
+use reporter::Reporter;
+use sender::Sender;
+
+#[derive(Default)]
+pub struct ConfluentHttpSink;
+
+impl SinkConnector for ConfluentHttpSink {
+    const CLASS: &'static str = "io.confluent.connect.http.HttpSinkConnector";
+    const TASK_CLASS: &'static str = "io.confluent.connect.http.HttpSinkTask";
+    type Task = HttpTask<false>;
+
+    fn config_def() -> ConfigDef {
+        confluent::config_def()
+    }
+
+    async fn validate(config: &Config) -> Vec<ConfigError> {
+        confluent::read(config).err().into_iter().collect()
+    }
+}
+
+#[derive(Default)]
+pub struct AivenHttpSink;
+
+impl SinkConnector for AivenHttpSink {
+    const CLASS: &'static str = "io.aiven.kafka.connect.http.HttpSinkConnector";
+    const TASK_CLASS: &'static str = "io.aiven.kafka.connect.http.HttpSinkTask";
+    type Task = HttpTask<true>;
+
+    fn config_def() -> ConfigDef {
+        aiven::config_def()
+    }
+
+    async fn validate(config: &Config) -> Vec<ConfigError> {
+        aiven::read(config).err().into_iter().collect()
+    }
+}
+
+pub struct HttpTask<const IS_AIVEN: bool>(Sender);
+
+impl<const IS_AIVEN: bool> SinkTask for HttpTask<IS_AIVEN> {
+    async fn start(config: Config, context: SinkContext) -> Result<Self> {
+        let plan = if IS_AIVEN { aiven::read(&config) } else { confluent::read(&config) }?;
+        let reporter = if IS_AIVEN { None } else { Reporter::open(&config, &context.connector).await? };
+        Ok(HttpTask(Sender::new(&config, context, plan, reporter)))
+    }
+
+    async fn put(&mut self, records: &[SinkRecord]) -> Result<()> {
+        self.0.put(records).await
+    }
+
+    async fn close(&mut self, partitions: &[TopicPartition]) -> Result<()> {
+        self.0.forget(partitions);
+        Ok(())
+    }
+}

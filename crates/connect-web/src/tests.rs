@@ -1,0 +1,191 @@
+//! Keys, documents and mappings. The tests with servers are in `compat/connectors`.
+
+use connect_api::testing::{assert_documented, properties, run};
+use connect_api::{
+    Config, ConfigDef, ConfigError, Data, Decimal, Map, Origin, Record, SchemaBuilder, SinkConnector,
+    SinkRecord, SourceConnector, Struct, TimestampType, TopicPartition, Type, Value,
+};
+use serde_json::json;
+
+use crate::poll::HttpSource;
+use crate::search::document::{Document, Style, members};
+use crate::search::mapping::mapping;
+use crate::search::settings::index_name;
+use crate::search::{ElasticsearchSink, OpenSearchSink};
+use crate::sink::{AivenHttpSink, ConfluentHttpSink};
+use crate::webhook::WebhookSource;
+use crate::{confluent, poll, sink};
+
+pub fn config(definition: &ConfigDef, pairs: &[(&str, &str)]) -> Config {
+    definition.parse(&properties(pairs)).unwrap()
+}
+
+pub fn at(offset: i64, record: Record) -> SinkRecord {
+    let partition = TopicPartition { topic: record.topic.clone(), partition: 0 };
+    SinkRecord {
+        record,
+        origin: Origin { partition, offset, timestamp_type: TimestampType::CreateTime },
+        raw: None,
+    }
+}
+
+#[test]
+fn the_manuals_have_all_keys() {
+    let search = include_str!("../../../docs/CONNECT-SEARCH.md");
+    assert_documented(search, &ElasticsearchSink::config_def());
+    assert_documented(search, &OpenSearchSink::<3>::config_def());
+    let definitions = [
+        sink::confluent::own_keys(),
+        poll::own_keys(),
+        confluent::config_def(),
+        AivenHttpSink::config_def(),
+        WebhookSource::config_def(),
+    ];
+    definitions
+        .iter()
+        .for_each(|keys| assert_documented(include_str!("../../../docs/CONNECT-HTTP.md"), keys));
+}
+
+/// Each row has keys, with blanks between them, and a part of the error. No error may show `s3cret`.
+fn check_refusals(
+    definition: ConfigDef,
+    validate: impl AsyncFn(&Config) -> Vec<ConfigError>,
+    base: &str,
+    rows: &[(&str, &str)],
+) {
+    let errors = |keys: &str| {
+        let pairs: Vec<_> =
+            base.split(' ').chain(keys.split(' ')).filter_map(|pair| pair.split_once('=')).collect();
+        definition
+            .parse(&properties(&pairs))
+            .map_or_else(|error| vec![error], |config| run(validate(&config)))
+    };
+    assert!(errors("").is_empty(), "{:?}", errors(""));
+    for (keys, expected) in rows {
+        let message = errors(keys).pop().map(|error| error.message).unwrap_or_default();
+        assert!(message.contains(expected) && !message.contains("s3cret"), "{keys}: {message}");
+    }
+}
+
+#[test]
+fn the_search_sinks_refuse_what_cannot_work() {
+    let rows = [
+        ("connection.url=ftp://a:s3cret@localhost", "must be a URL"),
+        ("connection.username=ann", "needs connection.password"),
+        ("connection.api.key=s3cret\n1", "one line"),
+        ("elastic.https.ssl.truststore.location=ca.jks", "https://"),
+        ("data.stream.type=logs", "needs data.stream.dataset"),
+        ("data.stream.type=logs data.stream.dataset=a write.method=upsert", "only appends"),
+        ("external.resource.usage=INDEX", "or neither"),
+        ("external.resource.usage=INDEX topic.to.external.resource.mapping=a:b,a:c", "once for each topic"),
+        ("kerberos.user.principal=ann", "no Kerberos"),
+    ];
+    check_refusals(
+        ElasticsearchSink::config_def(),
+        ElasticsearchSink::validate,
+        "connection.url=localhost:9200",
+        &rows,
+    );
+    let rows = [
+        ("index.write.method=upsert key.ignore.id.strategy=none", "needs the id"),
+        ("connection.trust.all.certificates=true", "trust store"),
+    ];
+    let base = "connection.url=http://localhost:9200 connection.trust.all.certificates=false";
+    check_refusals(OpenSearchSink::<4>::config_def(), OpenSearchSink::<4>::validate, base, &rows);
+}
+
+#[test]
+fn the_http_connectors_refuse_what_cannot_work() {
+    let rows = [
+        ("http.api.url=http://localhost${key}/s3cret", "only in its path"),
+        ("http.api.url=http://localhost:${key}", "only in its path"),
+        ("headers=s3cret", "name:value"),
+        ("headers=Content-Length:1", "not allowed"),
+        ("auth.type=OAUTH2", "needs oauth2.token.url"),
+        ("https.ssl.enabled=true", "https://"),
+        ("retry.on.status.codes=500-400", "ranges"),
+        ("regex.patterns=a~b regex.replacements=c", "one item for each"),
+        ("oauth2.jwt.enabled=true", "no JWT"),
+    ];
+    let base = "http.api.url=http://localhost/${key} oauth2.jwt.enabled=false oauth2.jwt.keystore.type=JKS";
+    check_refusals(ConfluentHttpSink::config_def(), ConfluentHttpSink::validate, base, &rows);
+    let rows =
+        [("http.headers.authorization=s3cret", "type=static"), ("http.proxy.host=localhost", "needs a port")];
+    check_refusals(AivenHttpSink::config_def(), AivenHttpSink::validate, "http.url=http://localhost", &rows);
+    let rows = [
+        ("entity.names=", "Set entity.names"),
+        ("http.request.parameters=a=${page}", "${page}"),
+        ("http.request.body=a", "=POST"),
+        ("http.initial.offset=x", "an integer"),
+        ("http.offset.mode=CHAINING", "needs http.offset.json.pointer"),
+        ("http.response.data.json.pointer=items", "begins with /"),
+    ];
+    check_refusals(
+        HttpSource::config_def(),
+        HttpSource::validate,
+        "url=http://localhost entity.names=a",
+        &rows,
+    );
+    let rows = [
+        ("webhook.secret=", "needs webhook.secret"),
+        ("webhook.auth.type=none", "does not check"),
+        ("webhook.ssl.client.auth=required", "ssl.keystore"),
+    ];
+    check_refusals(
+        WebhookSource::config_def(),
+        WebhookSource::validate,
+        "topic=a webhook.port=1 webhook.secret=s3cret",
+        &rows,
+    );
+}
+
+#[test]
+fn topics_become_the_indices_of_the_originals() {
+    for (topic, index) in
+        [("Orders", "orders"), ("_a", "a"), ("-a", "a"), ("a:b", "a_b"), (".", "dot"), ("..", "dotdot")]
+    {
+        assert_eq!(index_name(topic), index);
+    }
+    assert_eq!(index_name(&"é".repeat(200)).len(), 254);
+}
+
+#[test]
+fn a_document_suits_its_mapping() {
+    let map = |keys: Type| {
+        SchemaBuilder::map(connect_api::Schema::of(keys), connect_api::Schema::of(Type::Boolean))
+    };
+    let schema = SchemaBuilder::structure()
+        .field("price", SchemaBuilder::decimal(2))
+        .field("at", SchemaBuilder::timestamp())
+        .field("stock", SchemaBuilder::new(Type::Int16).optional().default_value(7i16))
+        .field("names", map(Type::String))
+        .field("numbers", map(Type::Int32))
+        .build();
+    let values = vec![
+        "12.50".parse::<Decimal>().unwrap().into(),
+        Value::Timestamp(5),
+        Value::Null,
+        Map::from_iter([("a", true)]).into(),
+        Map::from_iter([(1, true)]).into(),
+    ];
+    let data = Data::from(Struct::from_values(schema.clone(), values));
+    let entry = r#"[{"key":1,"value":true}]"#;
+    for (style, price, names, numbers) in [
+        (Style::CompactMaps, "12.50", r#"{"a":true}"#, entry),
+        (Style::MapsAsEntries, "12.50", r#"[{"key":"a","value":true}]"#, entry),
+        (Style::Converter, r#""BOI=""#, r#"{"a":true}"#, "[[1,true]]"),
+    ] {
+        let mut out = Vec::new();
+        Document { out: &mut out, style }.object(members(&data).unwrap()).unwrap();
+        let expected = format!(r#"{{"price":{price},"at":5,"stock":7,"names":{names},"numbers":{numbers}}}"#);
+        assert_eq!(String::from_utf8(out).unwrap(), expected);
+    }
+    let expected = json!({"properties": {
+        "price": {"type": "double"},
+        "at": {"type": "date"},
+        "stock": {"type": "short", "null_value": 7},
+        "names": {"type": "object"},
+        "numbers": {"properties": {"key": {"type": "integer"}, "value": {"type": "boolean"}}},
+    }});
+    assert_eq!(mapping(&schema, Style::CompactMaps), expected);
+}

@@ -1,0 +1,204 @@
+//! One request with limits of time and size. `ureq` blocks, so it runs on another thread and a task can always stop.
+//!
+//! A redirect is followed only within the same scheme, host and port, so no login reaches another server.
+
+use std::io::Read;
+use std::sync::Arc;
+use std::time::Duration;
+
+use connect_api::{Bytes, ConfigError, Error, Properties, Result};
+use ureq::http::Method;
+use ureq::{Agent, Proxy, ProxyProtocol};
+use url::{Position, Url};
+
+use super::{Login, retry_after, shown};
+
+const REDIRECTS_MAX: usize = 5;
+const EXCERPT_CHARACTERS_MAX: usize = 500;
+
+#[derive(Clone)]
+pub struct Request {
+    pub method: Method,
+    pub url: Url,
+    /// The names are in lower case.
+    pub headers: Vec<(String, String)>,
+    pub body: Option<Bytes>,
+}
+
+pub struct Response {
+    pub status: u16,
+    pub retry_after: Option<Duration>,
+    pub body: Vec<u8>,
+    /// The body has more than `Options::answer_bytes_max`, and the rest is not read.
+    pub is_cut: bool,
+    location: Option<String>,
+}
+
+impl Response {
+    pub fn is_success(&self) -> bool {
+        (200..300).contains(&self.status)
+    }
+
+    /// The status and the start of the body, for an error.
+    pub fn describe(&self, url: &Url) -> String {
+        let (server, status) = (shown(url), self.status);
+        match status {
+            300..400 => format!("{server} redirects with {status}. Configure the URL to which it leads"),
+            _ => format!("{server} answers {status}: {}", excerpt(&String::from_utf8_lossy(&self.body))),
+        }
+    }
+}
+
+/// The start of a server's text, in one line.
+pub fn excerpt(text: &str) -> String {
+    text.chars().take(EXCERPT_CHARACTERS_MAX).map(|one| if one.is_control() { ' ' } else { one }).collect()
+}
+
+pub struct Options {
+    pub connect_time: Duration,
+    /// The longest silence of the server.
+    pub read_time: Duration,
+    pub request_time: Duration,
+    pub idle_time: Duration,
+    pub answer_bytes_max: u64,
+    /// The key that errors about TLS name, and the `ssl.*` settings. `None` if no URL is https.
+    pub tls: Option<(&'static str, Properties)>,
+    pub proxy: Option<Proxy>,
+    pub login: Login,
+}
+
+/// The proxy in the key `key`. An empty host means none.
+pub fn proxy(
+    key: &str,
+    host: &str,
+    port: i64,
+    user: &str,
+    password: &str,
+) -> Result<Option<Proxy>, ConfigError> {
+    if host.is_empty() {
+        return Ok(None);
+    }
+    let (protocol, host) = match host.strip_prefix("https://") {
+        Some(host) => (ProxyProtocol::Https, host),
+        None => (ProxyProtocol::Http, host.trim_start_matches("http://")),
+    };
+    let invalid =
+        || ConfigError::about(key, format!("{key} must be a host name, and needs a port from 1 to 65535."));
+    let port = u16::try_from(port)
+        .ok()
+        .filter(|port| *port > 0 && !host.contains(['/', '@']))
+        .ok_or_else(invalid)?;
+    let mut proxy = Proxy::builder(protocol).host(host).port(port);
+    if !user.is_empty() {
+        proxy = proxy.username(user).password(password);
+    }
+    proxy.build().map(Some).map_err(|_| invalid())
+}
+
+pub struct Client(Arc<(Wire, Login)>);
+
+impl Client {
+    pub fn new(options: Options) -> Result<Client, ConfigError> {
+        if options.proxy.is_some() {
+            return Err(ConfigError::about("proxy.host", "The connector cannot use a proxy."));
+        }
+        let mut trust = None;
+        if let Some((key, settings)) = &options.tls {
+            let loaded =
+                tls::ClientTls::load(settings).map_err(|error| ConfigError::about(key, error.to_string()))?;
+            loaded.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+            trust = Some(loaded.config);
+        }
+        let config = Agent::config_builder()
+            .timeout_connect(Some(options.connect_time))
+            .timeout_per_read(Some(options.read_time))
+            .timeout_global(Some(options.request_time))
+            .max_idle_age(options.idle_time)
+            .max_redirects(0)
+            .http_status_as_error(false)
+            .proxy(options.proxy)
+            .user_agent("barnabas");
+        let wire = Wire {
+            agent: sasl::http_agent(config.build(), trust),
+            answer_bytes_max: options.answer_bytes_max,
+        };
+        Ok(Client(Arc::new((wire, options.login))))
+    }
+
+    /// Every status is a response. An error is retriable if the server or the identity provider has not answered.
+    pub async fn send(&self, request: Request) -> Result<Response> {
+        let shared = Arc::clone(&self.0);
+        let sending = tokio::task::spawn_blocking(move || {
+            let (wire, login) = &*shared;
+            let response = wire.follow(login.sign(request.clone(), wire)?)?;
+            if response.status == 401 && login.forget_token() {
+                return wire.follow(login.sign(request, wire)?);
+            }
+            Ok(response)
+        });
+        sending.await.map_err(Error::failed)?
+    }
+}
+
+/// Sends requests as they are, and blocks.
+pub(super) struct Wire {
+    agent: Agent,
+    answer_bytes_max: u64,
+}
+
+impl Wire {
+    fn follow(&self, mut request: Request) -> Result<Response> {
+        for _ in 0..REDIRECTS_MAX {
+            let response = self.exchange(&request)?;
+            // The other redirects turn a request into a GET, which would drop its records.
+            let keeps_request =
+                matches!((response.status, &request.method), (307 | 308, _) | (301..=303, &Method::GET));
+            let target = response.location.as_ref().and_then(|location| request.url.join(location).ok());
+            match target.filter(|target| keeps_request && target.origin() == request.url.origin()) {
+                Some(target) => request.url = target,
+                None => return Ok(response),
+            }
+        }
+        self.exchange(&request)
+    }
+
+    pub(super) fn exchange(&self, request: &Request) -> Result<Response> {
+        let url = &request.url;
+        let uri = format!("{}://{}", url.scheme(), &url[Position::BeforeHost..Position::AfterQuery]);
+        let mut head = ureq::http::Request::builder().method(request.method.clone()).uri(uri);
+        for (name, value) in &request.headers {
+            head = head.header(name, value);
+        }
+        let sent = match &request.body {
+            Some(body) => head.body(&body[..]).map(|request| self.agent.run(request)),
+            None => head.body(()).map(|request| self.agent.run(request)),
+        };
+        let sent =
+            sent.map_err(|error| Error::data(format_args!("The request is not valid HTTP: {error}")))?;
+        let (head, answer) = sent.map_err(|error| explain(url, error))?.into_parts();
+        let mut body = Vec::new();
+        let read = answer.into_reader().take(self.answer_bytes_max + 1).read_to_end(&mut body);
+        let size = read.map_err(|error| explain(url, error.into()))?;
+        let header = |name| head.headers.get(name).and_then(|value| value.to_str().ok());
+        Ok(Response {
+            status: head.status.as_u16(),
+            retry_after: header("retry-after").and_then(|text| retry_after(text, jiff::Timestamp::now())),
+            location: header("location").map(str::to_owned),
+            is_cut: size as u64 > self.answer_bytes_max,
+            body,
+        })
+    }
+}
+
+fn explain(url: &Url, error: ureq::Error) -> Error {
+    let reason = match error {
+        ureq::Error::Timeout(_) => "has not answered in time".to_owned(),
+        ureq::Error::BadUri(_) => "cannot be asked for this URL".to_owned(),
+        ureq::Error::Io(error) => match error.get_ref().and_then(|inner| inner.downcast_ref()) {
+            Some(failure) => format!("fails the TLS handshake: {}", tls::explain(failure)),
+            None => format!("cannot be reached: {error}"),
+        },
+        other => format!("cannot be reached: {other}"),
+    };
+    Error::retriable(format_args!("{} {reason}", shown(url)))
+}

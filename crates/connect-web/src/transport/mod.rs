@@ -1,0 +1,11 @@
+//! The HTTP client of all connectors: addresses, logins, requests and retries.
+
+mod address;
+mod client;
+mod login;
+mod retry;
+
+pub use address::{encode, parse_headers, parse_url, shown};
+pub use client::{Client, Options, Request, Response, excerpt, proxy};
+pub use login::{Login, OAuth};
+pub use retry::{Backoff, Retry, Statuses, retry_after};
