@@ -1,0 +1,118 @@
+//! Asks a database for its tables, their columns, and its time.
+
+use connect_api::{Error, Result};
+
+use super::{Column, Connection, Dialect, TableName};
+use crate::calendar::Calendar;
+
+const POSTGRES_TYPE: &str = "CASE c.relkind WHEN 'r' THEN 'TABLE' WHEN 'p' THEN 'PARTITIONED TABLE' \
+    WHEN 'v' THEN 'VIEW' WHEN 'm' THEN 'MATERIALIZED VIEW' WHEN 'f' THEN 'FOREIGN TABLE' END";
+const MYSQL_TYPE: &str = "IF(table_type LIKE '%VIEW', 'VIEW', IF(table_type = 'SEQUENCE', '', 'TABLE'))";
+
+/// A table in the list of all tables.
+pub struct Listed {
+    pub name: TableName,
+    /// JDBC's word, such as `TABLE` or `VIEW`.
+    pub table_type: String,
+    /// False for a table in another database of MySQL than the URL's.
+    pub is_near: bool,
+}
+
+pub struct Table {
+    pub table_type: String,
+    pub columns: Vec<Column>,
+}
+
+impl Connection {
+    /// The tables outside the system's schemas. The patterns are those of `LIKE`.
+    pub async fn tables(&mut self, catalog: Option<&str>, schema: Option<&str>) -> Result<Vec<Listed>> {
+        let dialect = self.dialect();
+        let [catalog, schema] = [catalog, schema].map(|pattern| dialect.text(pattern.unwrap_or("%")));
+        let query = match dialect {
+            Dialect::Postgres => format!(
+                "SELECT {POSTGRES_TYPE}, 1, current_database(), n.nspname, c.relname \
+                 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
+                 WHERE c.relkind IN ('r', 'p', 'v', 'm', 'f') AND n.nspname !~ '^(pg_|information_schema$)' \
+                 AND n.nspname LIKE {schema} AND current_database() LIKE {catalog}"
+            ),
+            Dialect::MySql => format!(
+                "SELECT {MYSQL_TYPE}, DATABASE() IS NULL OR table_schema = DATABASE(), table_schema, table_name \
+                 FROM information_schema.tables WHERE table_schema LIKE {catalog} \
+                 AND table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')"
+            ),
+            Dialect::Sqlite => "SELECT upper(type), 1, name FROM sqlite_schema \
+                WHERE type IN ('table', 'view') AND name NOT GLOB 'sqlite_*'"
+                .to_owned(),
+        };
+        let listed = |row: Vec<String>| {
+            let mut row = row.into_iter();
+            let (table_type, is_near) = (row.next()?, row.next()? == "1");
+            Some(Listed { name: TableName(row.collect()), table_type, is_near })
+        };
+        Ok(self.texts(&query).await?.into_iter().filter_map(listed).collect())
+    }
+
+    /// `None` if there is no such table.
+    pub async fn table(&mut self, name: &TableName) -> Result<Option<Table>> {
+        let dialect = self.dialect();
+        let rows = self.texts(&columns_query(dialect, name)).await?;
+        let column = |row: &Vec<String>| {
+            let [_, name, type_name, flags @ ..] = row.as_slice() else { return None };
+            let is = |place: usize| flags.get(place).is_some_and(|flag| flag == "t" || flag == "1");
+            let column = Column::new(dialect, name, type_name, is(0));
+            // A domain keeps its own name, so that the sink does not take it for a type that it may widen.
+            let type_name = flags.get(4).unwrap_or(type_name).clone();
+            Some(Column {
+                type_name,
+                is_counter: is(1),
+                is_always_identity: is(2),
+                is_computed: is(3),
+                ..column
+            })
+        };
+        let columns = rows.iter().filter_map(column).collect();
+        Ok(rows.first().and_then(|row| row.first()).map(|kind| Table { table_type: kind.clone(), columns }))
+    }
+
+    /// The instant on the database's clock.
+    pub async fn now(&mut self) -> Result<i128> {
+        let query = match self.dialect() {
+            Dialect::Postgres => "SELECT now() AT TIME ZONE 'UTC'",
+            Dialect::MySql => "SELECT UTC_TIMESTAMP(6)",
+            Dialect::Sqlite => "SELECT strftime('%Y-%m-%d %H:%M:%f')",
+        };
+        let now = Calendar::default().parse(&self.texts(query).await?.concat().concat());
+        now.map(|now| now.micros).ok_or_else(|| Error::failed("the database does not tell its time"))
+    }
+}
+
+/// For each column: the table's type, the name, the type, and whether it is nullable, a counter, always an identity,
+/// and computed.
+fn columns_query(dialect: Dialect, name: &TableName) -> String {
+    let table = dialect.text(name.table());
+    match dialect {
+        Dialect::Postgres => format!(
+            "SELECT {POSTGRES_TYPE}, a.attname, CASE t.typtype WHEN 'd' THEN format_type(t.typbasetype, t.typtypmod) \
+               ELSE format_type(a.atttypid, a.atttypmod) END, NOT a.attnotnull, a.attidentity <> '', \
+               a.attidentity = 'a', a.attgenerated <> '', format_type(a.atttypid, a.atttypmod) \
+             FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid JOIN pg_type t ON t.oid = a.atttypid \
+             WHERE c.oid = to_regclass({}) AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum",
+            dialect.text(&name.quoted(dialect))
+        ),
+        Dialect::MySql => {
+            let database = name.namespace().map_or("DATABASE()".to_owned(), |name| dialect.text(name));
+            let place = format!("table_schema = {database} AND table_name = {table}");
+            format!(
+                "SELECT (SELECT {MYSQL_TYPE} FROM information_schema.tables WHERE {place}), column_name, column_type, \
+                   is_nullable = 'YES', extra LIKE '%auto_increment%', 0, COALESCE(generation_expression, '') <> '' \
+                 FROM information_schema.columns WHERE {place} ORDER BY ordinal_position"
+            )
+        }
+        Dialect::Sqlite => format!(
+            "SELECT (SELECT upper(type) FROM pragma_table_list({table})), name, type, NOT (\"notnull\" OR counts), \
+               counts, 0, hidden > 1 \
+             FROM (SELECT *, pk = 1 AND max(pk) OVER () = 1 AND upper(type) = 'INTEGER' AS counts \
+               FROM pragma_table_xinfo({table})) ORDER BY cid"
+        ),
+    }
+}

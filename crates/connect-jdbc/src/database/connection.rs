@@ -1,0 +1,133 @@
+//! A connection to any of the databases. After a retriable error its owner drops it.
+
+use bytes::Bytes;
+use connect_api::Result;
+
+use super::{Address, Column, Dialect, Script, mysql, postgres, sqlite};
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum Purpose {
+    Read,
+    Write,
+}
+
+/// A value as a database sends it. Decimals and times are text.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Cell {
+    Null,
+    Integer(i64),
+    Real(f64),
+    Bytes(Bytes),
+}
+
+impl Cell {
+    pub fn as_str(&self) -> Option<&str> {
+        if let Cell::Bytes(bytes) = self { str::from_utf8(bytes).ok() } else { None }
+    }
+
+    pub fn as_i64(&self) -> Option<i64> {
+        match self {
+            Cell::Integer(number) => Some(*number),
+            _ => self.as_str()?.parse().ok(),
+        }
+    }
+
+    /// Null is the empty text.
+    pub fn into_text(self) -> String {
+        match self {
+            Cell::Null => String::new(),
+            Cell::Integer(number) => number.to_string(),
+            Cell::Real(number) => number.to_string(),
+            Cell::Bytes(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
+        }
+    }
+}
+
+pub enum Connection {
+    Postgres(Box<postgres::Session>),
+    MySql(mysql::Session),
+    Sqlite(Box<sqlite::Session>),
+}
+
+impl Connection {
+    pub async fn open(address: &Address, purpose: Purpose) -> Result<Connection> {
+        Ok(match address {
+            Address::Postgres(options) => {
+                Connection::Postgres(Box::new(Box::pin(postgres::Session::open(options)).await?))
+            }
+            Address::MySql(options) => {
+                Connection::MySql(Box::pin(mysql::Session::open(options, purpose)).await?)
+            }
+            Address::Sqlite(options) => {
+                Connection::Sqlite(Box::new(sqlite::Session::open(options, purpose)?))
+            }
+        })
+    }
+
+    pub fn dialect(&self) -> Dialect {
+        match self {
+            Connection::Postgres(_) => Dialect::Postgres,
+            Connection::MySql(_) => Dialect::MySql,
+            Connection::Sqlite(_) => Dialect::Sqlite,
+        }
+    }
+
+    /// Runs the statements until one fails. The error is of the kind `Data` if the database refuses a row.
+    pub async fn run(&mut self, script: &Script) -> Result<()> {
+        match self {
+            Connection::Postgres(session) => session.run(&script.text).await,
+            Connection::MySql(session) => session.run(&script.text).await,
+            Connection::Sqlite(session) => session.run(script),
+        }
+    }
+
+    pub async fn execute(&mut self, statement: &str) -> Result<()> {
+        let mut script = Script::new(self.dialect());
+        script.statement(statement);
+        self.run(&script).await
+    }
+
+    /// All rows of a short result, as text.
+    pub async fn texts(&mut self, query: &str) -> Result<Vec<Vec<String>>> {
+        match self {
+            Connection::Postgres(session) => session.texts(query).await,
+            Connection::MySql(session) => session.texts(query).await,
+            Connection::Sqlite(session) => session.texts(query),
+        }
+    }
+
+    /// The columns of a query's result. The query does not run.
+    pub async fn describe(&mut self, query: &str) -> Result<Vec<Column>> {
+        match self {
+            Connection::Postgres(session) => session.select(query, false).await,
+            Connection::MySql(session) => session.describe(query).await,
+            Connection::Sqlite(session) => session.describe(query),
+        }
+    }
+
+    /// Starts a query. Until [`Connection::next_row`] has returned `None`, no other call is allowed.
+    pub async fn select(&mut self, query: &str) -> Result<Vec<Column>> {
+        match self {
+            Connection::Postgres(session) => session.select(query, true).await,
+            Connection::MySql(session) => session.select(query).await,
+            Connection::Sqlite(session) => session.select(query).await,
+        }
+    }
+
+    pub async fn next_row(&mut self) -> Result<Option<Vec<Cell>>> {
+        match self {
+            Connection::Postgres(session) => session.next_row().await,
+            Connection::MySql(session) => session.next_row().await,
+            Connection::Sqlite(session) => session.next_row().await,
+        }
+    }
+
+    /// Says goodbye, so that the server logs no lost connection.
+    pub async fn close(self) {
+        match self {
+            Connection::Postgres(session) => session.close().await,
+            Connection::MySql(session) => session.close().await,
+            Connection::Sqlite(_) => {}
+        }
+    }
+}

@@ -1,0 +1,20 @@
+//! One interface to PostgreSQL, MySQL and SQLite.
+
+mod address;
+mod catalog;
+mod connection;
+mod dialect;
+mod kind;
+mod mysql;
+mod names;
+mod postgres;
+mod script;
+mod sqlite;
+
+pub use address::Address;
+pub use catalog::{Listed, Table};
+pub use connection::{Cell, Connection, Purpose};
+pub use dialect::Dialect;
+pub use kind::{Column, Kind, find_column};
+pub use names::TableName;
+pub use script::{Literal, Script, write_hex};

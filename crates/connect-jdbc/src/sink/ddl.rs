@@ -1,0 +1,204 @@
+//! Creates tables, adds columns and widens them.
+//!
+//! Each change takes a lock that all tasks share, and then looks at the table again. Otherwise a task with an old view
+//! could make a column narrower than another task has just made it.
+
+use connect_api::{Error, ErrorKind, Result};
+
+use super::event::Event;
+use super::fields::Field;
+use super::plan::{self, Target};
+use super::render::Renderer;
+use super::settings::Settings;
+use super::{types, widening};
+use crate::database::{Column, Connection, Dialect, Kind, Script, TableName};
+
+pub struct Ddl<'a> {
+    pub settings: &'a Settings,
+    pub connection: &'a mut Connection,
+    pub name: &'a TableName,
+}
+
+impl Ddl<'_> {
+    /// Creates the table, or adds the columns that it lacks.
+    pub async fn provide(&mut self, fields: &[Field]) -> Result<()> {
+        self.lock().await?;
+        let outcome = async {
+            let statements = match self.connection.table(self.name).await? {
+                None => vec![self.create(fields)?],
+                Some(table) if self.settings.evolves => plan::missing(self.settings, &table, fields)
+                    .into_iter()
+                    .map(|field| self.add(field))
+                    .collect::<Result<_>>()?,
+                Some(_) => Vec::new(),
+            };
+            for statement in statements {
+                self.change(&statement).await?;
+            }
+            Ok(())
+        };
+        let outcome = outcome.await;
+        self.unlock(outcome).await
+    }
+
+    /// Creates a table with this definition, unless it exists.
+    pub async fn create_once(&mut self, definition: &str) -> Result<()> {
+        if self.connection.table(self.name).await?.is_some() {
+            return Ok(());
+        }
+        self.lock().await?;
+        let (name, options) = (self.quoted(), self.settings.dialect.table_options());
+        let outcome =
+            self.change(&format!("CREATE TABLE IF NOT EXISTS {name} ({definition}){options}")).await;
+        self.unlock(outcome).await
+    }
+
+    /// If the database refuses, as it does for a column in a view or a foreign key, the record is refused.
+    pub async fn widen(
+        &mut self,
+        target: &Target,
+        event: &Event<'_>,
+        refused: &mut Vec<(String, Error)>,
+    ) -> Result<()> {
+        let place = format!("the column {} of {}", target.column.name, self.name);
+        if let Some((_, error)) = refused.iter().find(|(known, _)| *known == place) {
+            return Err(error.clone());
+        }
+        self.lock().await?;
+        let outcome = async {
+            let columns =
+                self.connection.table(self.name).await?.map(|table| table.columns).unwrap_or_default();
+            let Some(column) = columns.iter().find(|column| column.name == target.column.name) else {
+                return Ok(());
+            };
+            let Some(wider) = widening::wider_for(self.settings, target, column, event, &mut String::new())
+            else {
+                return Ok(());
+            };
+            let statement = self.retype(column, &wider).await?;
+            self.change(&statement).await
+        };
+        let outcome = outcome.await;
+        self.unlock(outcome).await.map_err(|error| {
+            if error.is_retriable() {
+                return error;
+            }
+            let error =
+                Error::data(format_args!("a value does not fit {place}, which cannot be widened: {error}"));
+            refused.push((place, error.clone()));
+            error
+        })
+    }
+
+    fn create(&self, fields: &[Field]) -> Result<String> {
+        let dialect = self.settings.dialect;
+        let mut parts = fields.iter().map(|field| self.definition(field)).collect::<Result<Vec<_>>>()?;
+        let keys: Vec<String> =
+            fields.iter().filter(|field| field.is_key).map(|field| self.column_name(field)).collect();
+        if !keys.is_empty() {
+            parts.push(format!("PRIMARY KEY ({})", keys.join(", ")));
+        }
+        Ok(format!("CREATE TABLE {} ({}){}", self.quoted(), parts.join(", "), dialect.table_options()))
+    }
+
+    fn add(&self, field: &Field) -> Result<String> {
+        if field.is_key || (!field.schema.is_optional() && field.schema.default_value().is_none()) {
+            return Err(Error::data(format_args!(
+                "the column {} cannot be added, since its field is in the key, or is not optional and has no default. Add it by hand",
+                field.name
+            )));
+        }
+        Ok(format!("ALTER TABLE {} ADD {}", self.quoted(), self.definition(field)?))
+    }
+
+    fn definition(&self, field: &Field) -> Result<String> {
+        let (dialect, type_name) = (self.settings.dialect, types::column_type(self.settings, field));
+        let required = if field.is_key || !field.schema.is_optional() { " NOT NULL" } else { "" };
+        let definition = format!("{} {type_name}{required}", self.column_name(field));
+        let Some(default) = field.schema.default_value().filter(|_| !field.is_key) else {
+            return Ok(definition);
+        };
+        let kind = match type_name.as_str() {
+            "timestamptz" => Kind::Timestamp { digits: 6, is_instant: true },
+            name => Kind::parse(dialect, name),
+        };
+        let (renderer, mut buffer) = (Renderer { dialect, calendar: &self.settings.calendar }, String::new());
+        let constant =
+            Script::constant(dialect, &renderer.literal(default, &field.form, &kind, &mut buffer)?, &kind)?;
+        // MySQL allows only an expression as the default of its long types.
+        let is_long = dialect == Dialect::MySql
+            && matches!(kind, Kind::LongText(_) | Kind::Binary(_) | Kind::Json | Kind::Geometry);
+        Ok(if is_long {
+            format!("{definition} DEFAULT ({constant})")
+        } else {
+            format!("{definition} DEFAULT {constant}")
+        })
+    }
+
+    async fn retype(&mut self, column: &Column, wider: &str) -> Result<String> {
+        let (table, name) = (self.quoted(), self.settings.dialect.name(&column.name));
+        if self.settings.dialect == Dialect::Postgres {
+            return Ok(format!("ALTER TABLE {table} ALTER {name} TYPE {wider}"));
+        }
+        // MySQL drops what the statement does not repeat: the default, the collation, AUTO_INCREMENT, the comment.
+        let created = self.connection.texts(&format!("SHOW CREATE TABLE {table}")).await?.concat().concat();
+        let start = format!("{name} {}", column.type_name);
+        let rest = created.lines().find_map(|line| line.trim_start().strip_prefix(&start));
+        let rest = rest.ok_or_else(|| Error::failed("SHOW CREATE TABLE does not have its definition"))?;
+        let sign = if column.type_name.contains("unsigned") && wider.starts_with("decimal") {
+            " unsigned"
+        } else {
+            ""
+        };
+        Ok(format!(
+            "ALTER TABLE {table} MODIFY {name} {wider}{sign}{}",
+            rest.strip_suffix(',').unwrap_or(rest)
+        ))
+    }
+
+    async fn change(&mut self, statement: &str) -> Result<()> {
+        tracing::info!("Changing the table {}: {statement}", self.name);
+        self.connection.execute(statement).await
+    }
+
+    async fn lock(&mut self) -> Result<()> {
+        match self.settings.dialect {
+            // The number is arbitrary. A change that waits for a table blocks all its readers, so it gives up soon.
+            Dialect::Postgres => {
+                let lock =
+                    "BEGIN ISOLATION LEVEL READ COMMITTED; SELECT pg_advisory_xact_lock(7089073068528199027)";
+                self.connection.execute(&format!("{lock}; SET LOCAL lock_timeout = '10s'")).await
+            }
+            Dialect::MySql => match self
+                .connection
+                .texts("SELECT GET_LOCK('barnabas.jdbc.ddl', 60)")
+                .await?
+                .concat()
+                .concat()
+                .as_str()
+            {
+                "1" => Ok(()),
+                _ => Err(Error::retriable("another task is changing a table")),
+            },
+            Dialect::Sqlite => self.connection.execute(Dialect::Sqlite.begin()).await,
+        }
+    }
+
+    async fn unlock(&mut self, outcome: Result<()>) -> Result<()> {
+        let statement = match (&outcome, self.settings.dialect) {
+            (Err(error), _) if error.kind() == ErrorKind::Retriable => return outcome,
+            (_, Dialect::MySql) => "DO RELEASE_LOCK('barnabas.jdbc.ddl')",
+            (Ok(()), _) => "COMMIT",
+            (Err(_), _) => "ROLLBACK",
+        };
+        self.connection.execute(statement).await.and(outcome)
+    }
+
+    fn quoted(&self) -> String {
+        self.name.quoted(self.settings.dialect)
+    }
+
+    fn column_name(&self, field: &Field) -> String {
+        self.settings.dialect.name(&self.settings.fold(&field.name))
+    }
+}

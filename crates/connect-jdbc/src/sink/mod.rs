@@ -1,0 +1,68 @@
+//! The sink that writes tables, with the keys of Confluent's, Aiven's or Debezium's.
+//!
+//! A record becomes an `event`. Its schemas and the table give a `plan`, for which `ddl` may first change the table.
+//! `statements` writes the events as SQL, and `writer` runs it, in one transaction for each `put`.
+
+mod ddl;
+mod event;
+mod fields;
+pub(crate) mod form;
+pub(crate) mod keys;
+mod ledger;
+mod nested;
+mod plan;
+mod planner;
+pub(crate) mod render;
+mod settings;
+mod statements;
+mod task;
+mod types;
+pub(crate) mod widening;
+mod writer;
+
+use connect_api::{Config, ConfigDef, ConfigError, Result, SinkConnector, SinkOffsetChanges};
+
+use settings::Settings;
+
+const CONFLUENT: usize = 0;
+const AIVEN: usize = 1;
+const DEBEZIUM: usize = 2;
+
+pub type ConfluentSink = Sink<CONFLUENT>;
+pub type AivenSink = Sink<AIVEN>;
+pub type DebeziumSink = Sink<DEBEZIUM>;
+
+#[derive(Default)]
+pub struct Sink<const MAKER: usize>;
+
+impl<const MAKER: usize> SinkConnector for Sink<MAKER> {
+    const CLASS: &'static str = [
+        "io.confluent.connect.jdbc.JdbcSinkConnector",
+        "io.aiven.connect.jdbc.JdbcSinkConnector",
+        "io.debezium.connector.jdbc.JdbcSinkConnector",
+    ][MAKER];
+    const TASK_CLASS: &'static str = [
+        "io.confluent.connect.jdbc.sink.JdbcSinkTask",
+        "io.aiven.connect.jdbc.sink.JdbcSinkTask",
+        "io.debezium.connector.jdbc.JdbcSinkConnectorTask",
+    ][MAKER];
+    type Task = task::Task<MAKER>;
+
+    fn config_def() -> ConfigDef {
+        let own = if MAKER == DEBEZIUM {
+            keys::debezium()
+        } else {
+            crate::keys::shared().embed("", &keys::confluent())
+        };
+        own.embed("", &keys::added())
+    }
+
+    async fn validate(config: &Config) -> Vec<ConfigError> {
+        Settings::new(config, MAKER == DEBEZIUM).err().into_iter().collect()
+    }
+
+    async fn alter_offsets(config: &Config, offsets: &SinkOffsetChanges) -> Result<bool> {
+        ledger::forget(&Settings::new(config, MAKER == DEBEZIUM)?, offsets).await?;
+        Ok(true)
+    }
+}

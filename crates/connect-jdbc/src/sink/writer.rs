@@ -1,0 +1,147 @@
+//! Writes one batch in one transaction.
+//!
+//! If the database refuses a row, the writer goes back to a savepoint and tries each half of the rows, until it has
+//! found the row. The others are written in their order.
+
+use std::rc::Rc;
+
+use connect_api::{Error, ErrorKind, Result, SinkContext, SinkRecord};
+
+use super::event::Event;
+use super::ledger::{Fate, Ledger};
+use super::plan::Plan;
+use super::planner::Planner;
+use super::settings::Settings;
+use super::statements::Statements;
+use crate::database::{Connection, Dialect, Purpose};
+
+type Step<'a> = (Event<'a>, Rc<Plan>);
+
+/// After an error the owner drops it. That rolls back, and forgets all that it knew of the tables.
+pub struct Writer {
+    settings: Rc<Settings>,
+    connection: Connection,
+    planner: Planner,
+    statements: Statements,
+    ledger: Option<Ledger>,
+    tolerates: bool,
+}
+
+impl Writer {
+    pub async fn open(settings: Rc<Settings>) -> Result<Writer> {
+        let mut connection = Connection::open(&settings.address, Purpose::Write).await?;
+        let ledger = Ledger::open(&settings, &mut connection).await?;
+        let tolerates = settings
+            .config
+            .originals()
+            .get("errors.tolerance")
+            .is_some_and(|value| value.trim().eq_ignore_ascii_case("all"));
+        let statements = Statements::new(settings.clone());
+        Ok(Writer { settings, connection, planner: Planner::default(), statements, ledger, tolerates })
+    }
+
+    pub async fn close(self) {
+        self.connection.close().await;
+    }
+
+    pub async fn put(&mut self, records: &[SinkRecord], context: &SinkContext) -> Result<()> {
+        let (mut steps, mut refused) = (Vec::with_capacity(records.len()), Vec::new());
+        self.planner.begin_batch();
+        for record in records {
+            match self.plan(record).await {
+                Ok(step) => steps.extend(step),
+                Err(error) => refused.push((record, self.refusal(record, error)?)),
+            }
+        }
+        self.connection.execute(self.settings.dialect.begin()).await?;
+        if let Some(ledger) = &mut self.ledger {
+            ledger.lock(&mut self.connection, records).await?;
+            refused.retain(|(record, _)| ledger.fate(record) != Fate::Written);
+            let earlier =
+                steps.iter().map(|step| step.0.record).filter(|record| ledger.fate(record) == Fate::Refused);
+            refused.extend(earlier.map(|record| {
+                (record, Error::data("The database refused the record before the task restarted"))
+            }));
+            steps.retain(|step| ledger.fate(step.0.record) == Fate::New);
+        }
+        self.write(&steps, &mut refused).await?;
+        if let Some(ledger) = &self.ledger {
+            ledger.store(&mut self.connection, refused.iter().map(|(record, _)| *record)).await?;
+        }
+        refused.sort_by_key(|(record, _)| record.origin.offset);
+        // A report fails if the connector has nowhere to report to, and then nothing may be committed.
+        refused.into_iter().try_for_each(|(record, error)| context.report(record, error))?;
+        self.connection.execute("COMMIT").await
+    }
+
+    async fn plan<'a>(&mut self, record: &'a SinkRecord) -> Result<Option<Step<'a>>> {
+        let Some(event) = Event::new(record, &self.settings)? else { return Ok(None) };
+        Ok(self.planner.plan(&self.settings, &mut self.connection, &event).await?.map(|plan| (event, plan)))
+    }
+
+    async fn write<'a>(
+        &mut self,
+        steps: &[Step<'a>],
+        refused: &mut Vec<(&'a SinkRecord, Error)>,
+    ) -> Result<()> {
+        let mut parts = vec![steps];
+        while let Some(part) = parts.pop() {
+            let error = match self.attempt(part).await {
+                Ok(()) => continue,
+                Err(error) if error.kind() == ErrorKind::Data => error,
+                Err(error) => return Err(error),
+            };
+            if let [(event, plan)] = part {
+                let error = self.trimmed(error).context(format_args!("table {}", plan.table));
+                refused.push((event.record, self.refusal(event.record, error)?));
+            } else if part.is_empty() {
+                return Err(Error::failed(error));
+            } else {
+                let (first, second) = part.split_at(part.len() / 2);
+                parts.extend([second, first]);
+            }
+            self.connection.execute("ROLLBACK TO SAVEPOINT part").await?;
+            self.connection.execute("RELEASE SAVEPOINT part").await?;
+        }
+        Ok(())
+    }
+
+    /// After an error of the kind `Data` the savepoint stands.
+    async fn attempt(&mut self, steps: &[Step<'_>]) -> Result<()> {
+        self.connection.execute("SAVEPOINT part").await?;
+        self.statements.clear();
+        for (event, plan) in steps {
+            self.statements.add(event, plan)?;
+            if self.statements.script.is_full() {
+                self.statements.close();
+                self.connection.run(&self.statements.script).await?;
+                self.statements.clear();
+            }
+        }
+        self.statements.close();
+        if self.settings.dialect == Dialect::Postgres {
+            // At the commit, a deferred constraint would fail the whole batch.
+            self.statements.script.statement("SET CONSTRAINTS ALL IMMEDIATE");
+        }
+        self.statements.script.statement("RELEASE SAVEPOINT part");
+        self.connection.run(&self.statements.script).await
+    }
+
+    /// The error to report for the record. It is returned as `Err` if it must fail the task.
+    fn refusal(&self, record: &SinkRecord, error: Error) -> Result<Error> {
+        if error.kind() != ErrorKind::Data {
+            return Err(error);
+        }
+        let (partition, offset) = (&record.origin.partition, record.origin.offset);
+        let error = error.context(format_args!(
+            "Cannot write offset {offset} of {}-{}",
+            partition.topic, partition.partition
+        ));
+        if self.tolerates { Ok(error) } else { Err(error) }
+    }
+
+    fn trimmed(&self, error: Error) -> Error {
+        let trims = !self.settings.is_debezium && self.settings.config.boolean("trim.sensitive.log");
+        if trims { Error::data("the row is refused, and trim.sensitive.log hides the reason") } else { error }
+    }
+}

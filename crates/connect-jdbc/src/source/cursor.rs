@@ -1,0 +1,229 @@
+//! The columns that order a table's rows, the query for the rows after a place, and the offset of a place.
+
+use connect_api::{Error, JsonMap, Result, SourceOffset};
+
+use super::settings::Settings;
+use crate::calendar::{Calendar, SECOND};
+use crate::database::{Cell, Column, Dialect, Kind, TableName, find_column};
+
+/// Where reading goes on. A part that is `None` sets no lower limit.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Place {
+    /// In an offset it is an instant. In a [`Cursor`] it is the time as the column has it.
+    pub timestamp: Option<i128>,
+    pub incrementing: Option<i64>,
+}
+
+impl Place {
+    pub fn from_offset(offset: &SourceOffset) -> Result<Place> {
+        let number = |name| match offset.get(name) {
+            None => Ok(None),
+            Some(member) => member.as_i64().map(Some).ok_or_else(|| {
+                Error::config(format_args!(
+                    "The member {name} of an offset must be an integer, and is {member}"
+                ))
+            }),
+        };
+        // `timestamp_nanos` is the whole fraction of the second, so it repeats the milliseconds.
+        let timestamp = match (number("timestamp")?, number("timestamp_nanos")?) {
+            (Some(millis), Some(nanos)) => {
+                Some(i128::from(millis.div_euclid(1000)) * SECOND + i128::from(nanos / 1000))
+            }
+            (millis, _) => millis.map(|millis| i128::from(millis) * 1000),
+        };
+        Ok(Place { timestamp, incrementing: number("incrementing")? })
+    }
+
+    pub fn to_offset(self) -> SourceOffset {
+        let Some(micros) = self.timestamp else {
+            return self
+                .incrementing
+                .map_or_else(|| JsonMap::new().into(), |id| SourceOffset::number("incrementing", id));
+        };
+        let time = [
+            ("timestamp", micros.div_euclid(1000) as i64),
+            ("timestamp_nanos", micros.rem_euclid(SECOND) as i64 * 1000),
+        ];
+        SourceOffset::new(time.into_iter().chain(self.incrementing.map(|id| ("incrementing", id))))
+    }
+}
+
+pub struct Cursor {
+    dialect: Dialect,
+    calendar: Calendar,
+    /// The places of the columns in a row.
+    timestamps: Vec<usize>,
+    incrementing: Option<usize>,
+    /// The same as SQL.
+    timestamp_sql: String,
+    incrementing_sql: String,
+    /// The timestamps are in UTC, and not wall times.
+    is_instant: bool,
+    /// The step of the coarsest timestamp column, in microseconds.
+    step: i128,
+}
+
+impl Cursor {
+    pub fn new(settings: &Settings, table: Option<&TableName>, columns: &[Column]) -> Result<Cursor> {
+        let dialect = settings.address.dialect();
+        let names = if settings.uses_timestamp { settings.timestamp_columns(table) } else { &[] };
+        let timestamps = names.iter().map(|name| place_of(columns, name)).collect::<Result<Vec<_>>>()?;
+        if settings.uses_timestamp && timestamps.is_empty() {
+            return Err(Error::config("no entry of timestamp.columns.mapping matches the table"));
+        }
+        let incrementing =
+            settings.uses_incrementing.then(|| incrementing_place(settings, table, columns)).transpose()?;
+        let of_time: Vec<&Column> = timestamps.iter().map(|place| &columns[*place]).collect();
+        if table.is_some() && settings.config.boolean("validate.non.null") {
+            check_not_null(&of_time)?;
+            check_not_null(&Vec::from_iter(incrementing.map(|place| &columns[place])))?;
+        }
+        let (is_instant, step) = clock_of(dialect, &of_time)?;
+        Ok(Cursor {
+            dialect,
+            calendar: settings.rules.calendar.clone(),
+            timestamp_sql: timestamp_sql(dialect, &of_time),
+            incrementing_sql: incrementing
+                .map(|place| dialect.name(&columns[place].name))
+                .unwrap_or_default(),
+            timestamps,
+            incrementing,
+            is_instant,
+            step,
+        })
+    }
+
+    /// SQLite holds times as text or as numbers. Its query computes milliseconds from both, in one more column.
+    pub fn adds_column(&self) -> bool {
+        self.dialect == Dialect::Sqlite && !self.timestamps.is_empty()
+    }
+
+    /// The query for the rows after `after` whose timestamp is before the instant `end`.
+    pub fn query(&self, base: &str, after: Place, end: i128) -> String {
+        let (time, id) = (&self.timestamp_sql, &self.incrementing_sql);
+        let later_id =
+            after.incrementing.map_or(format!("{id} IS NOT NULL"), |last| format!("{id} > {last}"));
+        if self.timestamps.is_empty() {
+            return format!("{base}\nWHERE {later_id} ORDER BY {id}");
+        }
+        // More rows may still get the timestamp of the current step.
+        let end = self.literal(self.local(end).div_euclid(self.step) * self.step);
+        // The year 1 leaves out MySQL's zero dates and PostgreSQL's `-infinity`.
+        let last = self.literal(after.timestamp.unwrap_or(-62_135_596_800 * SECOND));
+        let base =
+            if self.adds_column() { format!("SELECT *, {time} FROM ({base}\n)") } else { base.to_owned() };
+        match self.incrementing {
+            None => format!("{base}\nWHERE {time} > {last} AND {time} < {end} ORDER BY {time}"),
+            Some(_) => format!(
+                "{base}\nWHERE {time} >= {last} AND {time} < {end} AND ({time} > {last} OR {later_id}) ORDER BY {time}, {id}"
+            ),
+        }
+    }
+
+    pub fn place_of(&self, cells: &[Cell]) -> Result<Place> {
+        let unreadable =
+            |sql| Error::failed(format_args!("a row has a value in {sql} that cannot be an offset"));
+        let id =
+            |place| cells.get(place).and_then(Cell::as_i64).ok_or_else(|| unreadable(&self.incrementing_sql));
+        let time = || self.timestamp_of(cells).ok_or_else(|| unreadable(&self.timestamp_sql));
+        Ok(Place {
+            timestamp: (!self.timestamps.is_empty()).then(time).transpose()?,
+            incrementing: self.incrementing.map(id).transpose()?,
+        })
+    }
+
+    /// The place with an instant, for an offset.
+    pub fn stored(&self, place: Place) -> Place {
+        let instant = |wall| {
+            let instant = self.calendar.instant(wall);
+            // A time that the clock skips must not move forward, past rows that are not read yet.
+            instant - (self.calendar.wall(instant) - wall)
+        };
+        if self.is_instant { place } else { Place { timestamp: place.timestamp.map(instant), ..place } }
+    }
+
+    /// Undoes [`Cursor::stored`].
+    pub fn restored(&self, place: Place) -> Place {
+        Place { timestamp: place.timestamp.map(|instant| self.local(instant)), ..place }
+    }
+
+    fn local(&self, instant: i128) -> i128 {
+        if self.is_instant { instant } else { self.calendar.wall(instant) }
+    }
+
+    fn timestamp_of(&self, cells: &[Cell]) -> Option<i128> {
+        if self.adds_column() {
+            return Some(i128::from(cells.last()?.as_i64()?) * 1000);
+        }
+        let cell =
+            self.timestamps.iter().filter_map(|place| cells.get(*place)).find(|cell| **cell != Cell::Null)?;
+        self.calendar.parse(cell.as_str()?).map(|written| written.micros - written.offset.unwrap_or(0))
+    }
+
+    fn literal(&self, micros: i128) -> String {
+        let (mut text, offset) = match self.dialect {
+            Dialect::Sqlite => return micros.div_euclid(1000).to_string(),
+            Dialect::Postgres if self.is_instant => ("TIMESTAMPTZ '".to_owned(), "+00"),
+            _ => ("TIMESTAMP '".to_owned(), ""),
+        };
+        self.calendar.write_timestamp(micros, offset, &mut text);
+        text + "'"
+    }
+}
+
+fn place_of(columns: &[Column], name: &str) -> Result<usize> {
+    find_column(columns, name).ok_or_else(|| Error::config(format_args!("there is no column {name}")))
+}
+
+fn incrementing_place(settings: &Settings, table: Option<&TableName>, columns: &[Column]) -> Result<usize> {
+    let place = match settings.incrementing_column(table) {
+        Some(name) => place_of(columns, name)?,
+        None => columns.iter().position(|column| column.is_counter).ok_or_else(|| {
+            Error::config("the database numbers none of the columns. Set incrementing.column.name")
+        })?,
+    };
+    let Column { name, kind, type_name, .. } = &columns[place];
+    if !matches!(kind, Kind::Integer { .. } | Kind::Decimal(None | Some((_, 0)))) && !type_name.is_empty() {
+        return Err(Error::config(format_args!(
+            "the incrementing column {name} must hold integers, and is {type_name}"
+        )));
+    }
+    Ok(place)
+}
+
+fn check_not_null(columns: &[&Column]) -> Result<()> {
+    if columns.is_empty() || columns.iter().any(|column| !column.is_nullable) {
+        return Ok(());
+    }
+    let names: Vec<&str> = columns.iter().map(|column| column.name.as_str()).collect();
+    Err(Error::config(format_args!(
+        "{} may be null, and such rows would never be read. Add NOT NULL, or set validate.non.null=false",
+        names.join(" and ")
+    )))
+}
+
+/// Whether the columns hold instants, and their coarsest step.
+fn clock_of(dialect: Dialect, columns: &[&Column]) -> Result<(bool, i128)> {
+    let clock = |column: &&Column| match column.kind {
+        _ if dialect == Dialect::Sqlite => Ok((true, SECOND)),
+        Kind::Timestamp { digits, is_instant } => Ok((is_instant, SECOND / 10i128.pow(digits))),
+        Kind::Date => Ok((false, SECOND)),
+        _ => Err(Error::config(format_args!(
+            "the column {} must hold timestamps, and is {}",
+            column.name, column.type_name
+        ))),
+    };
+    let clocks = columns.iter().map(clock).collect::<Result<Vec<_>>>()?;
+    Ok((clocks.iter().any(|clock| clock.0), clocks.iter().map(|clock| clock.1).max().unwrap_or(1)))
+}
+
+fn timestamp_sql(dialect: Dialect, columns: &[&Column]) -> String {
+    let names: Vec<String> = columns.iter().map(|column| dialect.name(&column.name)).collect();
+    let first = if names.len() > 1 { format!("COALESCE({})", names.join(", ")) } else { names.concat() };
+    match dialect {
+        Dialect::Sqlite => format!(
+            "CAST(iif(typeof({first}) = 'integer', {first}, round(unixepoch({first}, 'subsec') * 1000)) AS INTEGER)"
+        ),
+        _ => first,
+    }
+}

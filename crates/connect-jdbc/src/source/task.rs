@@ -1,0 +1,143 @@
+//! The source's task. It runs one query at a time, for the table that has waited longest.
+
+use std::time::Duration;
+
+use connect_api::{Config, Error, Result, SourceContext, SourceRecord, SourceTask};
+use tokio::time::{Instant, sleep_until};
+
+use super::reader::{Reader, Round};
+use super::settings::Settings;
+use crate::database::{Connection, Dialect, Purpose};
+use crate::keys;
+
+const WAIT_MAX: Duration = Duration::from_millis(500);
+
+pub struct Task {
+    settings: Settings,
+    /// The first is being read, or is the next.
+    readers: Vec<Reader>,
+    connection: Option<Connection>,
+    round: Option<Round>,
+    /// An error that waits until the rows before it are handed out.
+    error: Option<Error>,
+    failed_connects: i64,
+    failed_queries: i64,
+}
+
+impl SourceTask for Task {
+    async fn start(config: Config, context: SourceContext) -> Result<Task> {
+        let settings = Settings::new(&config)?;
+        let tables = match settings.query {
+            Some(_) => vec![None],
+            None => super::tables_of_task(&config).into_iter().map(Some).collect(),
+        };
+        let mut readers = Vec::new();
+        for table in tables {
+            readers.push(Reader::new(&settings, table, &context.offsets).await?);
+        }
+        Ok(Task {
+            settings,
+            readers,
+            connection: None,
+            round: None,
+            error: None,
+            failed_connects: 0,
+            failed_queries: 0,
+        })
+    }
+
+    async fn poll(&mut self) -> Result<Vec<SourceRecord>> {
+        self.error.take().map_or(Ok(()), Err)?;
+        let mut records = Vec::new();
+        if self.round.is_none() && !self.wait_until_due().await {
+            return Ok(records);
+        }
+        let connection = match self.connection.take() {
+            Some(connection) => connection,
+            None => self.connect().await?,
+        };
+        self.error =
+            self.read(connection, &mut records).await.err().map(|error| self.after_query_error(error));
+        Ok(records)
+    }
+
+    async fn stop(&mut self) {
+        if let Some(connection) = self.connection.take().filter(|_| self.round.is_none()) {
+            connection.close().await;
+        }
+    }
+}
+
+impl Task {
+    async fn wait_until_due(&mut self) -> bool {
+        self.readers.sort_by_key(|reader| reader.due);
+        let (limit, due) = (Instant::now() + WAIT_MAX, self.readers.first().map(|reader| reader.due));
+        sleep_until(due.map_or(limit, |due| due.min(limit))).await;
+        due.is_some_and(|due| due <= limit)
+    }
+
+    async fn connect(&mut self) -> Result<Connection> {
+        let config = &self.settings.config;
+        match open(&self.settings).await {
+            Ok(connection) => {
+                self.failed_connects = 0;
+                Ok(connection)
+            }
+            Err(error) if error.is_retriable() => {
+                self.failed_connects += 1;
+                let next = Instant::now() + keys::duration(config, "connection.backoff.ms");
+                self.readers.iter_mut().for_each(|reader| reader.due = reader.due.max(next));
+                Err(if self.failed_connects < config.integer("connection.attempts") {
+                    error
+                } else {
+                    Error::failed(error)
+                })
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Keeps the connection and the round only if all goes well.
+    async fn read(&mut self, mut connection: Connection, records: &mut Vec<SourceRecord>) -> Result<()> {
+        let Some(reader) = self.readers.first_mut() else { return Ok(()) };
+        let mut round = match self.round.take() {
+            Some(round) => round,
+            None => reader.begin(&self.settings, &mut connection, records).await?,
+        };
+        if reader.read(&self.settings, &mut round, &mut connection, records).await? {
+            self.round = Some(round);
+        } else {
+            reader.due = Instant::now() + keys::duration(&self.settings.config, "poll.interval.ms");
+            self.failed_queries = 0;
+        }
+        self.connection = Some(connection);
+        Ok(())
+    }
+
+    fn after_query_error(&mut self, error: Error) -> Error {
+        self.failed_queries += 1;
+        let error = match self.readers.first().and_then(|reader| reader.table.as_ref()) {
+            Some(table) => error.context(format_args!("Cannot read the table {table}")),
+            None => error.context("Cannot run the query"),
+        };
+        let retries = self.settings.config.integer("query.retry.attempts");
+        if error.is_retriable() && (0..self.failed_queries).contains(&retries) {
+            Error::failed(error)
+        } else {
+            error
+        }
+    }
+}
+
+async fn open(settings: &Settings) -> Result<Connection> {
+    let mut connection = Connection::open(&settings.address, Purpose::Read).await?;
+    let level = settings.config.string("transaction.isolation.mode").to_ascii_uppercase().replace('_', " ");
+    let command = match connection.dialect() {
+        Dialect::Postgres if level != "DEFAULT" => "SET SESSION CHARACTERISTICS AS",
+        Dialect::MySql if level != "DEFAULT" => "SET SESSION",
+        // SQLite is always serializable.
+        _ => return Ok(connection),
+    };
+    connection.execute(&format!("{command} TRANSACTION ISOLATION LEVEL {level}")).await?;
+    Ok(connection)
+}

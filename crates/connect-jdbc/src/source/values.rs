@@ -1,0 +1,220 @@
+//! Turns a query's columns into a schema, and its cells into values.
+
+use bytes::Bytes;
+use connect_api::{Decimal, Error, Result, Schema, SchemaBuilder, Str, Struct, Type, Value};
+use connect_databases::postgres::{array, bytea};
+
+use crate::calendar::{self, Calendar, DAY, INFINITY, MINUS_INFINITY};
+use crate::database::{Cell, Column, Dialect, Kind};
+
+/// A schema needs a scale, also for a `NUMERIC` that has none.
+const SCALE_OF_UNLIMITED: i32 = 38;
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum NumericMapping {
+    None,
+    PrecisionOnly,
+    BestFit,
+    EagerDouble,
+}
+
+#[derive(Clone, Copy)]
+pub enum Granularity {
+    Logical,
+    Long { per_micro: i128 },
+    Digits { per_micro: i128 },
+    Iso { has_nanos: bool },
+}
+
+pub struct Rules {
+    pub dialect: Dialect,
+    pub calendar: Calendar,
+    pub numeric: NumericMapping,
+    pub granularity: Granularity,
+}
+
+impl Rules {
+    pub fn schema(&self, name: Option<&str>, columns: &[Column]) -> Result<Schema> {
+        let mut row = name.into_iter().fold(SchemaBuilder::structure(), SchemaBuilder::name);
+        for column in columns {
+            let is_numeric = column.type_name.to_ascii_lowercase().starts_with("numeric");
+            let field = self.field(&column.kind, is_numeric).optional_if(column.is_nullable);
+            row = row.try_field(column.name.as_str(), field)?;
+        }
+        Ok(row.build())
+    }
+
+    pub fn row(&self, schema: &Schema, columns: &[Column], cells: Vec<Cell>) -> Result<Struct> {
+        let mut values = Vec::with_capacity(columns.len());
+        for ((column, field), cell) in columns.iter().zip(schema.fields()).zip(cells) {
+            let value = self.value(cell, &column.kind, &field.schema);
+            values.push(value.filter(|value| column.is_nullable || !value.is_null()).ok_or_else(|| {
+                Error::failed(format_args!(
+                    "the column {} ({}) has a value that does not fit {}. Correct the row, or cast the column to text \
+                     in a query or a view",
+                    column.name, column.type_name, field.schema
+                ))
+            })?);
+        }
+        Ok(Struct::from_values(schema.clone(), values))
+    }
+
+    fn field(&self, kind: &Kind, is_numeric: bool) -> SchemaBuilder {
+        SchemaBuilder::new(match (kind, self.granularity) {
+            (Kind::Boolean, _) => Type::Boolean,
+            (Kind::Integer { bits: 64, is_unsigned: true }, _) => return decimal(Some((20, 0))),
+            (Kind::Integer { bits, is_unsigned }, _) => integer(bits + u32::from(*is_unsigned)),
+            (Kind::Float32, _) => Type::Float32,
+            (Kind::Float64 | Kind::Money, _) => Type::Float64,
+            (Kind::Decimal(size), _) => match self.primitive(*size).filter(|_| is_numeric) {
+                Some(primitive) => primitive,
+                None => return decimal(*size),
+            },
+            (Kind::Bits(Some(1)), _) => Type::Int8,
+            (Kind::Bits(_), _) if self.dialect == Dialect::MySql => Type::Bytes,
+            (Kind::Binary(_), _) => Type::Bytes,
+            (Kind::Date, _) => return SchemaBuilder::date(),
+            (Kind::Time, _) => return SchemaBuilder::time(),
+            (Kind::Timestamp { .. }, Granularity::Logical) => return SchemaBuilder::timestamp(),
+            (Kind::Timestamp { .. }, Granularity::Long { .. }) => Type::Int64,
+            (Kind::Array(item), _) => {
+                return SchemaBuilder::array(self.field(item, is_numeric).optional().build());
+            }
+            _ => Type::String,
+        })
+    }
+
+    /// The type that `numeric.mapping` chooses instead of a decimal.
+    fn primitive(&self, size: Option<(i32, i32)>) -> Option<Type> {
+        match (self.numeric, size) {
+            (NumericMapping::None, _) => None,
+            (_, Some((..=2, 0))) => Some(Type::Int8),
+            (_, Some((..=4, 0))) => Some(Type::Int16),
+            (_, Some((..=9, 0))) => Some(Type::Int32),
+            (_, Some((..=18, 0))) => Some(Type::Int64),
+            (NumericMapping::BestFit, Some((..=18, 1..))) => Some(Type::Float64),
+            (NumericMapping::EagerDouble, None | Some((_, 1..))) => Some(Type::Float64),
+            _ => None,
+        }
+    }
+
+    /// `None` if the cell does not fit the schema.
+    fn value(&self, cell: Cell, kind: &Kind, schema: &Schema) -> Option<Value> {
+        Some(match (kind, schema.kind(), cell) {
+            (_, _, Cell::Null) => Value::Null,
+            (Kind::Date, _, cell) => self.date(&cell)?,
+            (Kind::Time, _, cell) => self.time(&cell)?,
+            (Kind::Timestamp { is_instant, .. }, _, cell) => self.timestamp(&cell, *is_instant)?,
+            (Kind::Array(item), _, cell) => self.array(cell.as_str()?, item, schema.value_schema()?)?,
+            (Kind::Money, _, cell) => Value::Float64(money(cell.as_str()?)?),
+            (Kind::Bits(_), Type::Int8, Cell::Bytes(bit)) => Value::Int8((bit.first()? & 1) as i8),
+            (Kind::Decimal(_) | Kind::Integer { .. }, Type::Bytes, cell) => {
+                exact(cell, schema.scale().ok()?)?
+            }
+            (_, Type::Bytes, cell) if self.dialect == Dialect::Postgres => {
+                Bytes::from(bytea(cell.as_str()?)?).into()
+            }
+            (_, Type::Bytes, Cell::Bytes(bytes)) => Value::Bytes(bytes),
+            (_, Type::String, Cell::Bytes(bytes)) => Value::String(Str::from_bytes(bytes)),
+            (_, Type::String, cell) => cell.into_text().into(),
+            (_, Type::Boolean, Cell::Integer(number)) => Value::Boolean(number != 0),
+            (_, Type::Boolean, cell) => Value::Boolean(matches!(cell.as_str()?, "t" | "true" | "TRUE")),
+            (_, Type::Int8, cell) => Value::Int8(cell.as_i64()?.try_into().ok()?),
+            (_, Type::Int16, cell) => Value::Int16(cell.as_i64()?.try_into().ok()?),
+            (_, Type::Int32, cell) => Value::Int32(cell.as_i64()?.try_into().ok()?),
+            (_, Type::Int64, cell) => Value::Int64(cell.as_i64()?),
+            (_, Type::Float32, Cell::Real(number)) => Value::Float32(number as f32),
+            (_, Type::Float32, cell) => Value::Float32(cell.as_str()?.parse().ok()?),
+            (_, Type::Float64, Cell::Real(number)) => Value::Float64(number),
+            (_, Type::Float64, cell) => Value::Float64(cell.into_text().parse().ok()?),
+            _ => return None,
+        })
+    }
+
+    /// SQLite's JDBC driver stores dates and times as milliseconds.
+    fn date(&self, cell: &Cell) -> Option<Value> {
+        let micros = match (cell, cell.as_str()) {
+            (Cell::Integer(millis), _) => i128::from(*millis) * 1000,
+            (_, Some("infinity")) => return Some(Value::Date(i32::MAX)),
+            (_, Some("-infinity")) => return Some(Value::Date(i32::MIN)),
+            (_, text) => self.calendar.parse(text?)?.micros,
+        };
+        micros.div_euclid(DAY).try_into().ok().map(Value::Date)
+    }
+
+    fn time(&self, cell: &Cell) -> Option<Value> {
+        let micros = match cell {
+            Cell::Integer(millis) => i128::from(*millis) * 1000,
+            _ => calendar::parse_time(cell.as_str()?)?.micros,
+        };
+        let micros = Some(micros).filter(|micros| (0..=DAY).contains(micros))?;
+        Some(Value::Time((self.calendar.shift_time(micros, -1) / 1000) as i32))
+    }
+
+    fn timestamp(&self, cell: &Cell, is_instant: bool) -> Option<Value> {
+        let instant = match (cell, cell.as_str()) {
+            (Cell::Integer(millis), _) => i128::from(*millis) * 1000,
+            (_, Some(text @ ("infinity" | "-infinity"))) => {
+                let number = if text == "infinity" { INFINITY } else { MINUS_INFINITY };
+                return Some(match self.granularity {
+                    Granularity::Logical => Value::Timestamp(number),
+                    Granularity::Long { .. } => Value::Int64(number),
+                    _ => text.into(),
+                });
+            }
+            (_, text) => match self.calendar.parse(text?)? {
+                written if is_instant => written.micros - written.offset.unwrap_or(0),
+                written => self.calendar.instant_of(written),
+            },
+        };
+        Some(match self.granularity {
+            Granularity::Logical => Value::Timestamp(instant.div_euclid(1000).try_into().ok()?),
+            Granularity::Long { per_micro } => Value::Int64((instant * per_micro).try_into().ok()?),
+            Granularity::Digits { per_micro } => (instant * per_micro).to_string().into(),
+            Granularity::Iso { has_nanos } => {
+                let text = self.calendar.iso_text(self.calendar.wall(instant));
+                if has_nanos && !text.ends_with("BC") { text + "000" } else { text }.into()
+            }
+        })
+    }
+
+    /// A schema cannot describe an array whose number of dimensions differs from row to row.
+    fn array(&self, text: &str, kind: &Kind, schema: &Schema) -> Option<Value> {
+        let item = |element| match element {
+            array::Element::Null => Some(Value::Null),
+            array::Element::Text(text) => self.value(Cell::Bytes(text.into()), kind, schema),
+            array::Element::Array(_) => None,
+        };
+        array::parse(text, b',').ok()?.into_iter().map(item).collect::<Option<_>>().map(Value::Array)
+    }
+}
+
+fn integer(bits: u32) -> Type {
+    match bits {
+        ..=8 => Type::Int8,
+        9..=16 => Type::Int16,
+        17..=32 => Type::Int32,
+        _ => Type::Int64,
+    }
+}
+
+fn decimal(size: Option<(i32, i32)>) -> SchemaBuilder {
+    let Some((precision, scale)) = size else { return SchemaBuilder::decimal(SCALE_OF_UNLIMITED) };
+    SchemaBuilder::decimal(scale).parameter("connect.decimal.precision", precision.to_string())
+}
+
+fn exact(cell: Cell, scale: i32) -> Option<Value> {
+    // SQLite keeps a fraction as a float, whose last digits are noise.
+    let text = if let Cell::Real(number) = cell { format!("{number:.14e}") } else { cell.into_text() };
+    let number: Decimal = text.parse().ok()?;
+    Some(if number.scale() == scale { number } else { number.with_scale(scale).ok()? }.into())
+}
+
+/// Reads `-$1,234.50` or `($1,234.50)`, with the separators of any locale that has two digits after the point.
+fn money(text: &str) -> Option<f64> {
+    let digits: String = text.chars().filter(char::is_ascii_digit).collect();
+    let last_group =
+        text.rsplit_once(['.', ',']).map_or(0, |(_, end)| end.bytes().filter(u8::is_ascii_digit).count());
+    let sign = if text.contains(['-', '(']) { "-" } else { "" };
+    format!("{sign}{digits}e-{}", if last_group == 2 { 2 } else { 0 }).parse().ok()
+}
