@@ -1,0 +1,118 @@
+//! A Connect schema as a Parquet schema, with the lists and maps of three levels that Parquet's standard asks for.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use connect_api::{Error, Logical, Result, Schema, Type};
+use parquet::basic::{LogicalType, Repetition, TimeUnit, Type as Physical};
+use parquet::schema::types::{Type as Parquet, TypePtr};
+
+/// The precision that Confluent's sink declares for a decimal whose schema names none.
+const PRECISION_DEFAULT: i32 = 64;
+const DEPTH_MAX: usize = 100;
+
+/// A field, an item of a list, or the key or the value of a map.
+pub struct Node {
+    pub name: String,
+    pub schema: Schema,
+    pub is_optional: bool,
+    /// The leaves below it, in the order of the file's columns.
+    pub columns: Range<usize>,
+    pub children: Vec<Node>,
+    /// Of a decimal.
+    pub precision: i32,
+}
+
+/// The file's schema and the nodes of its fields.
+pub fn translate(root: &Schema) -> Result<(TypePtr, Vec<Node>)> {
+    let (types, nodes) = Translator { columns: 0 }.children(root, 0)?;
+    let name = root.name().unwrap_or("io.confluent.connect.avro.ConnectDefault");
+    Ok((Arc::new(Parquet::group_type_builder(name).with_fields(types).build().map_err(Error::data)?), nodes))
+}
+
+struct Translator {
+    columns: usize,
+}
+
+impl Translator {
+    fn children(&mut self, schema: &Schema, depth: usize) -> Result<(Vec<TypePtr>, Vec<Node>)> {
+        let children: Vec<(&str, Option<&Schema>)> = match schema.kind() {
+            Type::Array => vec![("element", schema.value_schema())],
+            Type::Map => vec![("key", schema.key_schema()), ("value", schema.value_schema())],
+            _ => schema.fields().iter().map(|field| (&*field.name, Some(&field.schema))).collect(),
+        };
+        if children.is_empty() || depth > DEPTH_MAX {
+            return Err(Error::data("Parquet cannot hold a struct without fields, or more than 100 levels."));
+        }
+        let translate = |(name, child): (&str, Option<&Schema>)| {
+            let child = child
+                .ok_or_else(|| Error::data("Parquet needs a schema for the items of lists and maps."))?;
+            let is_map_key = schema.kind() == Type::Map && name == "key";
+            self.node(name, child, child.is_optional() && !is_map_key, depth + 1)
+        };
+        children.into_iter().map(translate).collect()
+    }
+
+    fn node(
+        &mut self,
+        name: &str,
+        schema: &Schema,
+        is_optional: bool,
+        depth: usize,
+    ) -> Result<(TypePtr, Node)> {
+        let repetition = if is_optional { Repetition::OPTIONAL } else { Repetition::REQUIRED };
+        let (first, mut children) = (self.columns, Vec::new());
+        let precision = schema.parameter("connect.decimal.precision").and_then(|text| text.parse().ok());
+        let precision = precision.unwrap_or(PRECISION_DEFAULT);
+        let parquet = if schema.kind().is_primitive() {
+            self.columns += 1;
+            leaf(name, schema, repetition, precision)?
+        } else {
+            let types;
+            (types, children) = self.children(schema, depth)?;
+            group(name, schema.kind(), repetition, types).map_err(Error::data)?
+        };
+        let (name, schema, columns) = (name.to_owned(), schema.clone(), first..self.columns);
+        Ok((Arc::new(parquet), Node { name, schema, is_optional, columns, children, precision }))
+    }
+}
+
+fn group(
+    name: &str,
+    kind: Type,
+    repetition: Repetition,
+    fields: Vec<TypePtr>,
+) -> parquet::errors::Result<Parquet> {
+    let outer = Parquet::group_type_builder(name).with_repetition(repetition);
+    let (logical, entry) = match kind {
+        Type::Array => (LogicalType::List, "list"),
+        Type::Map => (LogicalType::Map, "key_value"),
+        _ => return outer.with_fields(fields).build(),
+    };
+    let entry = Parquet::group_type_builder(entry).with_repetition(Repetition::REPEATED).with_fields(fields);
+    outer.with_logical_type(Some(logical)).with_fields(vec![Arc::new(entry.build()?)]).build()
+}
+
+fn leaf(name: &str, schema: &Schema, repetition: Repetition, precision: i32) -> Result<Parquet> {
+    let physical = match schema.kind() {
+        Type::Boolean => Physical::BOOLEAN,
+        Type::Int8 | Type::Int16 | Type::Int32 => Physical::INT32,
+        Type::Int64 => Physical::INT64,
+        Type::Float32 => Physical::FLOAT,
+        Type::Float64 => Physical::DOUBLE,
+        _ => Physical::BYTE_ARRAY,
+    };
+    let mut builder = Parquet::primitive_type_builder(name, physical).with_repetition(repetition);
+    let logical = match schema.logical() {
+        Some(Logical::Decimal) => {
+            builder = builder.with_precision(precision).with_scale(schema.scale()?);
+            Some(LogicalType::decimal(schema.scale()?, precision))
+        }
+        Some(Logical::Date) => Some(LogicalType::Date),
+        Some(Logical::Time) => Some(LogicalType::time(true, TimeUnit::MILLIS)),
+        Some(Logical::Timestamp) => Some(LogicalType::timestamp(true, TimeUnit::MILLIS)),
+        None => (schema.kind() == Type::String).then_some(LogicalType::String),
+    };
+    let built = builder.with_logical_type(logical).build();
+    built.map_err(|error| Error::data(format_args!("Parquet cannot hold the field {name}: {error}")))
+}

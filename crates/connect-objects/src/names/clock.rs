@@ -1,0 +1,55 @@
+//! Where the time of a record comes from, and time zones by name.
+
+use connect_api::{Error, Record, Result, Value};
+use jiff::Timestamp;
+use jiff::civil::DateTime;
+use jiff::tz::{Offset, TimeZone};
+
+pub enum Clock {
+    Wall,
+    Record,
+    Field(String),
+}
+
+impl Clock {
+    pub fn reads_value(&self) -> bool {
+        matches!(self, Clock::Field(_))
+    }
+
+    pub fn time_of(&self, record: &Record, now_ms: i64) -> Result<i64> {
+        match self {
+            Clock::Wall => Ok(now_ms),
+            Clock::Record => record.timestamp.ok_or_else(|| Error::data("The record has no timestamp.")),
+            Clock::Field(name) => millis(super::field(&record.value.value, name)?).ok_or_else(|| {
+                Error::data(format_args!(
+                    "The field {name} must be a timestamp, milliseconds, or a time in ISO 8601."
+                ))
+            }),
+        }
+    }
+}
+
+/// Text without an offset is in UTC.
+fn millis(value: &Value) -> Option<i64> {
+    let Some(text) = value.as_str() else { return value.as_millis().or(value.as_i64()) };
+    let in_utc = || TimeZone::UTC.to_timestamp(text.parse::<DateTime>().ok()?).ok();
+    text.parse::<Timestamp>().ok().or_else(in_utc).map(Timestamp::as_millisecond)
+}
+
+/// A name such as `Europe/Berlin`, or an offset such as `+02:00`.
+pub fn zone(key: &str, name: &str) -> Result<TimeZone> {
+    let fixed = || {
+        let (hours, minutes) = name.strip_prefix(['+', '-'])?.split_once(':')?;
+        let seconds =
+            i32::from(hours.parse::<u8>().ok()?) * 3600 + i32::from(minutes.parse::<u8>().ok()?) * 60;
+        Offset::from_seconds(if name.starts_with('-') { -seconds } else { seconds }).ok().map(TimeZone::fixed)
+    };
+    match name {
+        "" | "Z" | "UTC" | "GMT" => Ok(TimeZone::UTC),
+        _ => fixed().or_else(|| TimeZone::get(name).ok()).ok_or_else(|| {
+            Error::config(format_args!(
+                "{key} must be a time zone that the package tzdata has on the worker, such as Europe/Berlin, not {name:?}"
+            ))
+        }),
+    }
+}

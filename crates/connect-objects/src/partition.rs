@@ -1,0 +1,205 @@
+//! One topic partition in a task: which records are new, which files they go to, and which offset Kafka may commit.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use connect_api::{Error, ErrorKind, Result, SinkContext, SinkRecord, TopicPartition};
+
+use crate::batch::{Batch, Entry};
+use crate::evolution::Evolution;
+use crate::ledger::{Ledger, Target};
+use crate::marker::Progress;
+use crate::plan::{Nulls, Plan};
+
+/// What all partitions of a task have in common.
+pub struct Shared {
+    pub plan: Plan,
+    pub target: Target,
+    pub context: SinkContext,
+    /// `errors.tolerance=all`
+    pub skips_bad_records: bool,
+}
+
+pub struct Partition {
+    ledger: Arc<Mutex<Ledger>>,
+    /// Whether the ledger has work to do. The partition takes no records from a new `put` until it is done.
+    pub needs_commit: bool,
+    progress: Progress,
+    /// Refused offsets from the marker. They are reported again if they come again.
+    to_report: BTreeSet<i64>,
+    batch: Option<Batch>,
+    /// The first offset in the ledger's queue.
+    queued_from: Option<i64>,
+    /// The offset of a record that must come again. The rest of the current `put` is left out.
+    awaited: Option<i64>,
+    is_halted: bool,
+    evolution: Evolution,
+    place: String,
+}
+
+fn lock(ledger: &Mutex<Ledger>) -> MutexGuard<'_, Ledger> {
+    ledger.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Partition {
+    pub fn new(target: &Target, id: &TopicPartition) -> Partition {
+        Partition {
+            ledger: Arc::new(Mutex::new(Ledger::new(target.clone(), id))),
+            needs_commit: true,
+            progress: Progress::default(),
+            to_report: BTreeSet::new(),
+            batch: None,
+            queued_from: None,
+            awaited: None,
+            is_halted: false,
+            evolution: Evolution::default(),
+            place: String::new(),
+        }
+    }
+
+    /// The first offset that has come and is not in the store.
+    pub fn unstored(&self) -> Option<i64> {
+        let open = self.batch.as_ref().map(|batch| batch.first_offset);
+        [self.queued_from, open, self.awaited].into_iter().flatten().min()
+    }
+
+    /// The blocking work of a commit. Its result goes to `on_commit`.
+    pub fn commit_job(&self) -> impl FnOnce() -> Result<Option<Progress>> + Send + use<> {
+        let ledger = Arc::clone(&self.ledger);
+        move || lock(&ledger).commit()
+    }
+
+    pub fn on_commit(&mut self, shared: &Shared, id: &TopicPartition, loaded: Option<Progress>) {
+        if let Some(progress) = loaded {
+            if let Some(offset) = self.unstored() {
+                tracing::info!("The marker of {id} has changed. The sink reads again from offset {offset}.");
+                shared.context.seek(id.clone(), offset);
+                (self.batch, self.awaited, self.is_halted) = (None, Some(offset), true);
+            }
+            if progress.next_offset > 0 {
+                tracing::info!(
+                    "The store has {id} before offset {}, so the sink skips those records.",
+                    progress.next_offset
+                );
+            }
+            self.to_report = progress.refused.iter().copied().collect();
+            self.progress = progress;
+        } else if !shared.plan.rotation.on_offset_commit {
+            shared.context.request_commit();
+        }
+        (self.needs_commit, self.queued_from) = (false, None);
+    }
+
+    pub fn begin_put(&mut self) {
+        self.is_halted = false;
+    }
+
+    pub fn put(&mut self, shared: &Shared, record: &SinkRecord, now_ms: i64) -> Result<()> {
+        if self.is_halted {
+            return Ok(());
+        }
+        let offset = record.origin.offset;
+        self.awaited = None;
+        if self.progress.covers(record) {
+            if self.to_report.remove(&offset) && shared.skips_bad_records {
+                drop(
+                    shared
+                        .context
+                        .report(record, Error::data("The sink has refused this record before a restart.")),
+                );
+            }
+            return Ok(());
+        }
+        if offset < self.progress.next_offset {
+            tracing::warn!(
+                "{} has new records at offsets that the sink has written.",
+                record.origin.partition
+            );
+            self.close_files()?;
+        }
+        match self.write(shared, record, now_ms) {
+            Ok(()) => self.progress.pass(record, now_ms),
+            Err(error) => self.refuse(shared, record, error, now_ms)?,
+        }
+        match &self.batch {
+            Some(batch) if batch.is_full(&shared.plan) => self.close_files(),
+            _ => Ok(()),
+        }
+    }
+
+    fn refuse(&mut self, shared: &Shared, record: &SinkRecord, error: Error, now_ms: i64) -> Result<()> {
+        self.batch.take_if(|batch| batch.is_empty());
+        if error.kind() != ErrorKind::Data {
+            return Err(error);
+        }
+        if shared.skips_bad_records {
+            // Without a dead letter topic or a log, `errors.tolerance=all` skips the record silently.
+            drop(shared.context.report(record, error));
+            self.progress.pass(record, now_ms);
+            self.progress.refuse_last();
+            return Ok(());
+        }
+        // The worker fails the task after this `put`. The marker must not pass the record until then.
+        (self.awaited, self.is_halted) = (Some(record.origin.offset), true);
+        shared.context.report(record, error)
+    }
+
+    fn write(&mut self, shared: &Shared, record: &SinkRecord, now_ms: i64) -> Result<()> {
+        let plan = &shared.plan;
+        let is_null = record.record.value.value.is_null();
+        let (names, outputs) = match &plan.nulls {
+            Nulls::Fail if is_null => {
+                return Err(Error::data(
+                    "Null valued records are not writeable with current behavior.on.null.values 'fail'.",
+                ));
+            }
+            Nulls::Report if is_null && shared.skips_bad_records => {
+                return Err(Error::data("Skipping null value record."));
+            }
+            Nulls::Ignore | Nulls::Report if is_null => return Ok(()),
+            Nulls::Apart(names) if is_null => (names, &plan.outputs[1..]),
+            _ => (&plan.names, &plan.outputs[..]),
+        };
+        let needs_time = names.has_time() || plan.rotation.span_ms.is_some();
+        let time_ms = match &self.batch {
+            _ if !needs_time => now_ms,
+            batch if is_null && plan.clock.reads_value() => batch.as_ref().map_or(now_ms, Batch::first_ms),
+            _ => plan.clock.time_of(&record.record, now_ms)?,
+        };
+        let mut place = std::mem::take(&mut self.place);
+        names.place(record, time_ms, &mut place)?;
+        let value = self.evolution.fit(plan.compatibility, &record.record.value)?;
+        let rows = outputs.iter().map(|output| output.view.of(record, &value)).collect::<Result<Vec<_>>>()?;
+        let entry =
+            Entry { place: &place, names, outputs, rows: &rows, offset: record.origin.offset, time_ms };
+        if self.batch.as_ref().is_some_and(|batch| batch.ends_before(plan, &entry)) {
+            self.close_files()?;
+        }
+        let batch = match &mut self.batch {
+            Some(batch) => batch,
+            none => none.insert(Batch::new(plan, &entry, now_ms)?),
+        };
+        batch.add(&entry, shared.target.store.segment_bytes_max())?;
+        self.place = place;
+        Ok(())
+    }
+
+    pub fn close_files_if_due(&mut self, now_ms: i64) -> Result<()> {
+        let is_due = self.batch.as_ref().is_some_and(|batch| batch.closes_at_ms <= now_ms);
+        if is_due { self.close_files() } else { Ok(()) }
+    }
+
+    /// After an error the task must stop: the files are gone, and `queued_from` holds the offset back.
+    pub fn close_files(&mut self) -> Result<()> {
+        let Some(batch) = self.batch.take() else { return Ok(()) };
+        self.queued_from = self.queued_from.into_iter().chain([batch.first_offset]).min();
+        let files = batch.finish().map_err(Error::failed)?;
+        lock(&self.ledger).enqueue(files, self.progress.clone());
+        self.needs_commit = true;
+        Ok(())
+    }
+
+    pub fn batch(&mut self) -> Option<&mut Batch> {
+        self.batch.as_mut()
+    }
+}

@@ -1,0 +1,111 @@
+//! Signs requests for the objects of one bucket, and repeats those that fail for a passing reason.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use connect_api::{Error, Result};
+use md5::{Digest, Md5};
+use rusty_s3::{Bucket, Method};
+
+use super::credentials::Login;
+use super::http::{Answer, Headers, Http};
+
+const SIGNATURE_SECONDS: u64 = 900;
+/// A request gets its time limit, and one more second for each of these.
+const BYTES_A_SECOND_MIN: usize = 256 << 10;
+const NAP: Duration = Duration::from_millis(50);
+
+pub struct Retries {
+    pub count: i64,
+    pub first_pause: Duration,
+    pub pause_max: Duration,
+}
+
+pub struct Client {
+    pub bucket: Bucket,
+    pub http: Http,
+    pub login: Login,
+    pub retries: Retries,
+    pub timeout: Duration,
+    pub is_interrupted: AtomicBool,
+}
+
+pub struct Call<'a> {
+    pub method: Method,
+    pub name: &'a str,
+    /// In the order of the names.
+    pub query: &'a [(&'a str, &'a str)],
+    pub headers: Headers,
+    pub body: &'a [u8],
+}
+
+impl<'a> Call<'a> {
+    pub fn new(method: Method, name: &'a str, headers: &Headers) -> Call<'a> {
+        Call { method, name, query: &[], headers: headers.clone(), body: &[] }
+    }
+}
+
+pub fn md5(bytes: &[u8]) -> String {
+    BASE64_STANDARD.encode(Md5::digest(bytes))
+}
+
+impl Client {
+    /// Returns the first answer that a repetition would not change.
+    pub fn send(&self, mut call: Call) -> Result<Answer> {
+        if call.method == Method::Put {
+            // The signature does not cover the body, but it covers this header.
+            call.headers.push(("content-md5", md5(call.body)));
+        }
+        call.headers.sort();
+        let (mut left, mut pause) = (self.retries.count, self.retries.first_pause);
+        loop {
+            match self.attempt(&call) {
+                Err(error) if error.is_retriable() && left > 0 => {
+                    self.sleep(pause.min(self.retries.pause_max))
+                }
+                outcome => return outcome,
+            }
+            (left, pause) = (left - 1, pause.saturating_mul(2));
+        }
+    }
+
+    pub fn error(&self, name: &str, answer: &Answer) -> Error {
+        answer.error(&format!("S3 refuses the request for {name} in the bucket {}", self.bucket.name()))
+    }
+
+    fn attempt(&self, call: &Call) -> Result<Answer> {
+        if self.is_interrupted.load(Ordering::Relaxed) {
+            return Err(Error::failed("The task has stopped."));
+        }
+        let keys = self.login.current()?;
+        let url = rusty_s3::signing::sign(
+            &jiff::Timestamp::now(),
+            call.method,
+            self.bucket.object_url(call.name),
+            keys.key(),
+            keys.secret(),
+            keys.token(),
+            self.bucket.region(),
+            SIGNATURE_SECONDS,
+            call.query.iter().copied(),
+            call.headers.iter().map(|(name, value)| (*name, value.as_str())),
+        );
+        let time = self.timeout + Duration::from_secs((call.body.len() / BYTES_A_SECOND_MIN) as u64);
+        let answer = self.http.send(call.method.to_str(), &url, &call.headers, call.body, time)?;
+        if answer.code() == "ExpiredToken" {
+            self.login.expire();
+        }
+        if answer.is_transient() { Err(self.error(call.name, &answer)) } else { Ok(answer) }
+    }
+
+    /// Waits between half of `pause` and all of it, so that throttled tasks do not return together.
+    fn sleep(&self, pause: Duration) {
+        let share = crate::format::random().map_or(255, |bytes| bytes[0]);
+        let mut left = pause / 2 + pause / 510 * u32::from(share);
+        while !left.is_zero() && !self.is_interrupted.load(Ordering::Relaxed) {
+            std::thread::sleep(left.min(NAP));
+            left = left.saturating_sub(NAP);
+        }
+    }
+}

@@ -1,0 +1,174 @@
+//! HTTP for S3 and for the sources of credentials. Redirects are not followed and no proxy is used, so a signature or a
+//! token reaches only the configured address. No message has a URL's query, which holds the signature.
+
+use std::time::Duration;
+
+use connect_api::{Error, Properties, Result};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use ureq::Agent;
+use ureq::http::{HeaderMap, Request};
+use url::Url;
+
+const ANSWER_BYTES_MAX: u64 = 32 << 20;
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+
+pub type Headers = Vec<(&'static str, String)>;
+
+pub struct Answer {
+    pub status: u16,
+    pub headers: HeaderMap,
+    pub body: String,
+}
+
+impl Answer {
+    pub fn header(&self, name: &str) -> Option<&str> {
+        self.headers.get(name)?.to_str().ok()
+    }
+
+    /// The text of the first XML element with this name.
+    pub fn element(&self, name: &str) -> Option<String> {
+        let text = self.body.split_once(&format!("<{name}>"))?.1.split_once(&format!("</{name}>"))?.0;
+        let entities = [
+            ("&lt;", "<"),
+            ("&gt;", ">"),
+            ("&quot;", "\""),
+            ("&#34;", "\""),
+            ("&apos;", "'"),
+            ("&amp;", "&"),
+        ];
+        Some(
+            entities.iter().fold(text.trim().to_owned(), |text, (entity, plain)| text.replace(entity, plain)),
+        )
+    }
+
+    /// The code of an error. S3 can send one with the status 200.
+    pub fn code(&self) -> String {
+        self.element("Code").filter(|_| self.body.contains("<Error")).unwrap_or_default()
+    }
+
+    pub fn is_success(&self) -> bool {
+        (200..300).contains(&self.status) && self.code().is_empty()
+    }
+
+    /// Whether the same request may succeed later.
+    pub fn is_transient(&self) -> bool {
+        const CODES: [&str; 10] = [
+            "SlowDown",
+            "InternalError",
+            "ServiceUnavailable",
+            "RequestTimeout",
+            "Throttling",
+            "OperationAborted",
+            "ConditionalRequestConflict",
+            "IDPCommunicationError",
+            "ExpiredToken",
+            "BadDigest",
+        ];
+        matches!(self.status, 408 | 429 | 500 | 502..) || CODES.contains(&&*self.code())
+    }
+
+    /// `what` is the start of the sentence.
+    pub fn error(&self, what: &str) -> Error {
+        let code = self.code();
+        let advice = match (&*code, self.status) {
+            ("NoSuchBucket", _) => " Create the bucket, or correct its name.",
+            ("InvalidAccessKeyId" | "SignatureDoesNotMatch", _) => " Check the access key and its secret.",
+            ("AuthorizationQueryParametersError", _) | (_, 300..400) => " Check the region and the URL.",
+            (_, 403) => " Check the permissions of the credentials, and the worker's clock.",
+            _ => "",
+        };
+        // The message for a wrong signature can repeat the request.
+        let said = self.element("Message").filter(|_| code != "SignatureDoesNotMatch").unwrap_or_default();
+        let said: String = format!("{code} {said}").chars().filter(|it| !it.is_control()).take(300).collect();
+        let said = format!("{} {said}", self.status);
+        let message = format!("{what}: {}.{advice}", said.trim_end_matches([' ', '.']));
+        if self.is_transient() { Error::retriable(message) } else { Error::failed(message) }
+    }
+}
+
+#[derive(Clone)]
+pub struct Http(Agent);
+
+impl Http {
+    /// `ssl` has the `ssl.*` settings, if any address may be `https`.
+    pub fn new(ssl: Option<&Properties>) -> Result<Http> {
+        let loaded = ssl.map(tls::ClientTls::load).transpose().map_err(Error::config)?;
+        loaded.iter().flat_map(|tls| &tls.warnings).for_each(|warning| tracing::warn!("{warning}"));
+        let config = Agent::config_builder()
+            .timeout_connect(Some(Duration::from_secs(10)))
+            .max_redirects(0)
+            .http_status_as_error(false)
+            .proxy(None)
+            .user_agent("barnabas");
+        Ok(Http(sasl::http_agent(config.build(), loaded.map(|tls| tls.config))))
+    }
+
+    pub fn send(
+        &self,
+        method: &str,
+        url: &Url,
+        headers: &Headers,
+        body: &[u8],
+        time: Duration,
+    ) -> Result<Answer> {
+        let request = Request::builder().method(method).uri(url.as_str());
+        let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, value));
+        let answer = match method {
+            "PUT" | "POST" => self.run(request.body(body), time),
+            _ => self.run(request.body(()), time),
+        };
+        answer.map_err(|error| explain(&url.origin().ascii_serialization(), error))
+    }
+
+    fn run(
+        &self,
+        request: Result<Request<impl ureq::AsSendBody>, ureq::http::Error>,
+        time: Duration,
+    ) -> Result<Answer, ureq::Error> {
+        let request = self.0.configure_request(request?).timeout_global(Some(time)).build();
+        let (head, body) = self.0.run(request)?.into_parts();
+        let body = body.into_with_config().limit(ANSWER_BYTES_MAX).read_to_vec()?;
+        Ok(Answer {
+            status: head.status.as_u16(),
+            headers: head.headers,
+            body: String::from_utf8_lossy(&body).into(),
+        })
+    }
+}
+
+fn explain(origin: &str, error: ureq::Error) -> Error {
+    match error {
+        ureq::Error::Http(_) | ureq::Error::BadUri(_) => {
+            Error::failed(format_args!("A setting has a character that a request to {origin} cannot have."))
+        }
+        ureq::Error::Timeout(_) => Error::retriable(format_args!("{origin} has not answered in time.")),
+        ureq::Error::Io(error) => match error.get_ref().and_then(|inner| inner.downcast_ref()) {
+            Some(failure) => Error::failed(format_args!(
+                "The TLS handshake with {origin} fails (s3.ssl.*): {}",
+                tls::explain(failure)
+            )),
+            None => Error::retriable(format_args!("{origin} cannot be reached: {error}")),
+        },
+        other => Error::retriable(format_args!("{origin} cannot be reached: {other}")),
+    }
+}
+
+/// `name` is the key or the variable that has the text.
+pub fn parse_url(name: &str, text: &str) -> Result<Url> {
+    // As in the AWS SDK, an address without a scheme is https.
+    let text = if text.contains("://") { text.to_owned() } else { format!("https://{text}") };
+    let url = Url::parse(&text).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
+    url.filter(|url| url.username().is_empty() && url.password().is_none()).ok_or_else(|| {
+        Error::config(format_args!(
+            "{name} must be a URL such as http://localhost:9000, without a user or a password"
+        ))
+    })
+}
+
+/// `a=1&b=2`
+pub fn form(pairs: &[(&str, &str)]) -> String {
+    let pair = |(name, value): &(&str, &str)| {
+        format!("{}={}", utf8_percent_encode(name, RESERVED), utf8_percent_encode(value, RESERVED))
+    };
+    pairs.iter().map(pair).collect::<Vec<_>>().join("&")
+}

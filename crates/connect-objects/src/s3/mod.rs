@@ -1,0 +1,209 @@
+//! S3 as the store. A staged file is a multipart upload that is not completed, and a marker is replaced by a conditional
+//! PUT. The sink never lists and never deletes, so it needs no permission for either.
+
+mod client;
+mod credentials;
+pub mod http;
+pub mod profile;
+mod settings;
+mod sts;
+
+use std::io::{self, Write};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use connect_api::{Error, Result};
+use rusty_s3::Method;
+
+pub use client::Retries;
+pub use credentials::Source;
+pub use settings::{Encryption, Settings, Tagging};
+pub use sts::Role;
+
+use crate::store::{Finished, Staged, Store, Stored};
+use client::{Call, Client};
+use http::{Answer, Headers};
+
+pub struct S3 {
+    client: Client,
+    /// For a new object: encryption and ACL.
+    new_headers: Headers,
+    /// For every request that reads or writes content: the customer's key.
+    key_headers: Headers,
+    tagging: Option<Tagging>,
+    part_bytes: usize,
+    lacks_conditions: AtomicBool,
+}
+
+impl S3 {
+    fn expect(&self, call: Call) -> Result<Answer> {
+        let name = call.name;
+        let answer = self.client.send(call)?;
+        if answer.is_success() { Ok(answer) } else { Err(self.client.error(name, &answer)) }
+    }
+
+    fn put_marker(
+        &self,
+        marker: &str,
+        condition: Option<(&'static str, String)>,
+        body: &[u8],
+    ) -> Result<Answer> {
+        let mut call = Call { body, ..Call::new(Method::Put, marker, &self.new_headers) };
+        call.headers.extend(condition);
+        self.client.send(call)
+    }
+
+    fn begin_upload(&self, file: &Finished) -> Result<String> {
+        let call = |tags: Option<String>| {
+            let mut call =
+                Call { query: &[("uploads", "")], ..Call::new(Method::Post, &file.name, &self.new_headers) };
+            call.headers.extend(tags.map(|tags| ("x-amz-tagging", tags)));
+            self.expect(call)
+        };
+        let answer = match (call(self.tagging.as_ref().map(|tagging| tagging.header(file))), &self.tagging) {
+            (Err(error), Some(Tagging { is_required: false, .. })) if !error.is_retriable() => {
+                call(None).inspect(|_| tracing::warn!("The sink writes a file without its tags. {error}"))?
+            }
+            (answer, _) => answer?,
+        };
+        answer.element("UploadId").filter(|id| !id.is_empty()).ok_or_else(|| incomplete(&file.name))
+    }
+
+    /// Whether the upload was completed earlier. The size tells it from an older object of the same name.
+    fn is_published(&self, file: &Staged) -> Result<bool> {
+        let answer = self.client.send(Call::new(Method::Head, &file.name, &self.key_headers))?;
+        match answer.status {
+            200 => Ok(answer.header("content-length") == Some(&file.bytes.to_string())),
+            // Without the permission to list, a missing object is 403.
+            403 | 404 => Ok(false),
+            _ => Err(self.client.error(&file.name, &answer)),
+        }
+    }
+}
+
+fn incomplete(name: &str) -> Error {
+    Error::retriable(format_args!("The answer for {name} is incomplete, or it is not from an S3 server."))
+}
+
+impl Store for S3 {
+    fn read(&self, marker: &str) -> Result<Option<Stored>> {
+        let get = || self.client.send(Call::new(Method::Get, marker, &self.key_headers));
+        let mut answer = get()?;
+        if answer.code() == "AccessDenied" {
+            // Without the permission to list, a missing object is denied too. An empty marker removes the doubt.
+            self.put_marker(marker, Some(("if-none-match", "*".to_owned())), &[])?;
+            answer = get()?;
+        }
+        if answer.code() == "NoSuchKey" {
+            return Ok(None);
+        }
+        if !answer.is_success() {
+            return Err(self.client.error(marker, &answer));
+        }
+        let etag = answer.header("etag").ok_or_else(|| incomplete(marker))?.to_owned();
+        Ok(Some(Stored { bytes: answer.body.into_bytes(), etag }))
+    }
+
+    fn replace(&self, marker: &str, expected: Option<&Stored>, bytes: &[u8]) -> Result<bool> {
+        let condition =
+            expected.map_or(("if-none-match", "*".to_owned()), |old| ("if-match", old.etag.clone()));
+        let has_conditions = !self.lacks_conditions.load(Ordering::Relaxed);
+        let answer = self.put_marker(marker, has_conditions.then_some(condition), bytes)?;
+        match answer.status {
+            501 if has_conditions => {
+                tracing::warn!(
+                    "The S3 server has no conditional writes. Two tasks that commit one partition at the same moment can double records."
+                );
+                self.lacks_conditions.store(true, Ordering::Relaxed);
+                self.replace(marker, expected, bytes)
+            }
+            _ if answer.status == 412 || answer.code() == "NoSuchKey" => Ok(false),
+            _ if answer.is_success() => Ok(true),
+            _ => Err(self.client.error(marker, &answer)),
+        }
+    }
+
+    fn stage(&self, _: &str, file: &Finished) -> Result<Staged> {
+        let staged = Staged { name: file.name.clone(), id: self.begin_upload(file)?, ..Staged::default() };
+        let mut upload = Upload { s3: self, staged, part: Vec::new(), failure: None };
+        let written = file.body.write_to(&mut upload).map_err(Error::from);
+        match upload.failure.take().map_or(written, Err).and_then(|()| upload.send_part()) {
+            Ok(()) => Ok(upload.staged),
+            Err(error) => {
+                self.discard(&upload.staged);
+                Err(error)
+            }
+        }
+    }
+
+    fn publish(&self, file: &Staged) -> Result<bool> {
+        let part = |(etag, number): (&String, u32)| {
+            let etag = etag.replace('&', "&amp;").replace('<', "&lt;");
+            format!("<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag></Part>")
+        };
+        let parts: String = file.parts.iter().zip(1..).map(part).collect();
+        let body = format!("<CompleteMultipartUpload>{parts}</CompleteMultipartUpload>");
+        let call = Call::new(Method::Post, &file.name, &self.key_headers);
+        let answer =
+            self.client.send(Call { query: &[("uploadId", &file.id)], body: body.as_bytes(), ..call })?;
+        match &*answer.code() {
+            "NoSuchUpload" => self.is_published(file),
+            "InvalidPart" => {
+                // The server has lost a part. The upload must not appear later, after its records are written again.
+                self.discard(file);
+                self.is_published(file)
+            }
+            _ if !answer.is_success() => Err(self.client.error(&file.name, &answer)),
+            // S3 sends the status first, and the result when it has one.
+            _ if !answer.body.contains("CompleteMultipartUploadResult") => Err(incomplete(&file.name)),
+            _ => Ok(true),
+        }
+    }
+
+    fn discard(&self, file: &Staged) {
+        let call = Call::new(Method::Delete, &file.name, &Headers::new());
+        drop(self.client.send(Call { query: &[("uploadId", &file.id)], ..call }));
+    }
+
+    fn interrupt(&self) {
+        self.client.is_interrupted.store(true, Ordering::Relaxed);
+    }
+}
+
+/// Cuts a stream into parts. The last part stays for `send_part`, so that it is empty only if the file is.
+struct Upload<'a> {
+    s3: &'a S3,
+    staged: Staged,
+    part: Vec<u8>,
+    failure: Option<Error>,
+}
+
+impl Upload<'_> {
+    fn send_part(&mut self) -> Result<()> {
+        let number = (self.staged.parts.len() + 1).to_string();
+        let query = [("partNumber", &*number), ("uploadId", &self.staged.id)];
+        let call = Call::new(Method::Put, &self.staged.name, &self.s3.key_headers);
+        let answer = self.s3.expect(Call { query: &query, body: &self.part, ..call })?;
+        self.staged
+            .parts
+            .push(answer.header("etag").ok_or_else(|| incomplete(&self.staged.name))?.to_owned());
+        self.staged.bytes += self.part.len() as u64;
+        self.part.clear();
+        Ok(())
+    }
+}
+
+impl Write for Upload<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.failure.is_none() && self.part.len() == self.s3.part_bytes && !bytes.is_empty() {
+            self.failure = self.send_part().err();
+        }
+        if self.failure.is_some() {
+            return Err(io::ErrorKind::Other.into());
+        }
+        self.part.write(&bytes[..bytes.len().min(self.s3.part_bytes - self.part.len())])
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
