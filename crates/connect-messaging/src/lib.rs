@@ -1,6 +1,32 @@
-//! The connectors of MQTT, RabbitMQ and Redis.
+//! The connectors of MQTT, RabbitMQ and Redis. Their manuals are `docs/CONNECT-MQTT.md`, `docs/CONNECT-RABBITMQ.md` and
+//! `docs/CONNECT-REDIS.md`.
+
+mod keys;
+mod mqtt;
+mod net;
+mod progress;
+mod rabbitmq;
+mod receipts;
+mod redis;
+mod wire;
 
 use connect_api::Plugins;
 
 /// Adds all connectors of this crate to a catalog.
-pub fn register(_plugins: &mut Plugins) {}
+pub fn register(plugins: &mut Plugins) {
+    plugins.add_source::<mqtt::MqttSource>();
+    plugins.add_sink::<mqtt::MqttSink>();
+    plugins.add_source::<rabbitmq::RabbitMqSource>();
+    plugins.add_sink::<rabbitmq::RabbitMqSink>();
+    plugins.add_source::<redis::StreamSource>();
+    plugins.add_sink::<redis::RedisSink>();
+    plugins.add_sink::<redis::CacheSink>();
+}
+
+#[cfg(test)]
+mod fuzz;
+#[cfg(test)]
+#[path = "../../../fuzz/fuzzing.rs"]
+mod fuzzing;
+#[cfg(test)]
+mod tests;
