@@ -1,4 +1,4 @@
-"""Debian's PostgreSQL, with logical replication."""
+"""PostgreSQL from Debian or conda-forge, with logical replication."""
 
 import pathlib
 from collections.abc import Mapping
@@ -8,6 +8,7 @@ import psycopg
 
 from harness import install
 from harness.process import Service, free_port
+from harness.worker import JSON
 
 
 class Postgres(Service):
@@ -15,8 +16,12 @@ class Postgres(Service):
 
     login, password = "postgres", "pg-secret"
 
-    def __init__(self, folder: pathlib.Path, settings: Mapping[str, object] | None = None) -> None:
-        self.programs = install.debian("postgresql", "usr/lib/postgresql/*/bin/postgres").parent
+    def __init__(self, folder: pathlib.Path, settings: Mapping[str, object] | None = None, version: str = "") -> None:
+        """A `version` comes from conda-forge."""
+        if version:
+            self.programs = install.conda("postgresql", version) / "bin"
+        else:
+            self.programs = install.debian("postgresql", "usr/lib/postgresql/*/bin/postgres").parent
         super().__init__(folder, user="postgres")
         self.port = free_port()
         self.settings = {
@@ -58,3 +63,22 @@ class Postgres(Service):
         with self.connect(database) as connection:
             cursor = connection.execute(text.encode(), parameters)
             return cursor.fetchall() if cursor.description else []
+
+    def changes(self, name: str) -> dict[str, object]:
+        """A source of all changes of the database `name`. Its topics, slot and publication have that name too."""
+        return {
+            "connector.class": "io.debezium.connector.postgresql.PostgresConnector",
+            "topic.prefix": name,
+            "database.hostname": "127.0.0.1",
+            "database.port": self.port,
+            "database.user": self.login,
+            "database.password": self.password,
+            "database.dbname": name,
+            "plugin.name": "pgoutput",
+            "slot.name": name,
+            "publication.name": name,
+            "key.converter": JSON,
+            "key.converter.schemas.enable": False,
+            "value.converter": JSON,
+            "value.converter.schemas.enable": False,
+        }

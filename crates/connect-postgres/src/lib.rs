@@ -1,6 +1,43 @@
-//! The source of PostgreSQL's changes.
+//! The source of PostgreSQL's changes, with Debezium's keys, records and offsets. `docs/CONNECT-POSTGRES.md` is the
+//! manual.
+//!
+//! `opening` decides where a task starts. `snapshot` reads the tables, `stream` follows the slot, and `decoder` turns
+//! its messages into records. All of them move one `position`, and the slot follows only what Kafka has stored of it.
+
+mod captured;
+mod catalog;
+mod checks;
+mod chunks;
+mod connector;
+mod database;
+mod decoder;
+mod feed;
+mod inserted;
+mod keys;
+mod messages;
+mod monitor;
+mod opening;
+mod pgoutput;
+mod position;
+mod publication;
+mod scan;
+mod setup;
+mod slot;
+mod snapshot;
+mod stream;
+mod task;
+mod types;
+
+#[cfg(test)]
+mod fuzz;
+#[cfg(test)]
+#[path = "../../../fuzz/fuzzing.rs"]
+mod fuzzing;
 
 use connect_api::Plugins;
+pub use connector::PostgresConnector;
 
 /// Adds all connectors of this crate to a catalog.
-pub fn register(_plugins: &mut Plugins) {}
+pub fn register(plugins: &mut Plugins) {
+    plugins.add_source::<PostgresConnector>();
+}

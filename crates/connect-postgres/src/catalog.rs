@@ -1,0 +1,188 @@
+//! Reads tables, columns and types from PostgreSQL's catalog. A connection for replication accepts these queries too.
+
+use std::collections::BTreeSet;
+
+use connect_api::Result;
+use connect_changes::TableId;
+use connect_databases::postgres::array::{self, Element};
+use connect_databases::postgres::{Connection, Row, quote_literal, quote_name};
+
+use crate::pgoutput::Relation;
+use crate::types::{TypeInfo, Types};
+
+/// PostGIS fills `spatial_ref_sys`, and Debezium leaves it out.
+const TABLES: &str = "SELECT c.oid, n.nspname, c.relname, c.relkind = 'p', c.relpersistence = 'p', i.inhparent, c.reltuples \
+    FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace \
+    LEFT JOIN pg_catalog.pg_inherits i ON i.inhrelid = c.oid AND c.relispartition \
+    WHERE c.relkind IN ('r', 'p') AND c.relpersistence <> 't' AND c.oid >= 16384 AND c.relname <> 'spatial_ref_sys'";
+
+#[derive(Clone, Debug)]
+pub struct Listed {
+    pub oid: u32,
+    pub id: TableId,
+    pub is_partitioned: bool,
+    /// The changes of an unlogged table are not in the log.
+    pub is_logged: bool,
+    /// The table of which this one is a partition.
+    pub parent: Option<u32>,
+    /// The planner's estimate.
+    pub rows: f64,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Attribute {
+    pub name: String,
+    pub type_oid: u32,
+    pub modifier: i32,
+    pub is_required: bool,
+    pub is_generated: bool,
+    pub default: Option<String>,
+    pub comment: Option<String>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Description {
+    pub oid: u32,
+    pub id: TableId,
+    pub attributes: Vec<Attribute>,
+    /// The columns of the primary key, or else of a unique index.
+    pub key: Vec<String>,
+    pub types: Types,
+}
+
+pub fn quote_table(id: &TableId) -> String {
+    format!("{}.{}", quote_name(&id.namespace), quote_name(&id.name))
+}
+
+pub fn text(row: &Row, column: usize) -> String {
+    row.text(column).unwrap_or_default().to_owned()
+}
+
+pub fn is_true(row: &Row, column: usize) -> bool {
+    row.text(column) == Some("t")
+}
+
+/// The users' tables, by name.
+pub async fn tables(connection: &mut Connection) -> Result<Vec<Listed>> {
+    list(connection, &format!("{TABLES} ORDER BY 2, 3")).await
+}
+
+pub async fn table(connection: &mut Connection, id: &TableId) -> Result<Option<Listed>> {
+    let (namespace, name) = (quote_literal(&id.namespace), quote_literal(&id.name));
+    Ok(list(connection, &format!("{TABLES} AND n.nspname = {namespace} AND c.relname = {name}")).await?.pop())
+}
+
+async fn list(connection: &mut Connection, sql: &str) -> Result<Vec<Listed>> {
+    let listed = |row: &Row| {
+        Ok(Listed {
+            oid: row.parse(0)?,
+            id: TableId { namespace: text(row, 1), name: text(row, 2) },
+            is_partitioned: is_true(row, 3),
+            is_logged: is_true(row, 4),
+            parent: row.parse(5).ok(),
+            rows: row.parse(6)?,
+        })
+    };
+    connection.query(sql).await?.iter().map(listed).collect()
+}
+
+/// The table as the connection sees it.
+pub async fn describe(connection: &mut Connection, table: &Listed) -> Result<Description> {
+    let (attributes, key) = (attributes(connection, table.oid).await?, key(connection, table.oid).await?);
+    let types = types(connection, &attributes).await?;
+    Ok(Description { oid: table.oid, id: table.id.clone(), attributes, key, types })
+}
+
+/// The table as the log describes it. The catalog adds what the log lacks, for the columns that are still the same.
+pub async fn describe_logged(connection: &mut Connection, relation: &Relation) -> Result<Description> {
+    let (current, mut key) =
+        (attributes(connection, relation.oid).await?, key(connection, relation.oid).await?);
+    let attributes = relation.columns.iter().map(|column| {
+        let same = current.iter().find(|now| now.name == column.name && now.type_oid == column.type_oid);
+        let mut attribute = same.cloned().unwrap_or_default();
+        attribute.is_required |= column.identifies && relation.identity != b'f';
+        Attribute {
+            name: column.name.clone(),
+            type_oid: column.type_oid,
+            modifier: column.modifier,
+            ..attribute
+        }
+    });
+    let attributes: Vec<Attribute> = attributes.collect();
+    if !key.iter().all(|name| attributes.iter().any(|attribute| attribute.name == *name)) {
+        key.clear();
+    }
+    let identity = relation.columns.iter().filter(|column| column.identifies).map(|column| &column.name);
+    let is_logged_key = relation.identity == b'd' || relation.identity == b'i' && key.is_empty();
+    let logged: BTreeSet<&String> = identity.clone().collect();
+    if is_logged_key && !logged.is_empty() && logged != key.iter().collect() {
+        key = identity.cloned().collect();
+    }
+    let types = types(connection, &attributes).await?;
+    Ok(Description { oid: relation.oid, id: relation.id.clone(), attributes, key, types })
+}
+
+async fn attributes(connection: &mut Connection, table: u32) -> Result<Vec<Attribute>> {
+    let is_generated = if connection.server_version() >= 120_000 { "a.attgenerated <> ''" } else { "false" };
+    let sql = format!(
+        "SELECT a.attname, a.atttypid, a.atttypmod, a.attnotnull OR t.typnotnull, {is_generated}, \
+         pg_catalog.pg_get_expr(d.adbin, d.adrelid), pg_catalog.col_description(a.attrelid, a.attnum) \
+         FROM pg_catalog.pg_attribute a JOIN pg_catalog.pg_type t ON t.oid = a.atttypid \
+         LEFT JOIN pg_catalog.pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum \
+         WHERE a.attrelid = '{table}' AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum"
+    );
+    let attribute = |row: &Row| {
+        Ok(Attribute {
+            name: text(row, 0),
+            type_oid: row.parse(1)?,
+            modifier: row.parse(2)?,
+            is_required: is_true(row, 3),
+            is_generated: is_true(row, 4),
+            default: row.parse(5).ok(),
+            comment: row.parse(6).ok(),
+        })
+    };
+    connection.query(&sql).await?.iter().map(attribute).collect()
+}
+
+async fn key(connection: &mut Connection, table: u32) -> Result<Vec<String>> {
+    let count = if connection.server_version() >= 110_000 { "indnkeyatts" } else { "indnatts" };
+    let sql = format!(
+        "SELECT a.attname FROM (SELECT indkey, {count} AS count FROM pg_catalog.pg_index \
+           WHERE indrelid = '{table}' AND indisunique AND indisvalid AND indpred IS NULL AND indexprs IS NULL \
+           ORDER BY indisprimary DESC, indisreplident DESC, indexrelid::regclass::text LIMIT 1) i, \
+         unnest(i.indkey) WITH ORDINALITY k (attnum, place), pg_catalog.pg_attribute a \
+         WHERE a.attrelid = '{table}' AND a.attnum = k.attnum AND k.place <= i.count ORDER BY k.place"
+    );
+    Ok(connection.query(&sql).await?.iter().map(|row| text(row, 0)).collect())
+}
+
+/// The columns' types, and all types under them.
+async fn types(connection: &mut Connection, attributes: &[Attribute]) -> Result<Types> {
+    let oids: Vec<String> = attributes.iter().map(|attribute| attribute.type_oid.to_string()).collect();
+    let sql = format!(
+        "WITH RECURSIVE used (id) AS (SELECT unnest('{{{}}}'::oid[]) UNION \
+           SELECT unnest(ARRAY[typbasetype, typelem]) FROM pg_catalog.pg_type JOIN used ON oid = id) \
+         SELECT t.oid, typname, nullif(typbasetype, 0), typtypmod, \
+           CASE WHEN typinput = 'pg_catalog.array_in'::regproc THEN typelem END, typdelim, CASE WHEN typtype = 'e' THEN \
+           ARRAY(SELECT enumlabel FROM pg_catalog.pg_enum WHERE enumtypid = t.oid ORDER BY enumsortorder) END, \
+           scale(0::money::numeric) \
+         FROM pg_catalog.pg_type t JOIN used ON t.oid = id",
+        oids.join(",")
+    );
+    let mut types = Types::default();
+    for row in connection.query(&sql).await? {
+        let label = |element| if let Element::Text(label) = element { Some(label) } else { None };
+        let labels = row.text(6).map(|labels| array::parse(labels, b',')).transpose()?;
+        let info = TypeInfo {
+            name: text(&row, 1),
+            base: row.parse(2).ok().zip(row.parse(3).ok()),
+            element: row.parse(4).ok(),
+            delimiter: text(&row, 5).bytes().next().unwrap_or(b','),
+            labels: labels.map(|labels| labels.into_iter().filter_map(label).collect()),
+        };
+        types.by_oid.insert(row.parse(0)?, info);
+        types.money_scale = row.parse::<u8>(7)?.into();
+    }
+    Ok(types)
+}

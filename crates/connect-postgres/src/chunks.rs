@@ -1,0 +1,122 @@
+//! The queries of incremental snapshots.
+
+use connect_api::{Error, Result};
+use connect_changes::{Chunk, ChunkQuery, Chunks, KeyText, TableDefinition, TableId};
+use connect_databases::postgres::{Lsn, quote_literal, quote_name};
+
+use crate::captured::Captured;
+use crate::catalog::{self, Listed, quote_table};
+use crate::database::Database;
+use crate::pgoutput::{Cell, Tuple};
+use crate::scan;
+
+pub struct ChunkReader<'a> {
+    database: &'a mut Database,
+    /// The last transaction that was emitted. A chunk that does not see it would bring older rows back.
+    last_xid: Option<u32>,
+    /// The table of the last `describe`.
+    table: Option<(Listed, Captured)>,
+    /// The end of the log after the chunk was read. With `read.only=true`, the chunk is written once the stream is there.
+    pub window_end: Option<Lsn>,
+}
+
+impl ChunkReader<'_> {
+    pub fn new(database: &mut Database, last_xid: Option<u32>) -> ChunkReader<'_> {
+        ChunkReader { database, last_xid, table: None, window_end: None }
+    }
+
+    fn table(&self) -> Result<&(Listed, Captured)> {
+        self.table.as_ref().ok_or_else(|| Error::data("The table is gone."))
+    }
+
+    /// The rows of the range, and the key of the last one.
+    async fn select(
+        &mut self,
+        query: &ChunkQuery<'_>,
+        direction: &str,
+        limit: usize,
+    ) -> Result<(Vec<Tuple>, Option<KeyText>)> {
+        let (listed, table) = self.table()?;
+        let names =
+            query.key.iter().filter_map(|index| query.table.columns.get(*index)).map(|column| &column.name);
+        let place =
+            |name: &String| table.description.attributes.iter().position(|attribute| attribute.name == *name);
+        let key: Vec<usize> = names.clone().filter_map(place).collect();
+        let names: Vec<String> = names.map(|name| quote_name(name)).collect();
+        // No comparison is true for a NULL, so such a row could never end a chunk.
+        let mut conditions = vec![format!("({}) IS NOT NULL", names.join(", "))];
+        conditions.extend(query.after.map(|after| scan::compare(&names, ">", after.iter())));
+        conditions.extend(query.until.map(|until| scan::compare(&names, "<=", until.iter())));
+        conditions.extend(query.condition.map(|condition| format!("({condition}\n)")));
+        let order: Vec<String> = names.iter().map(|name| format!("{name} {direction}")).collect();
+        let columns = scan::columns(table, &table.needed().chain(key.iter().copied()).collect::<Vec<_>>());
+        let (from, conditions, order) = (scan::from(listed), conditions.join(" AND "), order.join(", "));
+        let sql = format!("SELECT {columns} FROM {from} WHERE {conditions} ORDER BY {order} LIMIT {limit}");
+        let tuples = self.read_only(&sql).await?;
+        let text = |tuple: &Tuple, index: usize| Some(tuple.get(index)?.text()?.to_owned());
+        let last = tuples.last().and_then(|last| key.iter().map(|index| text(last, *index)).collect());
+        Ok((tuples, last))
+    }
+
+    /// A signal's condition is SQL from a table's row. It runs as one statement that cannot write.
+    async fn read_only(&mut self, sql: &str) -> Result<Vec<Tuple>> {
+        let connection = self.database.connection().await?;
+        connection.query("BEGIN READ ONLY").await?;
+        let rows = connection.query_with(sql, &[]).await;
+        connection.query("ROLLBACK").await?;
+        Ok(rows?
+            .iter()
+            .map(|row| row.values().map(|value| value.map_or(Cell::Null, Cell::Text)).collect())
+            .collect())
+    }
+}
+
+impl Chunks for ChunkReader<'_> {
+    async fn tables(&mut self) -> Result<Vec<TableId>> {
+        Ok(catalog::tables(self.database.connection().await?)
+            .await?
+            .into_iter()
+            .map(|table| table.id)
+            .collect())
+    }
+
+    async fn describe(&mut self, id: &TableId) -> Result<Option<TableDefinition>> {
+        let setup = self.database.setup.clone();
+        let connection = self.database.connection().await?;
+        let Some(listed) = catalog::table(connection, id).await? else { return Ok(None) };
+        let table = Captured::new(&setup, catalog::describe(connection, &listed).await?)?;
+        Ok(Some(self.table.insert((listed, table)).1.table.definition().clone()))
+    }
+
+    async fn greatest_key(&mut self, query: &ChunkQuery<'_>) -> Result<Option<KeyText>> {
+        Ok(self.select(query, "DESC", 1).await?.1)
+    }
+
+    async fn rows(&mut self, query: &ChunkQuery<'_>) -> Result<Chunk> {
+        if let Some(xid) = self.last_xid {
+            self.database.wait_for(xid).await?;
+        }
+        let (tuples, last_key) = self.select(query, "ASC", query.limit).await?;
+        let setup = self.database.setup.clone();
+        if setup.shared.read_only {
+            self.window_end = Some(self.database.log_end().await?);
+        }
+        let (_, table) = self.table()?;
+        Ok(Chunk {
+            rows: tuples.iter().map(|tuple| table.row(&setup, tuple)).collect::<Result<_>>()?,
+            last_key,
+        })
+    }
+
+    async fn insert_signal(&mut self, table: &TableId, row: [&str; 3]) -> Result<()> {
+        let values = row.map(quote_literal).join(", ");
+        self.database.query(&format!("INSERT INTO {} VALUES ({values})", quote_table(table))).await.map(drop)
+    }
+
+    async fn delete_signal(&mut self, table: &TableId, id: &str) -> Result<()> {
+        self.database
+            .query(&format!("DELETE FROM {} WHERE id = {}", quote_table(table), quote_literal(id)))
+            .await
+            .map(drop)
+    }
+}

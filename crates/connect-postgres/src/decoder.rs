@@ -1,0 +1,230 @@
+//! Turns the messages of `pgoutput` into records, and skips the events that the position has passed.
+
+use std::collections::HashMap;
+use std::rc::Rc;
+
+use connect_api::{Error, Result};
+use connect_changes::{Change, Place};
+use connect_databases::postgres::Lsn;
+
+use crate::captured::Captured;
+use crate::catalog;
+use crate::database::Database;
+use crate::feed::{Feed, Source, now_us};
+use crate::inserted::Inserted;
+use crate::messages::Messages;
+use crate::pgoutput::{Cell, LogicalMessage, Message, Relation, RowChange, Tuple};
+use crate::position::Event;
+use crate::setup::Setup;
+
+#[derive(Default)]
+struct Transaction {
+    /// Where its commit record starts.
+    commit: Lsn,
+    time_us: i64,
+    /// Its latest event.
+    event: Event,
+    origin: Option<(String, Lsn)>,
+    /// It was emitted before. A resumed snapshot reads it again for its inserts.
+    is_repeated: bool,
+    /// Its id in the transaction metadata, once the emitter knows of it.
+    id: Option<String>,
+}
+
+/// A captured table as the log has last described it.
+struct Known {
+    relation: Relation,
+    /// The table, and the transaction in which the catalog was asked for it.
+    described: Option<(Rc<Captured>, u32)>,
+}
+
+pub struct Decoder {
+    setup: Rc<Setup>,
+    /// `None` for a table that is not captured.
+    relations: HashMap<u32, Option<Known>>,
+    transaction: Option<Transaction>,
+    messages: Option<Messages>,
+    /// The last transaction that has changed a captured table.
+    pub last_xid: Option<u32>,
+    pub inserted: Inserted,
+}
+
+fn out_of_order() -> Error {
+    Error::failed("PostgreSQL has sent a change without its transaction or its table's description.")
+}
+
+impl Decoder {
+    pub fn new(setup: Rc<Setup>) -> Decoder {
+        let (relations, inserted) = (HashMap::new(), Inserted::default());
+        Decoder { setup, relations, transaction: None, messages: None, last_xid: None, inserted }
+    }
+
+    pub fn in_transaction(&self) -> bool {
+        self.transaction.is_some()
+    }
+
+    pub async fn on_message(
+        &mut self,
+        lsn: Lsn,
+        message: Message,
+        feed: &mut Feed,
+        database: &mut Database,
+    ) -> Result<()> {
+        match message {
+            Message::Begin { commit, time_us, xid } => {
+                let (event, is_repeated) = (Event { xid, ..Event::default() }, commit < feed.position.commit);
+                self.transaction =
+                    Some(Transaction { commit, time_us, event, is_repeated, ..Transaction::default() });
+            }
+            Message::Commit { end } => self.on_commit(end, feed)?,
+            Message::Origin { lsn, name } => self.transaction()?.origin = Some((name, lsn)),
+            Message::Relation(relation) => {
+                let (oid, is_captured) = (relation.oid, self.setup.shared.captures(&relation.id));
+                self.relations.insert(oid, is_captured.then_some(Known { relation, described: None }));
+            }
+            Message::Type => {}
+            Message::Row(change) => self.on_row(lsn, change, feed, database).await?,
+            Message::Truncate(tables) => {
+                for oid in tables {
+                    self.transaction()?.count(lsn);
+                    let Some(table) = self.table(oid, None, database).await? else { continue };
+                    if let Some(place) = self.transaction()?.place(feed) {
+                        feed.emitter.change(&table.table, Change::Truncate, place)?;
+                    }
+                }
+            }
+            Message::Logical(message) => self.on_logical(lsn, message, feed)?,
+        }
+        Ok(())
+    }
+
+    fn transaction(&mut self) -> Result<&mut Transaction> {
+        self.transaction.as_mut().ok_or_else(out_of_order)
+    }
+
+    fn on_commit(&mut self, end: Lsn, feed: &mut Feed) -> Result<()> {
+        let transaction = self.transaction.take().ok_or_else(out_of_order)?;
+        if !transaction.is_repeated {
+            (feed.position.commit, feed.position.partial, feed.position.time_us) =
+                (end, None, transaction.time_us);
+        }
+        if let Some(id) = &transaction.id {
+            self.last_xid = Some(transaction.event.xid);
+            let offset = feed.offset();
+            feed.emitter.commit(id, transaction.time_us, offset);
+        }
+        Ok(())
+    }
+
+    async fn on_row(
+        &mut self,
+        lsn: Lsn,
+        mut change: RowChange,
+        feed: &mut Feed,
+        database: &mut Database,
+    ) -> Result<()> {
+        self.transaction()?.count(lsn);
+        let Some(table) = self.table(change.relation, change.new.as_ref(), database).await? else {
+            return Ok(());
+        };
+        change.fill_unchanged();
+        let transaction = self.transaction.as_mut().ok_or_else(out_of_order)?;
+        let snapshot = feed.position.snapshot.as_ref();
+        if snapshot.is_some_and(|progress| {
+            transaction.commit >= progress.since && !progress.finished.contains(&change.relation)
+        }) {
+            self.inserted.note(&table, &change);
+        }
+        let Some(place) = transaction.place(feed) else { return Ok(()) };
+        match convert(&self.setup, &table, change) {
+            Ok(change) => feed.emitter.change(&table.table, change, place),
+            Err(error) => self.setup.shared.on_bad_event(error.context(format_args!("The change at {lsn}"))),
+        }
+    }
+
+    fn on_logical(&mut self, lsn: Lsn, message: LogicalMessage, feed: &mut Feed) -> Result<()> {
+        let is_wanted = Messages::is_wanted(&self.setup, &message.prefix)?;
+        let place = if message.is_transactional {
+            let transaction = self.transaction()?;
+            transaction.count(lsn);
+            if is_wanted { transaction.place(feed) } else { None }
+        } else if lsn > feed.position.commit {
+            feed.position.commit = lsn;
+            is_wanted.then(|| feed.place(&Source { lsn, time_us: now_us(), ..Source::default() }))
+        } else {
+            None
+        };
+        if let Some(place) = place {
+            let messages = self.messages.get_or_insert_with(|| Messages::new(&self.setup, &feed.emitter));
+            messages.emit(&self.setup, message, place, &mut feed.emitter);
+        }
+        Ok(())
+    }
+
+    /// The table in a form that fits its `new` row, or `None` if it is not captured.
+    async fn table(
+        &mut self,
+        oid: u32,
+        new: Option<&Tuple>,
+        database: &mut Database,
+    ) -> Result<Option<Rc<Captured>>> {
+        let (xid, new) = (self.transaction()?.event.xid, new.map_or(&[][..], Vec::as_slice));
+        let Some(known) = self.relations.get_mut(&oid).ok_or_else(out_of_order)? else { return Ok(None) };
+        let (mut table, asked) = match known.described.take() {
+            Some((table, asked)) if asked == xid || !table.lacks_label(new) => (table, asked),
+            _ => {
+                database.wait_for(xid).await?;
+                let description =
+                    catalog::describe_logged(database.connection().await?, &known.relation).await?;
+                (Rc::new(Captured::new(&self.setup, description)?), xid)
+            }
+        };
+        if let Some(description) = table.relaxed_for(new) {
+            table = Rc::new(Captured::new(&self.setup, description)?);
+        }
+        known.described = Some((table.clone(), asked));
+        Ok(Some(table))
+    }
+}
+
+impl Transaction {
+    /// Every event counts, also one that makes no record, so that the numbers do not depend on the filters.
+    fn count(&mut self, lsn: Lsn) {
+        let number = if lsn == self.event.lsn { self.event.number + 1 } else { 1 };
+        self.event = Event { lsn, number, ..self.event };
+    }
+
+    /// Moves the position past the latest event, and returns its place. `None` if it was emitted before.
+    fn place(&mut self, feed: &mut Feed) -> Option<Place> {
+        if self.is_repeated {
+            return None;
+        }
+        let Event { xid, lsn, .. } = self.event;
+        if self.id.is_none() {
+            feed.emitter.begin(self.id.insert(format!("{xid}:{}", self.commit.0)), self.time_us);
+        }
+        if feed.position.has_passed(self.event) {
+            return None;
+        }
+        (feed.position.partial, feed.position.time_us) = (Some(self.event), self.time_us);
+        Some(feed.place(&Source { lsn, time_us: self.time_us, xid: Some(xid), origin: self.origin.as_ref() }))
+    }
+}
+
+fn convert(setup: &Setup, table: &Captured, change: RowChange) -> Result<Change> {
+    let row = |tuple: &Tuple| table.row(setup, tuple);
+    Ok(match (change.old, change.new) {
+        (_, Some(new)) if change.is_insert => Change::Create(row(&new)?),
+        (None, Some(new)) => Change::Update { before: None, after: row(&new)? },
+        (Some(mut old), Some(new)) => {
+            // Under the identity of another index, the old row lacks the key. That is no change of the key.
+            for index in &table.key {
+                if let (Some(old @ Cell::Null), Some(new)) = (old.get_mut(*index), new.get(*index)) {
+                    old.clone_from(new);
+                }
+            }
+            Change::Update { before: Some(row(&old)?), after: row(&new)? }
+        }
+        (old, None) => Change::Delete(row(&old.unwrap_or_default())?),
+    })
+}

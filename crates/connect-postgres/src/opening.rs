@@ -1,0 +1,196 @@
+//! Decides where a task starts, from its offset, its slot and `snapshot.mode`, and opens the connections for that.
+
+use connect_api::{Error, Result, SourceContext};
+use connect_changes::{Plan, Stored};
+use connect_databases::postgres::Lsn;
+use tokio::time::Instant;
+use tracing::warn;
+
+use crate::database::Database;
+use crate::feed::{Feed, now_us};
+use crate::position::{Position, Progress};
+use crate::setup::Setup;
+use crate::slot::{self, Slot, View};
+use crate::snapshot::Snapshot;
+use crate::stream::Stream;
+use crate::{checks, publication};
+
+/// With both, the stream catches up to the snapshot's view before the snapshot reads rows.
+#[derive(Default)]
+pub struct Session {
+    pub stream: Option<Stream>,
+    pub snapshot: Option<Snapshot>,
+}
+
+impl Session {
+    pub async fn close_stream(&mut self) {
+        if let Some(stream) = self.stream.take() {
+            stream.close().await;
+        }
+    }
+
+    pub async fn close(mut self) {
+        self.close_stream().await;
+        if let Some(snapshot) = self.snapshot {
+            snapshot.close().await;
+        }
+    }
+}
+
+/// What a task decides once.
+pub struct Start {
+    pub feed: Feed,
+    /// Whether the task follows the log.
+    pub streams: bool,
+    /// The slot may advance to here, because Kafka has stored it.
+    pub stored: Lsn,
+    /// The view for the snapshot, if the start has made one.
+    pub view: Option<View>,
+}
+
+/// Remembers since when the slot has been in use.
+#[derive(Default)]
+pub struct Opener {
+    waits_since: Option<Instant>,
+}
+
+impl Opener {
+    pub async fn start(&mut self, database: &mut Database, context: &SourceContext) -> Result<Start> {
+        let setup = database.setup.clone();
+        let streams = setup.shared.snapshot.plan(Stored::Nothing)?.stream;
+        // The slot is read first. A predecessor that still runs stores its offset before it advances the slot.
+        let slot = if streams { self.free_slot(database).await? } else { None };
+        let offset = context.offsets.get(&setup.shared.partition()).await?;
+        let mut position = offset.as_ref().map(Position::read).transpose()?;
+        let plan = plan(&setup, &mut position, slot.as_ref())?;
+        let stored = position.as_ref().map_or(Lsn(0), Position::needed);
+        let (mut position, mut view) = match streams {
+            true => prepare_slot(database, slot, position, plan).await?,
+            false => (position.unwrap_or_default(), None),
+        };
+        if !plan.read_rows {
+            (position.snapshot, view) = (None, None);
+        } else if position.snapshot.is_none() {
+            let first = match view.take() {
+                Some(view) => view,
+                None => new_view(&setup, streams).await?,
+            };
+            (position.snapshot, view) = (Some(Progress::new(first.lsn)), Some(first));
+        }
+        if position.time_us == 0 {
+            position.time_us = now_us();
+        }
+        Ok(Start {
+            feed: Feed::new(&setup, position, offset.as_ref(), &context.metrics),
+            streams,
+            stored,
+            view,
+        })
+    }
+
+    /// Opens the connections from which the position goes on.
+    pub async fn open(&mut self, database: &mut Database, start: &mut Start) -> Result<Session> {
+        let (setup, position) = (database.setup.clone(), &mut start.feed.position);
+        let (mut session, mut confirmed) = (Session::default(), Lsn(0));
+        let view = start.view.take();
+        if start.streams {
+            let slot = self.free_slot(database).await?;
+            if let Some(gap) = slot::gap(&setup, slot.as_ref(), position.commit) {
+                return Err(Error::failed(gap));
+            }
+            confirmed = slot.map_or(confirmed, |slot| slot.confirmed);
+            position.commit = position.commit.max(confirmed);
+        }
+        let mut until = None;
+        if let Some(progress) = &position.snapshot {
+            let view = match view {
+                Some(view) => view,
+                None => new_view(&setup, start.streams).await?,
+            };
+            until = Some(view.lsn);
+            session.snapshot = Some(Snapshot::open(database, view, progress).await?);
+        }
+        if start.streams && until.is_none_or(|until| position.needed() < until) {
+            session.stream = Some(Stream::open(setup, position.needed(), confirmed, until).await?);
+        } else {
+            position.commit = position.commit.max(until.unwrap_or_default());
+        }
+        Ok(session)
+    }
+
+    async fn free_slot(&mut self, database: &mut Database) -> Result<Option<Slot>> {
+        checks::wal_level(database).await?;
+        let slot = slot::read_when_free(database).await?;
+        let Some(process) = slot.as_ref().and_then(|slot| slot.user) else {
+            self.waits_since = None;
+            return Ok(slot);
+        };
+        let setup = &database.setup;
+        let patience = setup
+            .millis("slot.retry.delay.ms")
+            .saturating_mul(setup.config.integer("slot.max.retries") as u32);
+        let message = format!(
+            "The replication slot {} is in use by PostgreSQL's process {process}. Each connector needs its own slot.name.",
+            setup.slot
+        );
+        let has_time = self.waits_since.get_or_insert_with(Instant::now).elapsed() < patience;
+        Err(if has_time { Error::retriable(message) } else { Error::failed(message) })
+    }
+}
+
+async fn new_view(setup: &Setup, streams: bool) -> Result<View> {
+    if streams { View::of_now(setup).await } else { View::without_slot(setup).await }
+}
+
+/// Applies `snapshot.mode`. Removes a position from which the slot cannot go on.
+fn plan(setup: &Setup, position: &mut Option<Position>, slot: Option<&Slot>) -> Result<Plan> {
+    let rules = &setup.shared.snapshot;
+    let Some(known) = position else { return rules.plan(Stored::Nothing) };
+    let plan =
+        rules.plan(if known.snapshot.is_some() { Stored::SnapshotUnfinished } else { Stored::Streaming })?;
+    let Some(gap) = slot::gap(setup, slot, known.commit).filter(|_| plan.stream) else {
+        if let Some(slot) = slot.filter(|slot| known.commit != Lsn(0) && slot.confirmed > known.commit) {
+            warn!(
+                "The slot is at {}, ahead of the offset {}. The task goes on from the slot.",
+                slot.confirmed, known.commit
+            );
+        }
+        return Ok(plan);
+    };
+    *position = None;
+    if slot.is_none() && setup.config.boolean("slot.drop.on.stop") {
+        warn!("The slot was dropped when the task stopped. The changes since then are missing.");
+        return Ok(plan);
+    }
+    let plan = rules.plan(Stored::Lost).map_err(|_| Error::failed(gap))?;
+    warn!(
+        "The slot {} no longer has the changes after the offset. The task takes a new snapshot.",
+        setup.slot
+    );
+    Ok(plan)
+}
+
+/// Sets up the publication and the slot. Without a position, the task starts at the slot: an earlier task may have
+/// written rows without storing an offset, and their changes must not be skipped.
+async fn prepare_slot(
+    database: &mut Database,
+    slot: Option<Slot>,
+    position: Option<Position>,
+    plan: Plan,
+) -> Result<(Position, Option<View>)> {
+    let is_new_publication = publication::prepare(database).await?;
+    let at = |commit| Position { commit, snapshot: Some(Progress::new(commit)), ..Position::default() };
+    let view = match (position, slot) {
+        (Some(position), _) => return Ok((position, None)),
+        (None, Some(slot)) if slot.invalidation.is_some() => {
+            slot::remove(database).await?;
+            View::of_new_slot(&database.setup).await?
+        }
+        (None, None) => View::of_new_slot(&database.setup).await?,
+        (None, Some(slot)) if !is_new_publication => return Ok((at(slot.confirmed), None)),
+        // The slot cannot send the changes from before its publication.
+        (None, Some(_)) if plan.read_rows => View::of_now(&database.setup).await?,
+        (None, Some(_)) => return Ok((at(database.log_end().await?), None)),
+    };
+    Ok((at(view.lsn), Some(view)))
+}

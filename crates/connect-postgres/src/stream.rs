@@ -1,0 +1,164 @@
+//! The connection that follows the slot. It reports to the server, and hands the log's messages to the decoder.
+
+use std::future::poll_fn;
+use std::pin::pin;
+use std::rc::Rc;
+use std::task::Poll;
+
+use connect_api::{Error, Result};
+use connect_databases::postgres::{self, Connection, Lsn, Replicated, quote_name};
+use tokio::time::{Instant, timeout_at};
+
+use crate::database::{Database, connect};
+use crate::decoder::Decoder;
+use crate::feed::Feed;
+use crate::pgoutput::Message;
+use crate::setup::Setup;
+
+pub struct Stream {
+    setup: Rc<Setup>,
+    connection: Connection,
+    pub decoder: Decoder,
+    /// The place of the view that the stream catches up to.
+    until: Option<Lsn>,
+    /// The server has sent all transactions before this place.
+    received: Lsn,
+    /// The slot's position.
+    confirmed: Lsn,
+    next_report: Instant,
+}
+
+impl Stream {
+    pub async fn open(setup: Rc<Setup>, from: Lsn, confirmed: Lsn, until: Option<Lsn>) -> Result<Stream> {
+        let mut connection = connect(&setup, true).await?;
+        // The commands of replication know no `E'...'`, and take a backslash as it is.
+        let publication = quote_name(&setup.publication).replace('\'', "''");
+        let mut options = format!("proto_version '1', publication_names '{publication}'");
+        if connection.server_version() >= 140_000 {
+            options += ", messages 'true'";
+        }
+        options.extend(setup.origin.map(|origin| format!(", origin '{origin}'")));
+        let command =
+            format!("START_REPLICATION SLOT {} LOGICAL {from} ({options})", quote_name(&setup.slot));
+        connection.start_replication(&command).await.map_err(|error| explain(&setup, error))?;
+        tracing::info!("The task follows the slot {} from {from}.", setup.slot);
+        let decoder = Decoder::new(setup.clone());
+        Ok(Stream {
+            setup,
+            connection,
+            decoder,
+            until,
+            received: Lsn(0),
+            confirmed,
+            next_report: Instant::now(),
+        })
+    }
+
+    /// Emits the changes that have arrived. It waits until `deadline` only while there is no record. Returns true when
+    /// the stream has caught up to the view.
+    pub async fn read(
+        &mut self,
+        feed: &mut Feed,
+        database: &mut Database,
+        deadline: Instant,
+    ) -> Result<bool> {
+        if Instant::now() >= self.next_report {
+            self.report().await?;
+        }
+        let deadline = deadline.min(self.next_report);
+        while !feed.is_full() && Instant::now() < deadline {
+            let has_work = !feed.emitter.is_empty() || self.until.is_none() && feed.emitter.wants_chunk();
+            let Some(next) = self.next((!has_work).then_some(deadline)).await? else { break };
+            match next {
+                Replicated::Keepalive { lsn, wants_reply } => {
+                    self.on_keepalive(lsn, wants_reply, feed).await?
+                }
+                Replicated::Data { lsn, data } => {
+                    feed.bytes += data.len();
+                    self.on_message(lsn, Message::read(data)?, feed, database).await?;
+                }
+            }
+            if !self.decoder.in_transaction() {
+                feed.close_window();
+            }
+            if let Some(until) = self.until.filter(|until| self.received >= *until) {
+                feed.position.commit = until;
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Lets the slot advance to a place that Kafka has stored.
+    pub async fn confirm(&mut self, stored: Lsn) -> Result<()> {
+        if stored <= self.confirmed || !self.setup.confirms() {
+            return Ok(());
+        }
+        self.confirmed = stored;
+        Ok(self.connection.send_status(self.received, stored, false).await?)
+    }
+
+    /// Shows the server that the task is alive, and asks it how far it has read the log.
+    pub async fn report(&mut self) -> Result<()> {
+        self.next_report = Instant::now() + self.setup.millis("status.update.interval.ms");
+        let flushed = if self.setup.confirms() { self.confirmed } else { Lsn(0) };
+        Ok(self.connection.send_status(self.received, flushed, true).await?)
+    }
+
+    pub async fn close(self) {
+        self.connection.close().await;
+    }
+
+    /// Without a deadline, only a message that has already arrived.
+    async fn next(&mut self, deadline: Option<Instant>) -> Result<Option<Replicated>> {
+        let mut next = pin!(self.connection.replicated());
+        let next = match (poll_fn(|context| Poll::Ready(next.as_mut().poll(context))).await, deadline) {
+            (Poll::Ready(next), _) => Some(next),
+            (Poll::Pending, Some(deadline)) => timeout_at(deadline, next).await.ok(),
+            (Poll::Pending, None) => None,
+        };
+        next.transpose().map_err(|error| explain(&self.setup, error))
+    }
+
+    async fn on_keepalive(&mut self, lsn: Lsn, wants_reply: bool, feed: &mut Feed) -> Result<()> {
+        if !self.decoder.in_transaction() {
+            self.received = self.received.max(lsn);
+            feed.position.commit = feed.position.commit.max(lsn);
+        }
+        if wants_reply {
+            // A server that shuts down waits until `flushed` has reached the log's end, unless the answer has none.
+            self.connection.send_status(self.received, Lsn(0), false).await?;
+        }
+        Ok(())
+    }
+
+    async fn on_message(
+        &mut self,
+        lsn: Lsn,
+        message: Message,
+        feed: &mut Feed,
+        database: &mut Database,
+    ) -> Result<()> {
+        // What ends after the view is left for the stream that follows the snapshot.
+        let (reached, is_after_view) = match &message {
+            Message::Begin { commit, .. } => (*commit, self.until.is_some_and(|until| *commit >= until)),
+            Message::Commit { end } => (*end, false),
+            Message::Logical(logical) if !logical.is_transactional => {
+                (lsn, self.until.is_some_and(|until| lsn > until))
+            }
+            _ => (self.received, false),
+        };
+        self.received = self.received.max(reached);
+        if is_after_view { Ok(()) } else { self.decoder.on_message(lsn, message, feed, database).await }
+    }
+}
+
+fn explain(setup: &Setup, error: postgres::Error) -> Error {
+    match error.code() {
+        Some("42704") => Error::failed(format_args!(
+            "{error}. A publication must exist before the changes that its slot sends. Drop the slot {}, set snapshot.mode=when_needed and restart the task.",
+            setup.slot
+        )),
+        _ => error.into(),
+    }
+}
