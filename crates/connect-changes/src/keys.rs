@@ -161,10 +161,6 @@ fn snapshots(keys: ConfigDef) -> ConfigDef {
             "snapshot.mode.configuration.based.snapshot.on.data.error",
             "a lost position leads to a snapshot.",
         ))
-        .key(based(
-            "snapshot.mode.configuration.based.snapshot.on.schema.error",
-            "a lost schema history is rebuilt.",
-        ))
         .key(
             patterns("snapshot.include.collection.list")
                 .doc("Patterns of the captured tables whose rows a snapshot reads. The default is all."),
@@ -176,12 +172,6 @@ fn snapshots(keys: ConfigDef) -> ConfigDef {
                 .doc("The tables that a snapshot reads with a statement of yours."),
         )
         .pattern("snapshot.select.statement.overrides.*", "The SELECT for the table at the end of the key.")
-        .key(
-            Key::int("snapshot.fetch.size")
-                .optional()
-                .low()
-                .doc("The rows that a snapshot fetches at a time."),
-        )
         .key(wait("snapshot.delay.ms").doc("The wait before a snapshot."))
         .key(wait("streaming.delay.ms").doc("The wait after a snapshot."))
 }
@@ -230,7 +220,8 @@ fn without_effect(keys: ConfigDef) -> ConfigDef {
         &["errors.max.retries", "retriable.restart.connector.wait.ms"],
         "The worker restarts a failed task.",
     )
-    .without_effect(&threads, "One connection reads the tables in turn.")
+    .without_effect(&["snapshot.fetch.size"], "A snapshot streams its rows, so it needs no limit.")
+.without_effect(&threads, "One connection reads the tables in turn. Only the source for PostgreSQL can order them by their rows.")
     .without_effect(&["incremental.snapshot.allow.schema.changes"], "Schema changes are always allowed.")
     .without_effect(
         &["event.converting.failure.handling.mode"],
@@ -257,6 +248,11 @@ fn refusals(keys: ConfigDef) -> ConfigDef {
     )
     .refuse_unless("post.processors", &[""], NO_JAVA)
     .refuse("snapshot.*.custom.name", NO_JAVA)
+    .refuse_unless(
+        "snapshot.mode.configuration.based.snapshot.on.schema.error",
+        &["false"],
+        "Use `snapshot.mode=recovery` to rebuild a lost schema history.",
+    )
     .refuse_unless("snapshot.query.mode", &["select_all"], "Use `snapshot.select.statement.overrides`.")
     .refuse_unless("sourceinfo.struct.maker", SOURCE_MAKERS, NO_JAVA)
     .refuse_unless("transaction.metadata.factory", FACTORY, NO_JAVA)

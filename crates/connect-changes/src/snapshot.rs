@@ -7,9 +7,8 @@ use connect_api::{Config, Error, Result};
 
 use crate::TableId;
 use crate::filter::Patterns;
-use crate::settings::{choice, count, millis};
+use crate::settings::{choice, millis};
 
-const FETCH_SIZE: usize = 10_240;
 const OVERRIDES: &str = "snapshot.select.statement.overrides";
 
 /// The field `source.snapshot` of a record.
@@ -81,8 +80,6 @@ pub enum SnapshotMode {
         plan: Plan,
         /// Whether a lost position leads to a snapshot.
         on_data_error: bool,
-        /// Whether a lost schema history is rebuilt.
-        on_schema_error: bool,
     },
 }
 
@@ -114,8 +111,6 @@ pub struct Plan {
 pub struct SnapshotSettings {
     /// When a snapshot is taken.
     pub mode: SnapshotMode,
-    /// The rows to fetch at a time.
-    pub fetch_size: usize,
     /// The wait before a snapshot.
     pub delay: Duration,
     /// The wait after a snapshot.
@@ -138,9 +133,6 @@ impl SnapshotSettings {
         }
         Ok(SnapshotSettings {
             mode: mode(config),
-            fetch_size: Some(count(config, "snapshot.fetch.size"))
-                .filter(|rows| *rows > 0)
-                .unwrap_or(FETCH_SIZE),
             delay: millis(config, "snapshot.delay.ms"),
             streaming_delay: millis(config, "streaming.delay.ms"),
             tables: Patterns::parse(config.string("snapshot.include.collection.list"))?,
@@ -196,7 +188,6 @@ fn mode(config: &Config) -> SnapshotMode {
                 stream: switch("start.stream"),
             },
             on_data_error: switch("snapshot.on.data.error"),
-            on_schema_error: switch("snapshot.on.schema.error"),
         },
         _ => SnapshotMode::Initial,
     }

@@ -61,8 +61,23 @@ impl TableDefinition {
 /// A struct that is made of some columns.
 struct Projection {
     schema: Schema,
-    /// For each field: the index of its column, and the edits of its values.
-    columns: Vec<(usize, Vec<Edit>)>,
+    origins: Vec<Origin>,
+}
+
+/// Where a field gets its values.
+struct Origin {
+    column: usize,
+    /// Stands in for null.
+    missing: Value,
+    edits: Vec<Edit>,
+}
+
+impl Origin {
+    fn fit(&self, value: Option<Value>, schema: &Schema) -> Value {
+        value
+            .filter(|value| !value.is_null())
+            .map_or_else(|| self.missing.clone(), |value| relabel(value, schema))
+    }
 }
 
 /// A table with its topic and schemas. A change of the definition needs a new one.
@@ -136,28 +151,30 @@ impl Table {
 
     /// The indexes of the columns in the records' key.
     pub(crate) fn key_columns(&self) -> Vec<usize> {
-        self.key.iter().flat_map(|key| &key.columns).map(|(index, _)| *index).collect()
+        self.key.iter().flat_map(|key| &key.origins).map(|origin| origin.column).collect()
     }
 
     /// Keys are not masked, as in Debezium: different rows must keep different keys.
     pub(crate) fn key(&self, row: &Row) -> Data {
         let Some(key) = &self.key else { return Data::NULL };
-        let fields = key.columns.iter().zip(key.schema.fields());
-        let values = fields.map(|((index, _), field)| fit(row.get(*index).cloned(), &field.schema));
+        let fields = key.origins.iter().zip(key.schema.fields());
+        let values = fields.map(|(origin, field)| origin.fit(row.get(origin.column).cloned(), &field.schema));
         Struct::from_values(key.schema.clone(), values.collect()).into()
     }
 
     pub(crate) fn value(&self, mut row: Row, modes: &Modes) -> Value {
-        let fields = self.value.columns.iter().zip(self.value.schema.fields());
-        let values = fields.map(|((index, edits), field)| {
-            let value =
-                fit(row.get_mut(*index).map(|value| std::mem::replace(value, Value::Null)), &field.schema);
-            match edits.first() {
+        let fields = self.value.origins.iter().zip(self.value.schema.fields());
+        let values = fields.map(|(origin, field)| {
+            let value = origin.fit(
+                row.get_mut(origin.column).map(|value| std::mem::replace(value, Value::Null)),
+                &field.schema,
+            );
+            match origin.edits.first() {
                 // A hash or a part of the placeholder would look like a new value.
                 Some(Edit::Hash(_) | Edit::Truncate(_)) if modes.is_unavailable(&field.schema, &value) => {
                     value
                 }
-                _ => edits.iter().fold(value, |value, edit| edit.apply(value)),
+                _ => origin.edits.iter().fold(value, |value, edit| edit.apply(value)),
             }
         });
         Struct::from_values(self.value.schema.clone(), values.collect()).into()
@@ -172,7 +189,7 @@ impl Projection {
         settings: &Settings,
         is_edited: bool,
     ) -> Result<Projection> {
-        let mut columns = Vec::new();
+        let mut origins = Vec::new();
         for (index, column) in indexes.iter().filter_map(|index| Some((*index, table.columns.get(*index)?))) {
             let (mut field, edits) = match is_edited {
                 true => settings.columns.apply(&table.id, column),
@@ -181,34 +198,43 @@ impl Projection {
             if let Some(comment) = &column.comment {
                 field = field.doc(comment);
             }
-            let name = settings.field_names.field(&column.name);
+            let (name, field) = (settings.field_names.field(&column.name), field.build());
+            origins.push(Origin { column: index, missing: missing(column, &field), edits });
             schema = schema.try_field(&name, field).map_err(|_| {
                 Error::config(format_args!(
                     "Two columns of {} get the field name {name}. Set field.name.adjustment.mode=avro_unicode, or exclude one.",
                     table.id
                 ))
             })?;
-            columns.push((index, edits));
         }
-        Ok(Projection { schema: schema.build(), columns })
+        Ok(Projection { schema: schema.build(), origins })
     }
 }
 
-/// The value as its field needs it. The log may lack the value of a required column, as in the old row of a delete.
-fn fit(value: Option<Value>, schema: &Schema) -> Value {
-    match value.unwrap_or(Value::Null) {
-        Value::Null if !schema.is_optional() => {
-            schema.default_value().cloned().unwrap_or_else(|| zero(schema))
-        }
-        // Converters compare a struct's schema with that of its field, which may be optional or have parameters.
-        Value::Struct(value) if value.schema() != schema => {
+/// Converters compare a struct's schema with that of its field, which may be optional or have parameters.
+fn relabel(value: Value, schema: &Schema) -> Value {
+    match (value, schema.value_schema()) {
+        (Value::Struct(value), _) if value.schema() != schema => {
             Struct::from_values(schema.clone(), value.into_values()).into()
         }
-        Value::Array(items) => match schema.value_schema().filter(|items| items.kind() == Type::Struct) {
-            Some(schema) => Value::Array(items.into_iter().map(|item| fit(Some(item), schema)).collect()),
-            None => Value::Array(items),
-        },
-        value => value,
+        (Value::Array(items), Some(schema)) if schema.kind() == Type::Struct => {
+            Value::Array(items.into_iter().map(|item| relabel(item, schema)).collect())
+        }
+        (value, _) => value,
+    }
+}
+
+/// The log may lack the value of a required column, as in the old row of a delete.
+fn missing(column: &Column, schema: &Schema) -> Value {
+    let is_decimal =
+        ["NUMERIC", "DECIMAL", "MONEY"].iter().any(|name| column.type_name.eq_ignore_ascii_case(name));
+    match schema.default_value() {
+        _ if schema.is_optional() => Value::Null,
+        Some(default) => default.clone(),
+        None if is_decimal && schema.kind() == Type::String => {
+            format!("{:.*}", column.scale.unwrap_or(0).clamp(0, 1000) as usize, 0.0).into()
+        }
+        None => zero(schema),
     }
 }
 
@@ -233,7 +259,8 @@ fn zero(schema: &Schema) -> Value {
             // The bytes of a decimal with a variable scale must not be empty.
             let value = |field: &connect_api::Field| match (&*field.name, field.schema.kind()) {
                 ("value", Type::Bytes) => Bytes::from_static(&[0]).into(),
-                _ => fit(None, &field.schema),
+                _ if field.schema.is_optional() => Value::Null,
+                _ => zero(&field.schema),
             };
             Struct::from_values(schema.clone(), schema.fields().iter().map(value).collect()).into()
         }

@@ -106,8 +106,15 @@ fn a_required_column_without_a_value_gets_a_valid_one() {
     let mut definition = definition("t", Type::Int32, &[]);
     let schemas = decimals.into_iter().chain(others).enumerate();
     definition.columns.extend(schemas.map(|(index, schema)| Column::new(format!("c{index}"), schema)));
+    definition.columns.push(Column {
+        type_name: "numeric".into(),
+        scale: Some(2),
+        ..Column::new("digits", Type::String)
+    });
     let table = Table::new(&settings, definition).unwrap();
-    table.value_schema().validate(&table.value(vec![1.into()], &settings.modes)).unwrap();
+    let value = table.value(vec![1.into()], &settings.modes);
+    table.value_schema().validate(&value).unwrap();
+    assert_eq!(field(&value, "digits").as_str(), Some("0.00"));
 }
 
 #[test]
