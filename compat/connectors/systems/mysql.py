@@ -2,6 +2,7 @@
 
 import contextlib
 import pathlib
+import zlib
 from collections.abc import Sequence
 from typing import Any
 
@@ -46,6 +47,8 @@ class BinlogServer(Service):
             database=database,
             autocommit=True,
             charset="utf8mb4",
+            # Otherwise each connection loads all trusted certificates.
+            ssl_disabled=True,
             client_flag=pymysql.constants.CLIENT.MULTI_STATEMENTS,
         )
 
@@ -54,6 +57,27 @@ class BinlogServer(Service):
         with contextlib.closing(self.connect(database)) as connection, connection.cursor() as cursor:
             cursor.execute(text, parameters)
             return list(cursor.fetchall())
+
+    def script(self, text: str, database: str | None = None) -> None:
+        """Runs statements on a new connection, and raises the error of any of them."""
+        with contextlib.closing(self.connect(database)) as connection, connection.cursor() as cursor:
+            cursor.execute(text)
+            while cursor.nextset():
+                pass
+
+    def source(self, name: str, brokers: str, connector: str = "MySqlConnector") -> dict[str, object]:
+        """The configuration of a source of this server's changes, whose topics begin with `name`."""
+        return {
+            "connector.class": connector,
+            "topic.prefix": name,
+            "database.hostname": "127.0.0.1",
+            "database.port": self.port,
+            "database.user": self.login,
+            "database.password": self.password,
+            "database.server.id": 1000 + zlib.crc32(name.encode()) // 2,
+            "schema.history.internal.kafka.topic": f"{name}-history",
+            "schema.history.internal.kafka.bootstrap.servers": brokers,
+        }
 
 
 class MariaDb(BinlogServer):
@@ -69,4 +93,5 @@ class MySql(BinlogServer):
         program = install.conda("mysql-server", version) / "bin/mysqld"
         gtids = ["--gtid-mode=ON", "--enforce-gtid-consistency=ON"]
         super().__init__(folder, program, ["--mysqlx=OFF", *gtids, *options])
-        self.run([program, *self.data, "--initialize-insecure"])
+        case = [option for option in options if option.startswith("--lower-case")]
+        self.run([program, *self.data, *case, "--initialize-insecure"])

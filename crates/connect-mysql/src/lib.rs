@@ -1,6 +1,39 @@
-//! The source of MySQL's and MariaDB's changes.
+//! The source of MySQL's and MariaDB's changes. `docs/CONNECT-MYSQL.md` is the manual.
+//!
+//! `task` takes a `snapshot` and then runs `streaming`. Both give DDL to the `catalog` and the `history`, and rows to
+//! `values`. The crate `connect-changes` makes the records.
+
+mod binlog;
+mod capture;
+mod catalog;
+mod chunks;
+mod connector;
+mod ddl;
+#[cfg(test)]
+mod fuzz;
+#[cfg(test)]
+#[path = "../../../fuzz/fuzzing.rs"]
+mod fuzzing;
+mod gtids;
+mod history;
+mod keys;
+mod position;
+mod schema_changes;
+mod server;
+mod settings;
+mod snapshot;
+mod streaming;
+mod task;
+#[cfg(test)]
+mod tests;
+mod values;
 
 use connect_api::Plugins;
 
+pub use connector::{MariaDbSource, MySqlSource};
+
 /// Adds all connectors of this crate to a catalog.
-pub fn register(_plugins: &mut Plugins) {}
+pub fn register(plugins: &mut Plugins) {
+    plugins.add_source::<MySqlSource>();
+    plugins.add_source::<MariaDbSource>();
+}

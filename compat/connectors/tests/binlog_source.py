@@ -1,0 +1,68 @@
+"""A connector that captures one database of MariaDB or MySQL."""
+
+import json
+
+from harness.process import until
+from systems.mysql import MariaDb
+
+
+class Source:
+    def __init__(self, server, kafka, worker, name):
+        self.server, self.kafka, self.worker, self.name = server, kafka, worker, name
+        self.is_mariadb = isinstance(server, MariaDb)
+        self.settings = {}
+        server.sql(f"create database {name}")
+
+    def sql(self, text):
+        self.server.script(text, self.name)
+
+    def config(self, more=None):
+        connector = "MariaDbConnector" if self.is_mariadb else "MySqlConnector"
+        own = self.server.source(self.name, self.kafka.bootstrap, connector)
+        converter = {"value.converter": "JsonConverter", "value.converter.replace.null.with.default": False}
+        return {**own, **converter, "database.include.list": self.name, **self.settings, **(more or {})}
+
+    def start(self, settings=None):
+        """Returns when the snapshot has ended."""
+        self.settings = settings or {}
+        self.worker.run_connector(self.name, self.config())
+        until("the end of the snapshot", lambda: "file" in (offset := self.offset()) and "snapshot" not in offset)
+
+    def offset(self):
+        offsets = self.worker.ask("GET", f"/connectors/{self.name}/offsets")["offsets"]
+        return offsets[0]["offset"] if offsets else {}
+
+    def stop(self):
+        self.worker.ask("PUT", f"/connectors/{self.name}/stop")
+        until("the stop", lambda: [job["state"] for job in self.worker.jobs(self.name)] == ["STOPPED"])
+
+    def resume(self, settings=None, offset=None):
+        if offset:
+            body = {"offsets": [{"partition": {"server": self.name}, "offset": offset}]}
+            self.worker.ask("PATCH", f"/connectors/{self.name}/offsets", body)
+        if settings:
+            self.settings.update(settings)
+            self.worker.put(self.name, self.config())
+        self.worker.ask("PUT", f"/connectors/{self.name}/resume")
+
+    def failure(self):
+        return self.worker.failure(self.name)
+
+    def values(self, topic, count):
+        """The schemas and payloads of a topic, without tombstones. A task that fails ends the wait."""
+
+        def arrived():
+            assert not any(job.get("trace") for job in self.worker.jobs(self.name)), self.worker.jobs(self.name)
+            found = [json.loads(message.value()) for message in self.kafka.records(topic) if message.value()]
+            return len(found) >= count and found
+
+        return until(f"{count} records in {topic}", arrived)
+
+    def changes(self, table, count):
+        return [value["payload"] for value in self.values(f"{self.name}.{self.name}.{table}", count)]
+
+    def rows(self, table, count):
+        return [change["after"] for change in self.changes(table, count)]
+
+    def ids(self, table, count):
+        return [row["id"] for row in self.rows(table, count)]

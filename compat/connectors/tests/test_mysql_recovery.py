@@ -1,0 +1,217 @@
+"""How the source of MariaDB's and MySQL's changes goes on, and what it says when it cannot."""
+
+import contextlib
+import json
+import subprocess
+
+import pytest
+from binlog_source import Source
+
+from harness.process import until
+from systems.mysql import MariaDb, MySql
+
+SERVERS = ["mariadb", pytest.param("mysql", marks=pytest.mark.full)]
+
+
+@pytest.fixture(params=SERVERS)
+def source(request, kafka, worker, name):
+    source = Source(request.getfixturevalue(request.param), kafka, worker, name)
+    source.sql("create table t (id int primary key)")
+    return source
+
+
+def test_an_old_offset_reads_ddl_again_and_the_history_stays_right(source):
+    source.start()
+    start = source.offset()
+    source.sql("insert into t values (1); alter table t add a int first; insert into t values (0, 2)")
+    source.sql("alter table t change a id int, change id a int; insert into t values (3, 30)")
+    assert source.ids("t", 3) == [1, 2, 3]
+    source.stop()
+    source.resume(offset=start)
+    assert source.ids("t", 6) == [1, 2, 3] * 2
+    source.stop()
+    source.sql("insert into t values (4, 40)")
+    source.resume()
+    assert source.ids("t", 7) == [1, 2, 3] * 2 + [4]
+
+
+def test_an_offset_of_debezium_inside_a_transaction(source):
+    source.start()
+    source.stop()
+    start = source.offset()
+    source.sql("begin; insert into t values (1), (2); insert into t values (3), (4); insert into t values (5); commit")
+    # BEGIN, a table map, rows, a table map, and then the second rows.
+    source.resume(offset={**start, "event": 4, "row": 1})
+    assert source.ids("t", 2) == [4, 5]
+    assert source.changes("t", 2)[0]["source"]["file"] == source.server.sql("show binary logs")[-1][0]
+
+
+@pytest.mark.full
+def test_a_killed_connection_loses_and_repeats_nothing(source):
+    source.start({"max.batch.size": 10})
+    source.sql("begin;" + "".join(f"insert into t values ({n}), ({n + 1});" for n in range(0, 6000, 2)) + "commit")
+    for _ in range(3):
+        sql = "select id from information_schema.processlist where command like 'Binlog Dump%'"
+        for (thread,) in until("the binlog's connection", lambda: source.server.sql(sql)):  # noqa: B023
+            with contextlib.suppress(Exception):
+                source.server.sql(f"kill {thread}")
+    source.sql("insert into t values (6000)")
+    assert source.ids("t", 6001) == list(range(6001))
+
+
+def test_a_purged_binlog_is_told_and_when_needed_takes_a_snapshot(source):
+    source.start()
+    source.stop()
+    source.sql("insert into t values (1); flush binary logs")
+
+    def purged():
+        source.sql(f"flush binary logs; purge binary logs to '{source.server.sql('show binary logs')[-1][0]}'")
+        return source.offset()["file"] not in [row[0] for row in source.server.sql("show binary logs")]
+
+    until("the purge", purged)
+    source.resume()
+    assert "snapshot.mode=when_needed" in source.failure()
+    source.stop()
+    source.resume({"snapshot.mode": "when_needed"})
+    assert [change["op"] for change in source.changes("t", 1)] == ["r"]
+
+
+@pytest.mark.full
+def test_a_lost_history_is_told_and_recovery_builds_it(source):
+    source.start()
+    source.stop()
+    source.sql("insert into t values (1)")
+    source.resume({"schema.history.internal.kafka.topic": f"{source.name}-new"})
+    assert "snapshot.mode=recovery" in source.failure()
+    source.stop()
+    source.resume({"snapshot.mode": "recovery"})
+    assert [change["op"] for change in source.changes("t", 1)] == ["c"]
+
+
+@pytest.mark.full
+@pytest.mark.parametrize(
+    ("sql", "message"),
+    [
+        ("set binlog_format = STATEMENT; insert into t values (2, 2)", "binlog_format=ROW"),
+        ("set binlog_row_image = MINIMAL; update t set a = 2", "binlog_row_image=FULL"),
+        ("xa start 'x'; update t set a = 2; xa end 'x'; xa prepare 'x'; xa rollback 'x'", "XA ROLLBACK"),
+        ("set sql_log_bin = 0; alter table t add b int; set sql_log_bin = 1; update t set a = 2", "3 columns"),
+    ],
+)
+def test_changes_that_cannot_be_followed_stop_the_task(source, sql, message):
+    source.sql("alter table t add a int")
+    source.start()
+    source.sql("xa start 'y'; insert into t values (1, 1); xa end 'y'; xa prepare 'y'; xa commit 'y'")
+    assert source.ids("t", 1) == [1]
+    source.sql(sql)
+    assert message in source.failure()
+
+
+def test_validation_names_the_fault(source):
+    def problem(settings):
+        return json.dumps(source.worker.problems(source.config(settings)))
+
+    assert problem({}) == "{}"
+    denied = problem({"database.password": "wrong-secret"})
+    assert "Access denied" in denied and "wrong-secret" not in denied
+    source.sql("set global binlog_row_image = NOBLOB")
+    try:
+        assert "binlog_row_image=NOBLOB" in problem({})
+    finally:
+        source.sql("set global binlog_row_image = FULL")
+
+
+@pytest.mark.full
+def test_a_user_without_reload_locks_the_tables(source):
+    rights = "select, lock tables, replication slave, replication client"
+    source.sql(
+        f"create user {source.name} identified by 'p'; grant {rights} on *.* to {source.name}; insert into t values (1)"
+    )
+    source.start({"database.user": source.name, "database.password": "p"})
+    source.sql("insert into t values (2)")
+    assert source.ids("t", 2) == [1, 2]
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("kind", [MariaDb, MySql])
+def test_it_goes_on_at_a_replica_inside_a_transaction(kind, folder, kafka, worker, name):
+    # The replica cuts the rows into other events than the primary.
+    options = ["--server-id=2", "--log-slave-updates", "--log-bin=other", "--binlog-row-event-max-size=256"]
+    with kind(folder / "primary") as primary, kind(folder / "replica", options) as replica:
+        if kind is MariaDb:
+            replica.script(
+                f"change master to master_host = '127.0.0.1', master_port = {primary.port}, master_use_gtid = slave_pos, "
+                f"master_user = '{primary.login}', master_password = '{primary.password}'; start slave"
+            )
+        else:
+            replica.script(
+                f"change replication source to source_host = '127.0.0.1', source_port = {primary.port}, source_ssl = 1, "
+                f"source_auto_position = 1; start replica user = '{primary.login}' password = '{primary.password}'"
+            )
+        source = Source(primary, kafka, worker, name)
+        source.sql("create table t (id int primary key)")
+        source.start()
+        source.stop()
+        start = source.offset()
+        source.sql(f"insert into t values {', '.join(f'({n})' for n in range(200))}")
+        gtid = primary.sql("select @@gtid_binlog_pos" if kind is MariaDb else "select @@gtid_executed")[0][0]
+        source.sql("alter table t add a int first; insert into t values (0, 200)")
+        until("the replica", lambda: replica.sql("select 1 from information_schema.columns where column_name = 'a'"))
+        primary.kill()
+        inside = {**start, "event": 2, "row": 150, "open_gtid": gtid.replace(":1-", ":")}
+        source.resume({"database.port": replica.port}, inside)
+        assert source.ids("t", 51) == list(range(150, 201))
+        source.stop()
+        replica.sql(f"insert into {name}.t values (0, 201)")
+        source.resume()
+        assert source.ids("t", 52) == list(range(150, 202))
+
+
+@pytest.mark.full
+def test_mysql_without_gtids_and_with_names_in_lower_case(folder, kafka, worker, name):
+    with MySql(folder / "mysql", ["--gtid-mode=OFF", "--lower-case-table-names=1"]) as server:
+        source = Source(server, kafka, worker, name)
+        source.start()
+        source.sql("create table T (id int primary key); insert into t values (1)")
+        assert source.ids("t", 1) == [1]
+        source.stop()
+        assert "gtids" not in source.offset()
+        source.sql("flush binary logs; alter table `T` add a int first; insert into t values (0, 2)")
+        source.resume()
+        assert source.ids("t", 2) == [1, 2]
+        server.kill()
+        server.start()
+        source.sql("insert into t values (0, 3)")
+        assert source.ids("t", 3) == [1, 2, 3]
+
+
+@pytest.mark.full
+def test_tls_with_a_client_certificate(folder, certificates, kafka, worker, name):
+    files = [
+        f"--ssl-ca={certificates.authority}",
+        f"--ssl-cert={certificates.server}",
+        f"--ssl-key={certificates.server_key}",
+    ]
+    export = ["-export", "-in", certificates.client, "-inkey", certificates.client_key, "-passout", "pass:store"]
+    subprocess.run(["openssl", "pkcs12", *export, "-out", folder / "client.p12"], check=True)
+    with MariaDb(folder / "mariadb", [*files, "--bind-address=127.0.0.1,127.0.0.2"]) as server:
+        source = Source(server, kafka, worker, name)
+        source.sql("create user tls identified by 'p' require x509; grant all on *.* to tls; create table t (id int)")
+        anonymous = {"database.user": "tls", "database.password": "p", "database.ssl.mode": "verify_identity"}
+        anonymous["database.ssl.truststore"] = certificates.authority
+        good = {**anonymous, "database.ssl.keystore": folder / "client.p12", "database.ssl.keystore.password": "store"}
+        stranger = {"database.ssl.truststore": certificates.client}
+        other_name = {"database.hostname": "127.0.0.2"}
+        for settings, is_accepted in [
+            (anonymous, False),
+            ({**good, "database.ssl.mode": "disabled"}, False),
+            ({**good, **stranger}, False),
+            ({**good, **stranger, "database.ssl.mode": "verify_ca"}, False),
+            ({**good, **stranger, "database.ssl.mode": "required"}, True),
+            ({**good, **other_name}, False),
+            ({**good, **other_name, "database.ssl.mode": "verify_ca"}, True),
+        ]:
+            assert (worker.problems(source.config(settings)) == {}) == is_accepted, settings
+        source.start(good)
+        source.sql("insert into t values (1)")
+        assert source.ids("t", 1) == [1]

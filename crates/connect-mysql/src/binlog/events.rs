@@ -1,0 +1,193 @@
+//! The events of MySQL and MariaDB that matter to a reader of changes.
+
+use bytes::Bytes;
+use connect_api::{Error, Result};
+use mysql_async::binlog::BinlogVersion;
+use mysql_async::binlog::events::{AnonymousGtidEvent, Event as Frame, GtidEvent};
+
+use super::input::{Input, damaged, lossy};
+use super::{Operation, Rows, TableMap};
+use crate::gtids::Gtid;
+use crate::values::uuid_text;
+
+const NO_BACKSLASH_ESCAPES: u64 = 1 << 20;
+/// MariaDB's flags for the start and the rollback of an `ALTER` that it logs in two phases.
+const UNFINISHED_ALTER: u8 = 2 | 8;
+
+pub struct Event {
+    pub time_s: i64,
+    pub server_id: u32,
+    /// Where the event begins and ends in its file. Both are 0 inside a compressed transaction.
+    pub start: u64,
+    pub end: u64,
+    pub body: Result<Body>,
+}
+
+pub enum Body {
+    Rotate {
+        file: String,
+        pos: u64,
+    },
+    /// MySQL: a transaction follows, with or without an id.
+    Gtid {
+        gtid: Option<Gtid>,
+        commit_time_us: Option<i64>,
+    },
+    /// MariaDB: a transaction begins. A standalone one is one statement without `COMMIT`.
+    Begin {
+        gtid: Gtid,
+        is_standalone: bool,
+    },
+    Query(Query),
+    /// The statement that has caused the next rows.
+    RowsQuery(String),
+    TableMap(TableMap),
+    Rows(Rows),
+    /// `COMMIT` or `XA PREPARE`.
+    Commit,
+    /// The events of a compressed transaction follow.
+    Payload,
+    /// The server has nothing to send. The event is in no file.
+    Heartbeat,
+    Other,
+}
+
+#[derive(Default)]
+pub struct Query {
+    pub thread: u32,
+    pub database: String,
+    /// In the client's character set.
+    pub sql: Bytes,
+    pub client_collation: u16,
+    pub server_collation: u16,
+    pub time_zone: Option<String>,
+    pub has_plain_backslashes: bool,
+    /// The statement has not taken effect here.
+    pub is_unfinished: bool,
+}
+
+impl Event {
+    pub fn of(frame: &Frame) -> Event {
+        let (header, end) = (frame.header(), u64::from(frame.header().log_pos()));
+        let body = match header.event_type_raw() {
+            kind @ (33 | 34 | 42) => mysql_gtid(frame, kind == 34),
+            4 => Body::parse(4, header.server_id(), without_checksum(frame)),
+            kind => Body::parse(kind, header.server_id(), Bytes::copy_from_slice(frame.data())),
+        };
+        let start = end.saturating_sub(header.event_size().into());
+        Event { time_s: header.timestamp().into(), server_id: header.server_id(), start, end, body }
+    }
+}
+
+impl Body {
+    pub fn parse(kind: u8, server: u32, data: Bytes) -> Result<Body> {
+        let mut input = Input(data);
+        Ok(match kind {
+            2 | 165 => Body::Query(query(input, kind == 165)?),
+            4 => Body::Rotate { pos: input.little(8)?, file: lossy(&input.0) },
+            16 | 38 => Body::Commit,
+            19 => Body::TableMap(TableMap::parse(input)?),
+            23..=25 | 30..=32 | 166..=171 => Body::Rows(rows(kind, input)?),
+            26 => return Err(Error::data("the server reports an incident: its binlog lacks some changes")),
+            27 | 41 => Body::Heartbeat,
+            29 => Body::RowsQuery(lossy(input.0.get(1..).unwrap_or_default())),
+            39 => {
+                return Err(Error::data(
+                    "an update holds only a part of a JSON value. Set the server's binlog_row_value_options to ''",
+                ));
+            }
+            40 => Body::Payload,
+            162 => {
+                let (number, domain) = (input.little(8)?, input.little(4)? as u32);
+                Body::Begin {
+                    gtid: Gtid::MariaDb { domain, server, number },
+                    is_standalone: input.byte()? & 1 != 0,
+                }
+            }
+            18 => return Err(Error::data("LOAD DATA was logged as a statement. Set binlog_format=ROW")),
+            1..=38 | 160..=164 => Body::Other,
+            _ => return Err(Error::data(format!("the event has the unknown type {kind}"))),
+        })
+    }
+}
+
+/// The first `Rotate` may have a checksum, although it comes before the event that tells the library of checksums.
+fn without_checksum(frame: &Frame) -> Bytes {
+    let (mut whole, mut crc) = (Vec::new(), flate2::Crc::new());
+    let is_whole = frame.checksum().is_none() && frame.write(BinlogVersion::Version4, &mut whole).is_ok();
+    crc.update(whole.get(..whole.len().saturating_sub(4)).unwrap_or_default());
+    let shorter = frame.data().strip_suffix(&crc.sum().to_le_bytes()).filter(|_| is_whole);
+    Bytes::copy_from_slice(shorter.unwrap_or(frame.data()))
+}
+
+fn mysql_gtid(frame: &Frame, is_anonymous: bool) -> Result<Body> {
+    let event: GtidEvent = if is_anonymous {
+        frame.read_event::<AnonymousGtidEvent>().map(|event| event.0)
+    } else {
+        frame.read_event()
+    }
+    .map_err(|_| damaged())?;
+    let tag = event.tag().map(|tag| format!(":{tag}")).unwrap_or_default();
+    let gtid =
+        (!is_anonymous).then(|| Gtid::MySql { source: uuid_text(&event.sid()) + &tag, number: event.gno() });
+    let commit_time_us = i64::try_from(event.original_commit_timestamp()).ok().filter(|time| *time != 0);
+    Ok(Body::Gtid { gtid, commit_time_us })
+}
+
+fn rows(kind: u8, input: Input) -> Result<Rows> {
+    let (first, has_extra) = match kind {
+        23..=25 => (23, false),
+        30..=32 => (30, true),
+        166..=168 => (166, false),
+        _ => (169, true),
+    };
+    let operation = match kind - first {
+        0 => Operation::Insert,
+        1 => Operation::Update,
+        _ => Operation::Delete,
+    };
+    Rows::parse(input, operation, has_extra, kind >= 166)
+}
+
+fn query(mut input: Input, is_compressed: bool) -> Result<Query> {
+    let mut query = Query { thread: input.little(4)? as u32, ..Query::default() };
+    input.take(4)?;
+    let database_length = input.little(1)?;
+    input.take(2)?;
+    read_status(Input(input.counted(2)?), &mut query)?;
+    query.database = lossy(&input.take(database_length)?);
+    input.take(1)?;
+    query.sql = if is_compressed { input.inflate()? } else { input.0 };
+    Ok(query)
+}
+
+/// The variables have no lengths, so reading ends at the first unknown one. Those that matter come before it.
+fn read_status(mut input: Input, query: &mut Query) -> Result<()> {
+    while let Ok(code) = input.byte() {
+        match code {
+            1 => query.has_plain_backslashes = input.little(8)? & NO_BACKSLASH_ESCAPES != 0,
+            4 => {
+                query.client_collation = input.little(2)? as u16;
+                input.take(2)?;
+                query.server_collation = input.little(2)? as u16;
+            }
+            5 => query.time_zone = Some(lossy(&input.counted(1)?)),
+            0 | 3 | 10 => drop(input.take(4)?),
+            6 => drop(input.counted(1)?),
+            7 | 8 => drop(input.take(2)?),
+            9 | 129 => drop(input.take(8)?),
+            11 => drop((input.counted(1)?, input.counted(1)?)),
+            128 => drop(input.take(3)?),
+            130 => {
+                query.is_unfinished = input.byte()? & UNFINISHED_ALTER != 0;
+                break;
+            }
+            131 => {
+                let pairs = input.little(1)?;
+                input.take(pairs * 4)?;
+            }
+            _ => break,
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,115 @@
+//! The events that hold rows, and the table maps that say how their columns are stored.
+
+use bytes::Bytes;
+use connect_api::{Error, Result};
+use connect_changes::TableId;
+
+use super::cells::Storage;
+use super::input::{Input, damaged, lossy};
+use crate::values::Cell;
+
+pub struct TableMap {
+    /// The number by which the next events name the table.
+    pub number: u64,
+    pub id: TableId,
+    /// They are read only for a captured table.
+    columns: Bytes,
+}
+
+impl TableMap {
+    pub(super) fn parse(mut input: Input) -> Result<TableMap> {
+        let number = input.little(6)?;
+        input.take(2)?;
+        let mut name = || input.counted(1).and_then(|name| input.take(1).map(|_| lossy(&name)));
+        let id = TableId { namespace: name()?, name: name()? };
+        Ok(TableMap { number, id, columns: input.0 })
+    }
+
+    pub fn layout(&self) -> Result<Layout> {
+        let mut input = Input(self.columns.clone());
+        let types = input.packed().and_then(|count| input.take(count))?;
+        let mut metadata = Input(input.packed().and_then(|count| input.take(count))?);
+        types.iter().map(|&code| Storage::read(code, &mut metadata)).collect::<Result<_>>().map(Layout)
+    }
+}
+
+/// How each column of a table is stored.
+pub struct Layout(Vec<Storage>);
+
+impl Layout {
+    /// Whether the table has `count` columns. MariaDB adds a hidden hash for each long unique key.
+    pub fn fits(&self, count: usize, hashes_max: usize) -> bool {
+        let is_hash = |storage: &Storage| *storage == Storage::Integer(8);
+        self.0.get(count..).is_some_and(|hidden| hidden.len() <= hashes_max && hidden.iter().all(is_hash))
+    }
+
+    pub fn count(&self) -> usize {
+        self.0.len()
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Operation {
+    Insert,
+    Update,
+    Delete,
+}
+
+/// The images of some rows of one table. An update has two images of each row.
+pub struct Rows {
+    pub table_number: u64,
+    pub operation: Operation,
+    has_all_columns: bool,
+    is_compressed: bool,
+    images: Bytes,
+}
+
+impl Rows {
+    pub(super) fn parse(
+        mut input: Input,
+        operation: Operation,
+        has_extra: bool,
+        is_compressed: bool,
+    ) -> Result<Rows> {
+        let table_number = input.little(6)?;
+        input.take(2)?;
+        if has_extra {
+            input.little(2).and_then(|length| input.take(length.saturating_sub(2)))?;
+        }
+        let (count, mut has_all_columns) = (input.packed()?, true);
+        for _ in 0..if operation == Operation::Update { 2 } else { 1 } {
+            let present = input.take(count.div_ceil(8))?;
+            has_all_columns &= (0..count as usize).all(|index| is_set(&present, index));
+        }
+        Ok(Rows { table_number, operation, has_all_columns, is_compressed, images: input.0 })
+    }
+
+    pub fn images(&self, layout: &Layout) -> Result<Vec<Vec<Cell>>> {
+        if !self.has_all_columns {
+            return Err(Error::data(
+                "a row lacks columns, because its session did not have binlog_row_image=FULL. Set that variable, \
+                 and take a new snapshot",
+            ));
+        }
+        let mut input = Input(self.images.clone());
+        if self.is_compressed {
+            input = Input(input.inflate()?);
+        }
+        let mut images = Vec::new();
+        while !input.0.is_empty() {
+            let nulls = input.take(layout.0.len().div_ceil(8).max(1) as u64)?;
+            let cell = |(index, storage): (usize, &Storage)| {
+                if is_set(&nulls, index) { Ok(Cell::Null) } else { storage.cell(&mut input) }
+            };
+            images.push(layout.0.iter().enumerate().map(cell).collect::<Result<_>>()?);
+        }
+        if self.operation == Operation::Update && images.len() % 2 != 0 {
+            return Err(damaged());
+        }
+        Ok(images)
+    }
+}
+
+fn is_set(bits: &[u8], index: usize) -> bool {
+    bits.get(index / 8).is_some_and(|byte| byte >> (index % 8) & 1 != 0)
+}

@@ -1,0 +1,80 @@
+//! Debezium's two classes. They differ in the names in their records and in a default. Each works with both servers.
+
+use connect_api::{
+    Config, ConfigDef, ConfigError, Error, Result, SourceConnector, SourceContext, SourceOffsetChanges,
+    SourceRecord, SourceTask,
+};
+use connect_changes::Family;
+
+use crate::keys;
+use crate::position::Position;
+use crate::server::Server;
+use crate::settings::SourceSettings;
+use crate::task::Task;
+
+/// `io.debezium.connector.mysql.MySqlConnector`
+pub type MySqlSource = BinlogSource<false>;
+/// `io.debezium.connector.mariadb.MariaDbConnector`
+pub type MariaDbSource = BinlogSource<true>;
+
+#[derive(Default)]
+pub struct BinlogSource<const IS_MARIADB: bool>;
+
+impl<const IS_MARIADB: bool> SourceConnector for BinlogSource<IS_MARIADB> {
+    const CLASS: &str = if IS_MARIADB {
+        "io.debezium.connector.mariadb.MariaDbConnector"
+    } else {
+        "io.debezium.connector.mysql.MySqlConnector"
+    };
+    const TASK_CLASS: &str = if IS_MARIADB {
+        "io.debezium.connector.mariadb.MariaDbConnectorTask"
+    } else {
+        "io.debezium.connector.mysql.MySqlConnectorTask"
+    };
+    type Task = BinlogTask<IS_MARIADB>;
+
+    fn config_def() -> ConfigDef {
+        keys::config_def(IS_MARIADB).embed("", &connect_changes::config_def(Family::MySql))
+    }
+
+    async fn validate(config: &Config) -> Vec<ConfigError> {
+        let error = check(config).await.err();
+        error
+            .map(|error| ConfigError { name: Some("database.hostname".into()), message: error.to_string() })
+            .into_iter()
+            .collect()
+    }
+
+    fn supports_exactly_once(_: &Config) -> Option<bool> {
+        Some(true)
+    }
+
+    async fn alter_offsets(config: &Config, offsets: &SourceOffsetChanges) -> Result<bool> {
+        let own = connect_changes::Settings::new(config, Family::MySql)?.partition();
+        for (partition, offset) in offsets {
+            let Some(offset) = offset else { continue };
+            if *partition != own {
+                return Err(Error::config(format!("the connector's only partition is {own}")));
+            }
+            Position::from_json(&offset.to_json())?;
+        }
+        Ok(true)
+    }
+}
+
+async fn check(config: &Config) -> Result<()> {
+    let settings = SourceSettings::new(config)?;
+    Server::new(&settings).facts(&settings).await.map(drop)
+}
+
+pub struct BinlogTask<const IS_MARIADB: bool>(Task);
+
+impl<const IS_MARIADB: bool> SourceTask for BinlogTask<IS_MARIADB> {
+    async fn start(config: Config, context: SourceContext) -> Result<Self> {
+        Task::new(&config, context, if IS_MARIADB { "mariadb" } else { "mysql" }).await.map(BinlogTask)
+    }
+
+    async fn poll(&mut self) -> Result<Vec<SourceRecord>> {
+        self.0.poll().await
+    }
+}

@@ -1,0 +1,158 @@
+//! Creates, reads and writes the topic of the history.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use client::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use client::{
+    Admin, Cluster, ClusterOptions, Consumer, ConsumerConfig, ConsumerOptions, ErrorCode, IsolationLevel,
+    LATEST, OffsetReset, Producer, ProducerConfig, ProducerRecord, list_offsets,
+};
+use connect_api::{Config, Error, Properties, Result, TopicPartition};
+use tokio::time::Instant;
+
+const PREFIX: &str = "schema.history.internal.";
+const TOPIC_RESOURCE: i8 = 2;
+const POLL_WAIT: Duration = Duration::from_millis(100);
+const SILENCE_MAX: Duration = Duration::from_secs(60);
+/// The history must last for ever.
+const TOPIC_SETTINGS: [(&str, &str); 3] =
+    [("cleanup.policy", "delete"), ("retention.ms", "-1"), ("retention.bytes", "-1")];
+
+pub struct HistoryTopic {
+    name: Arc<str>,
+    cluster: Cluster,
+    producer: Producer,
+    consumer_properties: Properties,
+}
+
+impl HistoryTopic {
+    pub fn new(config: &Config) -> Result<HistoryTopic> {
+        let properties = |client: &str| {
+            let servers = config.string(&format!("{PREFIX}kafka.bootstrap.servers")).to_owned();
+            let mut properties = Properties::from([("bootstrap.servers".to_owned(), servers)]);
+            properties.extend(config.with_prefix(&format!("{PREFIX}{client}.")));
+            properties
+        };
+        let mut of_producer = properties("producer");
+        of_producer
+            .extend([("acks", "all"), ("linger.ms", "0")].map(|(key, value)| (key.into(), value.into())));
+        let cluster = cluster(&of_producer)?;
+        Ok(HistoryTopic {
+            name: config.string(&format!("{PREFIX}kafka.topic")).into(),
+            producer: Producer::new(cluster.clone(), ProducerConfig::from_properties(&of_producer)?),
+            cluster,
+            consumer_properties: properties("consumer"),
+        })
+    }
+
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Creates the topic if it is missing. Warns if an existing one will lose its records.
+    pub async fn prepare(&self) -> Result<()> {
+        let admin = Admin::new(self.cluster.clone());
+        self.cluster.forget(&self.name);
+        match self.cluster.topic(&self.name).await {
+            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {}
+            found => {
+                found.map_err(|error| self.error(error))?;
+                self.check_retention(&admin).await;
+                return Ok(());
+            }
+        }
+        let configs = TOPIC_SETTINGS
+            .map(|(name, value)| CreatableTopicConfig { name: name.into(), value: Some(value.into()) });
+        let topic = CreatableTopic {
+            name: (*self.name).into(),
+            num_partitions: 1,
+            replication_factor: -1,
+            configs: configs.into(),
+            ..Default::default()
+        };
+        for (_, outcome) in admin.create_topics(vec![topic]).await.map_err(|error| self.error(error))? {
+            match outcome {
+                Err(error) if error.code() != Some(ErrorCode::TopicAlreadyExists) => {
+                    return Err(self.error(error));
+                }
+                _ => self.cluster.forget(&self.name),
+            }
+        }
+        Ok(())
+    }
+
+    async fn check_retention(&self, admin: &Admin) {
+        let results =
+            admin.configs(TOPIC_RESOURCE, &[self.name.to_string()], false).await.unwrap_or_default();
+        for setting in results.iter().flat_map(|result| &result.configs) {
+            let Some((name, needed)) = TOPIC_SETTINGS.iter().find(|(name, _)| setting.name == *name) else {
+                continue;
+            };
+            if setting.value.as_deref() != Some(needed) {
+                tracing::warn!(
+                    "the topic {} may lose the schema history. Set its {name} to {needed}",
+                    self.name
+                );
+            }
+        }
+    }
+
+    /// Reads the topic from its start to its end.
+    pub async fn read(&self, take: &mut dyn FnMut(i64, &[u8]) -> Result<()>) -> Result<()> {
+        let cluster = cluster(&self.consumer_properties)?;
+        let partition = TopicPartition { topic: self.name.clone(), partition: 0 };
+        let ends =
+            list_offsets(&cluster, IsolationLevel::ReadUncommitted, &[(partition.clone(), LATEST)]).await;
+        let end = ends
+            .into_values()
+            .next()
+            .transpose()
+            .map_err(|error| self.error(error))?
+            .map_or(0, |end| end.offset);
+        let config = ConsumerConfig {
+            offset_reset: OffsetReset::Earliest,
+            allow_auto_create_topics: false,
+            ..Default::default()
+        };
+        let mut consumer = Consumer::with_options(cluster, ConsumerOptions::from(config));
+        consumer.assign([partition.clone()]);
+        let mut last_record = Instant::now();
+        while consumer.position(&partition).unwrap_or(0) < end {
+            for record in consumer.poll(POLL_WAIT).await.map_err(|error| self.error(error))? {
+                record.value.iter().try_for_each(|value| take(record.offset, value))?;
+                last_record = Instant::now();
+            }
+            if last_record.elapsed() > SILENCE_MAX {
+                return Err(Error::retriable(format!("the brokers do not send the topic {}", self.name)));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns when Kafka has all the entries.
+    pub async fn write(&self, entries: impl IntoIterator<Item = serde_json::Value>) -> Result<()> {
+        let mut deliveries = Vec::new();
+        for entry in entries {
+            let value = Some(entry.to_string().into());
+            let record =
+                ProducerRecord { topic: self.name.clone(), partition: Some(0), value, ..Default::default() };
+            deliveries.push(self.producer.send(record).await.map_err(|error| self.error(error))?);
+        }
+        for delivery in deliveries {
+            delivery.wait().await.map_err(|error| self.error(error))?;
+        }
+        Ok(())
+    }
+
+    fn error(&self, error: client::Error) -> Error {
+        Error::from(error).context(format!("the schema history topic {}", self.name))
+    }
+}
+
+fn cluster(properties: &Properties) -> Result<Cluster> {
+    let mut options = ClusterOptions::from_properties(properties)?;
+    // Each failure that matters comes back as an error.
+    options.config.warn = |text| tracing::debug!("{text}");
+    Ok(Cluster::with_options(options))
+}

@@ -1,0 +1,207 @@
+//! A connection for queries, and what the connector asks the server about itself.
+
+use std::collections::BTreeMap;
+
+use connect_api::{Error, Result};
+use connect_changes::TableId;
+use connect_databases::mysql::{Options, quote_name, within};
+use mysql_async::prelude::Queryable;
+use mysql_async::{Conn, Row, Value};
+
+use crate::gtids::Gtids;
+use crate::position::Position;
+use crate::settings::SourceSettings;
+
+/// `sql_mode` changes the text of `SHOW CREATE TABLE`, and the padding of `CHAR`.
+const SESSION: &str =
+    "SET sql_mode = '', sql_quote_show_create = 1, sql_select_limit = 18446744073709551615, autocommit = 1";
+
+/// What does not change while a server runs.
+#[derive(Clone)]
+pub struct Facts {
+    pub is_mariadb: bool,
+    pub has_gtids: bool,
+    pub ignores_case: bool,
+    pub charset: String,
+    /// The offset of the time zone `SYSTEM`, such as `+02:00`.
+    pub system_zone: String,
+    /// The character set of each collation's number.
+    pub collations: BTreeMap<u16, String>,
+    /// MySQL 8.2 has renamed `SHOW MASTER STATUS`.
+    status_query: &'static str,
+}
+
+/// Connects when it is first used, and again after it has lost its connection.
+pub struct Server {
+    options: Options,
+    first_statements: Vec<String>,
+    connection: Option<Conn>,
+}
+
+impl Server {
+    pub fn new(settings: &SourceSettings) -> Server {
+        let own = settings
+            .config
+            .optional_string("database.initial.statements")
+            .unwrap_or_default()
+            .replace(";;", "\0");
+        let own = own.split(';').filter(|text| !text.trim().is_empty()).map(|text| text.replace('\0', ";"));
+        let first_statements = [SESSION.to_owned()].into_iter().chain(own).collect();
+        Server { options: settings.options.clone(), first_statements, connection: None }
+    }
+
+    /// Takes the connection out.
+    pub async fn connection(&mut self) -> Result<Conn> {
+        if let Some(connection) = self.connection.take() {
+            return Ok(connection);
+        }
+        let mut connection = self.options.connect().await?;
+        for statement in &self.first_statements {
+            within(self.options.answer_timeout, connection.query_drop(statement)).await?;
+        }
+        Ok(connection)
+    }
+
+    async fn call(&mut self, sql: &str, is_prepared: bool) -> Result<Vec<Row>> {
+        let mut connection = self.connection().await?;
+        let call = if is_prepared { connection.exec(sql, ()) } else { connection.query(sql) };
+        let rows = within(self.options.answer_timeout, call).await;
+        if !rows.as_ref().is_err_and(Error::is_retriable) {
+            self.connection = Some(connection);
+        }
+        rows
+    }
+
+    pub async fn run(&mut self, sql: &str) -> Result<()> {
+        self.call(sql, false).await.map(drop)
+    }
+
+    /// The first columns of each row as text. A null or missing one is empty.
+    pub async fn rows<const N: usize>(&mut self, sql: &str) -> Result<Vec<[String; N]>> {
+        let rows = self.call(sql, false).await?;
+        Ok(rows.iter().map(|row| std::array::from_fn(|index| text(row.as_ref(index)))).collect())
+    }
+
+    pub async fn row<const N: usize>(&mut self, sql: &str) -> Result<[String; N]> {
+        self.rows(sql).await?.pop().ok_or_else(|| Error::failed(format!("the server has no answer to {sql}")))
+    }
+
+    /// The rows with their types. As text, a `FLOAT` would lose digits.
+    pub async fn typed_rows(&mut self, sql: &str) -> Result<Vec<Vec<Value>>> {
+        Ok(self.call(sql, true).await?.into_iter().map(values).collect())
+    }
+
+    /// Fails if the server's binlog does not hold whole rows.
+    pub async fn facts(&mut self, settings: &SourceSettings) -> Result<Facts> {
+        let sql = "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('version', 'log_bin', 'binlog_format', \
+                   'binlog_row_image', 'gtid_mode', 'lower_case_table_names', 'character_set_server')";
+        let variables: BTreeMap<_, _> =
+            self.rows(sql).await?.into_iter().map(|[name, value]| (name, value)).collect();
+        let get = |name: &str| variables.get(name).map_or("", String::as_str);
+        for (name, needed) in [("log_bin", "ON"), ("binlog_format", "ROW"), ("binlog_row_image", "FULL")] {
+            if get(name) != needed {
+                return Err(Error::config(format!(
+                    "the server has {name}={}, but the connector needs {needed}. Change the server's configuration and restart it",
+                    get(name)
+                )));
+            }
+        }
+        let is_mariadb = get("version").contains("MariaDB");
+        if is_mariadb && settings.includes_query {
+            return Err(Error::config("include.query works only with MySQL. Set it to false"));
+        }
+        let version: Vec<u32> = get("version").split('.').map_while(|part| part.parse().ok()).collect();
+        let sql = "SELECT TIME_FORMAT(TIMEDIFF(CONVERT_TZ(NOW(), '+00:00', 'SYSTEM'), NOW()), '%H:%i')";
+        let [offset] = self.row(sql).await?;
+        let collations =
+            self.rows("SELECT ID, CHARACTER_SET_NAME FROM information_schema.COLLATIONS").await?;
+        Ok(Facts {
+            is_mariadb,
+            has_gtids: is_mariadb || get("gtid_mode") == "ON",
+            ignores_case: get("lower_case_table_names") != "0",
+            charset: get("character_set_server").to_owned(),
+            system_zone: if offset.starts_with('-') { offset } else { format!("+{offset}") },
+            collations: collations
+                .into_iter()
+                .filter_map(|[id, name]| Some((id.parse().ok()?, name)))
+                .collect(),
+            status_query: if is_mariadb || version < vec![8, 2] {
+                "SHOW MASTER STATUS"
+            } else {
+                "SHOW BINARY LOG STATUS"
+            },
+        })
+    }
+
+    /// The end of the binlog.
+    pub async fn end_position(&mut self, facts: &Facts) -> Result<Position> {
+        let [file, pos, _, _, gtids] = self.row(facts.status_query).await?;
+        self.position(facts, file, &pos, &gtids).await
+    }
+
+    /// The place that the open transaction sees. Only MariaDB and Percona Server tell it.
+    pub async fn snapshot_position(&mut self, facts: &Facts) -> Result<Option<Position>> {
+        let status = self.rows::<2>("SHOW STATUS LIKE 'binlog_snapshot_%'").await?;
+        let get =
+            |end: &str| status.iter().find(|[name, _]| name.ends_with(end)).map(|[_, value]| value.as_str());
+        let gtids = if facts.is_mariadb || !facts.has_gtids { Some("") } else { get("_gtid_executed") };
+        let (Some(file), Some(pos), Some(gtids)) = (get("_file"), get("_position"), gtids) else {
+            return Ok(None);
+        };
+        self.position(facts, file.to_owned(), pos, gtids).await.map(Some)
+    }
+
+    async fn position(&mut self, facts: &Facts, file: String, pos: &str, gtids: &str) -> Result<Position> {
+        let pos =
+            pos.parse().map_err(|_| Error::failed("the server has not told its position in the binlog"))?;
+        let gtids = (facts.has_gtids && !facts.is_mariadb).then(|| Gtids::parse(gtids)).transpose()?;
+        let mut position =
+            Position { file, pos, gtids, time_s: jiff::Timestamp::now().as_second(), ..Position::default() };
+        self.find_gtids(facts, &mut position).await?;
+        Ok(position)
+    }
+
+    /// Gives a position in MariaDB's binlog its GTIDs, and takes them from one of a server that has none.
+    pub async fn find_gtids(&mut self, facts: &Facts, position: &mut Position) -> Result<()> {
+        if !facts.has_gtids {
+            position.gtids = None;
+        } else if facts.is_mariadb && position.gtids.is_none() {
+            let file = connect_databases::mysql::quote_text(&position.file);
+            let sql = format!("SELECT IFNULL(BINLOG_GTID_POS({file}, {}), 'unknown')", position.pos);
+            let [gtids] = self.row(&sql).await?;
+            position.gtids = Gtids::parse(&gtids).ok();
+        }
+        Ok(())
+    }
+
+    /// All tables that the user can see, without views.
+    pub async fn tables(&mut self) -> Result<Vec<TableId>> {
+        let sql = "SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES \
+                   WHERE TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED', 'SEQUENCE') AND TABLE_SCHEMA <> 'performance_schema'";
+        let mut tables: Vec<_> =
+            self.rows(sql).await?.into_iter().map(|[namespace, name]| TableId { namespace, name }).collect();
+        tables.sort();
+        Ok(tables)
+    }
+
+    /// The table's `CREATE TABLE`.
+    pub async fn definition(&mut self, id: &TableId) -> Result<String> {
+        let [_, sql] = self.row(&format!("SHOW CREATE TABLE {}", quote_table(id))).await?;
+        Ok(sql)
+    }
+}
+
+pub fn quote_table(id: &TableId) -> String {
+    format!("{}.{}", quote_name(&id.namespace), quote_name(&id.name))
+}
+
+pub fn values(row: Row) -> Vec<Value> {
+    row.unwrap_raw().into_iter().map(|value| value.unwrap_or(Value::NULL)).collect()
+}
+
+pub fn text(value: Option<&Value>) -> String {
+    match value {
+        Some(Value::Bytes(bytes)) => String::from_utf8_lossy(bytes).into_owned(),
+        _ => String::new(),
+    }
+}

@@ -1,0 +1,9 @@
+//! The first snapshot: the definitions and the rows of all tables at one position of the binlog.
+
+mod definitions;
+mod rows;
+mod view;
+
+pub use definitions::{read_definitions, record_definitions};
+pub use rows::{RowReader, select_list};
+pub use view::View;

@@ -1,0 +1,215 @@
+//! Reads events until a poll is full, and connects again where it was.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use connect_api::{Error, Result, Value};
+use connect_changes::TableId;
+use tokio::time::Instant;
+
+use super::cursor::Cursor;
+use super::rows::Mapped;
+use crate::binlog::{Body, Event, Opened, Stream};
+use crate::capture::{Capture, Origin};
+use crate::chunks::{ChunkQueries, ChunkState};
+use crate::gtids::{Gtid, Gtids};
+use crate::position::Position;
+use crate::server::Facts;
+use crate::values::Captured;
+
+const POLL_BYTES_MAX: usize = 8 << 20;
+
+pub struct Reader {
+    pub(super) facts: Facts,
+    pub(super) cursor: Cursor,
+    stream: Option<Box<Stream>>,
+    /// The fields of `source` for the present event.
+    pub(super) origin: Origin,
+    /// The end of the last event that has a place in the file.
+    pub(super) end: u64,
+    commit_time_us: Option<i64>,
+    is_in_payload: bool,
+    /// `gtid.source.includes` leaves out the rows of the present transaction.
+    pub(super) is_filtered: bool,
+    /// The tables of the present transaction by their numbers. `None` if a table is not captured.
+    pub(super) mapped: BTreeMap<u64, Option<Mapped>>,
+    /// The tables that have had rows since the last DDL.
+    pub(super) captured: BTreeMap<TableId, Option<Rc<Captured>>>,
+    /// The captured rows before each savepoint of the present transaction.
+    pub(super) savepoints: BTreeMap<String, u64>,
+    /// The prepared XA transactions that have no captured rows.
+    pub(super) harmless_xids: BTreeSet<String>,
+    chunks: ChunkState,
+}
+
+impl Reader {
+    pub fn new(facts: Facts, position: Position) -> Reader {
+        Reader {
+            facts,
+            origin: Origin::of_query(&position),
+            cursor: Cursor::new(position),
+            stream: None,
+            end: 0,
+            commit_time_us: None,
+            is_in_payload: false,
+            is_filtered: false,
+            mapped: BTreeMap::new(),
+            captured: BTreeMap::new(),
+            savepoints: BTreeMap::new(),
+            harmless_xids: BTreeSet::new(),
+            chunks: ChunkState::default(),
+        }
+    }
+
+    /// Connects. Returns the reason if the server does not have the position.
+    pub async fn connect(&mut self, capture: &mut Capture) -> Result<Option<Error>> {
+        let (settings, position) = (&capture.settings, &mut self.cursor.position);
+        capture.server.find_gtids(&self.facts, position).await?;
+        if let Some(gtids) =
+            position.gtids.as_mut().filter(|_| settings.filters_sources() && !self.facts.is_mariadb)
+        {
+            let [purged] = capture.server.row("SELECT @@global.gtid_purged").await?;
+            gtids.add_sources(&Gtids::parse(&purged)?, |source| !settings.includes_source(source));
+        }
+        let by_gtids = !settings.config.boolean("gtid.ignore.on.recovery");
+        match Stream::open(settings, self.facts.is_mariadb, position, by_gtids).await? {
+            Opened::Stream(stream) => self.stream = Some(stream),
+            Opened::Lost(reason) => {
+                return Ok(Some(Error::failed(format!(
+                    "the server cannot send its binlog from {position}: {reason}. If the binlog was purged, keep it \
+                     longer (binlog_expire_logs_seconds) and set snapshot.mode=when_needed to take a new snapshot"
+                ))));
+            }
+        }
+        tracing::info!("reads the binlog of {} from {position}", settings.options.address());
+        (self.cursor.transaction, self.is_in_payload) = (None, false);
+        capture.emitter.set_connected(true);
+        Ok(None)
+    }
+
+    /// Emits the records of one poll. After a retriable error it can be called again.
+    pub async fn step(&mut self, capture: &mut Capture) -> Result<()> {
+        if self.stream.is_none() {
+            self.facts = capture.server.facts(&capture.settings).await?;
+            self.connect(capture).await?.map_or(Ok(()), Err)?;
+        }
+        self.do_chores(capture).await?;
+        let read = self.read(capture).await;
+        if read.is_err() {
+            self.stream = None;
+            capture.emitter.set_connected(false);
+        }
+        read
+    }
+
+    async fn do_chores(&mut self, capture: &mut Capture) -> Result<()> {
+        let Capture { settings, server, charsets, catalog, emitter, .. } = capture;
+        if emitter.heartbeat()
+            && let Some(query) = &settings.shared.heartbeat_query
+        {
+            server.run(query).await.map_err(|error| error.context("heartbeat.action.query"))?;
+        }
+        let (facts, state) = (&self.facts, &mut self.chunks);
+        emitter.read_chunk(&mut ChunkQueries { settings, facts, server, charsets, catalog, state }).await?;
+        self.close_window_if_due(capture);
+        Ok(())
+    }
+
+    async fn read(&mut self, capture: &mut Capture) -> Result<()> {
+        let (deadline, mut bytes) = (Instant::now() + capture.settings.shared.poll_interval, 0);
+        while !capture.emitter.is_full() && bytes < POLL_BYTES_MAX {
+            let may_wait = capture.emitter.is_empty() && !capture.emitter.wants_chunk();
+            let Some(stream) = &mut self.stream else { break };
+            let Some((event, size)) = stream.next(may_wait.then_some(deadline)).await? else { break };
+            bytes += size + 100;
+            let (start, handled) = (event.start, self.handle(event, capture).await);
+            handled.map_err(|error| error.context(format!("at {}:{start}", self.cursor.file)))?;
+        }
+        Ok(())
+    }
+
+    async fn handle(&mut self, event: Event, capture: &mut Capture) -> Result<()> {
+        if !matches!(event.body, Ok(Body::Heartbeat | Body::Payload | Body::Rotate { .. })) {
+            self.cursor.count_event();
+        }
+        if !self.is_in_payload {
+            (self.origin.pos, self.end) = (event.start, event.end);
+        }
+        self.origin.server_id = event.server_id;
+        self.origin.time_us = self.commit_time_us.unwrap_or(event.time_s * 1_000_000);
+        match event.body {
+            Ok(Body::Rotate { file, pos }) => self.rotate(file, pos, capture),
+            Ok(Body::Gtid { gtid, commit_time_us }) => {
+                self.open(gtid, capture)?;
+                self.commit_time_us = commit_time_us;
+            }
+            Ok(Body::Begin { gtid, is_standalone }) => {
+                self.open(Some(gtid), capture)?;
+                if !is_standalone {
+                    self.begin(capture);
+                }
+            }
+            Ok(Body::Query(query)) => self.on_query(query, capture).await?,
+            Ok(Body::RowsQuery(sql)) if capture.settings.includes_query => self.origin.query = sql.into(),
+            Ok(Body::TableMap(map)) => self.on_table_map(&map, capture).await?,
+            Ok(Body::Rows(rows)) => self.on_rows(&rows, capture)?,
+            Ok(Body::Commit) => self.commit(capture),
+            Ok(Body::Payload) => self.is_in_payload = true,
+            Ok(Body::Other) => self.cursor.pass(event.start, event.end),
+            Ok(Body::RowsQuery(_) | Body::Heartbeat) => {}
+            Err(error) => capture.settings.on_bad_event(error)?,
+        }
+        Ok(())
+    }
+
+    fn rotate(&mut self, file: String, pos: u64, capture: &mut Capture) {
+        self.origin.file = file.as_str().into();
+        if self.cursor.rotate(file, pos) {
+            capture.emitter.advance(self.cursor.position.offset());
+        }
+    }
+
+    pub(super) fn open(&mut self, gtid: Option<Gtid>, capture: &Capture) -> Result<()> {
+        // The library drops a compressed transaction that it cannot unpack, and says nothing.
+        if self.is_in_payload {
+            return Err(Error::failed("the compressed transaction before this event is damaged"));
+        }
+        let settings = &capture.settings;
+        self.is_filtered = settings.filters_sources()
+            && settings.config.boolean("gtid.source.filter.dml.events")
+            && gtid.as_ref().is_some_and(|gtid| !settings.includes_source(&gtid.source()));
+        self.origin.gtid = gtid.as_ref().map(ToString::to_string).into();
+        (self.origin.query, self.origin.thread) = (Value::Null, None);
+        self.mapped.clear();
+        self.savepoints.clear();
+        self.cursor.open(gtid, self.origin.pos);
+        Ok(())
+    }
+
+    pub(super) fn begin(&mut self, capture: &mut Capture) {
+        self.cursor.begin(self.origin.pos);
+        if let Some(transaction) = &self.cursor.transaction {
+            capture.emitter.begin(&transaction.id, self.origin.time_us);
+        }
+    }
+
+    pub(super) fn commit(&mut self, capture: &mut Capture) {
+        let after = self.cursor.after(self.end);
+        let Some(transaction) = self.cursor.transaction.take() else { return };
+        let Origin { time_us, server_id, .. } = self.origin;
+        self.cursor.position = Position { server_id, time_s: time_us / 1_000_000, ..after };
+        (self.is_in_payload, self.commit_time_us) = (false, None);
+        capture.emitter.commit(&transaction.id, time_us, self.cursor.position.offset());
+        self.close_window_if_due(capture);
+    }
+
+    /// With `read.only`, a chunk's rows are emitted once the binlog has passed the time of its query.
+    fn close_window_if_due(&mut self, capture: &mut Capture) {
+        let position = &self.cursor.position;
+        if self.cursor.transaction.is_none()
+            && self.chunks.watermark.take_if(|mark| position.has_reached(mark)).is_some()
+        {
+            capture.emitter.close_window(Origin::of_query(position).place(0, position.offset()));
+        }
+    }
+}

@@ -1,0 +1,115 @@
+//! Turns the events that hold rows into changes.
+
+use std::rc::Rc;
+
+use connect_api::{Error, Result};
+use connect_changes::{Change, TableId};
+
+use super::Reader;
+use crate::binlog::{Layout, Operation, Rows, TableMap};
+use crate::capture::Capture;
+use crate::values::Captured;
+
+const ADVICE: &str = "The schema history lacks some DDL. Delete the history topic and set snapshot.mode=recovery if no \
+                      table has changed since the stored offset, or else take a new snapshot";
+
+/// A captured table in the present transaction.
+pub(super) struct Mapped {
+    table: Rc<Captured>,
+    layout: Layout,
+}
+
+impl Reader {
+    pub(super) async fn on_table_map(&mut self, map: &TableMap, capture: &mut Capture) -> Result<()> {
+        let mapped = match self.captured(&map.id, capture).await {
+            Ok(Some(table)) if !self.is_filtered => {
+                map.layout().and_then(|layout| fit(table, layout, self.facts.is_mariadb)).map(Some)
+            }
+            other => other.map(|_| None),
+        };
+        let mapped = match mapped {
+            Err(error) if !error.is_retriable() => capture.settings.on_misfit(error).map(|()| None),
+            other => other,
+        };
+        self.mapped.insert(map.number, mapped?);
+        Ok(())
+    }
+
+    /// `None` if the table is not captured.
+    pub(super) async fn captured(
+        &mut self,
+        id: &TableId,
+        capture: &mut Capture,
+    ) -> Result<Option<Rc<Captured>>> {
+        if let Some(known) = self.captured.get(id) {
+            return Ok(known.clone());
+        }
+        let captured = match capture.catalog.table(id).cloned() {
+            _ if !capture.settings.shared.captures(id) => None,
+            Some(declared) if declared.is_sequence => None,
+            Some(declared) => Some(capture.captured(id, declared).await?),
+            None => return Err(Error::data(format!("the definition of {id} is unknown. {ADVICE}"))),
+        };
+        Ok(self.captured.entry(id.clone()).or_insert(captured).clone())
+    }
+
+    pub(super) fn on_rows(&mut self, rows: &Rows, capture: &mut Capture) -> Result<()> {
+        let mapped = match self.mapped.get(&rows.table_number) {
+            Some(Some(mapped)) if self.cursor.transaction.is_some() => mapped,
+            Some(None) => return Ok(()),
+            _ => {
+                return capture
+                    .settings
+                    .on_bad_event(Error::data("the offset is not at the start of a transaction"));
+            }
+        };
+        let changes = match rows.images(&mapped.layout) {
+            Ok(images) => changes(&mapped.table, rows.operation, images),
+            Err(error) => return capture.settings.on_bad_event(error.context(mapped.table.table.id())),
+        };
+        let changes = match changes {
+            Ok(changes) => changes,
+            Err(error) => return capture.settings.on_misfit(Error::data(format!("{error}. {ADVICE}"))),
+        };
+        let (count, done) = (changes.len() as u64, self.cursor.rows_done());
+        if done < count {
+            self.cursor.position = self.cursor.inside(count);
+            let offset = self.cursor.position.offset();
+            for (row, change) in changes.into_iter().enumerate().skip(done as usize) {
+                let place = self.origin.place(row, offset.with_number("row", row as i64 + 1));
+                capture.emitter.change(&mapped.table.table, change, place)?;
+            }
+        }
+        self.cursor.transaction.iter_mut().for_each(|transaction| transaction.rows += count);
+        Ok(())
+    }
+}
+
+fn fit(table: Rc<Captured>, layout: Layout, is_mariadb: bool) -> Result<Mapped> {
+    let known = table.declared.columns.len();
+    if !layout.fits(known, if is_mariadb { table.declared.unique_keys.len() } else { 0 }) {
+        let (id, count) = (table.table.id(), layout.count());
+        return Err(Error::data(format!(
+            "{id} has {count} columns in the binlog, but {known} in its definition. {ADVICE}"
+        )));
+    }
+    Ok(Mapped { table, layout })
+}
+
+fn changes(
+    table: &Captured,
+    operation: Operation,
+    images: Vec<Vec<crate::values::Cell>>,
+) -> Result<Vec<Change>> {
+    let (mut changes, mut before) = (Vec::with_capacity(images.len()), None);
+    for image in images {
+        let row = table.row(image)?;
+        match operation {
+            Operation::Insert => changes.push(Change::Create(row)),
+            Operation::Delete => changes.push(Change::Delete(row)),
+            Operation::Update if before.is_none() => before = Some(row),
+            Operation::Update => changes.push(Change::Update { before: before.take(), after: row }),
+        }
+    }
+    Ok(changes)
+}

@@ -1,0 +1,83 @@
+//! A captured table, with all that is needed to turn its cells into rows.
+
+use std::rc::Rc;
+
+use connect_api::{Error, Result, Value};
+use connect_changes::{TableDefinition, TableId};
+
+use super::defaults::default_cell;
+use super::{Cell, Charset, Charsets, Conversion};
+use crate::catalog::{Column, Kind, Table};
+use crate::server::Server;
+use crate::settings::SourceSettings;
+
+pub struct Captured {
+    pub declared: Rc<Table>,
+    /// Makes the keys and envelopes.
+    pub table: connect_changes::Table,
+    charsets: Vec<Charset>,
+    conversion: Conversion,
+}
+
+impl Captured {
+    /// `id` is the name as the server spells it. `server` is asked for the character sets that `known` lacks.
+    pub async fn new(
+        id: &TableId,
+        declared: Rc<Table>,
+        settings: &SourceSettings,
+        known: &mut Charsets,
+        server: &mut Server,
+    ) -> Result<Captured> {
+        if declared.is_versioned {
+            return Err(Error::data(format!(
+                "{id} has system versioning, so the binlog mixes its rows with their history. Add it to table.exclude.list"
+            )));
+        }
+        let (conversion, mut charsets, mut columns) = (settings.conversion.clone(), Vec::new(), Vec::new());
+        for column in &declared.columns {
+            let name = column.charset.as_deref().filter(|_| column.kind == Kind::Text);
+            let charset = known.get(name.unwrap_or("utf8"), server).await?;
+            columns.push(describe(column, &conversion, &charset));
+            charsets.push(charset);
+        }
+        let definition = TableDefinition { id: id.clone(), columns, primary_key: declared.key().to_vec() };
+        let table = connect_changes::Table::new(&settings.shared, definition)?;
+        Ok(Captured { declared, table, charsets, conversion })
+    }
+
+    /// Takes one cell for each column, and ignores any more.
+    pub fn row(&self, cells: impl IntoIterator<Item = Cell>) -> Result<Vec<Value>> {
+        let described = &self.table.definition().columns;
+        let columns = self.declared.columns.iter().zip(described).zip(&self.charsets).enumerate();
+        let mut row = Vec::with_capacity(described.len());
+        for ((index, ((column, described), charset)), cell) in columns.zip(cells) {
+            let cell = if self.table.needs(index) { cell } else { Cell::Null };
+            let value = self.conversion.value(cell, column, &described.schema, charset);
+            row.push(value.map_err(|error| error.context(self.table.id()))?);
+        }
+        Ok(row)
+    }
+
+    /// Takes the answer to a query, with one value for each column.
+    pub fn row_of_answer(&self, values: impl IntoIterator<Item = mysql_async::Value>) -> Result<Vec<Value>> {
+        self.row(
+            values
+                .into_iter()
+                .zip(&self.declared.columns)
+                .map(|(value, column)| Cell::of_answer(value, column.kind)),
+        )
+    }
+}
+
+fn describe(column: &Column, conversion: &Conversion, charset: &Charset) -> connect_changes::Column {
+    let plain = conversion.schema(column).build();
+    let default = default_cell(column).and_then(|cell| conversion.value(cell, column, &plain, charset).ok());
+    connect_changes::Column {
+        name: column.name.clone(),
+        schema: plain.to_builder().default_value(default.unwrap_or_default()).build(),
+        type_name: column.full_type_name(),
+        length: column.length,
+        scale: column.scale.map(|scale| scale as i32),
+        comment: column.comment.clone(),
+    }
+}
