@@ -26,9 +26,10 @@ fn problem<C: SinkConnector>(base: &[(&str, &str)], more: &str) -> Option<String
     }
 }
 
+const KEYS: [(&str, &str); 2] = [("aws.access.key.id", "id"), ("aws.secret.access.key", "secret")];
+
 #[test]
 fn validation_names_the_key_that_is_wrong() {
-    let keys = [("aws.access.key.id", "id"), ("aws.secret.access.key", "secret")];
     let base = [
         ("store.url", "http://127.0.0.1:1"),
         ("s3.bucket.name", "b"),
@@ -57,16 +58,20 @@ fn validation_names_the_key_that_is_wrong() {
         (&format!("{timed} path.format=MMM locale=de"), Some("locale")),
         (&format!("{timed} path.format=MM locale=de"), None),
     ] {
-        assert_eq!(problem::<S3Sink>(&[&base[..], &keys].concat(), more).as_deref(), key, "{more}");
+        assert_eq!(problem::<S3Sink>(&[&base[..], &KEYS].concat(), more).as_deref(), key, "{more}");
     }
     assert_eq!(problem::<FolderSink>(&base, "").as_deref(), Some("store.url"));
+}
+
+#[test]
+fn validation_knows_aivens_old_and_new_keys() {
     let base = [("aws_s3_endpoint", "http://127.0.0.1:1"), ("aws_s3_bucket", "b")];
     for (more, key) in [
         ("file.name.template=k{{key}}", None),
         ("file.name.template={{topic}}-{{start_offset}}", Some("file.name.template")),
         ("format.output.envelope=false output_fields=key,value", Some("format.output.envelope")),
     ] {
-        assert_eq!(problem::<AivenS3Sink>(&[base, keys].concat(), more).as_deref(), key, "{more}");
+        assert_eq!(problem::<AivenS3Sink>(&[base, KEYS].concat(), more).as_deref(), key, "{more}");
     }
 }
 

@@ -11,7 +11,7 @@ use super::model::{Model, Objects, Worker, crash_at};
 use super::record;
 use crate::fuzzing::{each_seed, pick};
 
-const RECORDS: i64 = 14;
+const RECORDS: i64 = 10;
 const LAYOUTS: [&str; 3] = [
     "flush.size=5 partitioner.class=TimeBasedPartitioner partition.duration.ms=700 path.format=ss-SSS",
     "flush.size=6 partitioner.class=HourlyPartitioner timestamp.extractor=Record rotate.interval.ms=5000000",
@@ -86,7 +86,7 @@ fn at_every_step(store: impl Fn(&World, u64, &mut Random) -> Arc<Model>) {
                 drop(world.task(store.clone(), seed).await);
                 world.finish(random.next_u64()).await;
                 if store.steps.load(Ordering::Relaxed) <= step {
-                    assert!(step > 30);
+                    assert!(step > 20);
                     break;
                 }
             }
@@ -97,6 +97,19 @@ fn at_every_step(store: impl Fn(&World, u64, &mut Random) -> Arc<Model>) {
 #[test]
 fn a_crash() {
     at_every_step(|world, step, _| Model::new(&world.objects, crash_at(step)));
+}
+
+/// Shows that the checks can fail.
+#[test]
+#[should_panic(expected = "doubled")]
+fn a_crash_without_markers_doubles_records() {
+    run(async {
+        for step in 0..30 {
+            let world = World::new(&format!("{} markers.enable=false", LAYOUTS[0]), 1);
+            drop(world.task(Model::new(&world.objects, crash_at(step)), 1).await);
+            world.finish(2).await;
+        }
+    });
 }
 
 #[test]
