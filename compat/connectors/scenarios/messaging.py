@@ -40,10 +40,16 @@ class MqttSource(Source):
     """Mosquitto confirms a message that it has only in memory. So a number counts when Mosquitto has also saved it."""
 
     name = "mqtt-source"
+    qos = 1
 
     def prepare(self, world: World) -> Config:
         self.server = world.system("mosquitto", Mosquitto)
-        own = {"mqtt.topics": self.name, "kafka.topic": self.name, "mqtt.qos": 1, "mqtt.clean.session.enabled": False}
+        own = {
+            "mqtt.topics": self.name,
+            "kafka.topic": self.name,
+            "mqtt.qos": self.qos,
+            "mqtt.clean.session.enabled": False,
+        }
         return self.config(world, "io.confluent.connect.mqtt.MqttSourceConnector", self.server.settings() | own)
 
     def is_listening(self) -> bool:
@@ -54,9 +60,17 @@ class MqttSource(Source):
 
     def write(self, numbers: range) -> None:
         process = self.server.process
-        self.server.publish(self.name, [str(number).encode() for number in numbers])
+        self.server.publish(self.name, [str(number).encode() for number in numbers], self.qos)
         self.server.save()
         assert process is self.server.process
+
+
+class MqttTransactionalSource(MqttSource):
+    """A message that was acknowledged before its transaction's commit would be lost with an abort."""
+
+    name = "mqtt-transactions"
+    transactional = True
+    qos = 2
 
 
 class MqttSink(Sink):
@@ -168,4 +182,13 @@ class RedisCacheSink(Sink):
         return [int(key) for key in keys]
 
 
-SCENARIOS = [MqttSource(), MqttSink(), RabbitMqSource(), RabbitMqSink(), RedisSource(), RedisSink(), RedisCacheSink()]
+SCENARIOS = [
+    MqttSource(),
+    MqttTransactionalSource(),
+    MqttSink(),
+    RabbitMqSource(),
+    RabbitMqSink(),
+    RedisSource(),
+    RedisSink(),
+    RedisCacheSink(),
+]

@@ -12,7 +12,7 @@ from harness.worker import BYTES, STRING
 from systems.rabbitmq import RabbitMq
 
 # RabbitMQ starts slowly.
-pytestmark = pytest.mark.full
+pytestmark = [pytest.mark.full, pytest.mark.filterwarnings("ignore:BlockingConnection is deprecated")]
 
 PLAIN = {"key.converter": STRING, "value.converter": BYTES, "errors.retry.delay.max.ms": 300}
 BODIES = [b"", bytes(range(256)), "é中😀".encode(), "é中".encode("utf-16"), random.Random(1).randbytes(1 << 20)]

@@ -128,6 +128,21 @@ def test_the_offset_in_redis_decides(worker, kafka, server, redis, name):
 
 
 @pytest.mark.full
+def test_two_tasks_on_one_partition_double_nothing(worker, kafka, server, redis, name):
+    """Two connectors with one namespace stand for a task and its zombie."""
+    kafka.create(name)
+    for connector in [name, f"{name}-zombie"]:
+        more = {"redis.offset.namespace": name, "consumer.override.max.poll.records": 20}
+        worker.run_connector(connector, sink(server, name, "LIST", more))
+    keys = [b"%d" % number for number in range(2000)]
+    kafka.produce(name, [(key, "") for key in keys])
+    for connector in [name, f"{name}-zombie"]:
+        path = f"/connectors/{connector}/offsets"
+        until("the commit", lambda path=path: str({"kafka_offset": len(keys)}) in str(worker.ask("GET", path)))
+    assert redis.lrange(name, 0, -1) == keys
+
+
+@pytest.mark.full
 def test_a_reset_of_the_offsets_reaches_redis(worker, kafka, server, redis, name):
     kafka.produce(name, [("a", "")])
     worker.put(name, sink(server, name, "LIST"))
