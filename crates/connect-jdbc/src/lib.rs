@@ -16,3 +16,11 @@ pub fn register(plugins: &mut Plugins) {
     plugins.add_sink::<sink::AivenSink>();
     plugins.add_sink::<sink::DebeziumSink>();
 }
+
+#[cfg(test)]
+mod fuzz;
+#[cfg(test)]
+#[path = "../../../fuzz/fuzzing.rs"]
+mod fuzzing;
+#[cfg(test)]
+mod tests;

@@ -71,8 +71,10 @@ impl Statements {
         }
         self.next_row(plan, Action::Write, &[&plan.head]);
         self.keys.extend(key);
-        self.script.sql("(");
-        self.values(event, plan.inserted())?;
+        for (place, target) in plan.inserted().enumerate() {
+            self.script.sql(if place == 0 { "(" } else { "," });
+            self.value(event, target)?;
+        }
         self.script.sql(")");
         Ok(())
     }
@@ -115,12 +117,23 @@ impl Statements {
     /// before it finds the row.
     fn write_known(&mut self, event: &Event<'_>, plan: &Plan) -> Result<()> {
         let (dialect, is_upsert) = (self.settings.dialect, self.settings.mode == Mode::Upsert);
-        let known: Vec<&Target> = plan.inserted().filter(|target| !self.is_unknown(target, event)).collect();
+        // MySQL refuses to leave out a required column even if no row is inserted. It refuses a null only in a row.
+        let keeps_required = is_upsert && dialect == Dialect::MySql;
+        let is_listed = |target: &&Target| {
+            !self.is_unknown(target, event) || (keeps_required && !target.column.is_nullable)
+        };
+        let listed: Vec<&Target> = plan.inserted().filter(is_listed).collect();
         if is_upsert {
             self.update(event, plan)?;
         }
-        self.begin(&[&plan.insert(dialect, known.iter().copied()), "SELECT "]);
-        self.values(event, known.into_iter())?;
+        self.begin(&[&plan.insert(dialect, listed.iter().copied())]);
+        for (place, target) in listed.into_iter().enumerate() {
+            self.script.sql(if place == 0 { "SELECT " } else { "," });
+            match self.is_unknown(target, event) {
+                true => self.script.sql("NULL"),
+                false => self.value(event, target)?,
+            }
+        }
         if is_upsert {
             let from = if dialect == Dialect::MySql { " FROM DUAL" } else { "" };
             self.script.text.extend([from, " WHERE NOT EXISTS (SELECT 1 FROM ", &plan.quoted]);
@@ -159,14 +172,6 @@ impl Statements {
     fn pair(&mut self, event: &Event<'_>, target: &Target) -> Result<()> {
         self.script.text.extend([&target.quoted, "="]);
         self.value(event, target)
-    }
-
-    fn values<'a>(&mut self, event: &Event<'_>, targets: impl Iterator<Item = &'a Target>) -> Result<()> {
-        for (place, target) in targets.enumerate() {
-            self.script.sql(if place == 0 { "" } else { "," });
-            self.value(event, target)?;
-        }
-        Ok(())
     }
 
     fn value(&mut self, event: &Event<'_>, target: &Target) -> Result<()> {

@@ -1,0 +1,198 @@
+"""The source that queries tables, and the sinks that write them, on real databases."""
+
+import base64
+import decimal
+import json
+
+import pytest
+
+from harness.process import until
+from systems.sql import DEBEZIUM_SINK, SINK, SOURCE, Database, with_schema
+
+DATABASES = ["postgres", "mariadb", "sqlite", pytest.param("mysql", marks=pytest.mark.full)]
+SERVERS = [system for system in DATABASES if system != "sqlite"]
+UPSERTS = {"insert.mode": "upsert", "pk.mode": "record_key", "delete.enabled": True, "table.name.format": "t"}
+DEAD_LETTERS = {"errors.tolerance": "all", "errors.deadletterqueue.topic.replication.factor": 1}
+
+
+@pytest.fixture
+def database(request, name, folder):
+    return Database(folder if request.param == "sqlite" else request.getfixturevalue(request.param), name)
+
+
+def on(systems):
+    return pytest.mark.parametrize("database", systems, indirect=True)
+
+
+def expect(database, query, rows):
+    try:
+        until(query, lambda: database.rows(query) == rows, 60)
+    except TimeoutError:
+        assert database.rows(query) == rows
+
+
+def keyed(id, types=None, **values):
+    return with_schema({"id": "int32"}, {"id": id}), with_schema(types, values) if types else None
+
+
+def payloads(kafka, topic, count):
+    return [json.loads(record.value())["payload"] for record in kafka.records(topic, count, 60)]
+
+
+@on(DATABASES)
+def test_the_sink_keeps_the_order_of_a_key_and_reports_only_refused_rows(database, kafka, worker, name):
+    database.sql("create table t (id integer primary key, word varchar(40) not null, n integer check (n >= 0))")
+    types, attack = {"word": "string?", "n": "int32"}, "'); drop table t; -- \\"
+    records = [keyed(id, types, word="first", n=-1 if id in (7, 30) else id) for id in range(40)]
+    records += [keyed(1, types, word="second", n=1), keyed(1, types, word=attack, n=1), keyed(2), keyed(3)]
+    records += [
+        keyed(3, types, word="back", n=3),
+        keyed(4, types, word=None, n=4),
+        keyed(5, {"other": "int32"}, other=1),
+    ]
+    kafka.produce(name, records)
+    dead = {**DEAD_LETTERS, "errors.deadletterqueue.topic.name": f"{name}-dead"}
+    worker.run_connector(name, {**database.config(SINK), **UPSERTS, **dead, "topics": name})
+    words = {id: "first" for id in range(40) if id not in (2, 7, 30)} | {1: attack, 3: "back"}
+    expect(database, "select id, word from t order by id", sorted(words.items()))
+    refused = kafka.records(f"{name}-dead", 4)
+    assert [json.loads(record.key())["payload"]["id"] for record in refused] == [7, 30, 4, 5]
+
+
+@on(DATABASES)
+def test_updates_change_only_rows_that_exist_and_a_refusal_fails_the_task(database, kafka, worker, name):
+    database.sql("create table t (a integer, b varchar(9), n integer check (n < 100), primary key (a, b))")
+    database.sql("insert into t values (1, '5', 0), (1, '5th', 0), (2, '5', 0)")
+    types = {"a": "int32", "b": "int32"}
+    record = lambda a, n: (with_schema(types, {"a": a, "b": 5}), n and with_schema({"n": "int32"}, {"n": n}))
+    kafka.produce(name, [record(1, 7), record(2, None), record(3, 7)])
+    worker.run_connector(name, {**database.config(SINK), **UPSERTS, "insert.mode": "update", "topics": name})
+    expect(database, "select * from t order by b", [(1, "5", 7), (1, "5th", 0)])
+    kafka.produce(name, [record(1, 100)])
+    assert f"offset 3 of {name}-0" in worker.failure(name)
+
+
+@on(SERVERS)
+def test_tables_are_made_and_widened(database, kafka, worker, name):
+    def price(text):
+        scale = -decimal.Decimal(text).as_tuple().exponent
+        schema = {"type": "bytes", "name": "org.apache.kafka.connect.data.Decimal", "parameters": {"scale": str(scale)}}
+        return schema, base64.b64encode(int(text.replace(".", "")).to_bytes(9, "big")).decode()
+
+    database.sql(
+        "create table t (id integer primary key, n smallint not null default 7, s varchar(3), d numeric(4, 1))"
+    )
+    database.sql("insert into t values (0, 1, 'old', 999.9)")
+    schema, value = price("12345.678")
+    added = {"type": "string", "default": "it's"}
+    types = {"n": "int64", "s": "string", "d": schema, "added": added, "maybe": "double?"}
+    kafka.produce(name, [keyed(1, types, n=2**40, s="é" * 9, d=value, added="new", maybe=0.1)])
+    kafka.produce(f"{name}_new", [keyed(1, {"n": "int32"}, n=1), keyed(2, {"n": "int64"}, n=-(2**63))])
+    config = {"topics": f"{name},{name}_new", "auto.create": True, "auto.evolve": True, "table.name.format": "${topic}"}
+    aiven = database.config("io.aiven.connect.jdbc.JdbcSinkConnector")
+    worker.run_connector(name, {**aiven, **UPSERTS, **config, "topics.to.tables.mapping": f"{name}:t"})
+    old, new = decimal.Decimal("999.9"), decimal.Decimal("12345.678")
+    expect(
+        database,
+        "select * from t order by id",
+        [(0, 1, "old", old, "it's", None), (1, 2**40, "é" * 9, new, "new", 0.1)],
+    )
+    expect(database, f"select * from {name}_new order by id", [(1, 1), (2, -(2**63))])
+    database.sql("insert into t (id) values (9)")
+    assert database.sql("select n from t where id = 9") == [(7,)]
+
+
+@on(DATABASES)
+def test_stored_offsets_keep_a_second_sink_from_writing_again(database, kafka, worker, name):
+    """The second connector has another consumer group, so it gets all records again."""
+    database.sql("create table t (n integer check (n <> 2))")
+    numbers = lambda *all: [(None, with_schema({"n": "int32"}, {"n": n})) for n in all]
+    config = {**database.config(SINK), **DEAD_LETTERS, "topics": name, "table.name.format": "t"}
+    config |= {"offsets.table.name": "offsets", "errors.deadletterqueue.topic.name": f"{name}-dead"}
+    kafka.produce(name, numbers(1, 2, 3))
+    worker.run_connector(name, config)
+    expect(database, "select n from t order by n", [(1,), (3,)])
+    kafka.records(f"{name}-dead", 1)
+    worker.put(name, {**config, "consumer.override.group.id": f"{name}-again"})
+    assert [json.loads(record.value())["payload"] for record in kafka.records(f"{name}-dead", 2)] == [{"n": 2}] * 2
+    kafka.produce(name, numbers(4))
+    expect(database, "select n from t order by n", [(1,), (3,), (4,)])
+    worker.ask("PUT", f"/connectors/{name}/stop")
+    until("the reset", lambda: worker.send("DELETE", f"/connectors/{name}/offsets")[0] == 200)
+    assert database.sql("select count(*) from offsets") == [(0,)]
+
+
+@on(DATABASES)
+def test_debeziums_sink_reads_envelopes(database, kafka, worker, name):
+    row = json.loads(with_schema({"id": "int32", "Big": "string", "n": "int32"}, None))["schema"] | {"optional": True}
+    source = json.loads(with_schema({"table": "string"}, None))["schema"]
+
+    def event(op, id=None, big=None, n=0):
+        after = None if big is None else {"id": id, "Big": big, "n": n}
+        value = json.loads(with_schema({"after": row, "source": source, "op": "string"}, None))
+        value["schema"]["name"], value["payload"] = (
+            "shop.t.Envelope",
+            {"after": after, "source": {"table": "t"}, "op": op},
+        )
+        return id and keyed(id)[0], json.dumps(value)
+
+    events = [event("r", 1, "gone"), event("t"), event("c", 2, "kept"), event("c", 3, "x"), event("d", 3), keyed(3)]
+    kafka.produce(name, [*events, event("u", 2, "__debezium_unavailable_value", 5)])
+    config = {"insert.mode": "upsert", "primary.key.mode": "record_key", "schema.evolution": "basic", "topics": name}
+    config |= {"delete.enabled": True, "truncate.enabled": True, "collection.name.format": "copy_${source.table}"}
+    worker.run_connector(name, {**database.config(DEBEZIUM_SINK), **config})
+    expect(database, "select id, big, n from copy_t", [(2, "kept", 5)])
+
+
+@on(DATABASES)
+def test_the_source_follows_changes_and_finds_new_tables(database, kafka, worker, name):
+    stamp = "datetime(6)" if database.kind == "mysql" else "timestamp"
+    create = f"create table {{}} (id integer primary key, changed {stamp} not null)"
+    database.sql(create.format("a"))
+    database.sql(create.format("hidden"))
+    database.sql(
+        "insert into a values (2, '2020-01-01 10:00:00.123'), (1, '2020-01-01 10:00:00.123'), (3, '2999-01-01')"
+    )
+    config = {"mode": "timestamp+incrementing", "incrementing.column.name": "id", "timestamp.column.name": "changed"}
+    config |= {"topic.prefix": f"{name}-", "poll.interval.ms": 50, "table.poll.interval.ms": 100, "batch.max.rows": 1}
+    worker.run_connector(name, {**database.config(SOURCE), **config, "table.blacklist": "hidden"})
+    assert payloads(kafka, f"{name}-a", 2) == [{"id": id, "changed": 1577872800123} for id in (1, 2)]
+    database.sql("update a set changed = '2020-01-02 00:00:00' where id = 1")
+    table = {"postgresql": f"{name}.public.a", "mysql": f"{name}.a", "sqlite": "a"}[database.kind]
+    offset = {"timestamp": 1577923200000, "timestamp_nanos": 0, "incrementing": 1}
+    stored = [{"partition": {"protocol": "1", "table": table}, "offset": offset}]
+    until("the offset", lambda: worker.ask("GET", f"/connectors/{name}/offsets")["offsets"] == stored)
+    database.sql(create.format("b"))
+    database.sql("insert into b values (1, '1960-01-01 00:00:00')")
+    assert payloads(kafka, f"{name}-b", 1) == [{"id": 1, "changed": -315619200000}]
+    assert [row["id"] for row in payloads(kafka, f"{name}-a", 3)] == [1, 2, 1]
+
+
+@on(["postgres"])
+def test_a_query_with_a_zone_and_mapped_numbers(database, kafka, worker, name):
+    database.sql("create table a (id serial, small numeric(4), price numeric(6, 2), at timestamp not null)")
+    database.sql("create table b (id integer not null, word text not null)")
+    database.sql("insert into a values (default, 12, 1.25, '2020-07-01 02:00:00.000001')")
+    query = "select * from (select a.*, b.word from a left join b using (id)) joined"
+    config = {"query": query, "mode": "timestamp", "timestamp.column.name": "at", "topic.prefix": name}
+    config |= {"numeric.mapping": "best_fit", "db.timezone": "Europe/Berlin", "timestamp.granularity": "nanos_long"}
+    worker.run_connector(name, {**database.config("io.aiven.connect.jdbc.JdbcSourceConnector"), **config})
+    assert payloads(kafka, name, 1) == [{"id": 1, "small": 12, "price": 1.25, "at": 1593561600000001000, "word": None}]
+    offset = {"timestamp": 1593561600000, "timestamp_nanos": 1000}
+    stored = [{"partition": {"query": "query"}, "offset": offset}]
+    until("the offset", lambda: worker.ask("GET", f"/connectors/{name}/offsets")["offsets"] == stored)
+
+
+@on(["postgres", "mariadb"])
+def test_errors_say_what_to_do_and_hide_the_password(database, kafka, worker, name):
+    config = {**database.config(SINK), "topics": name}
+    problems = worker.problems({**config, "connection.url": "jdbc:oracle:thin:scott/tiger@127.0.0.1:1/x"})
+    assert "must begin with jdbc:postgresql:" in problems["connection.url"][0]
+    assert "tiger" not in problems["connection.url"][0]
+    assert list(worker.problems({**config, "delete.enabled": True})) == ["delete.enabled"]
+    worker.put(name, {**config, "connection.password": "wrong-secret"})
+    assert "password" in worker.failure(name) and "wrong-secret" not in worker.log()
+    database.sql("create table t (id integer)")
+    source = {"mode": "incrementing", "incrementing.column.name": "id", "topic.prefix": name}
+    worker.put(f"{name}-source", {**database.config(SOURCE), **source})
+    assert "validate.non.null=false" in worker.failure(f"{name}-source")

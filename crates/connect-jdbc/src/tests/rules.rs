@@ -1,0 +1,54 @@
+//! Calendars, literals and wider types.
+
+use crate::calendar::{Calendar, DAY, SECOND};
+use crate::database::Dialect::{MySql, Postgres};
+use crate::database::{Column, Kind, Literal, Script};
+use crate::sink::widening::wider;
+
+#[test]
+fn times_are_read_as_java_reads_them() {
+    let instant = |zone, is_hybrid, text| {
+        let calendar = Calendar::new(zone, is_hybrid).unwrap();
+        calendar.parse(text).map(|written| calendar.instant_of(written))
+    };
+    assert_eq!(instant("UTC", false, "0001-01-01"), Some(-719_162 * DAY));
+    assert_eq!(instant("UTC", true, "0001-01-01"), Some(-719_164 * DAY));
+    assert_eq!(instant("UTC", false, "0001-12-31 BC"), instant("Z", false, "0000-12-31T00:00Z"));
+    assert_eq!(instant("UTC-01:30", false, "1970-01-01 00:00:00.25"), Some(5400 * SECOND + 250_000));
+    assert_eq!(instant("Europe/Berlin", false, "2024-10-27 02:30:00"), Some(1_729_989_000 * SECOND));
+    assert_eq!(instant("Europe/Berlin", false, "2024-10-27 02:30:00+01"), Some(1_729_992_600 * SECOND));
+    assert_eq!(instant("UTC", false, "2024-00-01"), None);
+}
+
+#[test]
+fn text_stays_inside_its_literal() {
+    let literal = |dialect, text, kind: &Kind| Script::constant(dialect, &Literal::Text(text), kind).ok();
+    assert_eq!(literal(Postgres, "\\'", &Kind::Other).unwrap(), "E'\\\\'''");
+    assert_eq!(literal(MySql, "\\'", &Kind::Other).unwrap(), "_utf8mb4 x'5c27'");
+    assert_eq!(literal(Postgres, "\0", &Kind::Other), None);
+    assert_eq!(literal(MySql, "1 OR 1", &Kind::Float64), None);
+}
+
+#[test]
+fn a_column_is_widened_only_for_a_value_that_does_not_fit() {
+    let cases = [
+        (Postgres, "integer", Literal::Integer(i32::MIN.into()), None),
+        (Postgres, "integer", Literal::Integer(1 << 31), Some("bigint")),
+        (Postgres, "oid", Literal::Integer(1 << 40), None),
+        (Postgres, "real", Literal::Float64(0.1), None),
+        (Postgres, "numeric(4,2)", Literal::Decimal("-99.9900"), None),
+        (Postgres, "numeric(4,2)", Literal::Decimal("0.001"), Some("decimal(5,3)")),
+        (Postgres, "numeric(4,2)", Literal::Integer(100), Some("decimal(5,2)")),
+        (Postgres, "character varying(2)", Literal::Text("éé"), None),
+        (Postgres, "character varying(2)", Literal::Text("abc"), Some("text")),
+        (MySql, "int(10) unsigned", Literal::Integer(1 << 32), Some("bigint unsigned")),
+        (MySql, "int(10) unsigned", Literal::Integer(-1), None),
+        (MySql, "year(4)", Literal::Integer(1 << 20), None),
+        (MySql, "varchar(2)", Literal::Text("abcde"), Some("varchar(8)")),
+        (MySql, "decimal(65,30)", Literal::Decimal("123456789012345678901234567890123456"), None),
+    ];
+    for (dialect, type_name, literal, expected) in cases {
+        let column = Column::new(dialect, "c", type_name, true);
+        assert_eq!(wider(dialect, &column, &literal).as_deref(), expected, "{type_name} {literal:?}");
+    }
+}

@@ -1,0 +1,114 @@
+//! The sink's keys, names and failures.
+
+use connect_api::testing::{SinkTest, run};
+use connect_api::{Data, Record, Result, Schema, SchemaBuilder, Struct, Type, Value};
+use rusqlite::types::Value::{Integer, Null, Text};
+
+use super::File;
+use crate::sink::{AivenSink, ConfluentSink, DebeziumSink};
+
+fn record(id: i32, word: Option<&str>) -> Record {
+    let word_schema = SchemaBuilder::new(Type::String).optional().default_value("none");
+    let schema = SchemaBuilder::structure().field("id", Type::Int32).field("word", word_schema).build();
+    Record::new("a.b".into(), Struct::from_values(schema, vec![id.into(), word.into()]))
+}
+
+#[test]
+fn each_mode_of_the_key_makes_its_primary_key() -> Result<()> {
+    let cases = [
+        ("none", "", ""),
+        ("kafka", "", "__connect_topic,__connect_partition,__connect_offset"),
+        ("record_key", "k", "k"),
+        ("record_value", "word,id", "word,id"),
+        ("record_header", "", "h"),
+    ];
+    run(async {
+        for (mode, fields, expected) in cases {
+            let file = File::new("");
+            let config =
+                [("primary.key.mode", mode), ("primary.key.fields", fields), ("schema.evolution", "basic")];
+            let mut sink = SinkTest::start::<DebeziumSink>(&file.config(&config)).await?;
+            sink.put([record(1, Some("x")).with_key(7i64).with_header("h", 8i32)]).await?;
+            let keys = "SELECT coalesce(group_concat(name ORDER BY pk), '') FROM pragma_table_info('a_b') WHERE pk > 0";
+            assert_eq!(file.rows(keys), [[Text(expected.into())]]);
+            assert_eq!(file.rows("SELECT id FROM a_b"), [[Integer(1)]]);
+        }
+        Ok(())
+    })
+}
+
+#[test]
+fn nulls_strings_and_names_follow_the_keys() -> Result<()> {
+    let file = File::new("");
+    let cases = [("x", "true", Text("none".into())), ("y", "false", Null)];
+    run(async {
+        for (table, replaces, expected) in cases {
+            let config = [
+                ("auto.create", "true"),
+                ("table.name.format", table),
+                ("replace.null.with.default", replaces),
+            ];
+            let config = [&config[..], &[("fields.whitelist", "word")]].concat();
+            SinkTest::start::<ConfluentSink>(&file.config(&config)).await?.put([record(1, None)]).await?;
+            assert_eq!(file.rows(&format!("SELECT * FROM {table}")), [[expected]]);
+        }
+        let config = file.config(&[("auto.create", "true"), ("table.name.normalize", "true")]);
+        SinkTest::start::<AivenSink>(&config).await?.put([Record::new("a-b".into(), "text")]).await?;
+        assert_eq!(file.rows("SELECT record_value FROM a_b"), [[Text("text".into())]]);
+        Ok(())
+    })
+}
+
+#[test]
+fn a_table_of_the_original_gets_milliseconds() -> Result<()> {
+    let file = File::new("CREATE TABLE t (old NUMERIC, new TIMESTAMP)");
+    let schema = SchemaBuilder::structure()
+        .field("old", SchemaBuilder::timestamp())
+        .field("new", SchemaBuilder::timestamp());
+    let row = Struct::from_values(schema.build(), vec![Value::Timestamp(1500); 2]);
+    let config = file.config(&[("db.timezone", "UTC+2")]);
+    run(async {
+        SinkTest::start::<ConfluentSink>(&config).await?.put([Record::new("t".into(), row)]).await
+    })?;
+    assert_eq!(file.rows("SELECT * FROM t"), [[Integer(1500), Text("1970-01-01 02:00:01.5".into())]]);
+    Ok(())
+}
+
+#[test]
+fn without_tolerance_a_refused_record_leaves_nothing_of_its_batch() {
+    let required =
+        SchemaBuilder::structure().field("id", Type::Int32).field("more", Schema::of(Type::Int32)).build();
+    let cases = [
+        (record(1, None), "UNIQUE constraint failed"),
+        (Record::new("a.b".into(), Data::NULL), "delete.enabled=true"),
+        (Record::new("a.b".into(), Data::schemaless(1i32)), "schemas.enable=true"),
+        (Record::new("other".into(), "text"), "auto.create=true"),
+        (Record::new("a.b".into(), Struct::new(required)), "is not optional and has no default"),
+    ];
+    for (bad, advice) in cases {
+        let file = File::new("CREATE TABLE \"a.b\" (id INTEGER PRIMARY KEY, word TEXT)");
+        let config = file.config(&[("auto.evolve", "true")]);
+        let error =
+            run(async { SinkTest::start::<ConfluentSink>(&config).await?.put([record(1, None), bad]).await })
+                .unwrap_err();
+        assert!(error.message().contains(advice) && error.message().contains("offset"), "{error}");
+        assert_eq!(file.rows("SELECT count(*) FROM \"a.b\""), [[Integer(0)]]);
+    }
+}
+
+#[test]
+fn a_locked_database_is_tried_again_as_often_as_allowed() -> Result<()> {
+    let file = File::new("CREATE TABLE t (id, word); BEGIN IMMEDIATE");
+    let config =
+        file.config(&[("table.name.format", "t"), ("connection.busy_timeout", "1"), ("max.retries", "1")]);
+    run(async {
+        let mut sink = SinkTest::start::<ConfluentSink>(&config).await?;
+        assert!(sink.put([record(1, None)]).await.unwrap_err().is_retriable());
+        assert!(!sink.deliver().await.unwrap_err().is_retriable());
+        file.connection.execute_batch("COMMIT").unwrap();
+        sink.crash().await?;
+        sink.deliver().await
+    })?;
+    assert_eq!(file.rows("SELECT id FROM t"), [[Integer(1)]]);
+    Ok(())
+}
