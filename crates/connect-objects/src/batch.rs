@@ -4,14 +4,13 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use connect_api::{Data, Error, Result, Schema};
+use connect_api::{Data, Result, Schema};
 
 use crate::format::{Disk, Writer};
+use crate::ledger::Target;
 use crate::names::{Clock, Template};
 use crate::plan::{Output, Plan};
 use crate::store::Finished;
-
-const NAME_BYTES_MAX: usize = 1024;
 
 /// A record that is ready to be written.
 pub struct Entry<'a> {
@@ -86,8 +85,9 @@ impl Batch {
         }
         match self.groups.get(entry.place) {
             Some(group) => {
-                let mut pairs = group.files.iter().zip(entry.rows);
-                pairs.any(|(file, row)| file.schema != row.schema)
+                // The folder for tombstones can also be a partitioner's, and a tombstone has one file less.
+                let schemas = group.files.iter().map(|file| &file.schema);
+                schemas.ne(entry.rows.iter().map(|row| &row.schema))
             }
             None => {
                 let is_later = entry.names.has_time() && entry.time_ms > self.newest_ms;
@@ -103,11 +103,11 @@ impl Batch {
     }
 
     /// Writes the record to all of its files or to none. Without an offset in the name, it replaces the file's record.
-    pub fn add(&mut self, entry: &Entry, segment_bytes_max: usize) -> Result<()> {
+    pub fn add(&mut self, entry: &Entry, target: &Target) -> Result<()> {
         let (bytes, records) = match self.groups.get_mut(entry.place).filter(|_| entry.names.has_offset()) {
             Some(group) => (group.add(entry)?, group.records),
             None => {
-                let mut group = Group::new(entry, &self.disk, segment_bytes_max)?;
+                let mut group = Group::new(entry, &self.disk, target)?;
                 let bytes = group.add(entry)?;
                 self.groups.insert(entry.place.to_owned(), group);
                 (bytes, 1)
@@ -138,16 +138,11 @@ impl Batch {
 }
 
 impl Group {
-    fn new(entry: &Entry, disk: &Disk, segment_bytes_max: usize) -> Result<Group> {
+    fn new(entry: &Entry, disk: &Disk, target: &Target) -> Result<Group> {
         let stem = entry.names.stem(entry.place, entry.offset);
         let file = |(output, row): (&Output, &Cow<Data>)| {
             let name = format!("{stem}{}", output.suffix);
-            let is_bad = |part: &str| matches!(part, "" | "." | "..") || part.len() > segment_bytes_max;
-            if name.len() > NAME_BYTES_MAX || name.split('/').any(is_bad) {
-                return Err(Error::data(
-                    "The record's file name is too long, or is not a name that a file can have.",
-                ));
-            }
+            target.check_name(&name)?;
             Ok(File {
                 name,
                 schema: row.schema.clone(),

@@ -67,14 +67,21 @@ pub fn s3() -> ConfigDef {
     )
 }
 
-/// `root` is the folder of the data. `layout` are the keys that decide the names: two clusters that write to one root
-/// under different names must not share markers.
-pub fn target(config: &Config, store: Arc<dyn Store>, root: &str, layout: &[&str]) -> Result<Target> {
+/// `root` is the folder of the data, and comes from `root_key`. `layout` are the keys that decide the names: two
+/// clusters that write to one root under different names must not share markers.
+pub fn target(
+    config: &Config,
+    store: Arc<dyn Store>,
+    (root_key, root): (&str, &str),
+    layout: &[&str],
+) -> Result<Target> {
+    for (key, folder) in [(root_key, root), ("markers.dir", config.string("markers.dir"))] {
+        if folder.split('/').any(|part| matches!(part, "." | "..")) {
+            return Err(Error::config(format_args!("{key} must not have the folders . or ..")));
+        }
+    }
     let mut folder =
         config.optional_string("markers.dir").map_or(format!("{root}/_barnabas/"), |dir| format!("{dir}/"));
-    if folder.split('/').any(|part| matches!(part, "." | "..")) {
-        return Err(Error::config("markers.dir and the folder of the files must not have the parts . or .."));
-    }
     let name = config.originals().get("name").map_or("", String::as_str);
     let mut checksum = flate2::Crc::new();
     for text in

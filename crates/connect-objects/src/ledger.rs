@@ -15,6 +15,8 @@ use connect_api::{Error, Result, TopicPartition};
 use crate::marker::{Marker, Progress};
 use crate::store::{Finished, Staged, Store, Stored};
 
+const NAME_BYTES_MAX: usize = 1024;
+
 /// Where the files and the markers of a connector go.
 #[derive(Clone)]
 pub struct Target {
@@ -22,6 +24,21 @@ pub struct Target {
     pub marker_folder: String,
     /// Without markers in the store, a crash can double records.
     pub keeps_markers: bool,
+}
+
+impl Target {
+    /// Refuses a name that cannot be published. Once it is in a marker, every restart of the task would fail on it.
+    pub fn check_name(&self, name: &str) -> Result<()> {
+        let is_too_long = |part: &str| part.len() > self.store.segment_bytes_max();
+        if name.len() > NAME_BYTES_MAX || name.split('/').any(is_too_long) {
+            return Err(Error::data("The record's file name is too long."));
+        }
+        let holds_markers = self.marker_folder.strip_prefix(name).is_some_and(|rest| rest.starts_with('/'));
+        if holds_markers || name.split('/').any(|part| matches!(part, "" | "." | "..")) {
+            return Err(Error::data("The record's file name is empty, or is the name of a folder."));
+        }
+        Ok(())
+    }
 }
 
 pub struct Ledger {

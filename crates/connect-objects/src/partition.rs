@@ -179,7 +179,7 @@ impl Partition {
             Some(batch) => batch,
             none => none.insert(Batch::new(plan, &entry, now_ms)?),
         };
-        batch.add(&entry, shared.target.store.segment_bytes_max())?;
+        batch.add(&entry, &shared.target)?;
         self.place = place;
         Ok(())
     }

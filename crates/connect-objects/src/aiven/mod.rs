@@ -47,17 +47,18 @@ impl Dialect for AivenS3Sink {
         let (zone_key, zone_name) = named(config, "file.name.timestamp.timezone");
         let pieces = template::parse(&template, &zone(zone_key, zone_name)?);
         let is_event = named(config, "file.name.timestamp.source").1.eq_ignore_ascii_case("event");
+        let names = Template::new(pieces.map_err(|why| Error::config(format_args!("{key} {why}")))?);
         let plan = Plan {
-            names: Template::new(pieces.map_err(|why| Error::config(format_args!("{key} {why}")))?),
+            rotation: rotation(config, &names),
+            names,
             clock: if is_event { Clock::Record } else { Clock::Wall },
             outputs: vec![output(config, compression)?],
             nulls: Nulls::Keep,
             compatibility: Compatibility::None,
-            rotation: rotation(config),
         };
         let constant = template.split("{{").next().unwrap_or_default();
         let root = constant.rsplit_once('/').map_or("", |(folders, _)| folders);
-        let target = target(config, store(config)?, root, &[key, "file.name.prefix"])?;
+        let target = target(config, store(config)?, (key, root), &[key, "file.name.prefix"])?;
         Ok(Setup { plan, target, retry_delay_ms: config.integer("kafka.retry.backoff.ms") })
     }
 }
@@ -74,8 +75,10 @@ fn template_text(config: &Config, compression: Compression) -> (&'static str, St
     ("file.name.template", [config.string("file.name.prefix"), name].concat())
 }
 
-fn rotation(config: &Config) -> Rotation {
-    let records = Some(config.integer("file.max.records").unsigned_abs()).filter(|most| *most > 0);
+fn rotation(config: &Config, names: &Template) -> Rotation {
+    // A file for each key always has one record. With the limit 1, every record would be an upload.
+    let records = Some(config.integer("file.max.records").unsigned_abs())
+        .filter(|most| *most > 0 && names.has_offset());
     Rotation {
         records_max: u64::MAX,
         file_records_max: records.unwrap_or(u64::MAX),
@@ -128,7 +131,7 @@ fn output(config: &Config, compression: Compression) -> Result<Output> {
 fn store(config: &Config) -> Result<Arc<dyn Store>> {
     let (endpoint, algorithm) = (named(config, "aws.s3.endpoint"), config.string("aws.s3.sse.algorithm"));
     if endpoint.1.starts_with("file:") && algorithm.is_empty() {
-        return Ok(Arc::new(Folder::new(endpoint.1)?));
+        return Ok(Arc::new(Folder::new(endpoint.0, endpoint.1)?));
     }
     let settings = Settings {
         bucket: named(config, "aws.s3.bucket.name"),

@@ -40,7 +40,7 @@ sink_class!(
 
 impl Dialect for FolderSink {
     fn setup(config: &Config) -> Result<Setup> {
-        setup(config, Arc::new(Folder::new(config.string("store.url"))?))
+        setup(config, Arc::new(Folder::new("store.url", config.string("store.url"))?))
     }
 }
 
@@ -61,7 +61,7 @@ impl Dialect for S3Sink {
 
 pub(crate) fn setup(config: &Config, store: Arc<dyn Store>) -> Result<Setup> {
     let layout = ["partitioner.class", "path.format", "format.class"];
-    let (plan, root) = (plan::read(config)?, config.string("topics.dir"));
+    let (plan, root) = (plan::read(config)?, ("topics.dir", config.string("topics.dir")));
     let retry_delay_ms = config.integer("retry.backoff.ms");
     Ok(Setup { plan, target: target(config, store, root, &layout)?, retry_delay_ms })
 }

@@ -15,12 +15,14 @@ pub struct Folder {
 }
 
 impl Folder {
-    pub fn new(url: &str) -> Result<Folder> {
+    /// `key` is the setting that has the URL.
+    pub fn new(key: &str, url: &str) -> Result<Folder> {
         let url = Url::parse(url).ok().filter(|url| url.scheme() == "file");
         let url = url.filter(|url| url.query().is_none() && url.fragment().is_none());
         let root = url.and_then(|url| url.to_file_path().ok());
-        root.map(|root| Folder { root })
-            .ok_or_else(|| Error::config("store.url must name a folder, as file:///var/lib/archive does"))
+        root.map(|root| Folder { root }).ok_or_else(|| {
+            Error::config(format_args!("{key} must name a folder, as file:///var/lib/archive does"))
+        })
     }
 
     /// Names also come from markers, which other programs can change.

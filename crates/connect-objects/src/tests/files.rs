@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use connect_api::testing::{SinkTest, run};
-use connect_api::{Data, Map, Record, Schema, SchemaBuilder, Struct, Type, Value};
+use connect_api::{Data, Decimal, Logical, Map, Record, Schema, SchemaBuilder, Struct, Type, Value};
 
 use super::model::{Model, Worker};
 use super::record;
@@ -145,6 +145,54 @@ fn a_record_is_in_all_of_its_files_or_in_none() {
 }
 
 #[test]
+fn tombstones_and_values_can_have_one_folder() {
+    let value = record(object(&[("op", "d".into())]), 0);
+    let log =
+        [record(Data::NULL, 0), value, record(Data::NULL, 0)].map(|it| it.with_key(Data::schemaless("k")));
+    let keys = "flush.size=2 store.kafka.keys=true keys.format.class=JsonFormat behavior.on.null.values=write \
+                partitioner.class=FieldPartitioner partition.field.name=op tombstone.encoded.partition=op=d \
+                filename.offset.zero.pad.width=0";
+    let expected = [
+        ("op=d/t+0+0.keys.json", "\"k\"\n"),
+        ("op=d/t+0+1.json", "{\"op\":\"d\"}\n"),
+        ("op=d/t+0+1.keys.json", "\"k\"\n"),
+    ];
+    assert_eq!(written(keys, &log).0, expected.map(|(name, text)| (name.into(), text.into())).into());
+}
+
+#[test]
+fn parquet_refuses_a_logical_name_on_the_wrong_type() {
+    let time = SchemaBuilder::structure().name(Logical::Timestamp.name()).field("a", Type::String);
+    let amount = SchemaBuilder::new(Type::Int32).name(Logical::Decimal.name()).parameter("scale", "0");
+    let log = [
+        record(Data::new(time.build(), Value::Timestamp(1000)), 0),
+        record(
+            Data::new(
+                amount.parameter("connect.decimal.precision", "5").build(),
+                Decimal::new(7, 0).unwrap(),
+            ),
+            0,
+        ),
+    ];
+    assert_eq!(written("flush.size=1 format.class=ParquetFormat", &log), (BTreeMap::new(), vec![0, 1]));
+}
+
+#[test]
+fn a_key_that_names_a_folder_does_not_stop_the_task() {
+    let folder = tempfile::tempdir().unwrap();
+    let url = format!("file://{}", folder.path().display());
+    let pairs =
+        [("aws.s3.endpoint", &*url), ("file.name.template", "d/{{key}}"), ("errors.tolerance", "all")];
+    run(async {
+        let mut sink = SinkTest::start::<AivenS3Sink>(&pairs).await.unwrap();
+        sink.put(["", "_barnabas", "_barn"].map(|key| record("v", 0).with_key(key))).await.unwrap();
+        sink.commit().await.unwrap();
+        assert_eq!(sink.committed("t", 0), Some(3));
+    });
+    assert!(folder.path().join("d/_barn").is_file());
+}
+
+#[test]
 fn aivens_class_writes_at_each_commit() {
     let all = "format.output.fields=key,value,offset,timestamp,headers";
     let line = r#"{"key":"..","value":"v0","offset":0,"timestamp":"1970-01-01T00:00:01.500Z","headers":[{"key":"h","value":"x"}]}"#;
@@ -181,7 +229,7 @@ fn aivens_class_writes_at_each_commit() {
 fn a_folder_keeps_the_rules_of_a_store() {
     let root = tempfile::tempdir().unwrap();
     let url = format!("file://{}/in", root.path().display());
-    let folder = Folder::new(&url).unwrap();
+    let folder = Folder::new("store.url", &url).unwrap();
     assert!(folder.replace("m/a", None, b"1").unwrap() && !folder.replace("m/a", None, b"2").unwrap());
     let old = folder.read("m/a").unwrap();
     assert!(

@@ -60,6 +60,7 @@ impl Translator {
         is_optional: bool,
         depth: usize,
     ) -> Result<(TypePtr, Node)> {
+        check_logical_type(name, schema)?;
         let repetition = if is_optional { Repetition::OPTIONAL } else { Repetition::REQUIRED };
         let (first, mut children) = (self.columns, Vec::new());
         let precision = schema.parameter("connect.decimal.precision").and_then(|text| text.parse().ok());
@@ -75,6 +76,23 @@ impl Translator {
         let (name, schema, columns) = (name.to_owned(), schema.clone(), first..self.columns);
         Ok((Arc::new(parquet), Node { name, schema, is_optional, columns, children, precision }))
     }
+}
+
+/// A schema can give any type the name of a logical type. Its values then do not fit the column.
+fn check_logical_type(name: &str, schema: &Schema) -> Result<()> {
+    let (Some(logical), kind) = (schema.logical(), schema.kind()) else { return Ok(()) };
+    let needed = match logical {
+        Logical::Decimal => Type::Bytes,
+        Logical::Date | Logical::Time => Type::Int32,
+        Logical::Timestamp => Type::Int64,
+    };
+    if kind == needed {
+        return Ok(());
+    }
+    Err(Error::data(format_args!(
+        "The field {name} is a {}, so its type must be {needed}, not {kind}.",
+        logical.name()
+    )))
 }
 
 fn group(
