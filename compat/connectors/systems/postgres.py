@@ -1,6 +1,7 @@
 """PostgreSQL from Debian or conda-forge, with logical replication."""
 
 import pathlib
+import subprocess
 from collections.abc import Mapping
 from typing import Any
 
@@ -19,7 +20,11 @@ class Postgres(Service):
     def __init__(self, folder: pathlib.Path, settings: Mapping[str, object] | None = None, version: str = "") -> None:
         """A `version` comes from conda-forge."""
         if version:
-            self.programs = install.conda("postgresql", version) / "bin"
+            # The server refuses to run as root, and its own user cannot enter root's cache.
+            prefix = folder.with_name(f"postgresql-{version}")
+            create = ["micromamba", "create", "-q", "-y", "-p", str(prefix), "-c", "conda-forge"]
+            subprocess.run([*create, f"postgresql={version}"], check=True)
+            self.programs = prefix / "bin"
         else:
             self.programs = install.debian("postgresql", "usr/lib/postgresql/*/bin/postgres").parent
         super().__init__(folder, user="postgres")

@@ -7,7 +7,7 @@ import urllib.request
 
 import pytest
 
-from harness.process import until
+from harness.process import ROOT, until
 from systems.postgres import Postgres
 
 
@@ -224,6 +224,26 @@ def test_snapshot_modes(shop):
     assert shop.events("t", 7)[2:] == [("d", None), ("c", {"id": 3}), ("r", {"id": 2}), ("r", {"id": 3})]
     shop.stop()
     until("the slot to go", lambda: shop.slot("true") is None)
+
+
+@pytest.mark.full
+def test_the_example_of_the_manual(shop):
+    """The role owns nothing, and may only read."""
+    page = (ROOT / "docs/CONNECT-POSTGRES.md").read_text()
+    shop.sql(re.search(r"```sql(.*?)```", page, re.DOTALL)[1] + "insert into orders values (1, 'tea')")
+    config = json.loads(re.search(r"-d '(.*?)'", page, re.DOTALL)[1])
+    own = {"database.hostname": "127.0.0.1", "database.port": shop.server.port, "database.dbname": shop.name}
+    shop.worker.run_connector(shop.name, config | own | {"topic.prefix": shop.name})
+    shop.sql("delete from orders")
+    assert [value["payload"]["op"] for value in shop.values("orders", 3)] == ["r", "d"]
+
+
+@pytest.mark.full
+def test_a_second_connector_cannot_take_the_slot(shop):
+    shop.run()
+    until("the stream", lambda: shop.slot("active"))
+    shop.worker.put("second", shop.config({"topic.prefix": "second", "slot.max.retries": 0}))
+    assert "its own slot.name" in shop.worker.failure("second")
 
 
 @pytest.mark.full

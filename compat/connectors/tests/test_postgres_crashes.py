@@ -41,7 +41,8 @@ def pause_inside(kafka, worker, name, topic, count):
 def interrupt(how, server, worker, name):
     """Ends what the paused task has in memory, or its connections, and lets it go on."""
     if how == "connections":
-        server.sql("select pg_terminate_backend(pid) from pg_stat_activity where datname = %s", [name])
+        own = "datname = %s and application_name = 'Barnabas Connect'"
+        assert server.sql(f"select pg_terminate_backend(pid) from pg_stat_activity where {own}", [name])
     elif how == "task":
         worker.ask("POST", f"/connectors/{name}/tasks/0/restart")
     else:

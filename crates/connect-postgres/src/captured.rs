@@ -40,7 +40,8 @@ impl Captured {
             } else {
                 let (table, name) = (&description.id, &attribute.name);
                 tracing::warn!(
-                    "The column {name} of {table} has an unknown type and is left out. Set include.unknown.datatypes=true to get its text."
+                    "The column {name} of {table} has an unknown type and is left out. Set \
+                     include.unknown.datatypes=true to get its text."
                 );
             }
         }

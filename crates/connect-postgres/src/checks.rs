@@ -13,7 +13,8 @@ use crate::setup::Setup;
 use crate::{slot, snapshot};
 
 /// Managed servers give these roles in place of a superuser.
-const IS_ADMINISTRATOR: &str = "SELECT bool_or(rolsuper AND rolname = current_user OR rolname ~ '_(superuser|admin)$|^cloudsqlsuperuser$') \
+const IS_ADMINISTRATOR: &str = "SELECT bool_or(rolsuper AND rolname = current_user \
+    OR rolname ~ '_(superuser|admin)$|^cloudsqlsuperuser$') \
     FROM pg_catalog.pg_roles WHERE pg_has_role(oid, 'member')";
 
 pub async fn all(setup: Rc<Setup>) -> Vec<ConfigError> {
@@ -69,7 +70,8 @@ async fn publication(database: &mut Database) -> Result<()> {
         "all_tables" => (
             IS_ADMINISTRATOR,
             format!(
-                "Only a superuser can create a publication of all tables. Let one run CREATE PUBLICATION {name} FOR ALL TABLES, or set publication.autocreate.mode=filtered."
+                "Only a superuser can create a publication of all tables. Let one run CREATE \
+                 PUBLICATION {name} FOR ALL TABLES, or set publication.autocreate.mode=filtered."
             ),
         ),
         _ => (
@@ -99,7 +101,8 @@ async fn privileges(database: &mut Database) -> Result<()> {
         return Ok(());
     }
     Err(Error::failed(format_args!(
-        "The snapshot cannot read {}. Grant SELECT on the tables and USAGE on their schemas to the user, or leave them out with table.include.list.",
+        "The snapshot cannot read {}. Grant SELECT on the tables and USAGE on their schemas to \
+         the user, or leave them out with table.include.list.",
         names.join(", ")
     )))
 }

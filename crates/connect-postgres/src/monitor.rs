@@ -49,7 +49,8 @@ impl Monitor {
         if (slot.is_unreserved || retained > RETAINED_BYTES_WARNING) && now >= self.next_warning {
             self.next_warning = now + WARNING_INTERVAL;
             tracing::warn!(
-                "The slot {} keeps {} MiB of log. Watch the server's disk and max_slot_wal_keep_size, and look for old transactions in pg_stat_activity.",
+                "The slot {} keeps {} MiB of log. Watch the server's disk and max_slot_wal_keep_size, \
+                 and look for old transactions in pg_stat_activity.",
                 database.setup.slot,
                 retained >> 20
             );

@@ -69,7 +69,10 @@ impl Opener {
             false => (position.unwrap_or_default(), None),
         };
         if !plan.read_rows {
-            (position.snapshot, view) = (None, None);
+            position.snapshot = None;
+            if let Some(unused) = view.take() {
+                unused.connection.close().await;
+            }
         } else if position.snapshot.is_none() {
             let first = match view.take() {
                 Some(view) => view,

@@ -155,7 +155,8 @@ async fn warn_of_unpublished(database: &mut Database, tables: &[Listed]) -> Resu
     let silent: Vec<String> = silent.take(NAMES_MAX).map(|table| table.id.to_string()).collect();
     if !silent.is_empty() {
         warn!(
-            "The publication {name} sends no changes under the names {}. Add the tables to it. A partitioned table needs publish_via_partition_root.",
+            "The publication {name} sends no changes under the names {}. Add the tables to it. A \
+             partitioned table needs publish_via_partition_root.",
             silent.join(", ")
         );
     }
@@ -188,7 +189,8 @@ async fn set_identities(database: &mut Database, tables: &[Listed]) -> Result<()
         }
         let sql = format!(
             "SELECT CASE t.relreplident WHEN 'd' THEN 'DEFAULT' WHEN 'f' THEN 'FULL' WHEN 'n' THEN 'NOTHING' END, \
-             (SELECT c.relname FROM pg_catalog.pg_index JOIN pg_catalog.pg_class c ON c.oid = indexrelid WHERE indrelid = t.oid AND indisreplident) \
+             (SELECT c.relname FROM pg_catalog.pg_index JOIN pg_catalog.pg_class c ON c.oid = indexrelid \
+               WHERE indrelid = t.oid AND indisreplident) \
              FROM pg_catalog.pg_class t WHERE t.oid = '{}'",
             table.oid
         );

@@ -43,7 +43,8 @@ pub async fn lock(connection: &mut Connection, table: &Listed) -> Result<()> {
     connection.query(&format!("SELECT FROM {} LIMIT 0", from(table))).await.map_err(failed)?;
     // A view sees a table as empty if `ALTER TABLE` or `TRUNCATE` has written it anew.
     let sql = format!(
-        "WITH RECURSIVE tree (id) AS (SELECT '{oid}'::oid UNION SELECT inhrelid FROM pg_catalog.pg_inherits JOIN tree ON inhparent = id) \
+        "WITH RECURSIVE tree (id) AS (SELECT '{oid}'::oid UNION \
+           SELECT inhrelid FROM pg_catalog.pg_inherits JOIN tree ON inhparent = id) \
          SELECT to_regclass({name}) = '{oid}'::oid AND bool_and(relfilenode = coalesce(pg_relation_filenode(oid), 0)) \
          FROM pg_catalog.pg_class JOIN tree ON oid = id WHERE oid = '{oid}' OR relispartition",
         oid = table.oid,
@@ -98,10 +99,11 @@ impl Scan {
         let needed: Vec<usize> = self.table.needed().collect();
         let mut sql = format!("SELECT {} FROM {}", columns(&self.table, &needed), from(listed));
         if self.is_ordered {
-            let key = &self.table.description.key;
-            let names: Vec<String> = key.iter().map(|name| quote_name(name)).collect();
-            // A new key has another order, so the table starts again.
-            if let Some(after) = after.filter(|after| after.iter().map(|(name, _)| name).eq(key)) {
+            let names: Vec<String> = self.table.description.key.iter().map(|name| quote_name(name)).collect();
+            // A key with other columns or types has another order, so the table starts again.
+            if let Some(after) =
+                after.filter(|after| after.iter().map(|(name, _)| name.clone()).eq(self.key()))
+            {
                 sql += &format!(" WHERE {}", compare(&names, ">", after.iter().map(|(_, value)| value)));
             }
             sql += &format!(" ORDER BY {}", names.join(", "));
@@ -111,8 +113,14 @@ impl Scan {
 
     /// The key after which a later attempt goes on.
     pub fn cursor(&self, tuple: &Tuple) -> Option<Vec<(String, String)>> {
-        let names = self.is_ordered.then_some(&self.table.description.key)?;
         let value = |index: &usize| tuple.get(*index).and_then(Cell::text).map(str::to_owned);
-        names.iter().zip(&self.table.key).map(|(name, index)| Some((name.clone(), value(index)?))).collect()
+        let pairs = self.key().zip(&self.table.key).map(|(name, index)| Some((name, value(index)?)));
+        pairs.collect::<Option<_>>().filter(|_| self.is_ordered)
+    }
+
+    /// The name and the type of each column of the key.
+    fn key(&self) -> impl Iterator<Item = String> {
+        let columns = self.table.key.iter().filter_map(|index| self.table.description.attributes.get(*index));
+        columns.map(|column| format!("{}:{}", column.name, column.type_oid))
     }
 }

@@ -40,7 +40,8 @@ pub struct View {
 pub async fn read(database: &mut Database) -> Result<Option<Slot>> {
     let name = database.setup.slot.clone();
     let sql = format!(
-        "SELECT to_jsonb(s), {LOG_END}, database = current_database() FROM pg_catalog.pg_replication_slots s WHERE slot_name = $1"
+        "SELECT to_jsonb(s), {LOG_END}, database = current_database() FROM \
+         pg_catalog.pg_replication_slots s WHERE slot_name = $1"
     );
     let Some(row) = database.connection().await?.query_with(&sql, &[Some(&name)]).await?.pop() else {
         return Ok(None);
@@ -48,7 +49,8 @@ pub async fn read(database: &mut Database) -> Result<Option<Slot>> {
     let slot: Json = row.parse(0)?;
     if slot["plugin"] != "pgoutput" || row.text(2) != Some("t") {
         return Err(Error::config(format_args!(
-            "The slot {name} has the plugin {} and the database {}, but the connector needs pgoutput and {:?}. Choose another slot.name.",
+            "The slot {name} has the plugin {} and the database {}, but the connector needs \
+             pgoutput and {:?}. Choose another slot.name.",
             slot["plugin"], slot["database"], database.setup.options.database
         )));
     }
@@ -105,7 +107,8 @@ pub fn gap(setup: &Setup, slot: Option<&Slot>, commit: Lsn) -> Option<String> {
         ),
         Some(slot) if commit != Lsn(0) && slot.confirmed > commit && !setup.trusts_slot() => (
             format!(
-                "The replication slot {name} is at {}, ahead of the offset {commit}. It was created again, or another client has read it.",
+                "The replication slot {name} is at {}, ahead of the offset {commit}. It was created \
+                 again, or another client has read it.",
                 slot.confirmed
             ),
             "set offset.mismatch.strategy=trust_slot".to_owned(),
@@ -113,7 +116,9 @@ pub fn gap(setup: &Setup, slot: Option<&Slot>, commit: Lsn) -> Option<String> {
         Some(_) => return None,
     };
     Some(format!(
-        "{reason} Changes may be missing. To read all tables again, set snapshot.mode=when_needed and restart the task. To go on without the missing changes, {way_on}."
+        "{reason} Changes may be missing. To read all tables again, set \
+         snapshot.mode=when_needed and restart the task. To go on without the missing changes, \
+         {way_on}."
     ))
 }
 
@@ -180,7 +185,8 @@ async fn create(setup: &Setup, mut connection: Connection, arguments: &str) -> R
     connection.query(BEGIN).await?;
     let late = || {
         Error::retriable(format_args!(
-            "A new replication slot has waited {seconds} s for open transactions. End the old ones in pg_stat_activity and pg_prepared_xacts."
+            "A new replication slot has waited {seconds} s for open transactions. End the old ones \
+             in pg_stat_activity and pg_prepared_xacts."
         ))
     };
     let command = format!("CREATE_REPLICATION_SLOT {arguments}");

@@ -65,7 +65,6 @@ impl Stream {
         if Instant::now() >= self.next_report {
             self.report().await?;
         }
-        let deadline = deadline.min(self.next_report);
         while !feed.is_full() && Instant::now() < deadline {
             let has_work = !feed.emitter.is_empty() || self.until.is_none() && feed.emitter.wants_chunk();
             let Some(next) = self.next((!has_work).then_some(deadline)).await? else { break };
@@ -156,7 +155,8 @@ impl Stream {
 fn explain(setup: &Setup, error: postgres::Error) -> Error {
     match error.code() {
         Some("42704") => Error::failed(format_args!(
-            "{error}. A publication must exist before the changes that its slot sends. Drop the slot {}, set snapshot.mode=when_needed and restart the task.",
+            "{error}. A publication must exist before the changes that its slot sends. Drop the \
+             slot {}, set snapshot.mode=when_needed and restart the task.",
             setup.slot
         )),
         _ => error.into(),

@@ -93,7 +93,7 @@ impl Options {
         Ok(options)
     }
 
-    /// Applies one property of pgJDBC. It refuses a protection that Barnabas lacks, and logs what has no effect.
+    /// Applies one property of pgJDBC.
     pub fn set(&mut self, name: &str, value: &str) -> Result<()> {
         let text = || Some(value.to_owned()).filter(|value| !value.is_empty());
         match name {
@@ -117,23 +117,7 @@ impl Options {
             "currentSchema" => self.settings.push(("search_path".into(), value.into())),
             "options" => self.settings.push(("options".into(), value.into())),
             "readOnly" => self.settings.push(("default_transaction_read_only".into(), value.into())),
-            "channelBinding" | "gssEncMode" if !value.eq_ignore_ascii_case("require") => {}
-            "channelBinding" | "gssEncMode" | "requireAuth" => {
-                return Err(Error::config(format_args!(
-                    "Barnabas cannot enforce {name}. Remove it, and protect the login with sslmode=verify-full"
-                )));
-            }
-            "socketFactory"
-            | "sslhostnameverifier"
-            | "sslpasswordcallback"
-            | "authenticationPluginClassName" => {
-                return Err(java_class(name));
-            }
-            // A password with an unescaped & would end up in the name.
-            _ if value.is_empty() => {
-                tracing::warn!("a property of PostgreSQL's driver has no value and no effect")
-            }
-            _ => tracing::warn!("the property {name} of PostgreSQL's driver has no effect in Barnabas"),
+            _ => return unsupported(name, value),
         }
         Ok(())
     }
@@ -148,6 +132,27 @@ impl Options {
         }
         Ok(())
     }
+}
+
+/// Refuses a protection that Barnabas lacks, and logs any other property.
+fn unsupported(name: &str, value: &str) -> Result<()> {
+    match name {
+        "channelBinding" | "gssEncMode" if !value.eq_ignore_ascii_case("require") => {}
+        "channelBinding" | "gssEncMode" | "requireAuth" => {
+            return Err(Error::config(format_args!(
+                "Barnabas cannot enforce {name}. Remove it, and protect the login with sslmode=verify-full"
+            )));
+        }
+        "socketFactory" | "sslhostnameverifier" | "sslpasswordcallback" | "authenticationPluginClassName" => {
+            return Err(java_class(name));
+        }
+        // A password with an unescaped & would end up in the name.
+        _ if value.is_empty() => {
+            tracing::warn!("a property of PostgreSQL's driver has no value and no effect")
+        }
+        _ => tracing::warn!("the property {name} of PostgreSQL's driver has no effect in Barnabas"),
+    }
+    Ok(())
 }
 
 fn java_class(name: &str) -> Error {

@@ -74,7 +74,9 @@ impl Ssl {
             b'S' => {}
             b'N' if self.mode < SslMode::Require => return Ok(Box::new(stream)),
             b'N' => {
-                return Err(Error::config("the server has no TLS, but sslmode requires it. Set ssl=on there"));
+                return Err(Error::config(
+                    "the server has no TLS, but sslmode requires it. Set ssl=on there",
+                ));
             }
             b'E' => return Err(Error::lost("the server cannot accept a connection now")),
             _ => return Err(Error::protocol("an unknown answer to the request for TLS")),

@@ -1,6 +1,7 @@
 //! A column's default in its schema. As in Debezium, a computed default such as `now()` becomes the type's zero.
 
-use connect_api::{Bytes, Schema, Value};
+use connect_api::bigdecimal::RoundingMode;
+use connect_api::{Bytes, Decimal, Schema, Value};
 
 use super::{Kind, Mapping};
 
@@ -20,6 +21,13 @@ impl Mapping {
             (_, Some(zero)) if is_computed(expression) => zero.to_owned(),
             (_, Some(_)) => constant(expression)?,
             (_, None) => return None,
+        };
+        // The expression has the user's digits, and a stored value has the column's.
+        let text = match (kind, text.parse::<Decimal>()) {
+            (Kind::Numeric(Some((_, scale))), Ok(number)) => {
+                number.to_big().with_scale_round((*scale).into(), RoundingMode::HalfUp).to_plain_string()
+            }
+            _ => text,
         };
         let value = self.value(kind, schema, Bytes::from(text)).ok()?;
         // Kafka Connect accepts no struct as a default.

@@ -24,7 +24,7 @@ impl Mapping {
             Kind::Boolean => SchemaBuilder::new(Type::Boolean),
             Kind::Int16 => SchemaBuilder::new(Type::Int16),
             Kind::Int32 => SchemaBuilder::new(Type::Int32),
-            Kind::Int64 => SchemaBuilder::new(Type::Int64),
+            Kind::Int64 | Kind::Oid => SchemaBuilder::new(Type::Int64),
             Kind::Float32 => SchemaBuilder::new(Type::Float32),
             Kind::Float64 => SchemaBuilder::new(Type::Float64),
             Kind::Numeric(size) => {
@@ -66,7 +66,7 @@ impl Mapping {
             Kind::Boolean => Some(Value::Boolean(matches!(text, "t" | "true" | "1"))),
             Kind::Int16 => text.parse().ok().map(Value::Int16),
             Kind::Int32 => text.parse().ok().map(Value::Int32),
-            Kind::Int64 => text.parse().ok().map(Value::Int64),
+            Kind::Int64 | Kind::Oid => text.parse().ok().map(Value::Int64),
             Kind::Float32 => text.parse().ok().map(Value::Float32),
             Kind::Float64 => text.parse().ok().map(Value::Float64),
             Kind::Numeric(size) => Some(self.modes.decimal(text, size.map(|size| size.1))?),

@@ -49,14 +49,15 @@ fn a_geometry_of_postgis_has_its_reference_system() {
 
 #[test]
 fn a_default_is_a_constant_or_the_zero_of_its_type() {
-    let mapping = setup(&[]).mapping;
-    let rows: [(Kind, &str, &str, Option<Value>); 7] = [
+    let mapping = setup(&[("decimal.handling.mode", "string")]).mapping;
+    let rows: [(Kind, &str, &str, Option<Value>); 8] = [
         (Kind::Text, "text", "'it''s (x)'::text", Some("it's (x)".into())),
         (Kind::Text, "varchar", "NULL::character varying", None),
         (Kind::Int32, "int4", "'-7'::integer", Some(Value::Int32(-7))),
         (Kind::Int32, "int4", "nextval('a_id_seq'::regclass)", Some(Value::Int32(0))),
         (Kind::Int32, "int4", "(1 + 2)", None),
         (Kind::Timestamp(6), "timestamp", "CURRENT_TIMESTAMP", Some(Value::Int64(0))),
+        (Kind::Numeric(Some((6, 2))), "numeric", "1.5", Some("1.50".into())),
         (Kind::Int32, "a_domain", "5", None),
     ];
     for (kind, type_name, sql, expected) in rows {
