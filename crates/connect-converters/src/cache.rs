@@ -51,3 +51,20 @@ impl<K: Clone + Eq + Hash, V: Clone> Cache<K, V> {
         Ok(self.get(key).expect("the key was just found"))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cache_is_emptied_by_many_entries_and_by_many_bytes() {
+        for (entries_max, bytes) in [(2, 0), (100, BYTES_MAX / 2 + 1)] {
+            let mut cache = Cache::new(entries_max);
+            let has_first = [1, 2, 3].map(|key| {
+                cache.insert(key, (), bytes);
+                cache.get(&1).is_some()
+            });
+            assert_eq!(has_first, [true, true, false]);
+        }
+    }
+}

@@ -7,6 +7,8 @@ mod cache;
 mod charset;
 mod json;
 mod json_schema;
+#[cfg(test)]
+mod limit_tests;
 mod names;
 mod plain;
 mod protobuf;

@@ -2,6 +2,7 @@
 
 mod fuzz;
 mod java;
+mod limits;
 mod notation;
 mod patterns;
 
