@@ -1,30 +1,10 @@
 //! What the herder answers. `Serialize` gives the bodies of Kafka's REST API.
 
 use client::Properties;
-use serde::Serialize;
+use connect_worker::{ConnectorType, TaskId};
+use serde::{Serialize, Serializer};
 
 use crate::State;
-
-/// Whether a connector reads from Kafka or writes to it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub enum ConnectorType {
-    /// Writes to Kafka.
-    Source,
-    /// Reads from Kafka.
-    Sink,
-    /// This worker does not have the connector's class.
-    Unknown,
-}
-
-/// Names a task.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct TaskName {
-    /// The name of the connector.
-    pub connector: String,
-    /// The number of the task, from 0.
-    pub task: u32,
-}
 
 /// A connector's config and its tasks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -34,17 +14,17 @@ pub struct ConnectorInfo {
     /// The config as it is stored: variables are not resolved, and secrets are not masked.
     pub config: Properties,
     /// The tasks.
-    pub tasks: Vec<TaskName>,
-    /// Source or sink.
-    #[serde(rename = "type")]
-    pub kind: ConnectorType,
+    pub tasks: Vec<TaskId>,
+    /// `None` if this worker does not have the connector's class.
+    #[serde(rename = "type", serialize_with = "type_or_unknown")]
+    pub kind: Option<ConnectorType>,
 }
 
 /// A task's config.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct TaskInfo {
     /// The task.
-    pub id: TaskName,
+    pub id: TaskId,
     /// The config as it is stored: variables are not resolved, and secrets are not masked.
     pub config: Properties,
 }
@@ -77,9 +57,9 @@ pub struct ConnectorStatus {
     pub connector: InstanceStatus,
     /// The tasks, by number.
     pub tasks: Vec<InstanceStatus>,
-    /// Source or sink.
-    #[serde(rename = "type")]
-    pub kind: ConnectorType,
+    /// `None` if this worker does not have the connector's class.
+    #[serde(rename = "type", serialize_with = "type_or_unknown")]
+    pub kind: Option<ConnectorType>,
 }
 
 /// Whether the worker can handle requests.
@@ -108,4 +88,11 @@ pub struct GroupInfo {
     pub rebalances: u64,
     /// The URLs of all workers, if this worker is the leader.
     pub worker_urls: Vec<String>,
+}
+
+fn type_or_unknown<S: Serializer>(kind: &Option<ConnectorType>, out: S) -> Result<S::Ok, S::Error> {
+    match kind {
+        Some(kind) => kind.serialize(out),
+        None => out.serialize_str("unknown"),
+    }
 }

@@ -15,8 +15,8 @@ use crate::rules::member::Member;
 use crate::rules::status::Status;
 use crate::shared::{Distributed, Shared};
 use crate::{
-    ConnectorInfo, ConnectorStatus, ConnectorType, DistributedConfig, Error, GroupInfo, Health,
-    InstanceStatus, Surroundings, TaskInfo, TaskName, lifecycle,
+    ConnectorInfo, ConnectorStatus, DistributedConfig, Error, GroupInfo, Health, InstanceStatus,
+    Surroundings, TaskId, TaskInfo, lifecycle,
 };
 
 /// Manages the connectors of a standalone worker, or of the cluster to which a distributed worker belongs. It starts in
@@ -127,18 +127,15 @@ impl Herder {
         config.ok_or_else(|| Error::connector_not_found(name))
     }
 
-    fn kind(&self, config: &Properties) -> ConnectorType {
-        match self.shared.worker.connector_type(config) {
-            Some(connect_worker::ConnectorType::Source) => ConnectorType::Source,
-            Some(connect_worker::ConnectorType::Sink) => ConnectorType::Sink,
-            None => ConnectorType::Unknown,
-        }
-    }
-
     fn info(&self, name: &str, config: Properties) -> ConnectorInfo {
         let count = self.shared.read(|local| local.configs.tasks(name).len() as u32);
-        let tasks = (0..count).map(|task| TaskName { connector: name.to_owned(), task }).collect();
-        ConnectorInfo { name: name.to_owned(), kind: self.kind(&config), config, tasks }
+        let tasks = (0..count).map(|task| TaskId { connector: name.to_owned(), task }).collect();
+        ConnectorInfo {
+            name: name.to_owned(),
+            kind: self.shared.worker.connector_type(&config),
+            config,
+            tasks,
+        }
     }
 
     /// The names of all connectors, sorted.
@@ -160,7 +157,7 @@ impl Herder {
             return Err(Error::connector_not_found(name));
         }
         let info = |(config, task): (&Arc<Properties>, u32)| TaskInfo {
-            id: TaskName { connector: name.to_owned(), task },
+            id: TaskId { connector: name.to_owned(), task },
             config: Properties::clone(config),
         };
         Ok(self.shared.read(|local| local.configs.tasks(name).iter().zip(0..).map(info).collect()))
@@ -170,7 +167,7 @@ impl Herder {
     pub async fn connector_status(&self, name: &str) -> Result<ConnectorStatus, Error> {
         self.started().await?;
         let missing = || Error::new(404, format!("No status found for connector {name}"));
-        let kind = self.kind(&*self.config(name).map_err(|_| missing())?);
+        let kind = self.shared.worker.connector_type(&*self.config(name).map_err(|_| missing())?);
         self.shared.read(|local| {
             let connector = status_of(local, &Job::instance(name)).ok_or_else(missing)?;
             let jobs = local.statuses.jobs.range(Job::all_of(name)).filter(|(job, _)| job.task.is_some());

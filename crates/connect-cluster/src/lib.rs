@@ -22,11 +22,9 @@ mod rules;
 mod shared;
 mod surroundings;
 
-pub use answers::{
-    ConnectorInfo, ConnectorStatus, ConnectorType, GroupInfo, Health, InstanceStatus, TaskInfo, TaskName,
-};
+pub use answers::{ConnectorInfo, ConnectorStatus, GroupInfo, Health, InstanceStatus, TaskInfo};
 pub use config::DistributedConfig;
-pub use connect_worker::{State, TargetState};
+pub use connect_worker::{ConnectorType, State, TargetState, TaskId};
 pub use error::Error;
 pub use herder::Herder;
 pub use surroundings::{

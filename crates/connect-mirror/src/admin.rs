@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use client::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use client::messages::describe_configs_request::DescribeConfigsResource;
 use client::messages::describe_configs_response::DescribeConfigsResourceResult;
-use client::messages::offset_fetch_request::OffsetFetchRequestGroup;
-use client::messages::{DescribeConfigsRequest, ListGroupsRequest, OffsetFetchRequest};
-use client::{Admin, ApiKey, Committed, CoordinatorKind, Error, ErrorCode, Str, TopicPartition};
+use client::messages::{DescribeConfigsRequest, ListGroupsRequest};
+use client::{Admin, Committed, Error, ErrorCode, Properties, TopicPartition};
+use connect_worker::{NewTopic, committed_offsets, topic_failure};
 use futures_util::{StreamExt, stream};
 
 /// The `resource_type` of a topic's configs.
@@ -45,34 +44,22 @@ pub async fn topic_configs(
 
 /// Creates one of MirrorMaker's own topics, unless it exists. `factor_key` is the setting that gave the factor.
 pub async fn create_compacted(admin: &Admin, name: &str, factor: i16, factor_key: &str) -> Result<(), Error> {
-    use ErrorCode::{ClusterAuthorizationFailed, TopicAlreadyExists, TopicAuthorizationFailed};
-    let configs = vec![CreatableTopicConfig { name: "cleanup.policy".into(), value: Some("compact".into()) }];
-    let topic = CreatableTopic {
-        name: name.into(),
-        num_partitions: 1,
+    use ErrorCode::{ClusterAuthorizationFailed, TopicAuthorizationFailed};
+    let configs = Properties::from([("cleanup.policy".to_owned(), "compact".to_owned())]);
+    let topic = NewTopic {
+        partitions: 1,
         replication_factor: factor,
+        replication_key: factor_key.to_owned(),
         configs,
-        ..Default::default()
     };
-    match admin.create_topics(vec![topic]).await?.pop() {
+    match topic.create(admin, name).await {
         // Without the right to create topics, an administrator may have created it.
-        Some((
-            _,
-            Err(Error::Broker(TopicAlreadyExists | TopicAuthorizationFailed | ClusterAuthorizationFailed, _)),
-        )) => Ok(()),
-        Some((_, Err(error))) => Err(creation_failure(name, error, factor_key)),
-        _ => Ok(()),
+        Err(Error::Broker(TopicAuthorizationFailed | ClusterAuthorizationFailed, _)) => Ok(()),
+        Err(error @ Error::Broker(code, _)) => {
+            Err(Error::Broker(code, Some(topic_failure(name, &error, factor_key))))
+        }
+        outcome => outcome,
     }
-}
-
-/// Adds the name of the topic to the error, and what to do about it.
-pub fn creation_failure(topic: &str, error: Error, factor_key: &str) -> Error {
-    let Some(code) = error.code() else { return error };
-    let advice = match code {
-        ErrorCode::InvalidReplicationFactor => format!(" Set {factor_key} to at most the number of brokers."),
-        _ => String::new(),
-    };
-    Error::Broker(code, Some(format!("Unable to create topic '{topic}': {error}{advice}")))
 }
 
 /// The consumer groups, each with whether it has no members. It fails if any broker fails, because a part of the list
@@ -93,50 +80,11 @@ pub async fn consumer_groups(admin: &Admin) -> Result<BTreeMap<String, bool>, Er
 
 pub type Offsets = BTreeMap<TopicPartition, Committed>;
 
-/// The result of `committed` for each group.
+/// The committed offsets of each group.
 pub async fn committed_of_all(admin: &Admin, groups: Vec<String>) -> Vec<(String, Result<Offsets, Error>)> {
     let of_group = async |group: String| {
-        let offsets = committed(admin, &group).await;
+        let offsets = committed_offsets(&admin.cluster, &group).await;
         (group, offsets)
     };
     stream::iter(groups).map(of_group).buffered(GROUPS_IN_FLIGHT).collect().await
-}
-
-/// All offsets that a group has committed.
-async fn committed(admin: &Admin, group: &str) -> Result<Offsets, Error> {
-    let coordinator = admin.cluster.coordinator(CoordinatorKind::Group, group).await?;
-    // Later versions name topics by their ids.
-    let version = coordinator.version(ApiKey::OffsetFetch)?.min(9);
-    let mut request = OffsetFetchRequest::default();
-    match version {
-        8.. => request.groups.push(OffsetFetchRequestGroup {
-            group_id: group.into(),
-            topics: None,
-            ..Default::default()
-        }),
-        _ => (request.group_id, request.topics) = (group.into(), None),
-    }
-    let response = coordinator.call_version(&request, version).await?;
-    let mut found = BTreeMap::new();
-    let mut add = |topic: &Str, partition, offset, metadata: &Option<Str>, code| {
-        if offset >= 0 {
-            let metadata = metadata.as_ref().map(Str::to_string).unwrap_or_default();
-            let partition = TopicPartition { topic: topic.as_str().into(), partition };
-            found.insert(partition, Committed { offset, leader_epoch: None, metadata });
-        }
-        Error::check(code, None)
-    };
-    Error::check(response.error_code, None)?;
-    response.groups.iter().try_for_each(|group| Error::check(group.error_code, None))?;
-    for topic in &response.topics {
-        for p in &topic.partitions {
-            add(&topic.name, p.partition_index, p.committed_offset, &p.metadata, p.error_code)?;
-        }
-    }
-    for topic in response.groups.iter().flat_map(|group| &group.topics) {
-        for p in &topic.partitions {
-            add(&topic.name, p.partition_index, p.committed_offset, &p.metadata, p.error_code)?;
-        }
-    }
-    Ok(found)
 }

@@ -2,10 +2,11 @@
 
 use std::fmt;
 
+use serde::Serialize;
 use tokio::sync::{mpsc, oneshot};
 
 /// A task of a connector. It prints as `name-3`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub struct TaskId {
     /// The name of the connector.
     pub connector: String,
@@ -63,22 +64,13 @@ impl State {
 }
 
 /// The direction in which a connector moves records.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
 pub enum ConnectorType {
     /// Into Kafka.
     Source,
     /// Out of Kafka.
     Sink,
-}
-
-impl ConnectorType {
-    /// The name in the REST API.
-    pub fn name(self) -> &'static str {
-        match self {
-            ConnectorType::Source => "source",
-            ConnectorType::Sink => "sink",
-        }
-    }
 }
 
 /// A state with its details.

@@ -37,8 +37,9 @@ pub use config::ConfigInfos;
 pub use error::Error;
 pub use event::{ConnectorType, Event, Events, State, Status, TargetState, TaskId, WriteCheck};
 pub use metrics::{FailedRecord, TaskGauge, TaskMetrics};
-pub use offsets::ConnectorOffset;
+pub use offsets::{ConnectorOffset, committed_offsets};
 pub use topic_log::{InternalTopic, TopicLog};
+pub use topics::{NewTopic, topic_failure};
 pub use worker::Worker;
 pub use worker_settings::{ExactlyOnce, Mode, WorkerSettings};
 

@@ -6,8 +6,6 @@ use text::variables::{self, Environment};
 
 use crate::Error;
 
-/// What the REST API shows instead of a secret.
-pub const HIDDEN: &str = "[hidden]";
 /// The limit for a file of secrets, so that a variable that names `/dev/zero` ends with an error.
 const FILE_BYTES_MAX: u64 = 16 << 20;
 /// A secret shorter than this is only replaced where it is a whole word. Otherwise it would garble every text.

@@ -26,43 +26,41 @@ pub struct NewTopic {
     pub replication_factor: i16,
     /// The name of the setting that holds `replication_factor`, for errors.
     pub replication_key: String,
+    /// The settings of the topic.
     pub configs: Properties,
 }
 
 impl NewTopic {
     /// Creates the topic unless it exists. `admin` are the properties of an admin client.
-    pub async fn ensure(&self, admin: &Properties, name: &str) -> Result<(), Error> {
+    pub(crate) async fn ensure(&self, admin: &Properties, name: &str) -> Result<(), Error> {
         self.try_ensure(&cluster(admin)?, name).await.map(drop).map_err(|error| self.explain(name, error))
     }
 
     /// Like `ensure`, with the number of partitions or the broker's error code.
-    pub async fn try_ensure(&self, cluster: &Cluster, name: &str) -> Result<usize, client::Error> {
+    pub(crate) async fn try_ensure(&self, cluster: &Cluster, name: &str) -> Result<usize, client::Error> {
         let attempt = || async {
             cluster.forget(name);
             match cluster.topic(name).await {
                 Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {}
                 found => return found.map(|topic| topic.partitions.len()),
             }
-            for (_, outcome) in Admin::new(cluster.clone()).create_topics(vec![self.request(name)]).await? {
-                match outcome {
-                    Err(error) if error.code() == Some(ErrorCode::TopicAlreadyExists) => {}
-                    outcome => outcome?,
-                }
-            }
+            self.create(&Admin::new(cluster.clone()), name).await?;
             cluster.forget(name);
             cluster.topic(name).await.map(|topic| topic.partitions.len())
         };
         with_retries(cluster, &format!("find or create the topic {name}"), attempt).await
     }
 
-    pub fn explain(&self, name: &str, error: client::Error) -> Error {
-        let advice = match error.code() {
-            Some(ErrorCode::InvalidReplicationFactor) => {
-                format!(" Start more brokers, or lower {}.", self.replication_key)
-            }
-            _ => String::new(),
-        };
-        Error::Failed(format!("Could not find or create the topic '{name}': {error}{advice}"))
+    /// Makes one attempt to create the topic. A topic that exists is no error.
+    pub async fn create(&self, admin: &Admin, name: &str) -> Result<(), client::Error> {
+        match admin.create_topics(vec![self.request(name)]).await?.pop() {
+            Some((_, Err(error))) if error.code() != Some(ErrorCode::TopicAlreadyExists) => Err(error),
+            _ => Ok(()),
+        }
+    }
+
+    pub(crate) fn explain(&self, name: &str, error: client::Error) -> Error {
+        Error::Failed(topic_failure(name, &error, &self.replication_key))
     }
 
     fn request(&self, name: &str) -> CreatableTopic {
@@ -78,4 +76,15 @@ impl NewTopic {
             ..Default::default()
         }
     }
+}
+
+/// Names the topic, and says what to do. `replication_key` is the setting that gave the replication factor.
+pub fn topic_failure(name: &str, error: &client::Error, replication_key: &str) -> String {
+    let advice = match error.code() {
+        Some(ErrorCode::InvalidReplicationFactor) => {
+            format!(" Start more brokers, or lower {replication_key}.")
+        }
+        _ => String::new(),
+    };
+    format!("Could not find or create the topic '{name}': {error}{advice}")
 }

@@ -51,6 +51,7 @@ pub struct Plan {
     /// `None` if the process has no port.
     pub(crate) listeners: Option<Listeners>,
     pub(crate) logins: Logins,
+    pub(crate) shows_secrets: bool,
     pub(crate) headers: Headers,
     pub(crate) is_in_node: bool,
 }
@@ -76,8 +77,18 @@ impl Plan {
         let (listeners, headers) = (checked_listeners(properties)?, Headers::read(properties)?);
         warnings.extend(listener_warnings(&listeners, &logins));
         warnings.extend(loopback_warning(&listeners, &flow));
+        let shows_secrets = settings::shows_secrets(properties)?;
         let (flows, listeners) = (vec![flow], Some(listeners));
-        Ok(Plan { warnings, set_log_directives: None, flows, listeners, logins, headers, is_in_node })
+        Ok(Plan {
+            warnings,
+            set_log_directives: None,
+            flows,
+            listeners,
+            logins,
+            shows_secrets,
+            headers,
+            is_in_node,
+        })
     }
 
     /// Takes the properties of an `mm2.properties`. Unless `targets` is empty, only the flows into these clusters run.
@@ -108,7 +119,16 @@ impl Plan {
             .extend(listeners.iter().flat_map(|it| flows.iter().find_map(|flow| loopback_warning(it, flow))));
         let headers = Headers::read(&rest.unwrap_or_default())?;
         let logins = Logins::None;
-        Ok(Plan { warnings, set_log_directives: None, flows, listeners, logins, headers, is_in_node: false })
+        Ok(Plan {
+            warnings,
+            set_log_directives: None,
+            flows,
+            listeners,
+            logins,
+            shows_secrets: false,
+            headers,
+            is_in_node: false,
+        })
     }
 
     /// Prints the warnings and the address to standard error, and runs until SIGINT or SIGTERM. Standard output is left to

@@ -42,7 +42,8 @@ impl Connect {
 
     /// Like `start`, but the worker leaves its cluster alone until `begin`. Its API says meanwhile that it is starting.
     pub fn bind(plan: Plan) -> Result<Connect, String> {
-        let Plan { flows, listeners, logins, headers, is_in_node, set_log_directives, .. } = plan;
+        let Plan { flows, listeners, logins, shows_secrets, headers, is_in_node, set_log_directives, .. } =
+            plan;
         let sockets = listeners.as_ref().map(|listeners| listeners.bind(is_in_node)).transpose()?;
         let advertised = sockets.as_ref().map(|sockets| sockets.advertised.clone());
         let reader_password = (is_in_node && logins.are_needed()).then(random_password).transpose()?;
@@ -52,6 +53,7 @@ impl Connect {
             cluster_id: watch::Sender::new(None),
             logins,
             reader: reader_password.clone().map(|password| Passwords::of([(READER.to_owned(), password)])),
+            shows_secrets,
             headers,
             loggers: Loggers::new(set_log_directives),
             peers: Peers { tls, advertised: advertised.clone() },

@@ -260,7 +260,9 @@ impl Herder {
         };
         let late = |_| Error::new(409, format!("Tasks of connector {name} are still stopping. Try again"));
         timeout(STOP_TIME_LIMIT, self.shared.until(have_stopped)).await.map_err(late)?;
-        if self.shared.exactly_once() == ExactlyOnce::Enabled && self.kind(&config) == ConnectorType::Source {
+        if self.shared.exactly_once() == ExactlyOnce::Enabled
+            && self.shared.worker.connector_type(&config) == Some(ConnectorType::Source)
+        {
             fence_round(&self.shared, name).await?;
         }
         self.stopped_config(name).await

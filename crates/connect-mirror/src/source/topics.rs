@@ -12,7 +12,7 @@ use client::{Acl, AclFilter, AclOperation, AclPermission, Admin, ErrorCode, Patt
 use connect_api::{Config, Error, Result};
 use tracing::info;
 
-use crate::admin::{TOPIC_RESOURCE, creation_failure, partition_counts, topic_configs};
+use crate::admin::{TOPIC_RESOURCE, partition_counts, topic_configs};
 use crate::clients::Side;
 use crate::flow::{self, AnyOf, Filter};
 use crate::policy::Policy;
@@ -45,7 +45,7 @@ pub struct Topics {
 struct Failures(Vec<String>);
 
 impl Failures {
-    fn add(&mut self, what: impl std::fmt::Display, error: client::Error) {
+    fn add(&mut self, what: impl std::fmt::Display, error: impl std::fmt::Display) {
         self.0.push(format!("{what}: {error}"));
     }
 
@@ -158,7 +158,10 @@ impl Topics {
                 Ok(()) => info!("Created the remote topic {copy}."),
                 Err(error) if error.code() == Some(ErrorCode::TopicAlreadyExists) => {}
                 Err(error) => {
-                    failures.add(&self.policy.target, creation_failure(&copy, error, "replication.factor"));
+                    failures.add(
+                        &self.policy.target,
+                        connect_worker::topic_failure(&copy, &error, "replication.factor"),
+                    );
                     continue;
                 }
             }

@@ -2,16 +2,14 @@
 
 use client::Properties;
 use connect_api::{ConfigType, Key, Plugins};
+use connect_secrets::{HIDDEN, inner_secrets, is_named_as_secret};
 
 use crate::clients::is_address;
 use crate::pipeline::{CONVERTER_KEYS, converter_kind};
-use crate::secrets::{HIDDEN, pieces};
+use crate::secrets::pieces;
 
-/// The ends of the names of secrets, without separators, for keys of clients and of plugins that are not built in.
-const SECRET_ENDINGS: &str = "password passwd pwd passphrase secret token credential credentials jaasconfig userinfo \
-    authorization connectionstring keyfile keystorekey privatekey secretkey accesskey accountkey licensekey apikey";
-/// Parameters of URLs and connection strings whose values are secrets.
-const SECRET_PARAMETERS: [&str; 4] = ["password=", "pwd=", "secret=", "token="];
+/// Kafka UI shows this in place of a secret, and sends it back when a user saves the config.
+const MASK_OF_KAFKA_UI: &str = "******";
 
 pub fn masked(plugins: &Plugins, connector: &Properties, config: &Properties) -> Properties {
     let is_hidden = |name: &str, value: &str| {
@@ -31,13 +29,17 @@ pub fn masked(plugins: &Plugins, connector: &Properties, config: &Properties) ->
     config
 }
 
+pub fn is_mask(value: &str) -> bool {
+    value == HIDDEN || value == MASK_OF_KAFKA_UI
+}
+
 /// Restores nothing if the secrets would go to another connector class or another address.
 pub fn unmasked(new: &Properties, old: &Properties) -> Properties {
     let is_moved = new.iter().any(|(name, value)| {
-        (name == "connector.class" || is_address(name)) && value != HIDDEN && old.get(name) != Some(value)
+        (name == "connector.class" || is_address(name)) && !is_mask(value) && old.get(name) != Some(value)
     });
     let restored = |(name, value): (&String, &String)| {
-        (name.clone(), old.get(name).filter(|_| value == HIDDEN && !is_moved).unwrap_or(value).clone())
+        (name.clone(), old.get(name).filter(|_| is_mask(value) && !is_moved).unwrap_or(value).clone())
     };
     new.iter().map(restored).collect()
 }
@@ -46,10 +48,7 @@ pub fn is_secret(plugins: &Plugins, connector: &Properties, name: &str, value: &
     match definition(plugins, connector, name).map(|key| key.kind) {
         Some(ConfigType::Password) => true,
         Some(ConfigType::String | ConfigType::List) | None => {
-            let name = name.to_lowercase().replace(['.', '_', '-'], "");
-            let is_switch = ["true", "false"].contains(&value);
-            (!is_switch && SECRET_ENDINGS.split(' ').any(|ending| name.ends_with(ending)))
-                || inner_secrets(value).next().is_some()
+            is_named_as_secret(name, value) || !inner_secrets(value).is_empty()
         }
         Some(_) => false,
     }
@@ -79,25 +78,6 @@ pub fn parts(value: &str) -> impl Iterator<Item = &str> {
     std::iter::once(value).chain(inner_secrets(value))
 }
 
-/// The passwords in `scheme://user:password@host` and in `password=...`, unless they are variables.
-fn inner_secrets(value: &str) -> impl Iterator<Item = &str> {
-    let of_urls = value.split("://").skip(1).filter_map(|rest| {
-        let (login, _) = rest.split(['/', '?', ' ']).next()?.rsplit_once('@')?;
-        Some(login.split_once(':')?.1).filter(|_| !login.ends_with('}'))
-    });
-    let lowercase = value.to_ascii_lowercase();
-    let starts = SECRET_PARAMETERS
-        .iter()
-        .flat_map(|name| lowercase.match_indices(name).map(|(at, name)| at + name.len()));
-    let of_parameters: Vec<&str> = starts
-        .filter_map(|start| match value[start..].strip_prefix(['"', '\'']) {
-            Some(quoted) => quoted.split(['"', '\'']).next(),
-            None => value[start..].split(['&', ';', ' ']).next(),
-        })
-        .collect();
-    of_urls.chain(of_parameters).filter(|secret| !secret.is_empty() && !secret.starts_with("${"))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -106,19 +86,12 @@ mod tests {
     fn secrets_are_found_by_names_and_inside_values() {
         for (name, value, is_hidden) in [
             ("connection.password", "x", true),
-            ("DB_PASSWORD", "x", true),
-            ("cloud.apiKey", "x", true),
             ("producer.override.sasl.jaas.config", "a required user=\"${env:U}\";", true),
-            ("value.converter.basic.auth.user.info", "ann:x", true),
-            ("aws.secret.access.key", "x", true),
             ("url", "postgres://ann:x@host/db", true),
-            ("url", "jdbc:postgresql://host/db?user=ann&Password=x", true),
             ("url", "jdbc:postgresql://host/db?user=ann&password=${env:P}", false),
-            ("url", "http://ann@host:80/a:b@c", false),
             ("connection.password", "${file:/a:b}", false),
             ("connection.password", "", false),
             ("key.converter", "Json", false),
-            ("use.token", "true", false),
         ] {
             let config = Properties::from([(name.to_owned(), value.to_owned())]);
             let shown = masked(&Plugins::default(), &config, &config);

@@ -11,13 +11,14 @@ use std::sync::Arc;
 
 use client::{ClientKind, Properties};
 use connect_api::{Config, ConfigDef, Plugin, Result};
+use connect_secrets::HIDDEN;
 
 pub use infos::{ConfigInfos, plugin_keys};
 pub use masking::{masked, unmasked};
 pub use topic_creation::TopicCreation;
 pub use validation::validate;
 
-use crate::secrets::{HIDDEN, Secrets};
+use crate::secrets::Secrets;
 use crate::worker::Shared;
 use crate::{ConnectorType, Error, clients};
 

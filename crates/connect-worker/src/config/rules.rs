@@ -5,9 +5,8 @@ use connect_api::{ConfigError, Regex};
 use settings::value::split_list;
 
 use super::keys::{TASKS_MAX, aliases};
-use super::{Unchecked, connector_type, topic_creation};
+use super::{Unchecked, connector_type, masking, topic_creation};
 use crate::pipeline::{self, CONVERTER_KEYS, converter_kind};
-use crate::secrets::HIDDEN;
 use crate::{ConnectorType, ExactlyOnce, clients};
 
 const TASK_CONFIGS_BYTES_MAX: usize = 64 << 20;
@@ -50,9 +49,9 @@ pub fn errors(config: &Unchecked) -> Vec<ConfigError> {
             format!(
                 "The configuration {name} is not allowed: only the worker's config.providers resolve variables."
             )
-        } else if value == HIDDEN {
+        } else if masking::is_mask(value) {
             format!(
-                "The configuration {name} has the value {HIDDEN}, which stands for a secret. Send the secret itself. A stored one is only kept while the class and all addresses stay the same."
+                "The configuration {name} has the value {value}, which stands for a secret. Send the secret itself. A stored one is only kept while the class and all addresses stay the same."
             )
         } else {
             continue;

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use client::{ClientKind, ConsumerOptions, ProducerConfig, Properties, check_properties};
-use connect_api::{CheckedKey, Config, ConfigDef, ConfigError, ConfigType, Role};
+use connect_api::{CheckedKey, Config, ConfigDef, ConfigError, ConfigType, Key, Role};
 use serde_json::Value;
 
 use super::infos::key_info;
@@ -36,6 +36,13 @@ pub async fn validate(shared: &Arc<Shared>, raw: &Properties) -> Result<ConfigIn
 fn plain(name: &str, value: Option<&String>) -> CheckedKey {
     let (name, value) = (name.to_owned(), value.cloned());
     CheckedKey { name, value, recommended: Vec::new(), errors: Vec::new(), visible: true }
+}
+
+/// Redpanda Console takes the name of a key from its definition. Without one, it would store the value under an empty name.
+fn override_info(name: &str) -> Value {
+    let mut key = Key::string("").optional().low().doc("A setting of one of the connector's Kafka clients.");
+    (key.name, key.display_name) = (name.to_owned(), name.to_owned());
+    key_info(&key)
 }
 
 impl ConfigInfos {
@@ -73,7 +80,7 @@ impl ConfigInfos {
             alone.insert(name.clone(), value.clone());
             let invalid = || check_properties(&[kind], &alone).err().map(|error| error.to_string());
             key.errors.extend(settings.override_policy.refusal(name).or_else(invalid));
-            self.entries.push((Value::Null, key));
+            self.entries.push((override_info(&key.name), key));
         }
         if !overrides.is_empty()
             && self.error_count() == errors_before

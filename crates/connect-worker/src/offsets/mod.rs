@@ -2,6 +2,7 @@
 
 #[cfg(test)]
 mod fuzz;
+mod groups;
 mod java_file;
 mod sinks;
 mod sources;
@@ -11,6 +12,7 @@ mod table;
 use connect_api::JsonMap;
 use serde::{Deserialize, Serialize};
 
+pub use groups::committed_offsets;
 pub use sources::{Reader, SourceOffsets};
 pub use store::WorkerOffsets;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use client::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
-use client::messages::{DeleteGroupsRequest, OffsetDeleteRequest, OffsetFetchRequest};
+use client::messages::{DeleteGroupsRequest, OffsetDeleteRequest};
 use client::{
     ClientKind, Cluster, Committed, CoordinatorKind, ErrorCode, GroupMetadata, GroupOffsets, TopicPartition,
 };
@@ -11,13 +11,10 @@ use connect_api::{SinkOffsetChanges, SinkOffsets};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::ConnectorOffset;
+use super::{ConnectorOffset, committed_offsets};
 use crate::Error;
 use crate::clients::{self, with_retries};
 use crate::config::ConnectorConfig;
-
-/// The last version of OffsetFetch that asks for one group.
-const ONE_GROUP_VERSION: i16 = 7;
 
 struct Group {
     cluster: Cluster,
@@ -126,23 +123,9 @@ impl Group {
     }
 
     async fn offsets(&self) -> Result<SinkOffsets, Error> {
-        let request =
-            OffsetFetchRequest { group_id: self.id.as_str().into(), topics: None, ..Default::default() };
-        let attempt = || async {
-            let coordinator = self.cluster.coordinator(CoordinatorKind::Group, &self.id).await?;
-            let version = coordinator.version(client::ApiKey::OffsetFetch)?.min(ONE_GROUP_VERSION);
-            let response = coordinator.call_version(&request, version).await?;
-            client::Error::check(response.error_code, None).map(|()| response.topics)
-        };
-        let mut offsets = SinkOffsets::new();
-        for topic in with_retries(&self.cluster, "read the offsets of a sink", attempt).await? {
-            for row in topic.partitions.iter().filter(|row| row.committed_offset >= 0) {
-                let partition =
-                    TopicPartition { topic: topic.name.as_str().into(), partition: row.partition_index };
-                offsets.insert(partition, row.committed_offset);
-            }
-        }
-        Ok(offsets)
+        let attempt = || committed_offsets(&self.cluster, &self.id);
+        let offsets = with_retries(&self.cluster, "read the offsets of a sink", attempt).await?;
+        Ok(offsets.into_iter().map(|(partition, committed)| (partition, committed.offset)).collect())
     }
 
     async fn alter(&self, changes: &SinkOffsetChanges) -> Result<(), client::Error> {

@@ -4,6 +4,7 @@
 mod commits;
 mod dead_letters;
 mod delivery;
+mod predecessors;
 mod progress;
 
 use std::collections::BTreeSet;
@@ -15,6 +16,7 @@ use connect_api::{Error, Regex, Result, SinkContext, SinkRecord, SinkRequest};
 use tokio::time::{Instant, sleep, timeout};
 
 use dead_letters::DeadLetters;
+use predecessors::Predecessors;
 use progress::Progress;
 
 use crate::pipeline::Pipeline;
@@ -77,17 +79,18 @@ pub async fn run(run: &TaskRun<'_>) -> Result<()> {
     })
 }
 
-fn subscribe(run: &TaskRun<'_>) -> Result<Consumer> {
+/// The predecessors are unknown if the user has set a client id, because all tasks have that one.
+fn subscribe(run: &TaskRun<'_>) -> Result<(Consumer, Option<Predecessors>)> {
     let (config, group) = (run.connector, run.connector.group_id());
     run.instance.meter.update(|totals| totals.consumer_group = Some(run.instance.scrub(&group)));
-    let mut properties = config.client(ClientKind::Consumer, &format!("connector-consumer-{}", run.id))?;
+    let client_id = format!("connector-consumer-{}", run.id);
+    let mut properties = config.client(ClientKind::Consumer, &client_id)?;
     properties.entry("auto.offset.reset".to_owned()).or_insert_with(|| "earliest".to_owned());
     properties.insert("enable.auto.commit".to_owned(), "false".to_owned());
-    properties.insert("group.id".to_owned(), group);
-    let mut consumer = Consumer::with_options(
-        clients::cluster(&properties)?,
-        ConsumerOptions::from_properties(&properties)?,
-    );
+    properties.insert("group.id".to_owned(), group.clone());
+    let options = ConsumerOptions::from_properties(&properties)?;
+    let heartbeat_interval = options.config.heartbeat_interval;
+    let mut consumer = Consumer::with_options(clients::cluster(&properties)?, options);
     match config.common.list("topics") {
         [] => {
             let regex = Regex::new(config.common.string("topics.regex"))?;
@@ -97,7 +100,9 @@ fn subscribe(run: &TaskRun<'_>) -> Result<Consumer> {
     }
     // From now on a poll returns at each rebalance, before the group gives partitions to another member.
     consumer.take_rebalances();
-    Ok(consumer)
+    let (cluster, has_own_id) =
+        (clients::cluster(&properties)?, properties.get("client.id") == Some(&client_id));
+    Ok((consumer, has_own_id.then_some(Predecessors { cluster, group, client_id, heartbeat_interval })))
 }
 
 fn after(delay: Duration) -> Instant {
@@ -108,14 +113,18 @@ impl<'a> Sink<'a> {
     async fn start(run: &'a TaskRun<'a>) -> Result<Sink<'a>> {
         let class =
             run.connector.plugin.sink().ok_or_else(|| Error::config("The connector is not a sink."))?;
-        let (pipeline, consumer) = (Pipeline::new(run.connector)?, subscribe(run)?);
+        let (pipeline, (consumer, predecessors)) = (Pipeline::new(run.connector)?, subscribe(run)?);
         let dead_letters = DeadLetters::open(run).await?;
         let can_report = dead_letters.is_some() || run.tolerance.logs;
         let (name, gauges) = (run.id.connector.as_str().into(), run.instance.meter.new_gauges());
         let context = SinkContext::new(name, run.id.task, gauges, can_report);
+        let task = class.start_task(&run.config, context.clone()).await?;
+        if let Some(predecessors) = predecessors {
+            predecessors.remove_in_background().await;
+        }
         Ok(Sink {
             run,
-            task: class.start_task(&run.config, context.clone()).await?,
+            task,
             context,
             consumer,
             pipeline,

@@ -203,6 +203,8 @@ impl<'a> Source<'a> {
                 return Ok(transaction_end);
             }
         }
+        // The next poll can then use the memory of this one.
+        self.polled = Default::default();
         Ok(None)
     }
 

@@ -26,6 +26,10 @@ use crate::tolerance::{Failure, Stage};
 const RECORD_OVERHEAD: usize = 31;
 const HEADER_OVERHEAD: usize = 10;
 const BATCH_OVERHEAD: usize = 61;
+/// A producer has at most five batches of a partition on their way. One more keeps it busy; further ones only take memory.
+const QUEUED_BATCHES: usize = 6;
+/// A user who raises `buffer.memory` wants a longer queue, so a partition may fill at least this part of it.
+const BUFFER_PARTS: usize = 8;
 
 /// Where batches go.
 pub enum Target<'a, 'b> {
@@ -49,6 +53,7 @@ pub struct Output<'a> {
     /// When `linger.ms` ends for the open batches.
     pub due: Option<Instant>,
     flights: BTreeMap<BatchId, Flight>,
+    flight_bytes: usize,
     outcomes: mpsc::UnboundedReceiver<(BatchId, BatchOutcome)>,
     report: mpsc::UnboundedSender<(BatchId, BatchOutcome)>,
     pub submitted: Submitted<SourcePartition, SourceOffset>,
@@ -60,6 +65,8 @@ pub struct Output<'a> {
 struct Flight {
     id: BatchId,
     partition: i32,
+    /// The size of the batch, once it is sent.
+    bytes: usize,
     /// The records without an outcome. A batch that was split has several outcomes.
     remaining: usize,
     /// The position and the timestamp of each of them, if the task wants acknowledgements.
@@ -84,6 +91,7 @@ impl<'a> Output<'a> {
             open_bytes: 0,
             due: None,
             flights: BTreeMap::new(),
+            flight_bytes: 0,
             outcomes,
             report,
             submitted: Submitted::default(),
@@ -173,8 +181,13 @@ impl<'a> Output<'a> {
             self.due.get_or_insert_with(|| Instant::now() + self.config.linger);
             let at = TopicPartition { topic: Arc::clone(&topic.name), partition };
             let capacity = topic.batch_bytes.min(self.config.buffer_bytes_max / topic.partitions as usize);
-            let flight =
-                Flight { id: self.submitted.new_batch(), partition, remaining: 0, records: VecDeque::new() };
+            let flight = Flight {
+                id: self.submitted.new_batch(),
+                partition,
+                bytes: 0,
+                remaining: 0,
+                records: VecDeque::new(),
+            };
             (ProducerBatch::new(at, self.config.compression, is_transactional, capacity), flight)
         });
         if flight.remaining > 0 && batch.size() + size > self.config.batch_bytes {
@@ -213,7 +226,7 @@ impl<'a> Output<'a> {
         let topic = &mut self.topics[place.0];
         topic.on_batch(place.1, batch.size(), &self.cluster);
         self.run.track(&topic.name);
-        let (id, report) = (flight.id, self.report.clone());
+        let (id, bytes, report) = (flight.id, batch.size(), self.report.clone());
         let completion: BatchCompletion = Arc::new(move |outcome| drop(report.send((id, outcome))));
         match target {
             Target::Producer(producer) => producer.send_batch(batch, completion).await?,
@@ -224,7 +237,8 @@ impl<'a> Output<'a> {
                     .map_err(|error| transaction_error(error.reason()))?;
             }
         }
-        self.flights.insert(id, flight);
+        self.flights.insert(id, Flight { bytes, ..flight });
+        self.flight_bytes += bytes;
         if topic.looked_up.elapsed() > self.cluster.config().metadata_max_age {
             *topic = Topic::look_up(&self.cluster, &topic.name, 0).await?;
         }
@@ -240,13 +254,26 @@ impl<'a> Output<'a> {
             acknowledgements.iter_mut().for_each(|(_, metadata)| *metadata = None);
             acknowledgements.extend(records.map(|(position, _)| (position, None)));
         }
-        (self.due, self.open_bytes) = (None, 0);
+        (self.due, self.open_bytes, self.flight_bytes) = (None, 0, 0);
     }
 
-    /// Takes in the outcomes that have arrived, or waits for all of them. Without
-    /// a producer, a record that has failed is never skipped.
+    /// Whether more bytes wait for their outcomes than the producer needs to be busy.
+    fn is_far_ahead(&self) -> bool {
+        let of_partition =
+            (QUEUED_BATCHES * self.config.batch_bytes).max(self.config.buffer_bytes_max / BUFFER_PARTS);
+        let partitions = || self.topics.iter().map(|topic| topic.partitions as usize).sum();
+        self.flight_bytes > of_partition && self.flight_bytes > of_partition.saturating_mul(partitions())
+    }
+
+    fn end_flight(&mut self, id: BatchId) {
+        self.flight_bytes -= self.flights.remove(&id).map_or(0, |flight| flight.bytes);
+    }
+
+    /// Takes in the outcomes that have arrived, and waits for more while the source is far ahead of the brokers. With
+    /// `waits`, it waits for all. Without a producer, a record that has failed is never skipped.
     pub async fn take_outcomes(&mut self, producer: Option<&Producer>, waits: bool) -> Result<()> {
         while !self.flights.is_empty() {
+            let waits = waits || self.is_far_ahead();
             let next = if waits { self.outcomes.recv().await } else { self.outcomes.try_recv().ok() };
             let Some((id, outcome)) = next else { break };
             match outcome {
@@ -270,7 +297,7 @@ impl<'a> Output<'a> {
     /// The task fails, and its offsets stay before this batch. So it sends no more. Without a transaction the batches in
     /// flight may be written, and each restart would write them again before it meets the same bad record.
     fn on_refusal(&mut self, id: BatchId, would_repeat: bool) {
-        self.flights.remove(&id);
+        self.end_flight(id);
         self.open.clear();
         self.run.instance.forbids_restart.fetch_or(would_repeat, Ordering::Relaxed);
     }
@@ -293,7 +320,7 @@ impl<'a> Output<'a> {
         }
         flight.remaining = flight.remaining.saturating_sub(count);
         if flight.remaining == 0 {
-            self.flights.remove(&id);
+            self.end_flight(id);
             self.submitted.settle(id);
         }
     }

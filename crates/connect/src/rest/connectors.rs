@@ -1,7 +1,7 @@
 //! `/connectors`. Each config leaves with its secrets masked, also one that a leader on the JVM has answered. A mask that
-//! comes back stands for the stored secret.
+//! comes back stands for the stored secret. The only exception is `rest.show.secrets`, in `info_for_caller`.
 
-use client::Properties;
+use client::{AclOperation, Properties};
 use connect_cluster::{Error, Herder, Signature, TargetState};
 use serde_json::{Map, Value, json};
 
@@ -43,6 +43,14 @@ async fn info(herder: &Herder, name: &str) -> Result<Value, Error> {
     let mut info = herder.connector_info(name).await?;
     info.config = herder.worker().masked(&info.config, &info.config);
     Ok(json!(info))
+}
+
+/// Terraform's provider waits after each change until it reads the config that it has sent, so it needs the secrets.
+async fn info_for_caller(api: &Api, herder: &Herder, call: &Call, name: &str) -> Result<Value, Error> {
+    if api.shows_secrets && api.logins.check(&call.head.headers, AclOperation::Alter).await.is_ok() {
+        return Ok(json!(herder.connector_info(name).await?));
+    }
+    info(herder, name).await
 }
 
 pub async fn create(api: &Api, herder: &Herder, call: &Call) -> Outcome {
@@ -164,8 +172,8 @@ fn traces<'a>(status: &'a mut Value, found: &mut Vec<&'a mut String>) {
 
 async fn act_here(api: &Api, herder: &Herder, call: &Call, name: &str, action: Action) -> Outcome {
     match action {
-        Action::Info => answer(200, info(herder, name).await?),
-        Action::Config => answer(200, &info(herder, name).await?["config"]),
+        Action::Info => answer(200, info_for_caller(api, herder, call, name).await?),
+        Action::Config => answer(200, &info_for_caller(api, herder, call, name).await?["config"]),
         Action::Put => put(api, herder, call, name).await,
         Action::Patch => patch(api, herder, call, name).await,
         Action::Delete => answer(204, herder.delete_connector(name).await?),

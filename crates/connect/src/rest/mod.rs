@@ -41,6 +41,8 @@ pub struct Api {
     pub logins: Logins,
     /// A further login, which may only read.
     pub reader: Option<Passwords>,
+    /// `rest.show.secrets`.
+    pub shows_secrets: bool,
     pub headers: Headers,
     pub loggers: Loggers,
     pub peers: Peers,

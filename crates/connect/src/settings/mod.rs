@@ -12,7 +12,8 @@ pub use passwords::Passwords;
 
 use client::Properties;
 
-const KEYS: [&str; 11] = [
+const SHOW_SECRETS: &str = "rest.show.secrets";
+const KEYS: [&str; 12] = [
     "access.control.allow.methods",
     "access.control.allow.origin",
     "admin.listeners",
@@ -23,6 +24,7 @@ const KEYS: [&str; 11] = [
     "rest.advertised.listener",
     "rest.advertised.port",
     "rest.extension.classes",
+    SHOW_SECRETS,
     "ssl.client.auth",
 ];
 
@@ -30,6 +32,14 @@ const KEYS: [&str; 11] = [
 pub fn knows(key: &str) -> bool {
     KEYS.contains(&key)
         || [listeners::TLS_PREFIX, listeners::ADMIN_TLS_PREFIX].iter().any(|it| key.starts_with(it))
+}
+
+/// Whether a caller that may change a connector reads its config without masks.
+pub fn shows_secrets(properties: &Properties) -> Result<bool, String> {
+    let text = value(properties, SHOW_SECRETS).unwrap_or("false");
+    text.to_ascii_lowercase()
+        .parse()
+        .map_err(|_| format!("{SHOW_SECRETS} must be true or false, not '{text}'"))
 }
 
 /// The trimmed value of a property, unless it is empty.

@@ -16,8 +16,8 @@ fn the_cluster_checks_callers_and_their_rights() {
     let node = TestNode::secured(&[("group.initial.rebalance.delay.ms", "0")]);
     let mut callers = node.properties();
     callers.retain(|key, _| !key.starts_with("sasl."));
-    let options =
-        Options::new(Mode::Distributed, properties(node.properties(), "authentication.method=BASIC"));
+    let lines = "authentication.method=BASIC\nrest.show.secrets=true";
+    let options = Options::new(Mode::Distributed, properties(node.properties(), lines));
     let worker = Worker::start(Options { node_callers: Some(callers), ..options });
     let (admin, ann) = (login("admin:admin-secret"), login("ann:ann-secret"));
     let reader = login(&worker.connect.reader_login().unwrap());
@@ -45,6 +45,15 @@ fn the_cluster_checks_callers_and_their_rights() {
     other.expect(201, &format!("PUT /connectors/a/config {admin} {failing}"));
     worker.wait_for(&format!("GET /barnabas/metrics {reader}"), r#""task":"#, 2);
     worker.wait_for(&format!("GET /connectors/a/status {reader}"), "no/[hidden]", 2);
+
+    for (worker, caller, shown) in
+        [(&worker, &admin, "canary"), (&worker, &reader, "[hidden]"), (&other, &admin, "[hidden]")]
+    {
+        assert_eq!(
+            worker.expect(200, &format!("GET /connectors/a/config {caller}")).json["a.password"],
+            shown
+        );
+    }
 }
 
 #[test]

@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use axum::Json;
 use axum::http::Method;
 use barnabas_schema_client::escape;
+use connect_secrets::HIDDEN;
 use gateway::{Access, ApiError, Body, ConnectUse, Params};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::ToSchema;
 
 use super::changes::stored_config;
-use super::secrets::{self, HIDDEN, Secrets};
+use super::secrets::{self, Secrets};
 use super::{CLASS_KEY, Config, ConnectorPath};
 use crate::list::{Answer, List, ListQuery};
 

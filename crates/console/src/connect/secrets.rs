@@ -6,30 +6,17 @@ use std::sync::{LazyLock, Mutex, PoisonError};
 
 use axum::http::StatusCode;
 use barnabas_schema_client::escape;
+use connect_secrets::{HIDDEN, inner_secrets, is_named_as_secret};
 use gateway::{Access, ApiError, TargetConnect};
 use regex::Regex;
 
 use super::check::Definition;
 use super::{CLASS_KEY, Config};
 
-pub const HIDDEN: &str = "[hidden]";
 /// A shorter secret would be found in ordinary words.
 const SEARCHED_BYTES_MIN: usize = 4;
 const CLASSES_MAX: usize = 1000;
 
-/// Converters, transforms and clients have secrets too, and many plugins declare theirs as strings.
-static SECRET_KEY: LazyLock<Regex> = LazyLock::new(|| {
-    expression(
-        "password|passwd|passphrase|secret|credentials?$|token$|jaas.config|user.info|authorization$|pwd$|[._]pass$\
-         |(api|access|account|private|keystore|license).?key$|keyfile$|connection.?string",
-    )
-});
-/// A login inside a URL, a connection string or a header.
-static SECRET_PART: LazyLock<Regex> = LazyLock::new(|| {
-    expression(
-        r#"(?:://[^/:@ ]*:([^@ ]+)@|(?:(?:password|pwd|secret|token|api.?key)"? *[=:]|bearer |basic ) *"?([^&;" ]+))"#,
-    )
-});
 /// The keys that say where a connector sends its secrets.
 static DESTINATION_KEY: LazyLock<Regex> = LazyLock::new(|| {
     expression(r"^connector\.class$|host|(^|[._])(ur[il]s?|servers?|endpoints?|address(es)?|port)$")
@@ -82,9 +69,8 @@ impl Secrets {
         let mut secrets = Secrets::default();
         let is_secret = |text: &&str| !text.is_empty() && !VARIABLE.is_match(text);
         for (key, value) in config {
-            let is_named = passwords.contains(key) || SECRET_KEY.is_match(key);
-            let parts = SECRET_PART.captures_iter(value).filter_map(|found| found.get(1).or(found.get(2)));
-            let texts = parts.map(|part| part.as_str()).chain(is_named.then_some(value.as_str()));
+            let is_named = passwords.contains(key) || is_named_as_secret(key, value);
+            let texts = inner_secrets(value).into_iter().chain(is_named.then_some(value.as_str()));
             for text in texts.filter(is_secret) {
                 secrets.keys.insert(key.clone());
                 secrets.texts.extend((text.len() >= SEARCHED_BYTES_MIN).then(|| text.to_owned()));
