@@ -14,6 +14,9 @@ const USAGE: &str =
 
 Arguments: WORKER.properties [CONNECTOR.properties or .json]...";
 
+/// As in a node's log, these log only if a directive names them. They can quote secrets.
+const SILENT_LIBRARIES: &str = "rustls=off,ureq=off,rumqttc=off,amqprs=off,tokio_postgres=off";
+
 type Reload = Box<dyn Fn(&str) + Send + Sync>;
 
 /// Adds directives to the log's first ones. Unset if the program has started a log of its own.
@@ -48,8 +51,7 @@ fn run(plugins: Plugins, files: &[PathBuf]) -> Result<(), String> {
 }
 
 fn start_logging() {
-    // rustls warns of each odd handshake, so any client could fill the log.
-    let first = format!("rustls=off,{}", std::env::var("BARNABAS_LOG").as_deref().unwrap_or("warn"));
+    let first = format!("{SILENT_LIBRARIES},{}", std::env::var("BARNABAS_LOG").as_deref().unwrap_or("warn"));
     let lines = tracing_subscriber::fmt().with_writer(std::io::stderr).with_target(false).with_ansi(false);
     let lines =
         lines.log_internal_errors(false).with_env_filter(EnvFilter::new(&first)).with_filter_reloading();

@@ -10,6 +10,8 @@ use tracing_subscriber::EnvFilter;
 
 /// The log filter to use if `BARNABAS_LOG` is not set.
 const DEFAULT: &str = "warn";
+/// These log only if a directive names them. Any client can make rustls warn, and the others quote URLs, headers and data.
+const SILENT_LIBRARIES: &str = "rustls=off,ureq=off,rumqttc=off,amqprs=off,tokio_postgres=off";
 
 /// Maps Kafka's logger names to the tracing targets of the corresponding parts of Barnabas.
 const TARGETS: &[(&str, &str)] = &[
@@ -74,9 +76,8 @@ fn reload(change: impl FnOnce(&mut (Option<String>, String))) {
     }
 }
 
-/// rustls warns of each odd handshake, so any client could fill the log. It logs only if a directive names it.
 fn env_filter(directives: &str) -> EnvFilter {
-    EnvFilter::new(format!("rustls=off,{directives}").trim_end_matches(','))
+    EnvFilter::new(format!("{SILENT_LIBRARIES},{directives}").trim_end_matches(','))
 }
 
 fn initial_directives() -> String {
