@@ -29,4 +29,6 @@ mod fuzz;
 #[path = "../../../fuzz/fuzzing.rs"]
 mod fuzzing;
 #[cfg(test)]
+mod scripted;
+#[cfg(test)]
 mod tests;

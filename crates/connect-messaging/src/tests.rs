@@ -51,6 +51,7 @@ fn validation_names_the_wrong_key() {
         ("MqttSource", "mqtt.server.uri=tcp://a,tcp://[::1]:7 mqtt.topics=a/+/b,# confluent.license=", None),
         ("MqttSource", "mqtt.server.uri=tcp://a mqtt.topics=a/#/b", Some("mqtt.topics")),
         ("MqttSink", "mqtt.server.uri=ws://a", Some("mqtt.server.uri")),
+        ("MqttSink", "mqtt.server.uri=tcp://user:12/secret@a", Some("mqtt.server.uri")),
         ("MqttSink", "mqtt.server.uri=a:1883", Some("mqtt.server.uri")),
         (
             "MqttSink",
@@ -65,6 +66,7 @@ fn validation_names_the_wrong_key() {
         (own, "redis.cluster=false redis.command=lpush redis.key=a", None),
         (own, "redis.cluster=true", Some("redis.cluster")),
         (own, "redis.uri=redis-sentinel://a", Some("redis.uri")),
+        (own, "redis.uri=redis://secret#1@a", Some("redis.uri")),
         (own, "redis.keyspace=", Some("redis.keyspace")),
         (own, "redis.charset=EBCDIC", Some("redis.charset")),
         (cache, "redis.client.mode=Cluster", Some("redis.client.mode")),

@@ -71,7 +71,8 @@ pub fn parse_uri(uri: &str) -> Result<(Endpoint, bool)> {
         }
         _ => return Err(malformed()),
     };
-    if !url.username().is_empty() || url.password().is_some() {
+    // After a / or a # in the password, the parser takes the start of the login for the server.
+    if uri.contains('@') {
         return Err(invalid("has a login. Move it to mqtt.username and mqtt.password"));
     }
     Ok((Endpoint::of(&url, if is_tls { 8883 } else { 1883 }).ok_or_else(malformed)?, is_tls))

@@ -152,14 +152,14 @@ impl Subscriber {
         Ok(session)
     }
 
+    /// The session stays in the task, because a stop drops this future and then acknowledges the last records.
     async fn read(&mut self) -> Result<Vec<SourceRecord>> {
-        let mut session = match self.session.take() {
-            Some(session) => session,
-            None => self.subscribe().await?,
-        };
+        if self.session.is_none() {
+            self.session = Some(self.subscribe().await?);
+        }
         let mut batch = Vec::new();
-        match self.fill(&mut session, &mut batch).await {
-            Ok(()) => self.session = Some(session),
+        match self.fill(&mut batch).await.inspect_err(|_| self.session = None) {
+            Ok(()) => {}
             // The server may not send these messages again.
             Err(error) if error.is_retriable() && !batch.is_empty() => {}
             Err(error) => return Err(error.context("Cannot read from MQTT")),
@@ -168,9 +168,10 @@ impl Subscriber {
     }
 
     /// Waits for a message, and then takes those that have arrived.
-    async fn fill(&mut self, session: &mut Session, batch: &mut Vec<SourceRecord>) -> Result<()> {
+    async fn fill(&mut self, batch: &mut Vec<SourceRecord>) -> Result<()> {
         let (mut until, mut bytes) = (Instant::now() + self.receipts.poll_time(), 0);
         while batch.len() < self.batch_size && bytes < BATCH_BYTES_MAX {
+            let Some(session) = &mut self.session else { break };
             let Ok(packet) = timeout_at(until, session.next()).await else { break };
             match packet? {
                 Packet::Publish(message) => {

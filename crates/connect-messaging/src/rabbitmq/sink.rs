@@ -1,11 +1,12 @@
 //! Publishes records to a RabbitMQ exchange, one batch at a time. `put` returns when RabbitMQ has confirmed each message.
 //! A message that reaches no queue, or that RabbitMQ refuses, is reported.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use connect_api::{
     Config, ConfigDef, ConfigError, Error, Key, Result, SinkConnector, SinkContext, SinkRecord, SinkTask,
+    TopicPartition,
 };
 
 use super::channel::{self, Channel, Options, PRECONDITION_FAILED};
@@ -88,7 +89,8 @@ pub struct Publisher {
     batch_size: usize,
     confirm_time_max: Duration,
     retries_max: i64,
-    retries: i64,
+    /// How often RabbitMQ has answered with `nack`, for each partition and offset of the worker's batch.
+    nacks: BTreeMap<(TopicPartition, i64), i64>,
     /// RabbitMQ has closed the channel over one of several messages, so they are sent singly to find it.
     seeks_culprit: bool,
 }
@@ -105,7 +107,7 @@ impl SinkTask for Publisher {
             batch_size: config.integer("rabbitmq.publish.max.batch.size").max(1) as usize,
             confirm_time_max: keys::limit(keys::milliseconds(&config, "rabbitmq.publish.ack.timeout")),
             retries_max: config.integer("rabbitmq.publish.max.retries"),
-            retries: 0,
+            nacks: BTreeMap::new(),
             seeks_culprit: false,
         })
     }
@@ -113,7 +115,8 @@ impl SinkTask for Publisher {
     async fn put(&mut self, records: &[SinkRecord]) -> Result<()> {
         self.write(records).await.map_err(|error| error.context("Cannot publish to RabbitMQ"))?;
         self.progress.clear();
-        (self.retries, self.seeks_culprit) = (0, false);
+        self.nacks.clear();
+        self.seeks_culprit = false;
         Ok(())
     }
 
@@ -204,13 +207,15 @@ impl Publisher {
     /// Passes the records up to the first that must be sent again. The later ones follow it, which keeps their order.
     fn settle(&mut self, flight: VecDeque<Sent>) -> Result<()> {
         let nacked = "the server has not accepted a message. A queue is full or has failed";
-        let may_retry = self.retries < self.retries_max;
+        let place = |record: &SinkRecord| (record.origin.partition.clone(), record.origin.offset);
+        for sent in flight.iter().filter(|sent| matches!(sent.outcome, Some(Outcome::Nacked))) {
+            *self.nacks.entry(place(&sent.record)).or_default() += 1;
+        }
         for Sent { record, outcome, .. } in flight {
             match outcome {
                 None => break,
-                Some(Outcome::Confirmed) => self.retries = 0,
-                Some(Outcome::Nacked) if may_retry => {
-                    self.retries += 1;
+                Some(Outcome::Confirmed) => {}
+                Some(Outcome::Nacked) if self.nacks.get(&place(&record)) <= Some(&self.retries_max) => {
                     return Err(Error::retriable(nacked));
                 }
                 Some(Outcome::Nacked) => self.context.report(&record, Error::data(nacked))?,

@@ -162,27 +162,25 @@ impl Consumer {
         Ok(channel)
     }
 
+    /// The channel stays in the task, because a stop drops this future and then acknowledges the last records.
     async fn read(&mut self) -> Result<Vec<SourceRecord>> {
-        let mut channel = match self.channel.take() {
-            Some(channel) => channel,
-            None => self.subscribe().await?,
-        };
-        let batch = self.batch(&mut channel).await.map_err(|error| {
-            let advice = if channel.close_code == NOT_FOUND {
-                ". Make the queue, or correct rabbitmq.queue"
-            } else {
-                ""
+        if self.channel.is_none() {
+            self.channel = Some(self.subscribe().await?);
+        }
+        self.batch().await.map_err(|error| {
+            let advice = match self.channel.take().map(|channel| channel.close_code) {
+                Some(NOT_FOUND) => ". Make the queue, or correct rabbitmq.queue",
+                _ => "",
             };
             Error::new(error.kind(), format_args!("Cannot read from RabbitMQ: {error}{advice}"))
-        })?;
-        self.channel = Some(channel);
-        Ok(batch)
+        })
     }
 
     /// Waits for a message, and then takes those that have arrived.
-    async fn batch(&mut self, channel: &mut Channel) -> Result<Vec<SourceRecord>> {
+    async fn batch(&mut self) -> Result<Vec<SourceRecord>> {
         let (mut batch, mut until, mut bytes) = (Vec::new(), Instant::now() + self.receipts.poll_time(), 0);
         while batch.len() < self.batch_size && bytes < BATCH_BYTES_MAX {
+            let Some(channel) = &mut self.channel else { break };
             let Ok(command) = timeout_at(until, channel.next()).await else { break };
             let command = command?;
             match command.method {

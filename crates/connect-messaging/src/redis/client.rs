@@ -68,7 +68,7 @@ async fn connect(server: &Server) -> Result<(MultiplexedConnection, JoinSet<()>)
     let (mut connection, driver) = opening.await.map_err(Error::retriable)?;
     let (mut drivers, mut greeting) = (JoinSet::new(), Pipeline::new());
     drivers.spawn_local(driver);
-    if !server.password.is_empty() {
+    if !server.username.is_empty() || !server.password.is_empty() {
         greeting
             .cmd("AUTH")
             .arg(Some(&server.username).filter(|name| !name.is_empty()))

@@ -159,11 +159,12 @@ impl Server {
         let invalid = || {
             Error::config(
                 "redis.uri must have the form redis://user:password@host:6379/0 or begin with rediss://. Sentinel, \
-                 sockets and parameters after a ? are not supported.",
+                 sockets and parameters after a ? are not supported. Put a password with /, ? or # into redis.password.",
             )
         };
         let url = url::Url::parse(uri).map_err(|_| invalid())?;
-        if !matches!(url.scheme(), "redis" | "rediss") || url.query().is_some() {
+        // A # in a password ends the host early, so errors would show the password's start as the server.
+        if !matches!(url.scheme(), "redis" | "rediss") || uri.contains(['?', '#']) {
             return Err(invalid());
         }
         let mut server = Server::at(Endpoint::of(&url, 6379).ok_or_else(invalid)?);
