@@ -19,7 +19,7 @@ class OpenSearch(Service):
 
     def __init__(self, folder: pathlib.Path) -> None:
         # Neither server runs as root.
-        super().__init__(folder, "nobody")
+        super().__init__(folder, "daemon")
         self.port, self.home = free_port(), folder / "home"
         self.url = f"http://127.0.0.1:{self.port}"
         group = f"org.{self.product}.distribution.integ-test-zip"

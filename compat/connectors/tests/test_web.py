@@ -100,6 +100,19 @@ def test_a_redirect_stays_on_its_server_and_a_restart_begins_at_the_failed_recor
             assert "s3cret" not in worker.log() and not kafka.records(f"{name}-dead")
 
 
+@pytest.mark.full
+def test_the_sink_commits_while_a_slow_server_takes_one_poll(kafka, worker, name):
+    kafka.produce(name, [(None, str(number)) for number in range(20)])
+
+    def committed():
+        return [it["offset"]["kafka_offset"] for it in worker.ask("GET", f"/connectors/{name}/offsets")["offsets"]]
+
+    with Mock(lambda _: time.sleep(0.5) or OK) as mock:
+        worker.run_connector(name, {"topics": name, "http.api.url": mock.url, **SINK, **PLAIN})
+        assert until("a commit", lambda: sum(committed())) < 20
+        assert [int(request.body) for request in mock.wait(20)] == list(range(20))
+
+
 def test_the_sink_uses_certificates(kafka, worker, name, certificates, folder):
     kafka.produce(name, [(None, '{"a":1}'), (None, '"text"')])
     (folder / "own.pem").write_text(certificates.client_key.read_text() + certificates.client.read_text())

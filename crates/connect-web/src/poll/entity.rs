@@ -1,14 +1,12 @@
 //! The request for one entity. Its name comes from the configuration and is put in as it is. The offset comes from the
 //! server and is encoded.
 
-use std::rc::Rc;
 use std::sync::Arc;
 
 use connect_api::{Config, ConfigError, Result, SourcePartition};
 use ureq::http::Method;
 
 use super::ENTITIES;
-use super::paging::Paging;
 use crate::confluent;
 use crate::keys::word;
 use crate::template::{HeaderTemplates, Place, Template};
@@ -23,7 +21,6 @@ pub struct Entity {
     pub topic: Arc<str>,
     pub partition: SourcePartition,
     pub client: Client,
-    pub paging: Rc<Paging>,
     pub retry: Retry,
     pub retried_statuses: Statuses,
     url: Template,
@@ -33,15 +30,17 @@ pub struct Entity {
 }
 
 pub fn read_all(config: &Config) -> Result<Vec<Entity>, ConfigError> {
-    let paging = Rc::new(Paging::new(config)?);
-    match config.list(ENTITIES) {
-        [] => Ok(vec![Entity::new(config, "", paging)?]),
-        names => names.iter().map(|name| Entity::new(config, name, paging.clone())).collect(),
+    let names = config.list(ENTITIES);
+    let mut entities = vec![Entity::new(config, names.first().map_or("", String::as_str), None)?];
+    for name in names.iter().skip(1) {
+        entities.push(Entity::new(config, name, Some(entities[0].client.clone()))?);
     }
+    Ok(entities)
 }
 
 impl Entity {
-    fn new(config: &Config, name: &str, paging: Rc<Paging>) -> Result<Entity, ConfigError> {
+    /// The entities of a task share one client, and so one token.
+    fn new(config: &Config, name: &str, client: Option<Client>) -> Result<Entity, ConfigError> {
         let named = |key: &str| match config.string(key) {
             text if name.is_empty() && text.contains(NAME) => {
                 Err(ConfigError::about(key, format!("{key} has {NAME}. Set {ENTITIES}, or change {key}.")))
@@ -66,10 +65,10 @@ impl Entity {
             ));
         }
         drop(variables);
-        let client =
-            confluent::client(config, &server, config.integer("http.response.max.bytes").unsigned_abs())?;
+        let bytes_max = config.integer("http.response.max.bytes").unsigned_abs();
+        let client = client.map_or_else(|| confluent::client(config, &server, bytes_max), Ok)?;
         let (topic, partition) = (named(TOPIC)?.into(), SourcePartition::new([(PARTITION, name)]));
-        Ok(Entity { topic, partition, client, paging, retry, retried_statuses, url, headers, body })
+        Ok(Entity { topic, partition, client, retry, retried_statuses, url, headers, body })
     }
 
     pub fn request(&self, offset: &str) -> Result<Request> {

@@ -27,7 +27,7 @@ impl SourceConnector for HttpSource {
     }
 
     async fn validate(config: &Config) -> Vec<ConfigError> {
-        entity::read_all(config).err().into_iter().collect()
+        [paging::Paging::new(config).err(), entity::read_all(config).err()].into_iter().flatten().collect()
     }
 
     /// A page and its offset are in one poll, and so in one transaction.

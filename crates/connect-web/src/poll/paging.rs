@@ -90,6 +90,10 @@ impl Paging {
         Ok(Place { offset: offset.ok_or_else(|| Error::config(advice))?, written })
     }
 
+    pub fn lacks_data(&self, answer: &Json) -> bool {
+        !answer.is_null() && answer.pointer(&self.data).is_none()
+    }
+
     /// Reads the answer to the request for `place`.
     pub fn page(&self, place: &Place, mut answer: Json) -> Result<Page> {
         let cursor = match &self.mode {

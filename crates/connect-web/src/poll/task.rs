@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 use tokio::time::{Instant, sleep_until};
 
 use super::entity::{Entity, read_all};
-use super::paging::{Page, Place};
+use super::paging::{Page, Paging, Place};
 use super::values;
 use crate::keys::millis;
 use crate::transport::shown;
@@ -22,20 +22,28 @@ struct Polled {
 
 pub struct PollTask {
     entities: Vec<Polled>,
+    paging: Paging,
+    has_warned: bool,
     interval: Duration,
     infers_schemas: bool,
 }
 
 impl SourceTask for PollTask {
     async fn start(config: Config, context: SourceContext) -> Result<PollTask> {
-        let mut entities = Vec::new();
+        let (mut entities, paging) = (Vec::new(), Paging::new(&config)?);
         for entity in read_all(&config)? {
-            let place = entity.paging.resume(context.offsets.get(&entity.partition).await?.as_ref())?;
+            let place = paging.resume(context.offsets.get(&entity.partition).await?.as_ref())?;
             entities.push(Polled { entity, place, due: Instant::now() });
         }
         let envelopes = config.originals().get("value.converter.schemas.enable");
         let infers_schemas = !envelopes.is_some_and(|word| word.trim().eq_ignore_ascii_case("false"));
-        Ok(PollTask { entities, interval: millis(&config, "request.interval.ms"), infers_schemas })
+        Ok(PollTask {
+            entities,
+            paging,
+            has_warned: false,
+            interval: millis(&config, "request.interval.ms"),
+            infers_schemas,
+        })
     }
 
     async fn poll(&mut self) -> Result<Vec<SourceRecord>> {
@@ -49,7 +57,13 @@ impl SourceTask for PollTask {
         let answer = polled.ask().await?;
         polled.entity.retry.reset();
         polled.due = Instant::now() + self.interval;
-        let Page { records, next } = polled.entity.paging.page(&polled.place, answer)?;
+        if self.paging.lacks_data(&answer) && !std::mem::replace(&mut self.has_warned, true) {
+            tracing::warn!(
+                "An answer for {} has nothing at http.response.data.json.pointer",
+                polled.entity.topic
+            );
+        }
+        let Page { records, next } = self.paging.page(&polled.place, answer)?;
         let Entity { topic, partition, .. } = &polled.entity;
         let record = |(json, place): (Json, Place)| {
             let data = if self.infers_schemas {

@@ -1,7 +1,8 @@
-//! Sends the records of a `put` in their order, one request at a time. A `put` returns only when each record is
-//! accepted or skipped, so every offset behind it is safe to commit.
+//! Sends the records of a `put` in their order, one request at a time. A `put` that ends early seeks back to the
+//! records that it has not sent, so every offset behind it is safe to commit.
 
 use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
 
 use connect_api::{Bytes, Config, Error, Result, SinkContext, SinkRecord, TopicPartition};
 use ureq::http::Method;
@@ -10,6 +11,9 @@ use super::plan::{Head, Plan};
 use super::reporter::Reporter;
 use crate::delivery::{Behavior, Delivery, place_of};
 use crate::transport::Response;
+
+/// The worker can commit, rebalance and stop only between two calls, and a slow server takes minutes for one poll.
+const PUT_TIME: Duration = Duration::from_secs(2);
 
 struct Batch<'a> {
     head: Head,
@@ -40,26 +44,23 @@ impl Sender {
         }
         match outcome {
             Err(error) if error.is_retriable() => return Err(error),
-            Err(error) => self.fail_later(records, error)?,
-            Ok(()) => {}
+            // The worker commits nothing of a `put` that fails, so each restart would send its first records again.
+            Err(error) if records.iter().any(|record| self.delivery.is_done(record)) => {
+                self.failure = Some(error)
+            }
+            outcome => outcome?,
         }
+        self.seek_to_unsent(records);
         self.delivery.end_put();
         Ok(())
     }
 
-    /// The worker commits nothing of a `put` that fails, so each restart would send its first records again. This `put`
-    /// therefore succeeds and seeks to the records that are left, and the next one fails.
-    fn fail_later(&mut self, records: &[SinkRecord], error: Error) -> Result<()> {
-        let left: Vec<_> = records.iter().filter(|record| !self.delivery.is_done(record)).collect();
-        if left.len() == records.len() || left.is_empty() {
-            return Err(error);
-        }
+    fn seek_to_unsent(&self, records: &[SinkRecord]) {
         let mut partitions = BTreeSet::new();
-        for record in left.into_iter().filter(|record| partitions.insert(&record.origin.partition)) {
+        let unsent = records.iter().filter(|record| !self.delivery.is_done(record));
+        for record in unsent.filter(|record| partitions.insert(&record.origin.partition)) {
             self.delivery.context.seek(record.origin.partition.clone(), record.origin.offset);
         }
-        self.failure = Some(error);
-        Ok(())
     }
 
     pub fn forget(&mut self, partitions: &[TopicPartition]) {
@@ -68,7 +69,7 @@ impl Sender {
     }
 
     async fn send_all(&mut self, records: &[SinkRecord]) -> Result<()> {
-        let mut open: Option<Batch> = None;
+        let (mut open, started): (Option<Batch>, _) = (None, Instant::now());
         for record in records {
             if self.delivery.is_done(record) || self.skips_tombstone(record) {
                 continue;
@@ -81,6 +82,9 @@ impl Sender {
             };
             if let Some(batch) = open.take_if(|batch| !fits(batch)) {
                 self.send(batch).await?;
+                if started.elapsed() > PUT_TIME {
+                    return Ok(());
+                }
             }
             match piece {
                 Ok((head, body)) => {

@@ -95,6 +95,7 @@ pub fn proxy(
     proxy.build().map(Some).map_err(|_| invalid())
 }
 
+#[derive(Clone)]
 pub struct Client(Arc<(Wire, Login)>);
 
 impl Client {
