@@ -1,11 +1,12 @@
 """The HTTP sink and the poll source with a server that is killed too, and the webhook."""
 
+import concurrent.futures
 import contextlib
+import http.client
 import json
-import time
 from collections.abc import Iterable
 
-from harness.process import free_port
+from harness.process import free_port, until
 from harness.scenario import Scenario, World
 from harness.worker import STRING, Config
 from systems.web import Lists, call
@@ -93,16 +94,16 @@ class Webhook(Source):
         }
 
     def send(self, number: int) -> bool:
-        with contextlib.suppress(OSError):
+        with contextlib.suppress(OSError, http.client.HTTPException):
             return call(self.port, "POST", "/", str(number).encode(), {"Authorization": "Bearer token"})[0] == 200
         return False
 
     def write(self, numbers: range) -> None:
-        deadline = time.monotonic() + 30
-        for number in numbers:
-            while not self.send(number):
-                assert time.monotonic() < deadline, "the webhook is down"
-                time.sleep(0.2)
+        def deliver(number: int) -> bool:
+            return until("the webhook", lambda: self.send(number), 60)
+
+        with concurrent.futures.ThreadPoolExecutor(len(numbers)) as pool:
+            list(pool.map(deliver, numbers))
 
 
 SCENARIOS = [
