@@ -1,6 +1,9 @@
 //! Keys, documents and mappings. The tests with servers are in `compat/connectors`.
 
-use connect_api::testing::{assert_documented, properties, run};
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpListener;
+
+use connect_api::testing::{SinkTest, assert_documented, properties, run};
 use connect_api::{
     Config, ConfigDef, ConfigError, Data, Decimal, Map, Origin, Record, SchemaBuilder, SinkConnector,
     SinkRecord, SourceConnector, Struct, TimestampType, TopicPartition, Type, Value,
@@ -188,4 +191,34 @@ fn a_document_suits_its_mapping() {
         "numbers": {"properties": {"key": {"type": "integer"}, "value": {"type": "boolean"}}},
     }});
     assert_eq!(mapping(&schema, Style::CompactMaps), expected);
+}
+
+/// The listener is the proxy, and the server behind it too.
+#[test]
+fn a_request_goes_through_the_proxy() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port().to_string();
+    let proxy = std::thread::spawn(move || {
+        let socket = listener.accept().unwrap().0;
+        let mut lines = BufReader::new(&socket).lines().map(Result::unwrap);
+        [(); 2].map(|()| {
+            let head: Vec<_> = lines.by_ref().take_while(|line| !line.is_empty()).collect();
+            (&socket).write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n").unwrap();
+            head.join("\n")
+        })
+    });
+    let keys = [
+        ("http.api.url", &*format!("http://127.0.0.1:{port}/a")),
+        ("http.proxy.host", "127.0.0.1"),
+        ("http.proxy.port", &port),
+        ("http.proxy.user", "ann"),
+        ("http.proxy.password", "a@b"),
+    ];
+    run(async {
+        SinkTest::start::<ConfluentHttpSink>(&keys).await?.put([Record::new("t".into(), "")]).await
+    })
+    .unwrap();
+    let [tunnel, request] = proxy.join().unwrap();
+    assert!(tunnel.starts_with("CONNECT ") && tunnel.contains("Basic YW5uOmFAYg=="), "{tunnel}");
+    assert!(request.starts_with("POST /a ") && !request.contains("Basic"), "{request}");
 }

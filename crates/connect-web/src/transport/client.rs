@@ -100,9 +100,6 @@ pub struct Client(Arc<(Wire, Login)>);
 
 impl Client {
     pub fn new(options: Options) -> Result<Client, ConfigError> {
-        if options.proxy.is_some() {
-            return Err(ConfigError::about("proxy.host", "The connector cannot use a proxy."));
-        }
         let mut trust = None;
         if let Some((key, settings)) = &options.tls {
             let loaded =

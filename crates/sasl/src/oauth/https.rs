@@ -6,8 +6,8 @@ use std::sync::Arc;
 use rustls::{ClientConfig, ClientConnection, StreamOwned};
 use ureq::unversioned::resolver::DefaultResolver;
 use ureq::unversioned::transport::{
-    Buffers, ConnectionDetails, Connector, Either, LazyBuffers, NextTimeout, TcpConnector, Transport,
-    TransportAdapter,
+    Buffers, ConnectProxyConnector, ConnectionDetails, Connector, Either, LazyBuffers, NextTimeout,
+    TcpConnector, Transport, TransportAdapter,
 };
 
 use crate::jaas::Options;
@@ -42,7 +42,8 @@ pub(super) fn trust(
 
 /// An HTTP client with these TLS settings. Without `trust` it speaks only http.
 pub fn agent(config: ureq::config::Config, trust: Option<Arc<ClientConfig>>) -> ureq::Agent {
-    let connector = ().chain(TcpConnector::default()).chain(TlsConnector(trust));
+    let connector =
+        ().chain(ConnectProxyConnector::default()).chain(TcpConnector::default()).chain(TlsConnector(trust));
     ureq::Agent::with_parts(config, connector, DefaultResolver::default())
 }
 
