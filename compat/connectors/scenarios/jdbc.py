@@ -45,7 +45,9 @@ class Source(OnDatabase):
         self.database.sql(f"create table numbers ({columns})")
         world.kafka.create(f"{self.name}-numbers")
         reading = {"mode": self.mode, "timestamp.column.name": "changed", "timestamp.delay.interval.ms": 10_000}
-        return {**config, **reading, "topic.prefix": f"{self.name}-", "poll.interval.ms": 300, "batch.max.rows": 7}
+        # A poll ends inside a write. Each poll is a transaction, so with small ones a busy machine falls behind.
+        reading["batch.max.rows"] = 197 if self.transactional else 7
+        return {**config, **reading, "topic.prefix": f"{self.name}-", "poll.interval.ms": 300}
 
     def write(self, numbers: range) -> None:
         self.database.sql(f"insert into numbers (number) values {','.join(f'({number})' for number in numbers)}")
