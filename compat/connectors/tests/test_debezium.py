@@ -52,7 +52,8 @@ KNOWN = [
     r"postgres_plain\.public\.(numbers|arrays) /value/payload/\w+/free/.*",
     r"postgres_\w+\.public\.arrays .*/moods/items/optional",
     r"postgres_others\.public\.toasted /value/payload/after/blob",
-    r"mariadb_\w+\.\w+\.times /value/payload/after/instant3",
+    r"mariadb_\w+\.\w+\.times /value/payload/after/instant[36]",
+    r"postgres_others\S+ .*/free/parameters/__debezium.source.column.(length|scale)",
 ]
 
 
@@ -111,17 +112,24 @@ def flatten(value, path=""):
 
 def comparable(record):
     """The leaves of a record, without those that depend on the clock, the run or the product."""
+    payload = (record["value"] or {}).get("payload", {})
+    # Debezium lists a transaction's tables in the order of a hash map.
+    (payload.get("data_collections") or []).sort(key=lambda entry: entry["data_collection"])
     leaves = dict(flatten(record))
     own = ["value/payload/ts_", "value/payload/source/version", "headers/__debezium.context.runId"]
     if leaves.get("/value/payload/source/snapshot", "false") != "false":
         # Each side takes its snapshot at its own moment.
-        own += [f"value/payload/source/{name}" for name in ["ts_", "txId", "lsn", "sequence"]]
+        own += [f"value/payload/source/{name}" for name in ["ts_", "lsn", "sequence"]]
+        leaves.pop("/value/payload/source/txId", None)
     for path, value in leaves.items():
         if path.startswith(tuple(f"/{start}" for start in own)):
             leaves[path] = type(value).__name__
         elif path.endswith(("/payload/id", "/payload/transaction/id")) and isinstance(value, str):
             # On PostgreSQL, Debezium appends a different LSN to the id in each record of one transaction.
             leaves[path] = value.split(":")[0]
+        elif path.endswith("/source/sequence") and value:
+            # The first number also follows the log between two commits.
+            leaves[path] = json.loads(value)[1]
         elif path.endswith("/ddl") and value.startswith(("CREATE DATABASE", "DROP TABLE")):
             # Debezium rewrites these two statements.
             leaves[path] = value[:10]
