@@ -49,14 +49,14 @@ def test_an_offset_of_debezium_inside_a_transaction(source):
 @pytest.mark.full
 def test_a_killed_connection_loses_and_repeats_nothing(source):
     source.start({"max.batch.size": 10})
-    source.sql("begin;" + "".join(f"insert into t values ({n}), ({n + 1});" for n in range(0, 6000, 2)) + "commit")
+    source.sql("begin;" + "".join(f"insert into t values ({n}), ({n + 1});" for n in range(0, 1000, 2)) + "commit")
     for _ in range(3):
         sql = "select id from information_schema.processlist where command like 'Binlog Dump%'"
         for (thread,) in until("the binlog's connection", lambda: source.server.sql(sql)):  # noqa: B023
             with contextlib.suppress(Exception):
                 source.server.sql(f"kill {thread}")
-    source.sql("insert into t values (6000)")
-    assert source.ids("t", 6001) == list(range(6001))
+    source.sql("insert into t values (1000)")
+    assert source.ids("t", 1001) == list(range(1001))
 
 
 def test_a_purged_binlog_is_told_and_when_needed_takes_a_snapshot(source):

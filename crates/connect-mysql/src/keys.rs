@@ -132,41 +132,32 @@ fn binlog(def: ConfigDef) -> ConfigDef {
 }
 
 fn unsupported(def: ConfigDef) -> ConfigDef {
-    def.refuse_unless(
-        "binlog.buffer.size",
-        &["0"],
-        "The connector does not hold transactions back. It fails at a rollback of captured rows.",
-    )
-    .refuse_unless(
-        "event.converting.failure.handling.mode",
-        &["warn", "fail"],
-        "A value that cannot be converted follows inconsistent.schema.handling.mode.",
-    )
-    .refuse("snapshot.locking.mode.custom.name", "The connector cannot run Java code.")
-    .without_effect(
-        &[
-            "connect.keep.alive",
-            "connect.keep.alive.max.reconnect.attempts",
-            "use.nongraceful.disconnect",
-            "binlog.net.read.timeout",
-        ],
-        "The connector always watches its connection, and connects again.",
-    )
-    .without_effect(&["min.row.count.to.stream.results"], "A snapshot always streams its rows.")
-    .without_effect(
-        &["database.protocol", "database.jdbc.driver", "connector.adapter"],
-        "The connector detects the kind of server.",
-    )
-    .without_effect(
-        &[
-            "schema.history.internal.kafka.recovery.*",
-            "schema.history.internal.kafka.query.timeout.ms",
-            "schema.history.internal.kafka.create.timeout.ms",
-        ],
-        "The connector reads the history to its end, and tries again while the brokers are away.",
-    )
-    .without_effect(
-        &["schema.history.internal.ddl.filter"],
-        "The history holds only the DDL of tables and databases.",
-    )
+    let keep_alive = [
+        "connect.keep.alive",
+        "connect.keep.alive.max.reconnect.attempts",
+        "use.nongraceful.disconnect",
+        "binlog.net.read.timeout",
+    ];
+    let history_waits = [
+        "schema.history.internal.kafka.recovery.*",
+        "schema.history.internal.kafka.query.timeout.ms",
+        "schema.history.internal.kafka.create.timeout.ms",
+    ];
+    def.refuse_unless("binlog.buffer.size", &["0"], "The connector does not hold transactions back.")
+        .refuse("snapshot.locking.mode.custom.name", "The connector cannot run Java code.")
+        .without_effect(&keep_alive, "The connector always watches its connection, and connects again.")
+        .without_effect(&["min.row.count.to.stream.results"], "A snapshot always streams its rows.")
+        .without_effect(
+            &["database.protocol", "database.jdbc.driver", "connector.adapter"],
+            "The connector detects the kind of server.",
+        )
+        .without_effect(&history_waits, "The connector tries again while the brokers are away.")
+        .without_effect(
+            &["schema.history.internal.ddl.filter"],
+            "The history holds only tables and databases.",
+        )
+        .without_effect(
+            &["event.converting.failure.handling.mode"],
+            "A value that cannot be converted follows inconsistent.schema.handling.mode.",
+        )
 }

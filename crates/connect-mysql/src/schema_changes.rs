@@ -24,7 +24,12 @@ pub fn table_changes(changes: &[TableChange]) -> Json {
 fn describe(table: &Table) -> Json {
     let columns: Json =
         table.columns.iter().zip(1..).map(|(column, position)| describe_column(column, position)).collect();
-    json!({"defaultCharsetName": table.charset, "primaryKeyColumnNames": table.key(), "columns": columns, "comment": table.comment})
+    json!({
+        "defaultCharsetName": table.charset,
+        "primaryKeyColumnNames": table.key(),
+        "columns": columns,
+        "comment": table.comment,
+    })
 }
 
 fn describe_column(column: &Column, position: u32) -> Json {

@@ -101,7 +101,8 @@ impl Server {
         for (name, needed) in [("log_bin", "ON"), ("binlog_format", "ROW"), ("binlog_row_image", "FULL")] {
             if get(name) != needed {
                 return Err(Error::config(format!(
-                    "the server has {name}={}, but the connector needs {needed}. Change the server's configuration and restart it",
+                    "the server has {name}={}, but the connector needs {needed}. \
+                     Change the server's configuration and restart it",
                     get(name)
                 )));
             }
@@ -177,7 +178,8 @@ impl Server {
     /// All tables that the user can see, without views.
     pub async fn tables(&mut self) -> Result<Vec<TableId>> {
         let sql = "SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES \
-                   WHERE TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED', 'SEQUENCE') AND TABLE_SCHEMA <> 'performance_schema'";
+                   WHERE TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED', 'SEQUENCE') \
+                   AND TABLE_SCHEMA <> 'performance_schema'";
         let mut tables: Vec<_> =
             self.rows(sql).await?.into_iter().map(|[namespace, name]| TableId { namespace, name }).collect();
         tables.sort();

@@ -10,7 +10,7 @@ use crate::catalog::Catalog;
 use crate::ddl::{Session, parse};
 use crate::history::{Entry, Replay};
 use crate::position::Position;
-use crate::values::Cell;
+use crate::values::{Cell, default_cell};
 
 /// The catalog after these statements in the database `d`.
 pub fn catalog_after(statements: &[&str]) -> Catalog {
@@ -109,6 +109,19 @@ fn tables_are_altered() {
             expected,
             "{sql}"
         );
+    }
+}
+
+#[test]
+fn defaults_are_what_the_server_stores() {
+    for (column, expected) in [
+        ("set('a', 'b', 'c') default 'C,a'", Cell::Members(5)),
+        ("enum('a', 'b') default 'b '", Cell::Members(2)),
+        ("char(3) default 'a '", Cell::Text("a".into())),
+        ("decimal(4, 1) default 1.25", Cell::Decimal("1.3".into())),
+    ] {
+        let catalog = catalog_after(&[&format!("create table t (a {column})")]);
+        assert_eq!(default_cell(&catalog.table(&TableId::new("d", "t")).unwrap().columns[0]), Some(expected));
     }
 }
 

@@ -34,7 +34,11 @@ impl Entry {
             "databaseName": database,
             "ddl": self.ddl,
             "tableChanges": table_changes(changes),
-            "session": {"noBackslashEscapes": has_plain_backslashes, "serverCharset": server_charset, "timeZone": time_zone},
+            "session": {
+                "noBackslashEscapes": has_plain_backslashes,
+                "serverCharset": server_charset,
+                "timeZone": time_zone,
+            },
         })
     }
 

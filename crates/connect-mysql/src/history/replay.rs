@@ -18,8 +18,8 @@ impl Replay<'_> {
 
     /// Takes the entries in the order of the topic.
     ///
-    /// A task writes the statements from its stored offset on, without gaps. So the first copies are in the order of the
-    /// binlog, whatever crashed and zombie tasks have written between them.
+    /// A task writes the statements from its stored offset on, without gaps. So the first copies are in the order of
+    /// the binlog, whatever crashed and zombie tasks have written between them.
     pub fn chooses(&mut self, entry: &Entry) -> bool {
         let at = &entry.position;
         if !self.until.has_reached(at) || !entry.is_before_position && at.has_reached(self.until) {

@@ -21,7 +21,7 @@ impl View {
         server.run("SET net_write_timeout = 36000, wait_timeout = 36000").await?;
         server.run("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ").await?;
         let lock = lock(settings).await?;
-        // Without a lock, a position from before the transaction repeats some changes. One from after it would lose some.
+        // Without a lock, a position from before the transaction repeats some changes. A later one would lose some.
         let before = server.end_position(facts).await?;
         server.run("START TRANSACTION WITH CONSISTENT SNAPSHOT").await?;
         let position = server.snapshot_position(facts).await?.unwrap_or(before);

@@ -83,10 +83,12 @@ impl Reader {
         match ddl::parse(sql, &session) {
             Ok(Statement::Other | Statement::ServerCharset(_)) => Ok(()),
             Ok(Statement::Truncate(id)) => self.on_truncate(&id, capture).await,
-            Ok(Statement::Write(id)) if capture.settings.shared.captures(&id) => capture.settings.on_bad_event(Error::data(format!(
-                "a change of {id} was logged as a statement, because its session did not have binlog_format=ROW. Set \
-                 that variable, and take a new snapshot"
-            ))),
+            Ok(Statement::Write(id)) if capture.settings.shared.captures(&id) => {
+                capture.settings.on_bad_event(Error::data(format!(
+                    "a change of {id} was logged as a statement, because its session did not have \
+                     binlog_format=ROW. Set that variable, and take a new snapshot"
+                )))
+            }
             Ok(statement) => self.on_ddl(&statement, sql, session, capture).await,
             Err(error) => capture.on_bad_ddl(error, &self.cursor.position),
         }

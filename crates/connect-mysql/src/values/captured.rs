@@ -30,7 +30,8 @@ impl Captured {
     ) -> Result<Captured> {
         if declared.is_versioned {
             return Err(Error::data(format!(
-                "{id} has system versioning, so the binlog mixes its rows with their history. Add it to table.exclude.list"
+                "{id} has system versioning, so the binlog mixes its rows with their history. \
+                 Add it to table.exclude.list"
             )));
         }
         let (conversion, mut charsets, mut columns) = (settings.conversion.clone(), Vec::new(), Vec::new());

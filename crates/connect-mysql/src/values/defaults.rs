@@ -39,8 +39,25 @@ pub fn default_cell(column: &Column) -> Option<Cell> {
         (Kind::Binary | Kind::Text, Literal::Bytes(bytes)) => Cell::Stored(bytes.clone().into()),
         (Kind::Binary, _) => Cell::Stored(text.into()),
         (Kind::Point | Kind::Geometry | Kind::Vector, _) => return None,
+        (Kind::Enum | Kind::Set, _) => members(column, &text).map_or(Cell::Text(text), Cell::Members),
+        _ if matches!(column.type_name.as_str(), "CHAR" | "NCHAR") => {
+            Cell::Text(text.trim_end_matches(' ').into())
+        }
         _ => Cell::Text(text),
     })
+}
+
+/// A default may name the members in another case and order than the column does.
+fn members(column: &Column, text: &str) -> Option<u64> {
+    let index_of = |name: &str| {
+        let exact = column.members.iter().position(|member| member == name);
+        exact
+            .or_else(|| column.members.iter().position(|member| member.eq_ignore_ascii_case(name.trim_end())))
+    };
+    if column.kind == Kind::Enum {
+        return Some(index_of(text)? as u64 + 1);
+    }
+    text.split(',').try_fold(0, |bits, name| Some(bits | 1u64.checked_shl(index_of(name)? as u32)?))
 }
 
 /// A large exponent would take much time and memory to round.
