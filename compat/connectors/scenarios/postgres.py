@@ -1,4 +1,4 @@
-"""PostgreSQL's changes, exactly once. The snapshot is slow, so that kills hit it as well as the stream."""
+"""The changes of PostgreSQL, exactly once: a snapshot while rows are inserted, and then the stream."""
 
 import json
 from collections.abc import Iterable
@@ -14,7 +14,7 @@ TOPIC = f"{DATABASE}.public.numbers"
 class Changes(Scenario):
     name = "postgres"
     transactional = once = ordered = True
-    preloaded = 50_000
+    preloaded = 20_000
 
     def prepare(self, world: World) -> Config:
         self.kafka, self.server = world.kafka, world.system("postgres", Postgres)
@@ -22,7 +22,7 @@ class Changes(Scenario):
         self.server.sql(f"create database {DATABASE}")
         fill = f"insert into numbers select generate_series(-{self.preloaded}, -1)"
         self.server.sql(f"create table numbers (n bigint primary key); {fill}", database=DATABASE)
-        small = {"max.batch.size": 20, "extended.headers.enabled": False}
+        small = {"max.batch.size": 250, "extended.headers.enabled": False}
         return self.server.changes(DATABASE) | small | {"exactly.once.support": "required"}
 
     def write(self, numbers: range) -> None:

@@ -23,7 +23,7 @@ class Postgres(Service):
             # The server refuses to run as root, and its own user cannot enter root's cache.
             prefix = folder.with_name(f"postgresql-{version}")
             create = ["micromamba", "create", "-q", "-y", "-p", str(prefix), "-c", "conda-forge"]
-            subprocess.run([*create, f"postgresql={version}"], check=True)
+            subprocess.run([*create, f"postgresql={version}", "tzdata"], check=True)
             self.programs = prefix / "bin"
         else:
             self.programs = install.debian("postgresql", "usr/lib/postgresql/*/bin/postgres").parent

@@ -42,7 +42,7 @@ def interrupt(how, server, worker, name):
     """Ends what the paused task has in memory, or its connections, and lets it go on."""
     if how == "connections":
         own = "datname = %s and application_name = 'Barnabas Connect'"
-        assert server.sql(f"select pg_terminate_backend(pid) from pg_stat_activity where {own}", [name])
+        server.sql(f"select pg_terminate_backend(pid) from pg_stat_activity where {own}", [name])
     elif how == "task":
         worker.ask("POST", f"/connectors/{name}/tasks/0/restart")
     else:

@@ -58,8 +58,9 @@ impl Snapshot {
         let cursor = progress.cursor.clone().filter(|(oid, _)| tables.iter().any(|table| table.oid == *oid));
         tables.sort_by_key(|table| cursor.as_ref().is_none_or(|(oid, _)| table.oid != *oid));
         // The key's index gives the first row at once, and a sort only after the last.
+        connection.query("SET LOCAL enable_sort = off").await?;
         let limit = setup.config.integer("snapshot.lock.timeout.ms").max(1);
-        connection.query(&format!("SET LOCAL enable_sort = off; SET LOCAL lock_timeout = {limit}")).await?;
+        connection.query(&format!("SET LOCAL lock_timeout = {limit}")).await?;
         for table in tables.iter().filter(|_| setup.choice("snapshot.locking.mode") == "shared") {
             scan::lock(&mut connection, table).await?;
         }
