@@ -36,8 +36,9 @@ class OpenSearch(Service):
         (self.home / f"config/{self.product}.yml").write_text("".join(lines))
         for program in (self.home / "bin").iterdir():
             program.chmod(0o755)
-        for path in [self.home, *self.home.rglob("*")] if self.user else []:
-            shutil.chown(path, self.user)
+        if self.user:
+            for path in [self.home, *self.home.rglob("*")]:
+                shutil.chown(path, self.user)
 
     def own_settings(self) -> dict[str, object]:
         return {}
