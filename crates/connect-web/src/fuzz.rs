@@ -253,6 +253,14 @@ fn paging_loses_no_record_and_repeats_only_after_a_crash() {
 }
 
 #[test]
+fn a_long_cursor_is_not_copied_without_limit() {
+    let paging = paging("CURSOR_PAGINATION");
+    let place = paging.page(&paging.resume(None).unwrap(), json!({"next": "a".repeat(8000)})).unwrap().next;
+    assert!(paging.page(&place, json!({"items": vec![0; 100]})).is_ok());
+    assert!(paging.page(&place, json!({"items": vec![0; 20_000]})).is_err());
+}
+
+#[test]
 fn any_answer_gives_a_page_or_an_error() {
     let modes: Vec<_> = MODES.iter().map(|mode| paging(mode)).collect();
     each_seed(500, |random| {

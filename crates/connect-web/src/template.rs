@@ -7,6 +7,8 @@ use url::Url;
 use crate::transport::{encode, parse_url};
 
 const NOT_IN_HEADERS: &AsciiSet = &CONTROLS.add(b'%');
+/// The client cannot send a URL or a header of 64 KiB. Its error would blame the server, and no retry would help.
+const LINE_BYTES_MAX: usize = 60_000;
 
 #[derive(Clone, Copy)]
 pub enum Place {
@@ -80,7 +82,7 @@ impl Template {
     }
 
     pub fn fill_url(&self, value_of: impl Fn(&str) -> Result<String>) -> Result<Url> {
-        Url::parse(&self.fill(value_of)?)
+        Url::parse(&within_limit("URL", self.fill(value_of)?)?)
             .map_err(|error| Error::data(format_args!("The URL is not valid: {error}")))
     }
 }
@@ -99,8 +101,18 @@ impl HeaderTemplates {
     }
 
     pub fn fill(&self, value_of: impl Fn(&str) -> Result<String>) -> Result<Vec<(String, String)>> {
-        self.0.iter().map(|(name, template)| Ok((name.clone(), template.fill(&value_of)?))).collect()
+        self.0
+            .iter()
+            .map(|(name, template)| Ok((name.clone(), within_limit("header", template.fill(&value_of)?)?)))
+            .collect()
     }
+}
+
+fn within_limit(what: &str, text: String) -> Result<String> {
+    if text.len() > LINE_BYTES_MAX {
+        return Err(Error::data(format_args!("A {what} may have {LINE_BYTES_MAX} bytes at most.")));
+    }
+    Ok(text)
 }
 
 /// The field of a struct or a map. Dots lead into inner ones, unless a field has the whole name.

@@ -5,15 +5,17 @@ use std::net::TcpListener;
 
 use connect_api::testing::{SinkTest, assert_documented, properties, run};
 use connect_api::{
-    Config, ConfigDef, ConfigError, Data, Decimal, Map, Origin, Record, SchemaBuilder, SinkConnector,
-    SinkRecord, SourceConnector, Struct, TimestampType, TopicPartition, Type, Value,
+    Config, ConfigDef, ConfigError, Data, Decimal, ErrorKind, Map, Origin, Record, SchemaBuilder,
+    SinkConnector, SinkRecord, SourceConnector, Struct, TimestampType, TopicPartition, Type, Value,
 };
 use serde_json::json;
 
 use crate::poll::HttpSource;
+use crate::search::action::Action;
 use crate::search::document::{Document, Style, members};
 use crate::search::mapping::mapping;
-use crate::search::settings::index_name;
+use crate::search::server::node_url;
+use crate::search::settings::{Settings, index_name};
 use crate::search::{ElasticsearchSink, OpenSearchSink};
 use crate::sink::{AivenHttpSink, ConfluentHttpSink};
 use crate::webhook::WebhookSource;
@@ -150,6 +152,44 @@ fn topics_become_the_indices_of_the_originals() {
         assert_eq!(index_name(topic), index);
     }
     assert_eq!(index_name(&"é".repeat(200)).len(), 254);
+}
+
+#[test]
+fn topics_that_share_an_index_do_not_share_ids() {
+    let keys = [("connection.url", "localhost"), ("key.ignore", "true")];
+    let settings = Settings::new(&config(&ElasticsearchSink::config_def(), &keys));
+    let mut record = at(7, Record::new("east".into(), 1));
+    record.record.topic = "all".into();
+    let action = Action::new(&settings, &record).unwrap().unwrap();
+    assert_eq!((&*action.index, action.id.as_deref()), ("all", Some("east+0+7")));
+}
+
+#[test]
+fn tls_holds_for_every_spelling_of_a_node() {
+    for text in ["localhost:1", "http://localhost:1", "HTTP://localhost:1", "HTTPS://localhost:1"] {
+        assert_eq!(node_url(text, true).unwrap().as_str(), "https://localhost:1/");
+    }
+}
+
+#[test]
+fn a_variable_keeps_its_date_and_a_huge_one_makes_the_record_bad() {
+    let url = |url, headers, key: Value| {
+        let keys = [("http.api.url", url), ("headers", headers)];
+        let mut plan = sink::confluent::read(&config(&ConfluentHttpSink::config_def(), &keys)).unwrap();
+        let record = Record::new("t".into(), "").with_key(Data::schemaless(key));
+        plan.piece(&record).map(|(head, _)| head.url.path().replace("%3A", ":")).map_err(|error| error.kind())
+    };
+    for (key, path) in [
+        (Value::Date(-1), "/1969-12-31"),
+        (Value::Timestamp(-1), "/1969-12-31T23:59:59.999Z"),
+        (Value::Timestamp(86_400_000), "/1970-01-02T00:00:00.000Z"),
+        (Value::Time(1), "/00:00:00.001Z"),
+    ] {
+        assert_eq!(url("http://localhost/${key}", "", key).unwrap(), path);
+    }
+    let huge = || Value::from("a".repeat(200_000));
+    assert_eq!(url("http://localhost/${key}", "", huge()), Err(ErrorKind::Data));
+    assert_eq!(url("http://localhost/", "a:${key}", huge()), Err(ErrorKind::Data));
 }
 
 #[test]

@@ -14,6 +14,8 @@ pub const MODES: &[&str] = &["SIMPLE_INCREMENTING", "CHAINING", "CURSOR_PAGINATI
 const DATA: &str = "http.response.data.json.pointer";
 const INITIAL: &str = "http.initial.offset";
 const OFFSET_BYTES_MAX: usize = 8192;
+/// Each record holds a copy of the offset, so a small answer could take gigabytes.
+const OFFSET_COPIES_BYTES_MAX: usize = 128 << 20;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
@@ -125,6 +127,7 @@ impl Paging {
 
     /// The place after each item, as far as the items tell it.
     fn places(&self, place: &Place, items: &[Json]) -> Result<Vec<Place>> {
+        check_copies(&place.offset, items.len())?;
         match &self.mode {
             Mode::Cursor(_) => Ok(vec![place.clone(); items.len()]),
             Mode::Incrementing => {
@@ -140,6 +143,7 @@ impl Paging {
                 let offsets =
                     items.iter().map(|item| item.pointer(pointer).and_then(offset_text).ok_or_else(missing));
                 let (offsets, mut safe) = (offsets.collect::<Result<Vec<_>>>()?, place.clone());
+                offsets.iter().try_for_each(|offset| check_copies(offset, items.len()))?;
                 let mut after = |index: usize| {
                     // Resuming at an offset that the next record shares would lose that record.
                     if offsets.get(index + 1) != Some(&offsets[index]) {
@@ -151,6 +155,16 @@ impl Paging {
             }
         }
     }
+}
+
+fn check_copies(offset: &str, records: usize) -> Result<()> {
+    if offset.len().saturating_mul(records) > OFFSET_COPIES_BYTES_MAX {
+        return Err(Error::failed(format_args!(
+            "An answer has {records} records, too many for an offset of {} bytes. Ask for smaller pages.",
+            offset.len()
+        )));
+    }
+    Ok(())
 }
 
 fn next_cursor(answer: &Json, pointer: &str) -> Result<Option<String>> {

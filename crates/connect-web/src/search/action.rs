@@ -2,7 +2,7 @@
 
 use std::io::Write;
 
-use connect_api::{Error, Record, Result, SinkRecord, Value};
+use connect_api::{Error, Record, Result, SinkRecord, TopicPartition, Value};
 
 use super::document::{Document, Member, Style, members};
 use super::settings::{Id, Settings, Stream};
@@ -77,7 +77,11 @@ impl<'a> Action<'a> {
         let (topic, origin) = (&record.record.topic, &record.origin);
         let id = match settings.id_of(topic) {
             Id::Key => Some(id_of_key(&record.record.key.value)?),
-            Id::Coordinates => Some(format!("{topic}+{}+{}", origin.partition.partition, origin.offset)),
+            Id::Coordinates => {
+                // A transform may give several topics one name, and their offsets would then collide.
+                let TopicPartition { topic, partition } = &origin.partition;
+                Some(format!("{topic}+{partition}+{}", origin.offset))
+            }
             Id::None => None,
         };
         // An update counts the versions itself, so beside upserts a delete has no external version either.

@@ -7,7 +7,7 @@ mod confluent;
 pub(crate) mod document;
 pub(crate) mod mapping;
 pub(crate) mod replays;
-mod server;
+pub(crate) mod server;
 pub(crate) mod settings;
 mod writer;
 

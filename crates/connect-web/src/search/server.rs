@@ -39,11 +39,6 @@ impl Server {
                 "A trust store or a key store needs a URL that begins with https://.",
             ));
         }
-        let url =
-            |text: &String| match text.strip_prefix("http://").or((!text.contains("://")).then_some(text)) {
-                Some(rest) => parse_url(URL, &format!("{}://{rest}", if has_tls { "https" } else { "http" })),
-                None => parse_url(URL, text),
-            };
         let client = Client::new(Options {
             connect_time: millis(config, "connection.timeout.ms"),
             read_time: millis(config, "read.timeout.ms"),
@@ -54,7 +49,7 @@ impl Server {
             proxy,
             login: login(config)?,
         })?;
-        let urls = listed.iter().map(url).collect::<Result<_, _>>()?;
+        let urls = listed.iter().map(|text| node_url(text, has_tls)).collect::<Result<_, _>>()?;
         Ok(Server { client, urls, compresses: config.boolean("connection.compression") })
     }
 
@@ -168,6 +163,16 @@ impl Server {
             return Err(self.error(&format!("create the data stream '{name}'"), &response));
         }
         Ok(())
+    }
+}
+
+/// The scheme may be left out. With TLS, http becomes https.
+pub fn node_url(text: &str, has_tls: bool) -> Result<Url, ConfigError> {
+    match text.split_once("://").unwrap_or(("http", text)) {
+        (scheme, rest) if scheme.eq_ignore_ascii_case("http") => {
+            parse_url(URL, &format!("{}://{rest}", if has_tls { "https" } else { "http" }))
+        }
+        _ => parse_url(URL, text),
     }
 }
 

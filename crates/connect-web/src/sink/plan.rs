@@ -118,8 +118,19 @@ fn variable(record: &Record, name: &str) -> Result<String> {
         }
         Some(Value::Bytes(bytes)) => String::from_utf8(bytes.to_vec())
             .map_err(|_| Error::data(format_args!("${{{name}}} is not UTF-8."))),
-        Some(value) => Ok(connect_api::values::to_text(value)),
+        Some(value) => text_of(value),
     }
+}
+
+/// The type chooses the form of a time. Kafka's rule chooses by the number, and drops every date before 2 January 1970.
+fn text_of(value: &Value) -> Result<String> {
+    let form = match value {
+        Value::Date(_) => "%Y-%m-%d",
+        Value::Timestamp(_) => "%Y-%m-%dT%H:%M:%S%.3fZ",
+        _ => return Ok(connect_api::values::to_text(value)),
+    };
+    let time = jiff::Timestamp::from_millisecond(value.as_millis().unwrap_or_default());
+    Ok(time.map_err(|_| Error::data("A year in a variable may be 9999 at most."))?.strftime(form).to_string())
 }
 
 pub fn decimal_format() -> Key {

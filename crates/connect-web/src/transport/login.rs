@@ -137,8 +137,9 @@ impl Provider {
             token.filter(|token| !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic()));
         let missing =
             || Error::failed(format_args!("{provider} has sent no token in '{}'.", self.token_property));
-        let lifetime =
-            Duration::from_secs(answer["expires_in"].as_u64().unwrap_or(u64::MAX).min(TOKEN_SECONDS_MAX));
+        // Some providers send the number as text.
+        let seconds = answer["expires_in"].as_u64().or_else(|| answer["expires_in"].as_str()?.parse().ok());
+        let lifetime = Duration::from_secs(seconds.unwrap_or(u64::MAX).min(TOKEN_SECONDS_MAX));
         Ok((format!("Bearer {}", token.ok_or_else(missing)?), Instant::now() + lifetime * 4 / 5))
     }
 }
