@@ -74,6 +74,17 @@ pub struct Options {
     pub session_variables: Option<String>,
     /// Whether the password may be sent as it is, as LDAP and IAM logins need.
     pub allows_cleartext: bool,
+    pub older_ssl: OlderSsl,
+}
+
+/// What decides the meaning of the TLS parameters that are older than `sslMode`.
+#[derive(Clone, Copy, Default)]
+pub struct OlderSsl {
+    /// `sslMode` is set, so they do not count.
+    is_overridden: bool,
+    /// MariaDB's driver checks the certificate with `useSsl`, and MySQL's does not.
+    is_mariadb: bool,
+    trusts_any_server: bool,
 }
 
 impl Options {
@@ -92,6 +103,7 @@ impl Options {
             time_zone: None,
             session_variables: None,
             allows_cleartext: false,
+            older_ssl: OlderSsl::default(),
         }
     }
 
@@ -106,24 +118,20 @@ impl Options {
         let (user, password) = login.split_once(':').unwrap_or((login, ""));
         (options.user, options.password) = (decode(user), decode(password));
         options.database = (!database.is_empty()).then(|| decode(database));
-        let mut parameters: Vec<_> = query.split('&').filter_map(|pair| pair.split_once('=')).collect();
-        // sslMode overrides the older parameters, wherever it stands.
-        parameters.sort_by_key(|(name, _)| name.eq_ignore_ascii_case("sslMode"));
-        for (name, value) in parameters {
-            options.set(name, &decode(value))?;
-        }
-        let is_on = |name: &str| query.to_ascii_lowercase().split('&').any(|pair| pair == name);
-        if url.starts_with("jdbc:mariadb:") && options.ssl_mode == SslMode::Preferred && is_on("usessl=true")
-        {
-            let trusts_all = is_on("trustservercertificate=true");
-            options.ssl_mode = if trusts_all { SslMode::Required } else { SslMode::VerifyIdentity };
+        options.older_ssl.is_mariadb = url.starts_with("jdbc:mariadb:");
+        for pair in query.split('&') {
+            match pair.split_once('=') {
+                Some((name, value)) => options.set(name, &decode(value))?,
+                None if pair.eq_ignore_ascii_case("useSsl") => options.set(pair, "true")?,
+                None => {}
+            }
         }
         Ok(options)
     }
 
     /// Takes one parameter of a Java driver. The log warns of an unknown one.
     pub fn set(&mut self, name: &str, value: &str) -> Result<()> {
-        let (lower, is_true) = (name.to_ascii_lowercase(), value.eq_ignore_ascii_case("true"));
+        let lower = name.to_ascii_lowercase();
         if let Some(key) = store_key(&lower) {
             let is_path = key.ends_with("location");
             let path = value.strip_prefix("file://").or_else(|| value.strip_prefix("file:"));
@@ -134,16 +142,15 @@ impl Options {
         match lower.as_str() {
             "user" => self.user = value.to_owned(),
             "password" => self.password = value.to_owned(),
-            "sslmode" => self.ssl_mode = SslMode::parse(value)?,
-            "usessl" if !is_true => self.ssl_mode = SslMode::Disabled,
-            "requiressl" if is_true => self.ssl_mode = self.ssl_mode.max(SslMode::Required),
-            "verifyservercertificate" if is_true => self.ssl_mode = self.ssl_mode.max(SslMode::VerifyCa),
-            "usessl" | "requiressl" | "verifyservercertificate" | "trustservercertificate" => {}
+            "sslmode" => (self.ssl_mode, self.older_ssl.is_overridden) = (SslMode::parse(value)?, true),
+            "usessl" | "requiressl" | "verifyservercertificate" | "trustservercertificate" => {
+                self.set_older_ssl(&lower, switch(name, value)?);
+            }
             "connecttimeout" => set_limit(&mut self.connect_timeout, name, value)?,
             "sockettimeout" => set_limit(&mut self.answer_timeout, name, value)?,
             "connectiontimezone" | "servertimezone" | "timezone" => self.time_zone = Some(value.to_owned()),
             "sessionvariables" => self.session_variables = Some(value.replace(';', ",")),
-            "allowcleartextpasswords" => self.allows_cleartext = is_true,
+            "allowcleartextpasswords" => self.allows_cleartext = switch(name, value)?,
             "socketfactory" | "socksproxyhost" | "localsocket" | "pipe" => {
                 return Err(Error::config(format!("{name} is not supported. Connect to a host and a port")));
             }
@@ -151,6 +158,21 @@ impl Options {
             _ => tracing::warn!("the driver parameter {name} has no effect"),
         }
         Ok(())
+    }
+
+    fn set_older_ssl(&mut self, name: &str, is_on: bool) {
+        self.older_ssl.trusts_any_server |= is_on && name == "trustservercertificate";
+        let OlderSsl { is_overridden, is_mariadb, trusts_any_server } = self.older_ssl;
+        self.ssl_mode = match (name, is_on) {
+            _ if is_overridden => return,
+            ("usessl", false) => SslMode::Disabled,
+            ("usessl", true) if is_mariadb && trusts_any_server => SslMode::Required,
+            ("usessl", true) if is_mariadb => SslMode::VerifyIdentity,
+            ("trustservercertificate", true) if is_mariadb => self.ssl_mode.min(SslMode::Required),
+            ("requiressl", true) => self.ssl_mode.max(SslMode::Required),
+            ("verifyservercertificate", true) => self.ssl_mode.max(SslMode::VerifyCa),
+            _ => return,
+        };
     }
 
     /// The host and the port, for messages.
@@ -190,6 +212,14 @@ fn store_key(parameter: &str) -> Option<&'static str> {
     })
 }
 
+fn switch(name: &str, value: &str) -> Result<bool> {
+    match value.to_ascii_lowercase().as_str() {
+        "true" | "yes" | "1" => Ok(true),
+        "false" | "no" | "0" => Ok(false),
+        _ => Err(Error::config(format!("{name} must be true or false"))),
+    }
+}
+
 /// Zero means no limit to the drivers. Here it keeps the default.
 fn set_limit(limit: &mut Duration, name: &str, value: &str) -> Result<()> {
     match value.parse::<u32>() {
@@ -215,6 +245,24 @@ mod tests {
         assert_eq!(options.tls["ssl.truststore.location"], "/t.jks");
         let options = Options::from_url("jdbc:mariadb://db?useSsl=true").unwrap();
         assert_eq!((options.port, options.ssl_mode), (3306, SslMode::VerifyIdentity));
+    }
+
+    #[test]
+    fn the_older_parameters_do_not_weaken_tls() {
+        let cases = [
+            ("mysql://db?useSSL=yes&requireSSL=yes", None, SslMode::Required),
+            ("mysql://db?sslMode=VERIFY_CA", Some(("useSSL", "false")), SslMode::VerifyCa),
+            ("mariadb://db", Some(("useSsl", "true")), SslMode::VerifyIdentity),
+            ("mariadb://db?useSsl&requireSSL=true", None, SslMode::VerifyIdentity),
+            ("mariadb://db?useSsl=1&trustServerCertificate=true", None, SslMode::Required),
+            ("mariadb://db?trustServerCertificate=true", Some(("useSsl", "true")), SslMode::Required),
+        ];
+        for (url, property, expected) in cases {
+            let mut options = Options::from_url(&format!("jdbc:{url}")).unwrap();
+            property.inspect(|(name, value)| options.set(name, value).unwrap());
+            assert_eq!(options.ssl_mode, expected, "{url}");
+        }
+        assert!(Options::from_url("jdbc:mysql://db?useSSL=ture").is_err());
     }
 
     #[test]

@@ -10,7 +10,6 @@ use super::wire::Wire;
 use super::{Column, Error, Reader, Result, Row, row};
 
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
-const COPY_CHUNK_BYTES: usize = 1 << 20;
 
 /// One part of an answer.
 #[derive(Debug)]
@@ -32,7 +31,6 @@ pub struct Connection {
     /// Requests whose end has not been read.
     pub(super) open_requests: usize,
     in_transaction: bool,
-    completed: usize,
     error: Option<Error>,
 }
 
@@ -45,7 +43,6 @@ impl Connection {
             statements: 0,
             open_requests: 1,
             in_transaction: false,
-            completed: 0,
             error: None,
         }
     }
@@ -88,17 +85,6 @@ impl Connection {
         Ok(())
     }
 
-    /// Runs `COPY ... FROM STDIN` with this data, and returns the number of rows.
-    pub async fn copy_in(&mut self, sql: &str, data: &[u8]) -> Result<u64> {
-        self.start_query(sql)?;
-        // The server drops these messages if the statement fails.
-        for chunk in data.chunks(COPY_CHUNK_BYTES) {
-            frontend::CopyData::new(chunk).map_err(Error::unsendable)?.write(&mut self.wire.outgoing);
-        }
-        frontend::copy_done(&mut self.wire.outgoing);
-        Ok(self.counts().await?.iter().sum())
-    }
-
     /// The next part of the answer. The future may be dropped and made again.
     #[allow(clippy::should_implement_trait, reason = "an iterator cannot wait")]
     pub async fn next(&mut self) -> Result<Reply> {
@@ -133,17 +119,6 @@ impl Connection {
         Ok(rows)
     }
 
-    pub(super) async fn counts(&mut self) -> Result<Vec<u64>> {
-        let mut counts = Vec::new();
-        loop {
-            match self.next().await? {
-                Reply::Complete(count) => counts.push(count),
-                Reply::Ready => return Ok(counts),
-                Reply::Columns(_) | Reply::Row(_) => {}
-            }
-        }
-    }
-
     /// The next message that is neither an error nor a notice.
     pub(super) async fn message(&mut self) -> Result<(u8, Bytes)> {
         loop {
@@ -154,20 +129,15 @@ impl Connection {
                 b'Z' => {
                     self.open_requests = self.open_requests.saturating_sub(1);
                     self.in_transaction = body.first() != Some(&b'I');
-                    self.completed = 0;
                     return self.error.take().map_or(Ok((tag, body)), Err);
                 }
-                _ => {
-                    self.completed += usize::from(tag == b'C');
-                    return Ok((tag, body));
-                }
+                _ => return Ok((tag, body)),
             }
         }
     }
 
     fn on_error(&mut self, body: &Bytes) -> Result<()> {
-        let mut error = Error::from_server(body);
-        error.completed = self.completed;
+        let error = Error::from_server(body);
         if error.is_fatal {
             self.wire.is_broken = true;
             return Err(error);

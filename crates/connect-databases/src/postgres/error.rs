@@ -16,14 +16,13 @@ pub struct Error {
     kind: ErrorKind,
     code: Option<Box<str>>,
     message: Box<str>,
-    pub(super) completed: usize,
     /// The server closes the connection after this error.
     pub(super) is_fatal: bool,
 }
 
 impl Error {
     fn new(kind: ErrorKind, message: impl Display) -> Error {
-        Error { kind, code: None, message: message.to_string().into(), completed: 0, is_fatal: false }
+        Error { kind, code: None, message: message.to_string().into(), is_fatal: false }
     }
 
     pub(super) fn lost(message: impl Display) -> Error {
@@ -83,16 +82,6 @@ impl Error {
     /// Whether the same request may succeed later, on a new connection if this one is broken.
     pub fn is_retriable(&self) -> bool {
         self.kind == ErrorKind::Retriable
-    }
-
-    /// Whether the server has refused a value or a row.
-    pub fn is_data(&self) -> bool {
-        self.kind == ErrorKind::Data
-    }
-
-    /// The number of statements of the request that had succeeded before the error.
-    pub fn completed(&self) -> usize {
-        self.completed
     }
 }
 

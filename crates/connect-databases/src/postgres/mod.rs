@@ -1,4 +1,4 @@
-//! One connection to PostgreSQL, for queries, pipelines, `COPY` and replication, and the text forms of its values.
+//! One connection to PostgreSQL, for queries, pipelines and replication, and the text forms of its values.
 //!
 //! Every session uses UTF-8, ISO dates, exact floats and hexadecimal `bytea`, whatever the server's defaults are.
 

@@ -97,27 +97,11 @@ impl Connection {
         self.encode(|buffer| execute(&statement.name, parameters, rows, buffer))
     }
 
-    /// Queues one statement that has no parameters, such as `BEGIN`.
-    pub fn enqueue_sql(&mut self, sql: &str) -> Result<()> {
-        self.check_idle()?;
-        self.encode(|buffer| {
-            frontend::parse("", sql, [], buffer)?;
-            execute("", [], Format::Text, buffer)
-        })
-    }
-
     /// Ends the pipeline. [`Connection::next`] sends it and reads the answer. Without a `BEGIN`, the pipeline is one
     /// transaction. After an error the server skips the rest of it.
     pub fn sync(&mut self) {
         frontend::sync(&mut self.wire.outgoing);
         self.open_requests += 1;
-    }
-
-    /// Ends and runs the pipeline. Returns the number of rows of each statement.
-    pub async fn finish(&mut self) -> Result<Vec<u64>> {
-        self.check_idle()?;
-        self.sync();
-        self.counts().await
     }
 }
 

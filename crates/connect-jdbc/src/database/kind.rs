@@ -78,7 +78,8 @@ pub fn find_column(columns: &[Column], name: &str) -> Option<usize> {
 impl Kind {
     pub fn parse(dialect: Dialect, type_name: &str) -> Kind {
         let name = type_name.to_ascii_lowercase();
-        if name.ends_with("[]") && dialect == Dialect::Postgres {
+        // An array of boxes has `;` between its items, so it stays text.
+        if name.ends_with("[]") && name != "box[]" && dialect == Dialect::Postgres {
             return Kind::Array(Box::new(Kind::parse(dialect, name.trim_end_matches("[]"))));
         }
         let inside = name.split(['(', ')']).nth(1).unwrap_or_default();

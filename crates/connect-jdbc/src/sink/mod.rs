@@ -10,6 +10,7 @@ pub(crate) mod form;
 pub(crate) mod keys;
 mod ledger;
 mod nested;
+mod placeholder;
 mod plan;
 mod planner;
 pub(crate) mod render;

@@ -33,7 +33,7 @@ type Planned = Result<Option<Rc<Plan>>>;
 #[derive(Default)]
 pub struct Planner {
     plans: HashMap<Shape, Planned, foldhash::fast::RandomState>,
-    /// The statements for wider columns that the database has refused in this batch, and why.
+    /// The columns that the database has refused to widen in this batch, and why.
     refused: Vec<(String, Error)>,
     buffer: String,
 }
@@ -83,6 +83,9 @@ impl Planner {
             Ok((plan, has_changed)) => {
                 if has_changed || self.plans.len() >= PLANS_MAX {
                     self.plans.clear();
+                } else if plan.is_some() {
+                    // Another task may have created the table since a delete found none.
+                    self.plans.retain(|_, planned| !matches!(planned, Ok(None)));
                 }
                 Ok(plan.map(Rc::new))
             }
@@ -161,4 +164,43 @@ fn check_type(settings: &Settings, table: &Table) -> Result<()> {
         return Ok(());
     }
     Err(Error::data(format_args!("it is a {}. Add that to table.types", table.table_type)))
+}
+
+#[cfg(test)]
+mod tests {
+    use connect_api::testing::{properties, run};
+    use connect_api::{Data, Origin, Record, SinkConnector, SinkRecord, TimestampType, TopicPartition};
+
+    use super::*;
+    use crate::database::Purpose;
+    use crate::sink::ConfluentSink;
+    use crate::tests::File;
+
+    #[test]
+    fn a_delete_finds_the_table_that_another_task_has_just_created() -> Result<()> {
+        let file = File::new("");
+        let config = [
+            ("auto.create", "true"),
+            ("delete.enabled", "true"),
+            ("pk.mode", "record_key"),
+            ("pk.fields", "id"),
+        ];
+        let settings =
+            Settings::new(&ConfluentSink::config_def().parse(&properties(&file.config(&config)))?, false)?;
+        let [delete, write] = [Data::NULL, "text".into()].map(|value| {
+            let partition = TopicPartition { topic: "t".into(), partition: 0 };
+            let origin = Origin { partition, offset: 0, timestamp_type: TimestampType::CreateTime };
+            SinkRecord { record: Record::new("t".into(), value).with_key(1i64), origin, raw: None }
+        });
+        let [delete, write] = [&delete, &write].map(|record| Event::new(record, &settings).unwrap().unwrap());
+        run(async {
+            let mut connection = Connection::open(&settings.address, Purpose::Write).await?;
+            let mut planner = Planner::default();
+            assert!(planner.plan(&settings, &mut connection, &delete).await?.is_none());
+            file.connection.execute_batch("CREATE TABLE t (id, record_value)").unwrap();
+            assert!(planner.plan(&settings, &mut connection, &write).await?.is_some());
+            assert!(planner.plan(&settings, &mut connection, &delete).await?.is_some());
+            Ok(())
+        })
+    }
 }

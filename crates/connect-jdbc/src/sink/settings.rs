@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use connect_api::{Config, ConfigError};
 
+use super::placeholder::Placeholder;
 use crate::calendar::Calendar;
 use crate::database::{Address, Dialect, TableName};
 use crate::keys;
@@ -43,7 +44,7 @@ pub struct Settings {
     pub folds_names: bool,
     pub replaces_null: bool,
     /// The value of a column that a change event does not know.
-    pub placeholder: Option<String>,
+    pub placeholder: Option<Placeholder>,
     pub rows_max: usize,
     pub retries: i64,
     pub retry_delay: Duration,
@@ -82,7 +83,7 @@ impl Settings {
             table_format: config.string(format_key).to_owned(),
             folds_names: !quotes && address.dialect() == Dialect::Postgres,
             replaces_null: !is_debezium && config.boolean("replace.null.with.default"),
-            placeholder: is_debezium.then(|| config.string("unavailable.value.placeholder").to_owned()),
+            placeholder: is_debezium.then(|| Placeholder::new(config)).transpose()?,
             rows_max: config.integer("batch.size").max(1) as usize,
             retries: config.integer(either("max.retries", "flush.max.retries")),
             retry_delay: keys::duration(config, either("retry.backoff.ms", "flush.retry.delay.ms")),

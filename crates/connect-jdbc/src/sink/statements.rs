@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::hash::{BuildHasher, Hash, Hasher};
 use std::rc::Rc;
 
-use connect_api::{Error, Result, Value};
+use connect_api::{Error, Result};
 use foldhash::fast::RandomState;
 
 use super::event::{Action, Event};
@@ -195,22 +195,7 @@ impl Statements {
     }
 
     fn is_unknown(&self, target: &Target, event: &Event<'_>) -> bool {
-        let placeholder = self.settings.placeholder.as_deref().filter(|_| !target.field.is_key);
-        placeholder
-            .is_some_and(|placeholder| is_placeholder(&target.field.value(event), placeholder.as_bytes()))
-    }
-}
-
-/// PostgreSQL's log leaves out a large value that has not changed. Debezium writes the placeholder in the field's type.
-fn is_placeholder(value: &Value, placeholder: &[u8]) -> bool {
-    match value {
-        Value::String(text) => text.as_bytes_ref() == placeholder,
-        Value::Bytes(bytes) => bytes == placeholder,
-        Value::Array(items) => match items.as_slice() {
-            [item] => is_placeholder(item, placeholder),
-            _ => items.iter().map(Value::as_i64).eq(placeholder.iter().map(|byte| Some((*byte).into()))),
-        },
-        Value::Map(map) => map.len() == 1 && map.keys().all(|key| is_placeholder(key, placeholder)),
-        _ => false,
+        let placeholder = self.settings.placeholder.as_ref().filter(|_| !target.field.is_key);
+        placeholder.is_some_and(|placeholder| placeholder.matches(&target.field.value(event)))
     }
 }

@@ -108,16 +108,18 @@ impl Cursor {
         }
         // More rows may still get the timestamp of the current step.
         let end = self.literal(self.local(end).div_euclid(self.step) * self.step);
-        // The year 1 leaves out MySQL's zero dates and PostgreSQL's `-infinity`.
-        let last = self.literal(after.timestamp.unwrap_or(-62_135_596_800 * SECOND));
+        let later = match (after.timestamp.map(|last| self.literal(last)), self.dialect) {
+            (Some(last), _) if self.incrementing.is_none() => format!("{time} > {last}"),
+            (Some(last), _) => format!("{time} >= {last} AND ({time} > {last} OR {later_id})"),
+            // `-infinity` and MySQL's zero date cannot be an offset.
+            (None, Dialect::Postgres) => format!("{time} > '-infinity'"),
+            (None, Dialect::MySql) => format!("{time} >= TIMESTAMP '0001-01-01 00:00:00'"),
+            (None, Dialect::Sqlite) => format!("{time} IS NOT NULL"),
+        };
         let base =
             if self.adds_column() { format!("SELECT *, {time} FROM ({base}\n)") } else { base.to_owned() };
-        match self.incrementing {
-            None => format!("{base}\nWHERE {time} > {last} AND {time} < {end} ORDER BY {time}"),
-            Some(_) => format!(
-                "{base}\nWHERE {time} >= {last} AND {time} < {end} AND ({time} > {last} OR {later_id}) ORDER BY {time}, {id}"
-            ),
-        }
+        let order = if self.incrementing.is_some() { format!("{time}, {id}") } else { time.clone() };
+        format!("{base}\nWHERE {later} AND {time} < {end} ORDER BY {order}")
     }
 
     pub fn place_of(&self, cells: &[Cell]) -> Result<Place> {

@@ -116,6 +116,10 @@ impl Task {
 
     fn after_query_error(&mut self, error: Error) -> Error {
         self.failed_queries += 1;
+        // A table whose query always times out must not keep the other tables waiting.
+        if let Some(reader) = self.readers.first_mut() {
+            reader.due = Instant::now();
+        }
         let error = match self.readers.first().and_then(|reader| reader.table.as_ref()) {
             Some(table) => error.context(format_args!("Cannot read the table {table}")),
             None => error.context("Cannot run the query"),

@@ -118,7 +118,7 @@ impl Rules {
             (_, Type::String, Cell::Bytes(bytes)) => Value::String(Str::from_bytes(bytes)),
             (_, Type::String, cell) => cell.into_text().into(),
             (_, Type::Boolean, Cell::Integer(number)) => Value::Boolean(number != 0),
-            (_, Type::Boolean, cell) => Value::Boolean(matches!(cell.as_str()?, "t" | "true" | "TRUE")),
+            (_, Type::Boolean, cell) => Value::Boolean(truth(cell.as_str()?)?),
             (_, Type::Int8, cell) => Value::Int8(cell.as_i64()?.try_into().ok()?),
             (_, Type::Int16, cell) => Value::Int16(cell.as_i64()?.try_into().ok()?),
             (_, Type::Int32, cell) => Value::Int32(cell.as_i64()?.try_into().ok()?),
@@ -187,6 +187,12 @@ impl Rules {
         };
         array::parse(text, b',').ok()?.into_iter().map(item).collect::<Option<_>>().map(Value::Array)
     }
+}
+
+/// SQLite keeps any text in a boolean column.
+fn truth(text: &str) -> Option<bool> {
+    let is_among = |words: [&str; 2]| words.iter().any(|word| text.eq_ignore_ascii_case(word));
+    if is_among(["t", "true"]) { Some(true) } else { is_among(["f", "false"]).then_some(false) }
 }
 
 fn integer(bits: u32) -> Type {

@@ -52,3 +52,9 @@ fn a_column_is_widened_only_for_a_value_that_does_not_fit() {
         assert_eq!(wider(dialect, &column, &literal).as_deref(), expected, "{type_name} {literal:?}");
     }
 }
+
+#[test]
+fn an_array_of_boxes_is_not_split_at_its_commas() {
+    assert_eq!(Kind::parse(Postgres, "box[]"), Kind::Other);
+    assert_eq!(Kind::parse(Postgres, "point[]"), Kind::Array(Box::new(Kind::Point)));
+}

@@ -112,3 +112,30 @@ fn a_locked_database_is_tried_again_as_often_as_allowed() -> Result<()> {
     assert_eq!(file.rows("SELECT id FROM t"), [[Integer(1)]]);
     Ok(())
 }
+
+#[test]
+fn each_form_of_the_placeholder_keeps_the_column() -> Result<()> {
+    let default = "__debezium_unavailable_value";
+    let uuids = Value::Array(vec!["b68a35a7-17ad-35b3-af2a-ae46edb4545a".into()]);
+    let cases = [
+        ("hex:3f21", Schema::of(Type::String), Value::from("?!")),
+        ("x", Schema::of(Type::String), r#"{"x":"x"}"#.into()),
+        (default, SchemaBuilder::array(Schema::of(Type::String)).build(), uuids),
+    ];
+    run(async {
+        for (placeholder, schema, value) in cases {
+            let file = File::new("CREATE TABLE t (id PRIMARY KEY, large); INSERT INTO t VALUES (1, 'kept')");
+            let config = file.config(&[
+                ("insert.mode", "upsert"),
+                ("primary.key.mode", "record_value"),
+                ("primary.key.fields", "id"),
+                ("unavailable.value.placeholder", placeholder),
+            ]);
+            let schema = SchemaBuilder::structure().field("id", Type::Int32).field("large", schema).build();
+            let record = Record::new("t".into(), Struct::from_values(schema, vec![1i32.into(), value]));
+            SinkTest::start::<DebeziumSink>(&config).await?.put([record]).await?;
+            assert_eq!(file.rows("SELECT large FROM t"), [[Text("kept".into())]], "{placeholder}");
+        }
+        Ok(())
+    })
+}

@@ -111,3 +111,25 @@ fn mistakes_get_advice() {
         assert!(error.message().contains(advice), "{error}");
     }
 }
+
+#[test]
+fn the_first_round_has_a_row_of_the_year_1() -> Result<()> {
+    let file = File::new(&format!("{TABLE} INSERT INTO t VALUES (9, '0001-01-01 00:00:00')"));
+    run(async {
+        assert_eq!(ids(start(&file, "timestamp", &[]).await?.take(2).await?), [9, -1]);
+        Ok(())
+    })
+}
+
+#[test]
+fn text_in_a_boolean_column_is_read_in_any_case_or_refused() -> Result<()> {
+    let file = File::new("CREATE TABLE t (b BOOLEAN); INSERT INTO t VALUES ('True'), ('F'), ('yes')");
+    run(async {
+        let mut source = start(&file, "bulk", &[]).await?;
+        for (record, truth) in source.take(2).await?.iter().zip([true, false]) {
+            assert_eq!(record.value.value.as_struct().unwrap().values(), [Value::Boolean(truth)]);
+        }
+        assert!(source.take(1).await.unwrap_err().message().contains("the column b"));
+        Ok(())
+    })
+}
