@@ -147,6 +147,28 @@ def test_changes_toast_messages_and_partitions(shop):
     assert messages == [{"prefix": prefix, "content": b64(b"text")} for prefix in "ab"]
 
 
+def test_an_unchanged_large_value_without_a_placeholder_is_read_from_the_table(shop):
+    shop.sql(
+        """create table t (id text primary key, n int, big float8[]); alter table t alter big set storage external;
+        create table heir () inherits (t); insert into heir values ('it''s', 0, '{7}')"""
+    )
+    shop.run({"table.include.list": "public.t", "publication.autocreate.mode": "filtered"})
+    insert = "insert into t values ('it''s', 1, array_fill(1.5::float8, array[2000])); update only t set n = 2"
+    shop.sql(f"{insert}; delete from only t")
+    assert shop.events("t", 4)[1] == ("u", {"id": "it's", "n": 2, "big": None})
+    shop.sql(insert)
+    assert shop.events("t", 6)[4] == ("u", {"id": "it's", "n": 2, "big": [1.5] * 2000})
+    shop.sql("update only t set n = 3; alter table t drop big")
+    assert shop.events("t", 7)[5] == ("u", {"id": "it's", "n": 3, "big": None})
+
+
+def test_a_row_with_a_new_key_has_its_large_value(shop):
+    shop.sql("create table t (id int primary key, big text); alter table t alter big set storage external")
+    shop.run()
+    shop.sql("insert into t values (1, repeat('x', 9000)); update t set id = 2")
+    assert shop.events("t", 4)[2] == ("c", {"id": 2, "big": "x" * 9000})
+
+
 def test_changes_keep_the_columns_that_they_were_made_with(shop):
     shop.sql("create type mood as enum ('ok'); create table t (id int primary key, a int, m mood)")
     schemas = {"value.converter.schemas.enable": True}

@@ -23,6 +23,8 @@ pub struct Captured {
     pub table: Table,
     /// The places of the key's columns in a tuple. Empty unless the key tells all rows apart.
     pub key: Vec<usize>,
+    /// Whether a warning has said that a large value is missing.
+    pub has_warned: std::cell::Cell<bool>,
     fields: Vec<Field>,
 }
 
@@ -58,7 +60,7 @@ impl Captured {
                 .position(|attribute| attribute.name == *name && attribute.is_required)
         };
         let key = description.key.iter().map(required).collect::<Option<_>>().unwrap_or_default();
-        Ok(Captured { description, table, key, fields })
+        Ok(Captured { description, table, key, has_warned: false.into(), fields })
     }
 
     /// The places of the columns that records need.
@@ -77,6 +79,14 @@ impl Captured {
                     }),
             };
         self.fields.iter().zip(&self.table.definition().columns).map(value).collect()
+    }
+
+    /// The places of the needed values that the tuple lacks, and for each whether its type has a placeholder.
+    pub fn unchanged(&self, setup: &Setup, tuple: &[Cell]) -> Vec<(usize, bool)> {
+        let is_unchanged =
+            |field: &&Field| field.is_needed && tuple.get(field.index) == Some(&Cell::Unchanged);
+        let has_placeholder = |field: &Field| !setup.mapping.modes.unavailable(&field.schema).is_null();
+        self.fields.iter().filter(is_unchanged).map(|field| (field.index, has_placeholder(field))).collect()
     }
 
     /// Whether an enum has a label that the schema lacks. The log does not announce `ALTER TYPE`.

@@ -118,6 +118,13 @@ pub async fn describe_logged(connection: &mut Connection, relation: &Relation) -
     if is_logged_key && !logged.is_empty() && logged != key.iter().collect() {
         key = identity.cloned().collect();
     }
+    if relation.identity == b'i' && !key.iter().all(|name| logged.contains(name)) {
+        tracing::warn!(
+            "The replica identity of {} is an index without the primary key, so the records of deletes have a \
+             wrong key. Set its REPLICA IDENTITY to DEFAULT or FULL.",
+            relation.id
+        );
+    }
     let types = types(connection, &attributes).await?;
     Ok(Description { oid: relation.oid, id: relation.id.clone(), attributes, key, types })
 }

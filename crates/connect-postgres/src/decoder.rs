@@ -16,6 +16,7 @@ use crate::messages::Messages;
 use crate::pgoutput::{Cell, LogicalMessage, Message, Relation, RowChange, Tuple};
 use crate::position::Event;
 use crate::setup::Setup;
+use crate::toast;
 
 #[derive(Default)]
 struct Transaction {
@@ -129,6 +130,10 @@ impl Decoder {
         };
         change.fill_unchanged();
         let transaction = self.transaction.as_mut().ok_or_else(out_of_order)?;
+        // The query may fail, so it comes before the position moves.
+        if !transaction.is_repeated && !feed.position.has_passed(transaction.event) {
+            toast::fetch(database, &table, &mut change, transaction.event.xid).await?;
+        }
         let snapshot = feed.position.snapshot.as_ref();
         if snapshot.is_some_and(|progress| {
             transaction.commit >= progress.since && !progress.finished.contains(&change.relation)

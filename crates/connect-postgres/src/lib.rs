@@ -26,6 +26,7 @@ mod slot;
 mod snapshot;
 mod stream;
 mod task;
+mod toast;
 mod types;
 
 #[cfg(test)]

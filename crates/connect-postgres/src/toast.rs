@@ -1,0 +1,93 @@
+//! Reads an unchanged large (TOAST) value from its table, if the log lacks it and a sink would lose it: its type has
+//! no placeholder, or the row has a new key, under which the sink has no value to keep.
+//!
+//! The table may already have a newer value. The change that wrote it follows in the log, so a sink ends with the same row.
+
+use connect_api::{Error, Result};
+use connect_databases::postgres::{self, quote_name};
+
+use crate::captured::Captured;
+use crate::catalog::quote_table;
+use crate::database::Database;
+use crate::pgoutput::{Cell, RowChange, Tuple};
+use crate::scan;
+
+/// Fills in such values of the new row of an update in the transaction `xid`.
+pub async fn fetch(
+    database: &mut Database,
+    table: &Captured,
+    change: &mut RowChange,
+    xid: u32,
+) -> Result<()> {
+    let setup = database.setup.clone();
+    let Some(tuple) = &mut change.new else { return Ok(()) };
+    let has_new_key = change.old.as_ref().is_some_and(|old| {
+        table
+            .key
+            .iter()
+            .any(|index| old.get(*index) != Some(&Cell::Null) && old.get(*index) != tuple.get(*index))
+    });
+    let mut unchanged = table.unchanged(&setup, tuple);
+    unchanged.retain(|(_, has_placeholder)| has_new_key || !has_placeholder);
+    let (missing, placeholders): (Vec<usize>, Vec<bool>) = unchanged.into_iter().unzip();
+    if missing.is_empty() {
+        return Ok(());
+    }
+    if let Some(sql) = select(table, tuple, &missing) {
+        database.wait_for(xid).await?;
+        let rows = database.connection().await?.query(&sql).await;
+        let needs_read = placeholders.contains(&false);
+        if let Some(row) = rows.or_else(|error| check(table, error, needs_read).map(|()| Vec::new()))?.pop() {
+            let mut filled = tuple.clone();
+            for (index, cell) in filled.iter_mut().enumerate().filter(|(index, _)| missing.contains(index)) {
+                *cell = row.bytes(index).map_or(Cell::Null, Cell::Text);
+            }
+            // The column may have another type by now.
+            if table.row(&setup, &filled).is_ok() {
+                *tuple = filled;
+                return Ok(());
+            }
+        }
+    }
+    if !table.has_warned.replace(true) {
+        tracing::warn!(
+            "An update of {} lacks an unchanged large value, and the table does not give it: the row or the \
+             column is gone, or the user cannot read it. With REPLICA IDENTITY FULL, the log has all values.",
+            table.description.id
+        );
+    }
+    Ok(())
+}
+
+/// `None` if the row has no key. A table that inherits from this one may have the same key, so its rows do not count.
+fn select(table: &Captured, tuple: &Tuple, missing: &[usize]) -> Option<String> {
+    let description = &table.description;
+    let pair = |index: &usize| {
+        Some((quote_name(&description.attributes.get(*index)?.name), tuple.get(*index)?.text()?.to_owned()))
+    };
+    let (names, values): (Vec<String>, Vec<String>) = table.key.iter().map(pair).collect::<Option<_>>()?;
+    (!names.is_empty()).then(|| {
+        format!(
+            "SELECT {} FROM {} WHERE {} AND (tableoid = '{oid}' OR \
+             (SELECT relkind = 'p' FROM pg_catalog.pg_class WHERE oid = '{oid}'))",
+            scan::columns(table, missing),
+            quote_table(&description.id),
+            scan::compare(&names, "=", values.iter()),
+            oid = description.oid
+        )
+    })
+}
+
+/// `Ok` if the query no longer fits the table, which no new attempt would change. A missing privilege is an
+/// error only if a value has no placeholder.
+fn check(table: &Captured, error: postgres::Error, needs_read: bool) -> Result<()> {
+    match error.code() {
+        Some("42501") if needs_read => Err(Error::failed(format_args!(
+            "{error}. The log lacks an unchanged large value of {}, so the connector must read it. Grant SELECT \
+             on the table to the user, or leave the column out with column.exclude.list.",
+            table.description.id
+        ))),
+        Some(code) if ["22", "3F", "42"].iter().any(|class| code.starts_with(class)) => Ok(()),
+        _ => Err(error.into()),
+    }
+}
