@@ -1,6 +1,8 @@
 //! Connections to MySQL and MariaDB, on the library `mysql_async`.
 
 mod errors;
+#[cfg(test)]
+mod fuzz;
 mod login;
 mod options;
 mod quoting;
