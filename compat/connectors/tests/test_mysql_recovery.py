@@ -35,6 +35,27 @@ def test_an_old_offset_reads_ddl_again_and_the_history_stays_right(source):
     assert source.ids("t", 7) == [1, 2, 3] * 2 + [4]
 
 
+def test_an_interrupted_snapshot_writes_the_changes_since_its_first_attempt(source):
+    source.sql("insert into t values (1), (2)")
+    source.start()
+    assert source.ids("t", 2) == [1, 2]
+    source.stop()
+    unfinished = {**source.offset(), "snapshot": "INITIAL", "snapshot_completed": False}
+    source.sql("delete from t where id = 1; alter table t add a int first; insert into t values (0, 3)")
+    source.sql("alter table t add b int first")
+    expected = [("r", 1), ("r", 2)]
+    # The second round writes the DDL to the history again, after the definitions of the first round.
+    for _ in range(2):
+        source.resume(offset=unfinished)
+        expected += [("d", 1), ("c", 3), ("r", 2), ("r", 3)]
+        source.changes("t", len(expected))
+        source.stop()
+    source.sql("insert into t values (0, 0, 4)")
+    source.resume()
+    changes = source.changes("t", len(expected) + 1)
+    assert [(change["op"], (change["after"] or change["before"])["id"]) for change in changes] == [*expected, ("c", 4)]
+
+
 def test_an_offset_of_debezium_inside_a_transaction(source):
     source.start()
     source.stop()

@@ -1,12 +1,12 @@
 //! The task's phases.
 //!
 //! ```text
-//! Starting -> Snapshot -> Streaming
-//!    |  ^--------'  '---> Finished
-//!    '------------------> Streaming or Finished
+//! Starting -> CatchingUp -> Snapshot -> Streaming or Finished
 //! ```
 //!
-//! A snapshot that loses its connection loses its view of the database, and so starts again.
+//! A task skips the phases that it does not need. A snapshot that loses its connection loses its view of the database,
+//! and so goes back to `Starting`. The next attempt has a later position. It first catches up: it writes the changes
+//! between the two positions, since a row of the earlier attempt may have been deleted.
 
 use std::time::Duration;
 
@@ -18,14 +18,23 @@ use crate::capture::Capture;
 use crate::position::Position;
 use crate::server::Facts;
 use crate::settings::{Locking, SourceSettings};
-use crate::snapshot::{RowReader, View, read_definitions, record_definitions};
+use crate::snapshot::{Definitions, RowReader, View, read_definitions, record_definitions};
 use crate::streaming::Reader;
 
 enum Phase {
     Starting,
+    CatchingUp(Box<Reader>, Box<Attempt>),
     Snapshot { rows: Box<RowReader>, facts: Facts, streams: bool },
     Streaming(Box<Reader>),
     Finished,
+}
+
+/// A snapshot that has its view of the database, and has written nothing yet.
+struct Attempt {
+    view: View,
+    definitions: Definitions,
+    facts: Facts,
+    plan: Plan,
 }
 
 pub struct Task {
@@ -59,6 +68,7 @@ impl Task {
         match &mut self.phase {
             _ if !capture.emitter.is_empty() => {}
             Phase::Starting => self.phase = self.start().await?,
+            Phase::CatchingUp(..) => self.catch_up().await?,
             Phase::Snapshot { rows, facts, streams } => match rows.step(capture).await {
                 Ok(None) => {}
                 Ok(Some(position)) if *streams => {
@@ -74,7 +84,8 @@ impl Task {
             Phase::Streaming(reader) => reader.step(capture).await?,
             Phase::Finished => sleep(capture.settings.shared.poll_interval).await,
         }
-        self.capture.emitter.set_snapshot_running(matches!(self.phase, Phase::Snapshot { .. }));
+        let is_in_snapshot = matches!(self.phase, Phase::CatchingUp(..) | Phase::Snapshot { .. });
+        self.capture.emitter.set_snapshot_running(is_in_snapshot);
         Ok(self.capture.emitter.take())
     }
 
@@ -133,11 +144,49 @@ impl Task {
             view.unlock().await?;
         }
         tracing::info!("takes a snapshot at {}", view.position);
+        let attempt = Attempt { view, definitions, facts: facts.clone(), plan };
+        if let Some(earlier) = self.stored.clone().filter(|stored| stored.is_in_snapshot && plan.stream) {
+            if self.capture.recover(facts, &earlier).await? {
+                let reader = Reader::new(facts.clone(), earlier).until(attempt.view.position.clone());
+                return Ok(Phase::CatchingUp(Box::new(reader), Box::new(attempt)));
+            }
+            warn_of_gap(&Error::failed(format!("the schema history has nothing up to {earlier}")));
+        }
+        self.read_rows(attempt).await
+    }
+
+    /// Emits the next changes since the earlier attempt. A retriable error leads back to `Starting`.
+    async fn catch_up(&mut self) -> Result<()> {
+        let Phase::CatchingUp(mut reader, attempt) = std::mem::replace(&mut self.phase, Phase::Starting)
+        else {
+            return Ok(());
+        };
+        if !reader.has_arrived() {
+            let read = reader.step(&mut self.capture).await;
+            self.stored = Some(reader.position().clone());
+            match read {
+                Ok(()) => {
+                    self.phase = Phase::CatchingUp(reader, attempt);
+                    return Ok(());
+                }
+                Err(error) if error.is_retriable() => return Err(error),
+                Err(error) => warn_of_gap(&error),
+            }
+        }
+        self.phase = self.read_rows(*attempt).await?;
+        Ok(())
+    }
+
+    async fn read_rows(&mut self, Attempt { view, definitions, facts, plan }: Attempt) -> Result<Phase> {
+        record_definitions(&mut self.capture, &facts, &definitions, &view.position).await?;
         self.stored = Some(view.position.clone());
-        record_definitions(&mut self.capture, facts, &definitions, &view.position).await?;
         self.capture.emitter.advance(view.position.offset());
         let tables = if plan.read_rows { &definitions.tables[..] } else { &[] };
         let rows = Box::new(RowReader::start(&mut self.capture, view, tables).await?);
-        Ok(Phase::Snapshot { rows, facts: facts.clone(), streams: plan.stream })
+        Ok(Phase::Snapshot { rows, facts, streams: plan.stream })
     }
+}
+
+fn warn_of_gap(error: &Error) {
+    tracing::warn!("rows that were deleted since the interrupted snapshot may get no delete record: {error}");
 }

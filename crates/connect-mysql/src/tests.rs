@@ -181,6 +181,18 @@ fn the_history_of_debezium_is_replayed_up_to_its_offset() {
 }
 
 #[test]
+fn a_statement_that_ends_at_a_snapshot_is_not_applied_after_it() {
+    let entry = |pos: u64, snapshot: bool| {
+        let json = json!({"position": {"file": "b.1", "pos": pos, "snapshot": snapshot}, "ddl": "x"});
+        Entry::parse(json.to_string().as_bytes(), true).unwrap()
+    };
+    let until = position(json!({"file": "b.1", "pos": 20}));
+    let mut replay = Replay::until(&until);
+    let chosen = [entry(9, true), entry(9, false), entry(10, false)].map(|entry| replay.chooses(&entry));
+    assert_eq!(chosen, [true, false, true]);
+}
+
+#[test]
 fn the_manual_has_all_keys() {
     assert_documented(include_str!("../../../docs/CONNECT-MYSQL.md"), &crate::keys::config_def(false));
 }

@@ -28,6 +28,10 @@ impl Replay<'_> {
         match &mut self.last {
             // A snapshot replaces the definitions, so it may be applied twice.
             _ if at.is_in_snapshot => self.last = Some((at.clone(), BTreeSet::new())),
+            // The snapshot's definitions include this statement.
+            Some((last, _)) if last.is_in_snapshot && entry.is_before_position && last.has_reached(at) => {
+                return false;
+            }
             Some((last, statements)) if last.has_reached(at) => {
                 return at.has_reached(last) && statements.insert(entry.ddl.clone());
             }

@@ -4,6 +4,6 @@ mod definitions;
 mod rows;
 mod view;
 
-pub use definitions::{read_definitions, record_definitions};
+pub use definitions::{Definitions, read_definitions, record_definitions};
 pub use rows::{RowReader, select_list};
 pub use view::View;

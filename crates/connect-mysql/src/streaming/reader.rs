@@ -40,6 +40,8 @@ pub struct Reader {
     /// The prepared XA transactions that have no captured rows.
     pub(super) harmless_xids: BTreeSet<String>,
     chunks: ChunkState,
+    /// The position of the snapshot that follows this reader.
+    until: Option<Position>,
 }
 
 impl Reader {
@@ -58,7 +60,22 @@ impl Reader {
             savepoints: BTreeMap::new(),
             harmless_xids: BTreeSet::new(),
             chunks: ChunkState::default(),
+            until: None,
         }
+    }
+
+    /// The reader stops at this position, and leaves incremental snapshots to the next reader.
+    pub fn until(self, position: Position) -> Reader {
+        Reader { until: Some(position), ..self }
+    }
+
+    pub fn has_arrived(&self) -> bool {
+        self.until.as_ref().is_some_and(|until| self.position().has_reached(until))
+    }
+
+    /// The place after the last emitted record.
+    pub fn position(&self) -> &Position {
+        &self.cursor.position
     }
 
     /// Connects. Returns the reason if the server does not have the position.
@@ -93,7 +110,9 @@ impl Reader {
             self.facts = capture.server.facts(&capture.settings).await?;
             self.connect(capture).await?.map_or(Ok(()), Err)?;
         }
-        self.do_chores(capture).await?;
+        if self.until.is_none() {
+            self.do_chores(capture).await?;
+        }
         let read = self.read(capture).await;
         if read.is_err() {
             self.stream = None;
@@ -117,8 +136,9 @@ impl Reader {
 
     async fn read(&mut self, capture: &mut Capture) -> Result<()> {
         let (deadline, mut bytes) = (Instant::now() + capture.settings.shared.poll_interval, 0);
-        while !capture.emitter.is_full() && bytes < POLL_BYTES_MAX {
-            let may_wait = capture.emitter.is_empty() && !capture.emitter.wants_chunk();
+        while !capture.emitter.is_full() && bytes < POLL_BYTES_MAX && !self.has_arrived() {
+            let has_chores = self.until.is_none() && capture.emitter.wants_chunk();
+            let may_wait = capture.emitter.is_empty() && !has_chores;
             let Some(stream) = &mut self.stream else { break };
             let Some((event, size)) = stream.next(may_wait.then_some(deadline)).await? else { break };
             bytes += size + 100;

@@ -118,7 +118,9 @@ impl Reader {
         let Some(changes) = capture.apply(statement, &self.cursor.position)? else { return Ok(()) };
         // Only `CREATE TABLE ... SELECT` is DDL inside a transaction.
         let is_alone = !self.has_begun();
-        let position = if is_alone { self.cursor.after(self.end) } else { self.cursor.inside(0) };
+        let mut position = if is_alone { self.cursor.after(self.end) } else { self.cursor.inside(0) };
+        // In the history, this mark is only for the definitions that a snapshot has read.
+        position.is_in_snapshot = false;
         let server = capture.settings.shared.prefix.to_string();
         let entry = Entry { server, position, is_before_position: is_alone, session, ddl: sql.to_owned() };
         if let Err(error) = capture.history.write([entry.to_json(&changes)]).await {
