@@ -123,7 +123,7 @@ fn options(config: &Config) -> Result<Options> {
         Options::new(config.string("database.hostname"), config.integer("database.port") as u16);
     options.user = config.string("database.user").to_owned();
     options.password = config.optional_string("database.password").unwrap_or_default().to_owned();
-    options.ssl_mode = SslMode::parse(config.string("database.ssl.mode"))?;
+    set_ssl_mode(&mut options, config.string("database.ssl.mode"))?;
     options.connect_timeout = millis(config, "connect.timeout.ms");
     options.answer_timeout =
         Some(millis(config, "database.query.timeout.ms")).filter(|t| !t.is_zero()).unwrap_or(DAY);
@@ -141,4 +141,25 @@ fn options(config: &Config) -> Result<Options> {
     parameters.extend(config.with_prefix("driver."));
     parameters.iter().try_for_each(|(name, value)| options.set(name, value))?;
     Ok(options)
+}
+
+/// The drivers' older parameters, such as `useSSL=false`, cannot weaken a mode that requires TLS.
+fn set_ssl_mode(options: &mut Options, mode: &str) -> Result<()> {
+    options.ssl_mode = SslMode::parse(mode)?;
+    if options.ssl_mode >= SslMode::Required { options.set("sslMode", mode) } else { Ok(()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_older_parameter_does_not_turn_required_tls_off() {
+        for (mode, expected) in [("verify_ca", SslMode::VerifyCa), ("preferred", SslMode::Disabled)] {
+            let mut options = Options::new("db", 3306);
+            set_ssl_mode(&mut options, mode).unwrap();
+            options.set("useSSL", "false").unwrap();
+            assert_eq!(options.ssl_mode, expected);
+        }
+    }
 }
