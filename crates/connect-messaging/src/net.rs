@@ -72,6 +72,14 @@ pub fn tls_settings(config: &Config, names: &[(&str, &str)]) -> Properties {
     set.map(|(own, kafkas)| ((*kafkas).to_owned(), config.string(own).to_owned())).collect()
 }
 
+/// Refuses certificates for a connection without TLS, because the user believes that it is encrypted.
+pub fn refuse_unused_tls(config: &Config, names: &[(&str, &str)], advice: &str) -> Result<()> {
+    match names.iter().find(|(own, _)| !config.string(own).is_empty()) {
+        Some((own, _)) => Err(Error::config(format_args!("{own} is set, but TLS is off. {advice}."))),
+        None => Ok(()),
+    }
+}
+
 /// Reads the stores. Messages name the connector's keys in place of Kafka's.
 pub fn load_tls(settings: &Properties, names: &[(&str, &str)]) -> Result<Arc<ClientConfig>> {
     let renamed = |text: String| names.iter().fold(text, |text, (own, kafkas)| text.replace(kafkas, own));

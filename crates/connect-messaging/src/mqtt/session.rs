@@ -95,6 +95,9 @@ impl Options {
             let tls = is_tls.then(|| net::load_tls(&net::tls_settings(config, TLS_NAMES), TLS_NAMES));
             servers.push(Endpoint { tls: tls.transpose()?, ..server });
         }
+        if servers.iter().all(|server| server.tls.is_none()) {
+            net::refuse_unused_tls(config, TLS_NAMES, "Begin the server's address with ssl://")?;
+        }
         let is_long = |name: &&str| config.string(name).len() > STRING_BYTES_MAX - 16;
         if let Some(name) = ["mqtt.client.id", "mqtt.username", "mqtt.password"].into_iter().find(is_long) {
             return Err(Error::config(format_args!("{name} is too long for MQTT.")));
@@ -106,6 +109,8 @@ impl Options {
         greeting.keep_alive = config.integer("mqtt.keepalive.interval.seconds") as u16;
         if !config.string("mqtt.username").is_empty() {
             greeting.set_login(config.string("mqtt.username"), config.string("mqtt.password"));
+        } else if !config.string("mqtt.password").is_empty() {
+            return Err(Error::config("mqtt.password needs mqtt.username."));
         }
         Ok(Options {
             qos: rumqttc::qos(config.integer("mqtt.qos") as u8).map_err(Error::config)?,

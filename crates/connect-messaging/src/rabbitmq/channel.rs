@@ -87,6 +87,9 @@ impl Options {
         let mut settings = config.with_prefix(TLS_PREFIX);
         settings.retain(|name, _| name.starts_with("ssl."));
         let is_tls = config.string("rabbitmq.security.protocol").eq_ignore_ascii_case("SSL");
+        if !is_tls {
+            net::refuse_unused_tls(config, TLS_NAMES, "Set rabbitmq.security.protocol to SSL")?;
+        }
         let tls = is_tls.then(|| net::load_tls(&settings, TLS_NAMES)).transpose()?;
         let host = config.string("rabbitmq.host").trim_matches(['[', ']']).to_owned();
         let mut open = Vec::new();

@@ -150,6 +150,8 @@ impl Server {
             let tls = net::load_tls(&settings, OWN_TLS)?;
             server.endpoint.tls =
                 Some(if config.boolean("redis.insecure") { insecure::trusting_all(&tls) } else { tls });
+        } else {
+            net::refuse_unused_tls(config, OWN_TLS, "Switch it on, or begin the address with rediss://")?;
         }
         Ok(server)
     }
@@ -190,6 +192,8 @@ impl Server {
             endpoint.ok_or_else(|| Error::config("redis.hosts must have the form host:6379."))?;
         if config.boolean("redis.ssl.enabled") {
             endpoint.tls = Some(net::load_tls(&net::tls_settings(config, CACHE_TLS), CACHE_TLS)?);
+        } else {
+            net::refuse_unused_tls(config, CACHE_TLS, "Set redis.ssl.enabled to true")?;
         }
         Ok(Server {
             password: config.string("redis.password").to_owned(),

@@ -91,7 +91,7 @@ pub fn own_keys() -> ConfigDef {
         Key::long("redis.stream.block").default(100).at_least(0).low().doc(
             "How many milliseconds a poll waits for an entry. 0 and more than 1000 are 1000.",
         ),
-        Key::int("batch.size").default(500).between(1, 100_000).low().doc("The most entries in one poll."),
+        Key::int("batch.size").default(500).between(1, 10_000).low().doc("The most entries in one poll."),
     ];
     keys.into_iter().fold(ConfigDef::new(), ConfigDef::key)
 }
