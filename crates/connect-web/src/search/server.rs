@@ -186,6 +186,9 @@ fn login(config: &Config) -> Result<Login, ConfigError> {
             Ok(Login::basic(user, needed(config, "connection.password", "connection.username")?))
         }
         (None, Some(key)) => Login::header(KEY, format!("ApiKey {key}")),
+        (None, None) if !config.string("connection.password").is_empty() => {
+            Err(ConfigError::about("connection.password", "Set connection.username too."))
+        }
         (None, None) => Ok(Login::OfUrl),
     }
 }
