@@ -34,6 +34,9 @@ impl Address {
                     address.set(name, value)?;
                 }
             }
+            if matches!(&address, Address::MySql(options) if options.time_zone.is_some()) {
+                tracing::warn!("The URL's time zone has no effect. Set db.timezone or use.time.zone.");
+            }
             Ok(address)
         };
         read().map_err(|error: Error| ConfigError::about(URL, error.message()))
