@@ -64,7 +64,11 @@ fn validation_names_the_wrong_key() {
         ("RabbitMQSink", "rabbitmq.delivery.mode=transient rabbitmq.exchange=", Some("rabbitmq.routing.key")),
         ("RedisStreamSource", "redis.stream.name=s redis.stream.offset=latest", Some("redis.stream.offset")),
         (own, "redis.cluster=false redis.command=lpush redis.key=a", None),
-        ("MqttSink", "mqtt.server.uri=tcp://a mqtt.ssl.trust.store.path=/a", Some("mqtt.ssl.trust.store.path")),
+        (
+            "MqttSink",
+            "mqtt.server.uri=tcp://a mqtt.ssl.trust.store.path=/a",
+            Some("mqtt.ssl.trust.store.path"),
+        ),
         ("MqttSink", "mqtt.server.uri=tcp://a mqtt.password=secret", Some("mqtt.password")),
         (own, "redis.cacert=/a", Some("redis.cacert")),
         (own, "redis.cluster=true", Some("redis.cluster")),
