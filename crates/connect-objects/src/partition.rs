@@ -150,7 +150,8 @@ impl Partition {
         let (names, outputs) = match &plan.nulls {
             Nulls::Fail if is_null => {
                 return Err(Error::data(
-                    "Null valued records are not writeable with current behavior.on.null.values 'fail'.",
+                    "Null valued records are not writeable with current behavior.on.null.values 'fail'. \
+                     Set it to ignore to skip tombstones, or to write to keep them.",
                 ));
             }
             Nulls::Report if is_null && shared.skips_bad_records => {

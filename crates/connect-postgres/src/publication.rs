@@ -45,6 +45,12 @@ pub async fn prepare(database: &mut Database) -> Result<bool> {
     let setup = database.setup.clone();
     let mut tables = catalog::tables(database.connection().await?).await?;
     tables.retain(|table| setup.shared.captures(&table.id));
+    if tables.is_empty() {
+        warn!(
+            "The filters of {} match no table. A name in them has the form public.orders.",
+            setup.shared.prefix
+        );
+    }
     set_identities(database, &tables).await?;
     let existing = read(database).await?;
     let statements = match &existing {

@@ -41,7 +41,7 @@ pub fn compare<'a>(names: &[String], operator: &str, values: impl Iterator<Item 
 pub async fn lock(connection: &mut Connection, table: &Listed) -> Result<()> {
     let failed = |error| failure(error, table, false);
     connection.query(&format!("SELECT FROM {} LIMIT 0", from(table))).await.map_err(failed)?;
-    // A view sees a table as empty if `ALTER TABLE` or `TRUNCATE` has written it anew.
+    // A view sees a table as empty if `ALTER TABLE` or `TRUNCATE` has rewritten it.
     let sql = format!(
         "WITH RECURSIVE tree (id) AS (SELECT '{oid}'::oid UNION \
            SELECT inhrelid FROM pg_catalog.pg_inherits JOIN tree ON inhparent = id) \

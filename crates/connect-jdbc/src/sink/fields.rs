@@ -146,7 +146,14 @@ fn key_parts(settings: &Settings, event: &Event<'_>) -> Result<Vec<Part>> {
 fn listed(all: Vec<Part>, names: &[String]) -> Result<Vec<Part>> {
     let named = |name: &String| {
         let part = all.iter().find(|part| part.0 == *name).cloned();
-        part.ok_or_else(|| Error::data(format_args!("the record lacks the field {name} of the primary key")))
+        let is_change = || ["after", "op"].iter().all(|field| all.iter().any(|part| part.0 == *field));
+        part.ok_or_else(|| {
+            let advice = match is_change() {
+                true => ". It is a change event: use io.debezium.connector.jdbc.JdbcSinkConnector",
+                false => "",
+            };
+            Error::data(format_args!("the record lacks the field {name} of the primary key{advice}"))
+        })
     };
     match names {
         [] if all.is_empty() => Err(Error::data("the record has no fields for the primary key")),

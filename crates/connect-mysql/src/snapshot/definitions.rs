@@ -44,6 +44,12 @@ pub async fn read_definitions(server: &mut Server, settings: &SourceSettings) ->
         }
         tables.push(id);
     }
+    if !tables.iter().any(|id| settings.shared.captures(id)) {
+        tracing::warn!(
+            "The filters of {} match no table. A table's name has the form shop.orders.",
+            settings.shared.prefix
+        );
+    }
     Ok(Definitions { statements, tables })
 }
 
