@@ -71,6 +71,8 @@ class Database:
         return shared | {
             "connector.class": "io.debezium.connector.mariadb.MariaDbConnector",
             "database.include.list": self.name,
+            # Otherwise Debezium also announces the tables that other tests have left on the server.
+            "schema.history.internal.store.only.captured.databases.ddl": True,
             "database.server.id": 1000 + hash((self.name, self._readers)) % 1_000_000_000,
             "schema.history.internal.kafka.bootstrap.servers": kafka.bootstrap,
             "schema.history.internal.kafka.topic": f"history-{prefix}",
