@@ -70,6 +70,11 @@ fn validation_names_the_wrong_key() {
             Some("mqtt.ssl.trust.store.path"),
         ),
         ("MqttSink", "mqtt.server.uri=tcp://a mqtt.password=secret", Some("mqtt.password")),
+        (
+            "RabbitMQSource",
+            "rabbitmq.queue=a kafka.topic=t rabbitmq.https.ssl.truststore.location=/a",
+            Some("connector.class"),
+        ),
         (own, "redis.cacert=/a", Some("redis.cacert")),
         (own, "redis.cluster=true", Some("redis.cluster")),
         (own, "redis.uri=redis-sentinel://a", Some("redis.uri")),

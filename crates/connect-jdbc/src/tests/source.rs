@@ -98,7 +98,7 @@ fn an_expression_gets_the_type_of_its_first_value() -> Result<()> {
 fn mistakes_get_advice() {
     let file =
         File::new("CREATE TABLE t (id INTEGER NOT NULL, at TIMESTAMP); INSERT INTO t VALUES (1, 'soon');");
-    let cases: [(&str, &[(&str, &str)], &str); 6] = [
+    let cases: [(_, &[(&str, &str)], _); 6] = [
         ("incrementing", &[], "Set incrementing.column.name"),
         ("timestamp", &[], "validate.non.null=false"),
         ("bulk", &[], "the column at (TIMESTAMP) has a value that does not fit"),

@@ -51,7 +51,8 @@ impl Writer {
 
     /// An object or an array: the count, the size, an entry for each key, and an entry for each value.
     fn container(&mut self, kind: u8, mut input: Input, depth: usize) -> Result<()> {
-        let (is_object, width, whole) = (kind < 2, if kind % 2 == 0 { 2 } else { 4 }, input.0.clone());
+        let (is_object, width, whole) =
+            (kind < 2, if kind.is_multiple_of(2) { 2 } else { 4 }, input.0.clone());
         let at = |offset: u64| {
             let mut input = Input(whole.clone());
             input.take(offset).map(|_| input)
