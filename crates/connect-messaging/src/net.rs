@@ -74,7 +74,7 @@ pub fn tls_settings(config: &Config, names: &[(&str, &str)]) -> Properties {
 
 /// Refuses certificates for a connection without TLS, because the user believes that it is encrypted.
 pub fn refuse_unused_tls(config: &Config, names: &[(&str, &str)], advice: &str) -> Result<()> {
-    let given = config.with_prefix("");
+    let given = config.originals();
     match names.iter().find(|(own, _)| given.get(*own).is_some_and(|value| !value.is_empty())) {
         Some((own, _)) => Err(Error::config(format_args!("{own} is set, but TLS is off. {advice}."))),
         None => Ok(()),

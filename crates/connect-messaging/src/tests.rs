@@ -73,7 +73,7 @@ fn validation_names_the_wrong_key() {
         (
             "RabbitMQSource",
             "rabbitmq.queue=a kafka.topic=t rabbitmq.https.ssl.truststore.location=/a",
-            Some("connector.class"),
+            Some("rabbitmq.security.protocol"),
         ),
         (own, "redis.cacert=/a", Some("redis.cacert")),
         (own, "redis.cluster=true", Some("redis.cluster")),
