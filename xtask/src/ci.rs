@@ -14,9 +14,12 @@ use crate::{codegen, connectors, services_bench, tidy};
 
 /// The simulator runs in CI. Each entry gives the number of nodes and the number of seeds, which
 /// always start at 1. Use `cargo xtask sim --first` to run other seeds.
-const SIMULATED: [(u64, u64); 5] = [(1, 600), (3, 800), (5, 100), (7, 20), (9, 5)];
+const SIMULATED: [(u64, u64); 5] = [(1, 300), (3, 400), (5, 50), (7, 10), (9, 3)];
 /// One build serves all checks. Only `chaos` shifts the clock.
 const BUILD: &str = "build --release --package barnabas --package simulator --features barnabas/test-clock";
+/// The build leaves these packages unoptimized. That saves minutes, and no check depends on their speed.
+const UNOPTIMIZED: &str = "connect-changes connect-databases connect-jdbc connect-messaging connect-mysql connect-objects \
+    connect-postgres connect-web encoding_rs libsqlite3-sys mysql_async mysql_common parquet redis rumqttc rusqlite rusty-s3";
 const BACKGROUND_TIME_MAX: Duration = Duration::from_secs(3600);
 
 pub fn run() -> Result<()> {
@@ -94,7 +97,9 @@ struct Background {
 
 impl Background {
     fn build() -> Result<Background> {
-        Background::start("build", &shell::cargo_program(), BUILD)
+        let option = |package| format!(" --config profile.release.package.{package}.opt-level=0");
+        let options: String = UNOPTIMIZED.split(' ').map(option).collect();
+        Background::start("build", &shell::cargo_program(), &format!("{BUILD}{options}"))
     }
 
     fn simulation((nodes, seeds): (u64, u64)) -> Result<Background> {

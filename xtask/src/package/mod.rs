@@ -105,6 +105,8 @@ impl Package {
             let line =
                 "rustc --release --locked --package barnabas --bin barnabas -- -Ctarget-feature=+crt-static";
             cargo(&line.split(' ').collect::<Vec<_>>())?;
+            let mebibytes = fs::metadata(subject::binary()?)?.len() >> 20;
+            anyhow::ensure!(mebibytes < 60, "the binary has {mebibytes} MiB, and must stay under 60");
         }
         subject::binary()
     }
