@@ -104,7 +104,10 @@ impl Package {
             // Only the last crate gets the flag, so the other crates of the release build are reused.
             let line =
                 "rustc --release --locked --package barnabas --bin barnabas -- -Ctarget-feature=+crt-static";
-            cargo(&line.split(' ').collect::<Vec<_>>())?;
+            // Merging equal functions needs LLD, which Rust uses on x86-64. Packed relocations need glibc 2.36.
+            let smaller =
+                cfg!(target_arch = "x86_64").then_some("-Clink-arg=-Wl,--icf=all,-z,pack-relative-relocs");
+            cargo(&line.split(' ').chain(smaller).collect::<Vec<_>>())?;
             let mebibytes = fs::metadata(subject::binary()?)?.len() >> 20;
             anyhow::ensure!(mebibytes < 60, "the binary has {mebibytes} MiB, and must stay under 60");
         }
