@@ -18,7 +18,7 @@ const SIMULATED: [(u64, u64); 5] = [(1, 300), (3, 400), (5, 50), (7, 10), (9, 3)
 /// One build serves all checks. Only `chaos` shifts the clock.
 const BUILD: &str = "build --release --package barnabas --package simulator --features barnabas/test-clock";
 /// The build leaves these packages unoptimized. That saves minutes, and no check depends on their speed.
-const UNOPTIMIZED: &str = "connect-changes connect-databases connect-jdbc connect-messaging connect-mysql connect-objects \
+const UNOPTIMIZED: &str = "connect-cdc connect-db-connections connect-jdbc connect-messaging connect-mysql connect-objects \
     connect-postgres connect-web encoding_rs libsqlite3-sys mysql_async mysql_common parquet redis rumqttc rusqlite rusty-s3";
 const BACKGROUND_TIME_MAX: Duration = Duration::from_secs(3600);
 

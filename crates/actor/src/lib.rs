@@ -2,6 +2,8 @@
 //! actors, the node's configuration, connections to clients and other nodes, and the requests that brokers and
 //! controllers handle identically.
 
+#![warn(clippy::disallowed_methods, clippy::disallowed_types)]
+
 pub mod audit;
 pub mod authentication;
 pub mod authorizer;

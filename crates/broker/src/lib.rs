@@ -1,6 +1,8 @@
 //! The broker of a node without its network and disk threads. It consists of `Shard`s, each owned by one
 //! thread. Shards share only immutable values, and exchange `Message`s with each other and with the quorum.
 
+#![warn(clippy::disallowed_methods, clippy::disallowed_types)]
+
 mod append;
 mod authorizer;
 mod channel;

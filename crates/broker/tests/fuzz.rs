@@ -1,20 +1,18 @@
 //! Damaged requests of every served API, sent to a node with topics, records and a group. Each one gets an
 //! answer or its connection is closed, memory use stays bounded, and the node keeps serving.
 
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod support;
 
 use actor::event::Event;
 use actor::schemas::{SchemaAnswer, SchemaId};
 use bytes::Bytes;
-use fuzzing::{each_seed, mutate, peak_of, pick, random_bytes};
 use platform::Random;
 use protocol::messages::*;
 use protocol::{ApiKey, Request, RequestHeader, Response, Writer};
 use records::{Batch, BatchBuilder, BatchOptions, Codec, Compression, Record, RecordHeader};
 use support::login_frames::{damaged_login, is_forbidden};
 use support::{Node, batch};
+use testkit::fuzzing::{each_seed, mutate, peak_of, pick, random_bytes};
 use types::Uuid;
 
 const SHARDS: u16 = 2;

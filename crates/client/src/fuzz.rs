@@ -13,8 +13,8 @@ use tokio::net::TcpListener;
 use types::TopicPartition;
 
 use crate::consumer::fuzzed::{Assignor, Claim, Fetched, Member, assigned, assignment, claim, subscription};
-use crate::fuzzing::{each_seed, mutate, peak_of, pick, random_bytes};
 use crate::{ClientConfig, Connection};
+use testkit::fuzzing::{each_seed, mutate, peak_of, pick, random_bytes};
 
 fn batch(codec: Codec) -> Vec<u8> {
     let options = BatchOptions { compression: Compression::new(codec), ..Default::default() };

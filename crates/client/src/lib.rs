@@ -17,9 +17,6 @@ mod duration;
 mod error;
 #[cfg(test)]
 mod fuzz;
-#[cfg(test)]
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod keys;
 mod metadata;
 mod producer;

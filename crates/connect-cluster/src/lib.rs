@@ -9,9 +9,6 @@ mod config;
 mod error;
 mod events;
 mod fencing;
-#[cfg(test)]
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod group;
 mod herder;
 mod leader;

@@ -9,12 +9,12 @@ use rusqlite::types::Value::{Integer, Text};
 
 use crate::calendar::{Calendar, DAY};
 use crate::database::{Cell, Column, Dialect, Kind, Literal, Script, TableName};
-use crate::fuzzing::{STRANGE, each_seed, mutate, pick};
 use crate::sink::form::Form;
 use crate::sink::render::Renderer;
 use crate::sink::{ConfluentSink, widening};
 use crate::source::values::{Granularity, NumericMapping, Rules};
 use crate::tests::File;
+use testkit::fuzzing::{STRANGE, each_seed, mutate, pick};
 
 const DIALECTS: [Dialect; 3] = [Dialect::Postgres, Dialect::MySql, Dialect::Sqlite];
 const TYPES: &str = "bigint;int(10) unsigned;numeric(9,2);numeric;date;time;timestamp(3) with time zone;datetime(6);\

@@ -5,7 +5,6 @@ use connect_api::{Acknowledgement, Map, Position, SourceOffset, SourcePartition,
 use platform::Random;
 use rumqttc::{Packet, PubRel, Publish, QoS, SubAck, SubscribeReasonCode};
 
-use crate::fuzzing::{STRANGE, each_seed, mutate, mutate_text, peak_of, pick, random_bytes};
 use crate::mqtt::session::{parse_uri, take_packet};
 use crate::rabbitmq::fields::{Reader, put_long_bytes};
 use crate::rabbitmq::frames::{self, Assembler, Command};
@@ -14,6 +13,7 @@ use crate::receipts::{Receipts, SEQUENCE};
 use crate::redis::offsets::OffsetKeys;
 use crate::redis::server::Server;
 use crate::redis::stream::{self, Id};
+use testkit::fuzzing::{STRANGE, each_seed, mutate, mutate_text, peak_of, pick, random_bytes};
 
 fn text(random: &mut Random) -> String {
     (0..random.below(8)).map(|_| *pick(&['a', '@', ':', '/', '%', '\0', 'é', '😀'], random)).collect()

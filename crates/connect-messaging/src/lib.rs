@@ -26,9 +26,6 @@ pub fn register(plugins: &mut Plugins) {
 #[cfg(test)]
 mod fuzz;
 #[cfg(test)]
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
-#[cfg(test)]
 mod scripted;
 #[cfg(test)]
 mod tests;

@@ -7,9 +7,6 @@ mod clients;
 mod dedicated;
 mod flow;
 mod formats;
-#[cfg(test)]
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod heartbeat;
 mod jobs;
 mod keys;

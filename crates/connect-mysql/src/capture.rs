@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use connect_api::{Error, Result, Schema, SourceContext, SourceOffset, Type, Value};
-use connect_changes::{Emitter, Place, Snapshot, SourceLayout, TableId};
+use connect_cdc::{Emitter, Place, Snapshot, SourceLayout, TableId};
 
 use crate::catalog::{Catalog, Table, TableChange};
 use crate::ddl::{self, Statement};

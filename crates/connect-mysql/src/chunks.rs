@@ -3,8 +3,8 @@
 use std::rc::Rc;
 
 use connect_api::{Error, Result};
-use connect_changes::{Chunk, ChunkQuery, Chunks, KeyText, TableDefinition, TableId};
-use connect_databases::mysql::{quote_name, quote_text};
+use connect_cdc::{Chunk, ChunkQuery, Chunks, KeyText, TableDefinition, TableId};
+use connect_db_connections::mysql::{quote_name, quote_text};
 
 use crate::catalog::{Catalog, Column, Kind, Table};
 use crate::ddl::{self, Session};

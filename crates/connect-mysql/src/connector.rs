@@ -4,7 +4,7 @@ use connect_api::{
     Config, ConfigDef, ConfigError, Error, Result, SourceConnector, SourceContext, SourceOffsetChanges,
     SourceRecord, SourceTask,
 };
-use connect_changes::Family;
+use connect_cdc::Family;
 
 use crate::keys;
 use crate::position::Position;
@@ -34,7 +34,7 @@ impl<const IS_MARIADB: bool> SourceConnector for BinlogSource<IS_MARIADB> {
     type Task = BinlogTask<IS_MARIADB>;
 
     fn config_def() -> ConfigDef {
-        keys::config_def(IS_MARIADB).embed("", &connect_changes::config_def(Family::MySql))
+        keys::config_def(IS_MARIADB).embed("", &connect_cdc::config_def(Family::MySql))
     }
 
     async fn validate(config: &Config) -> Vec<ConfigError> {
@@ -50,7 +50,7 @@ impl<const IS_MARIADB: bool> SourceConnector for BinlogSource<IS_MARIADB> {
     }
 
     async fn alter_offsets(config: &Config, offsets: &SourceOffsetChanges) -> Result<bool> {
-        let own = connect_changes::Settings::new(config, Family::MySql)?.partition();
+        let own = connect_cdc::Settings::new(config, Family::MySql)?.partition();
         for (partition, offset) in offsets {
             let Some(offset) = offset else { continue };
             if *partition != own {

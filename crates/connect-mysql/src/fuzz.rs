@@ -3,19 +3,19 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use connect_changes::TableId;
+use connect_cdc::TableId;
 use platform::Random;
 use serde_json::json;
 
 use crate::binlog::Body;
 use crate::ddl::{Session, parse};
-use crate::fuzzing::{each_seed, mutate, mutate_text, pick, random_bytes};
 use crate::gtids::{Gtid, Gtids};
 use crate::history::{Entry, Replay};
 use crate::position::Position;
 use crate::streaming::Cursor;
 use crate::tests::{JSON, catalog_after, cell_of, events, parse_events, position};
 use crate::values::{Cell, default_cell};
+use testkit::fuzzing::{each_seed, mutate, mutate_text, pick, random_bytes};
 
 const UUID: &str = "3e11fa47-71ca-11e1-9e33-c80aa9429562";
 const STATEMENTS: [&str; 5] = [

@@ -1,7 +1,7 @@
 //! The source of MySQL's and MariaDB's changes. `docs/CONNECT-MYSQL.md` is the manual.
 //!
 //! `task` takes a `snapshot` and then runs `streaming`. Both give DDL to the `catalog` and the `history`, and rows to
-//! `values`. The crate `connect-changes` makes the records.
+//! `values`. The crate `connect-cdc` makes the records.
 
 mod binlog;
 mod capture;
@@ -11,9 +11,6 @@ mod connector;
 mod ddl;
 #[cfg(test)]
 mod fuzz;
-#[cfg(test)]
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod gtids;
 mod history;
 mod keys;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use connect_api::{Record, Schema, SchemaBuilder, Struct, Type, Value};
-use connect_changes::{Settings, logical};
+use connect_cdc::{Settings, logical};
 use serde_json::{Value as Json, json};
 
 use crate::catalog::{ChangeKind, Column, Kind, Table, TableChange};

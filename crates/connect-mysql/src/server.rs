@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use connect_api::{Error, Result};
-use connect_changes::TableId;
-use connect_databases::mysql::{Options, quote_name, within};
+use connect_cdc::TableId;
+use connect_db_connections::mysql::{Options, quote_name, within};
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, Row, Value};
 
@@ -167,7 +167,7 @@ impl Server {
         if !facts.has_gtids {
             position.gtids = None;
         } else if facts.is_mariadb && position.gtids.is_none() {
-            let file = connect_databases::mysql::quote_text(&position.file);
+            let file = connect_db_connections::mysql::quote_text(&position.file);
             let sql = format!("SELECT IFNULL(BINLOG_GTID_POS({file}, {}), 'unknown')", position.pos);
             let [gtids] = self.row(&sql).await?;
             position.gtids = Gtids::parse(&gtids).ok();

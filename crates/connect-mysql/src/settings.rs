@@ -4,8 +4,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use connect_api::{Config, Error, Regex, Result};
-use connect_changes::{Family, Settings, TableId};
-use connect_databases::mysql::{Options, SslMode};
+use connect_cdc::{Family, Settings, TableId};
+use connect_db_connections::mysql::{Options, SslMode};
 
 use crate::keys;
 use crate::values::Conversion;

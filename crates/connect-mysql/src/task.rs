@@ -11,7 +11,7 @@
 use std::time::Duration;
 
 use connect_api::{Config, Error, Result, SourceContext, SourceRecord};
-use connect_changes::{Plan, SnapshotMode, Stored};
+use connect_cdc::{Plan, SnapshotMode, Stored};
 use tokio::time::sleep;
 
 use crate::capture::Capture;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use connect_api::testing::assert_documented;
-use connect_changes::TableId;
+use connect_cdc::TableId;
 use serde_json::json;
 
 use crate::binlog::{Body, Rows, TableMap};

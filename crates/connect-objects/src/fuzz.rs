@@ -7,12 +7,12 @@ use parquet::record::Field;
 use platform::Random;
 
 use crate::format::{Compression, Disk, Format, ParquetFormat};
-use crate::fuzzing::{STRANGE, each_seed, mutate, mutate_text, pick};
 use crate::marker::{Marker, Progress};
 use crate::names::{Pattern, escape, zone};
 use crate::s3::http::Answer;
 use crate::s3::profile::Profiles;
 use crate::store::Staged;
+use testkit::fuzzing::{STRANGE, each_seed, mutate, mutate_text, pick};
 
 fn mutated(text: &str, random: &mut Random) -> String {
     String::from_utf8_lossy(&mutate_text(text, STRANGE, random)).trim_end().to_owned()

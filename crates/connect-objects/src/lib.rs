@@ -34,7 +34,4 @@ pub fn register(plugins: &mut Plugins) {
 #[cfg(test)]
 mod fuzz;
 #[cfg(test)]
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
-#[cfg(test)]
 mod tests;

@@ -1,7 +1,7 @@
 //! A captured table with one set of columns, and the conversion of its rows.
 
 use connect_api::{Result, Schema, Value};
-use connect_changes::{Column, Row, Table, TableDefinition};
+use connect_cdc::{Column, Row, Table, TableDefinition};
 
 use crate::catalog::{Attribute, Description};
 use crate::pgoutput::Cell;

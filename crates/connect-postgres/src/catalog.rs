@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use connect_api::Result;
-use connect_changes::TableId;
-use connect_databases::postgres::array::{self, Element};
-use connect_databases::postgres::{Connection, Row, quote_literal, quote_name};
+use connect_cdc::TableId;
+use connect_db_connections::postgres::array::{self, Element};
+use connect_db_connections::postgres::{Connection, Row, quote_literal, quote_name};
 
 use crate::pgoutput::Relation;
 use crate::types::{TypeInfo, Types};

@@ -3,8 +3,8 @@
 use std::rc::Rc;
 
 use connect_api::{ConfigError, Error, Result};
-use connect_changes::Stored;
-use connect_databases::postgres::quote_name;
+use connect_cdc::Stored;
+use connect_db_connections::postgres::quote_name;
 
 use crate::catalog::{self, is_true, text};
 use crate::database::{Database, connect};

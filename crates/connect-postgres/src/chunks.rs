@@ -1,8 +1,8 @@
 //! The queries of incremental snapshots.
 
 use connect_api::{Error, Result};
-use connect_changes::{Chunk, ChunkQuery, Chunks, KeyText, TableDefinition, TableId};
-use connect_databases::postgres::{Lsn, quote_literal, quote_name};
+use connect_cdc::{Chunk, ChunkQuery, Chunks, KeyText, TableDefinition, TableId};
+use connect_db_connections::postgres::{Lsn, quote_literal, quote_name};
 
 use crate::captured::Captured;
 use crate::catalog::{self, Listed, quote_table};

@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use connect_api::{Config, ConfigDef, ConfigError, Error, Result, SourceConnector, SourceOffsetChanges};
-use connect_changes::Family;
+use connect_cdc::Family;
 
 use crate::position::Position;
 use crate::setup::Setup;
@@ -23,7 +23,7 @@ impl SourceConnector for PostgresConnector {
     type Task = PostgresTask;
 
     fn config_def() -> ConfigDef {
-        keys::own().embed("", &connect_changes::config_def(Family::Postgres))
+        keys::own().embed("", &connect_cdc::config_def(Family::Postgres))
     }
 
     async fn validate(config: &Config) -> Vec<ConfigError> {

@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use connect_api::{Error, Result};
-use connect_databases::postgres::{Connection, Lsn, Options, Row};
+use connect_db_connections::postgres::{Connection, Lsn, Options, Row};
 use tokio::time::{Instant, sleep};
 
 use crate::setup::Setup;

@@ -4,8 +4,8 @@ use std::collections::HashMap;
 use std::rc::Rc;
 
 use connect_api::{Error, Result};
-use connect_changes::{Change, Place};
-use connect_databases::postgres::Lsn;
+use connect_cdc::{Change, Place};
+use connect_db_connections::postgres::Lsn;
 
 use crate::captured::Captured;
 use crate::catalog;

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use connect_api::{Metrics, Schema, SourceOffset, SourceRecord, Type, Value};
-use connect_changes::{Emitter, Place, SourceLayout};
-use connect_databases::postgres::Lsn;
+use connect_cdc::{Emitter, Place, SourceLayout};
+use connect_db_connections::postgres::Lsn;
 use tokio::time::Instant;
 
 use crate::position::Position;

@@ -1,19 +1,19 @@
 //! Seeded property tests and fuzz tests of this crate's parsers and rules.
 
 use connect_api::{Bytes, SourceConnector, testing};
-use connect_changes::TableId;
-use connect_databases::postgres::{Lsn, oid};
+use connect_cdc::TableId;
+use connect_db_connections::postgres::{Lsn, oid};
 use platform::Random;
 
 use crate::PostgresConnector;
 use crate::captured::Captured;
 use crate::catalog::{Attribute, Description};
-use crate::fuzzing::{each_seed, mutate, peak_of, pick, random_bytes};
 use crate::inserted::Inserted;
 use crate::pgoutput::{Cell, Message, RowChange, Tuple};
 use crate::position::{Event, Position, Progress};
 use crate::setup::Setup;
 use crate::types::{TypeInfo, Types};
+use testkit::fuzzing::{each_seed, mutate, peak_of, pick, random_bytes};
 
 pub fn setup(more: &[(&str, &str)]) -> Setup {
     let required =

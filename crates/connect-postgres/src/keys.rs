@@ -1,4 +1,4 @@
-//! The keys that only this source has. `connect_changes` has those that it shares with MySQL's.
+//! The keys that only this source has. `connect_cdc` has those that it shares with MySQL's.
 
 use connect_api::{ConfigDef, ConfigError, ConfigValue, Key};
 

@@ -31,9 +31,6 @@ mod types;
 
 #[cfg(test)]
 mod fuzz;
-#[cfg(test)]
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 
 use connect_api::Plugins;
 pub use connector::PostgresConnector;

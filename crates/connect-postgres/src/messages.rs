@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use connect_api::{Record, Result, Schema, Struct, Type, Value};
-use connect_changes::logical::named;
-use connect_changes::{Emitter, Place, Snapshot, TableId};
+use connect_cdc::logical::named;
+use connect_cdc::{Emitter, Place, Snapshot, TableId};
 
 use crate::feed::now_us;
 use crate::pgoutput::LogicalMessage;

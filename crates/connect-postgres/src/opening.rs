@@ -1,8 +1,8 @@
 //! Decides where a task starts, from its offset, its slot and `snapshot.mode`, and opens the connections for that.
 
 use connect_api::{Error, Result, SourceContext};
-use connect_changes::{Plan, Stored};
-use connect_databases::postgres::Lsn;
+use connect_cdc::{Plan, Stored};
+use connect_db_connections::postgres::Lsn;
 use tokio::time::Instant;
 use tracing::warn;
 

@@ -1,8 +1,8 @@
 //! The messages of the output plugin `pgoutput`, in version 1 of its protocol.
 
 use connect_api::Bytes;
-use connect_changes::TableId;
-use connect_databases::postgres::{Error, Lsn, Reader, Result, UNIX_MICROS_AT_2000};
+use connect_cdc::TableId;
+use connect_db_connections::postgres::{Error, Lsn, Reader, Result, UNIX_MICROS_AT_2000};
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Cell {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use connect_api::{Error, JsonMap, Result, SourceOffset};
-use connect_databases::postgres::Lsn;
+use connect_db_connections::postgres::Lsn;
 use serde_json::Value as Json;
 
 #[derive(Clone, Debug, Default, PartialEq)]

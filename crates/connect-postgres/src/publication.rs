@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use connect_api::{Error, Result};
-use connect_changes::TableId;
-use connect_databases::postgres::{quote_literal, quote_name};
+use connect_cdc::TableId;
+use connect_db_connections::postgres::{quote_literal, quote_name};
 use serde_json::Value as Json;
 use tracing::{info, warn};
 

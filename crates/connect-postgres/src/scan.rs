@@ -1,7 +1,7 @@
 //! The query that reads one table for a snapshot, in the order of its key if it has one.
 
 use connect_api::{Error, Result};
-use connect_databases::postgres::{Connection, Reply, quote_literal, quote_name};
+use connect_db_connections::postgres::{Connection, Reply, quote_literal, quote_name};
 
 use crate::captured::Captured;
 use crate::catalog::{self, Listed, is_true, quote_table};
@@ -59,7 +59,7 @@ pub async fn lock(connection: &mut Connection, table: &Listed) -> Result<()> {
     )))
 }
 
-fn failure(error: connect_databases::postgres::Error, table: &Listed, is_override: bool) -> Error {
+fn failure(error: connect_db_connections::postgres::Error, table: &Listed, is_override: bool) -> Error {
     let is_gone = !is_override && error.code().is_some_and(|code| GONE.contains(&code));
     let error = if is_gone { Error::retriable(error) } else { error.into() };
     error.context(format_args!("The snapshot cannot read {}", table.id))

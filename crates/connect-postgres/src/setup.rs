@@ -4,8 +4,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use connect_api::{Config, Error, Regex, Result};
-use connect_changes::{Family, Settings};
-use connect_databases::postgres::{Options, quote_name};
+use connect_cdc::{Family, Settings};
+use connect_db_connections::postgres::{Options, quote_name};
 
 use crate::types::Mapping;
 

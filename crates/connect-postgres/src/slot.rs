@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use connect_api::{Error, Result};
-use connect_databases::postgres::{Connection, Lsn, quote_name};
+use connect_db_connections::postgres::{Connection, Lsn, quote_name};
 use serde_json::Value as Json;
 use tokio::time::{sleep, timeout};
 

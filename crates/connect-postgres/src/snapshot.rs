@@ -6,8 +6,8 @@
 use std::rc::Rc;
 
 use connect_api::{Error, Result};
-use connect_changes::{Change, Place, Snapshot as Mark};
-use connect_databases::postgres::Connection;
+use connect_cdc::{Change, Place, Snapshot as Mark};
+use connect_db_connections::postgres::Connection;
 use tokio::time::{Instant, timeout_at};
 use tracing::info;
 

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::task::Poll;
 
 use connect_api::{Error, Result};
-use connect_databases::postgres::{self, Connection, Lsn, Replicated, quote_name};
+use connect_db_connections::postgres::{self, Connection, Lsn, Replicated, quote_name};
 use tokio::time::{Instant, timeout_at};
 
 use crate::database::{Database, connect};

@@ -4,7 +4,7 @@
 //! The table may already have a newer value. The change that wrote it follows in the log, so a sink ends with the same row.
 
 use connect_api::{Error, Result};
-use connect_databases::postgres::{self, quote_name};
+use connect_db_connections::postgres::{self, quote_name};
 
 use crate::captured::Captured;
 use crate::catalog::quote_table;

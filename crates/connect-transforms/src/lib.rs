@@ -6,9 +6,6 @@ mod dates;
 mod debezium;
 mod extract;
 mod flatten;
-#[cfg(test)]
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod headers;
 mod insert;
 mod mask;

@@ -10,7 +10,6 @@ use percent_encoding::percent_decode_str;
 use platform::Random;
 use serde_json::{Value as Json, json};
 
-use crate::fuzzing::{STRANGE, each_seed, mutate, pick, random_bytes};
 use crate::poll::paging::{MODES, Paging};
 use crate::poll::{HttpSource, values};
 use crate::search::ElasticsearchSink;
@@ -23,6 +22,7 @@ use crate::tests::{at, config};
 use crate::transport::{Backoff, Retry, Statuses, parse_headers, retry_after};
 use crate::webhook::WebhookSource;
 use crate::webhook::check::Check;
+use testkit::fuzzing::{STRANGE, each_seed, mutate, pick, random_bytes};
 
 fn text(random: &mut Random) -> String {
     let pieces = [

@@ -11,9 +11,6 @@ mod config;
 mod connector;
 mod error;
 mod event;
-#[cfg(test)]
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod instance;
 mod metrics;
 mod offsets;

@@ -3,9 +3,9 @@
 use axum::http::Method;
 
 use crate::NewConnector;
-use crate::fuzzing::{STRANGE, each_seed, mutate, mutate_text, random_bytes};
 use crate::rest::{Action, Route, bodies, escape, is_in_range, segments};
 use crate::settings::{Headers, Listeners};
+use testkit::fuzzing::{STRANGE, each_seed, mutate, mutate_text, random_bytes};
 
 const SETTINGS: &str = "listeners=http://a:1, https://[::1]:2\nadmin.listeners=http://:3\nrest.advertised.port=4\n\
     rest.advertised.host.name=b\nrest.advertised.listener=https\naccess.control.allow.origin=https://a,*\n\

@@ -6,9 +6,6 @@ mod files;
 mod flow;
 #[cfg(test)]
 mod fuzz;
-#[cfg(test)]
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod own_program;
 mod plan;
 mod rest;
@@ -29,7 +26,7 @@ pub fn built_in_plugins() -> Plugins {
     connect_converters::register(&mut plugins);
     connect_transforms::register(&mut plugins);
     connect_mirror::register(&mut plugins);
-    connectors::register(&mut plugins);
+    connect_local::register(&mut plugins);
     #[cfg(feature = "jdbc")]
     connect_jdbc::register(&mut plugins);
     #[cfg(feature = "messaging")]

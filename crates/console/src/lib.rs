@@ -6,9 +6,6 @@ pub mod list;
 mod access;
 mod alerts;
 mod connect;
-#[cfg(test)]
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod history;
 mod messages;
 mod pages;

@@ -102,7 +102,7 @@ fn allows_gzip(item: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use gateway::Options;
-    use test_node::Web;
+    use testkit::Web;
 
     use super::*;
 

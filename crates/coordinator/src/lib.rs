@@ -2,6 +2,8 @@
 //! records. The *driver* (the code that hosts a coordinator) appends the records and tells the coordinator when they
 //! are committed. This crate uses no log, clock or socket.
 
+#![warn(clippy::disallowed_methods, clippy::disallowed_types)]
+
 pub mod group;
 pub mod runtime;
 pub mod share;

@@ -4,8 +4,6 @@
 
 #[path = "harness/consumer_client.rs"]
 mod consumer_client;
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod harness;
 #[path = "harness/share_random.rs"]
 mod share_random;
@@ -129,7 +127,7 @@ impl World {
 
 #[test]
 fn each_partition_has_one_owner() {
-    fuzzing::each_seed(60, |random| {
+    testkit::fuzzing::each_seed(60, |random| {
         let mut world = World::new(random);
         for _ in 0..4 {
             world.disturb();

@@ -2,19 +2,17 @@
 //! errors. After loading the rest, the coordinator must still answer requests, run its timers, and write records that
 //! it can load again.
 
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod harness;
 
 use bytes::Bytes;
 use coordinator::group::*;
 use coordinator::runtime::*;
-use fuzzing::{each_seed, mutate, peak_of, pick, random_bytes};
 use harness::{Driver, Entry};
 use platform::Random;
 use protocol::data::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
 use protocol::messages::*;
 use protocol::{ErrorCode, Str};
+use testkit::fuzzing::{each_seed, mutate, peak_of, pick, random_bytes};
 use types::{Offset, ProducerId};
 
 /// A log with classic groups, their members and offsets, and records of the newer protocols.

@@ -2,8 +2,6 @@
 //! fail, and the coordinator is replaced. No task may ever be active on two members, and the group must stabilize once
 //! the faults stop.
 
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod harness;
 mod scenario;
 #[path = "harness/streams_text.rs"]
@@ -13,13 +11,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use coordinator::group::{Command, Response, StreamsHeartbeatReply};
 use coordinator::runtime::{Coordinator, ReplayRecord};
-use fuzzing::{each_seed, mutate, peak_of, pick};
 use harness::{Driver, Entry};
 use platform::Random;
 use protocol::messages::streams_group_describe_response::DescribedGroup;
 use protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest};
 use protocol::{ErrorCode, Message, Reader, Writer};
 use scenario::Words;
+use testkit::fuzzing::{each_seed, mutate, peak_of, pick};
 
 const TOPOLOGY: &str = "source:in+to:shuffled,source:table+from:shuffled+store:counts+join";
 /// The number of tasks of the stateful subtopology.

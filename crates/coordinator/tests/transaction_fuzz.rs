@@ -2,8 +2,6 @@
 //! errors. After loading the rest, the coordinator must still answer requests, run its timers, and write records that
 //! it can load again.
 
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod scenario;
 #[path = "transaction/text.rs"]
 mod text;
@@ -11,9 +9,9 @@ mod transaction;
 
 use bytes::Bytes;
 use coordinator::runtime::*;
-use fuzzing::{each_seed, mutate, peak_of, pick};
 use platform::Random;
 use scenario::Words;
+use testkit::fuzzing::{each_seed, mutate, peak_of, pick};
 use transaction::Driver;
 
 const COMMANDS: &[&str] = &[

@@ -1,15 +1,12 @@
 //! Random requests of simulated producers to one coordinator. Writes are committed late or fail, markers are lost or
 //! reported twice, and brokers take over from each other at any moment.
 
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod transaction;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use coordinator::runtime::*;
 use coordinator::transaction::*;
-use fuzzing::each_seed;
 use platform::Random;
 use protocol::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
@@ -17,6 +14,7 @@ use protocol::messages::add_partitions_to_txn_request::{
 use protocol::messages::*;
 use protocol::records::transaction::{TransactionKey, TransactionLogValue, TransactionValue};
 use protocol::{ErrorCode, Str};
+use testkit::fuzzing::each_seed;
 use transaction::{Driver, Event};
 
 const IDS: [&str; 3] = ["a", "b", "c"];

@@ -1,15 +1,13 @@
 //! A partition with 100,000 transactional ids needs little memory. Run the test with `--nocapture` to see how much,
 //! and how long the load takes.
 
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod transaction;
 
 use coordinator::runtime::*;
 use coordinator::transaction::*;
-use fuzzing::peak_of;
 use protocol::Str;
 use protocol::messages::*;
+use testkit::fuzzing::peak_of;
 use transaction::Driver;
 
 const IDS: usize = 100_000;

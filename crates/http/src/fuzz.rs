@@ -4,8 +4,8 @@ use axum::http::{HeaderMap, HeaderValue, Method};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
-use crate::fuzzing::{each_seed, mutate, pick, random_bytes};
 use crate::{Credentials, cross_site};
+use testkit::fuzzing::{each_seed, mutate, pick, random_bytes};
 
 #[test]
 fn any_user_and_password_come_back() {

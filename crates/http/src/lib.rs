@@ -11,9 +11,6 @@ mod credentials;
 mod cross_site;
 #[cfg(test)]
 mod fuzz;
-#[cfg(test)]
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod lazy;
 mod login;
 mod mechanisms;

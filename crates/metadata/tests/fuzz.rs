@@ -1,18 +1,15 @@
 //! Fuzz tests for metadata log records and for configurations. Replaying damaged records must either fail with an error
 //! or produce an image that can be written as a snapshot and read back.
 
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
-
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use fuzzing::{STRANGE, each_seed, mutate, mutate_text, peak_of, pick};
 use metadata::configs::{Scope, StaticConfig, unknown_names, unsupported};
 use metadata::image::{Loader, MetadataImage};
 use platform::Random;
 use protocol::records::metadata::MetadataRecord;
 use records::Batches;
+use testkit::fuzzing::{STRANGE, each_seed, mutate, mutate_text, peak_of, pick};
 
 const LOG: &[u8] = include_bytes!("../testdata/kafka-metadata.log");
 

@@ -4,6 +4,8 @@
 //! The client and the tools also use this crate on operating systems other than Linux. They need none of its Linux-only
 //! parts.
 
+#![warn(clippy::disallowed_types)]
+
 mod entropy;
 mod file_system;
 #[cfg(target_os = "linux")]

@@ -2,6 +2,8 @@
 //! messages from `schemas/`: one struct per message, covering all its versions. Request handling does not belong in
 //! this crate.
 
+#![warn(clippy::disallowed_methods, clippy::disallowed_types)]
+
 mod api;
 pub mod api_versions;
 mod error;

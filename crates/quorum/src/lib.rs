@@ -2,6 +2,8 @@
 //! registers this node's broker, publishes metadata images to the shards and serves the controller's
 //! listeners. An answer is sent once its records are durable, committed, and applied by every shard.
 
+#![warn(clippy::disallowed_methods, clippy::disallowed_types)]
+
 mod acl_changes;
 mod active;
 mod audit;

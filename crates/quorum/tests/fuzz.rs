@@ -2,8 +2,6 @@
 //! quorum may fail to open, stop with an error, or run normally, but it must never panic or use excessive memory. Logs
 //! written by both Barnabas and Apache Kafka are tested.
 
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod secured;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -12,7 +10,6 @@ use std::sync::Arc;
 
 use actor::config::{Limits, Listener, LogDirectoryConfig, NodeConfig, Settings};
 use actor::event::{Effect, Event};
-use fuzzing::{STRANGE, each_seed, mutate, mutate_text, peak_of, pick, random_bytes};
 use metadata::configs::StaticConfig;
 use metadata::features::MetadataVersion;
 use platform::memory::MemoryFileSystem;
@@ -22,6 +19,7 @@ use quorum::{Quorum, QuorumOptions};
 use raft::{Endpoint, ReplicaKey, VersionRange, Voter};
 use records::{Batch, Batches};
 use secured::login_frames::{damaged_login, is_forbidden};
+use testkit::fuzzing::{STRANGE, each_seed, mutate, mutate_text, peak_of, pick, random_bytes};
 use types::{NodeId, Uuid};
 
 const DIRECTORY: &str = "/data";

@@ -1,6 +1,8 @@
 //! The rules of client quotas: which quota applies to a client (`table`), and how long a client must wait after it
 //! has used too much (`bucket`, `ledger`). This crate knows no connections and no clock.
 
+#![warn(clippy::disallowed_methods, clippy::disallowed_types)]
+
 mod bucket;
 mod ledger;
 mod table;

@@ -1,11 +1,8 @@
 //! Tests quota precedence, and the rate that clients achieve under random loads.
 
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
-
-use fuzzing::{each_seed, peak_of};
 use protocol::Str;
 use quota::{Account, CLIENT_ID, Kind, Ledger, Limit, StoredQuotas, Table, USER, Windows};
+use testkit::fuzzing::{each_seed, peak_of};
 
 const SECOND: u64 = 1_000_000;
 

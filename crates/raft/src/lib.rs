@@ -2,6 +2,8 @@
 //! takes the time and one input and writes outputs. The crate has no clock, thread or socket, and reads the log
 //! through `RaftLog`. Crate `quorum` drives it.
 
+#![warn(clippy::disallowed_methods, clippy::disallowed_types)]
+
 mod code;
 mod connections;
 mod control;

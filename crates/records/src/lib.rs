@@ -3,6 +3,8 @@
 //! `Header`, `Batch` and `Batches` read a buffer in place. `Batch::data` returns the uncompressed records, without a
 //! copy if they are not compressed. `validate` checks what a producer has sent, and `rebuild` encodes a batch again.
 
+#![warn(clippy::disallowed_methods, clippy::disallowed_types)]
+
 pub mod compression;
 pub mod control;
 

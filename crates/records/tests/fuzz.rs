@@ -2,16 +2,13 @@
 //! valid compressed stream. No reader may panic or use more memory than its caller allows, and every accepted batch
 //! must be readable.
 
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
-
-use fuzzing::{each_seed, mutate, peak_of, pick, random_bytes};
 use platform::Random;
 use records::compression::{compress, decompress};
 use records::{
     Batch, BatchBuilder, BatchOptions, Batches, Codec, Compression, HEADER_SIZE, Header, RebuildOptions,
     RecordHeader, Rules, TimestampType, control, crc32c, rebuild, validate,
 };
+use testkit::fuzzing::{each_seed, mutate, peak_of, pick, random_bytes};
 use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 
 /// The maximum allowed decompressed size of a batch.

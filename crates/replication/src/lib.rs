@@ -2,6 +2,8 @@
 //! and the high watermark. On a follower, it builds the requests to the leader and decides where to truncate the log.
 //! It is pure logic and does not access any log, clock or connection.
 
+#![warn(clippy::disallowed_methods, clippy::disallowed_types)]
+
 mod alteration;
 mod brokers;
 pub mod fetcher;

@@ -6,9 +6,9 @@ use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use crate::formats::{Format, Part, write_data};
-use crate::fuzzing::{each_seed, mutate, pick, random_bytes};
 use crate::stream::position::Position;
 use crate::v3::objects::Objects;
+use testkit::fuzzing::{each_seed, mutate, pick, random_bytes};
 
 fn text(random: &mut Random) -> String {
     (0..random.below(12))

@@ -10,9 +10,6 @@ mod errors;
 mod formats;
 #[cfg(test)]
 mod fuzz;
-#[cfg(test)]
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod groups;
 mod instances;
 mod limits;

@@ -1,18 +1,16 @@
 //! Changed and random bytes in each message of both sides, in tokens, key sets, JAAS text and Kerberos rules. Nothing may
 //! panic, and no change may log in another user or pass for a proof.
 
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod support;
 
 use std::sync::Arc;
 
-use fuzzing::{STRANGE, each_seed, mutate, mutate_text, peak_of, pick, random_bytes};
 use platform::Random;
 use sasl::*;
 use serde_json::json;
 use support::provider::{Key, encode};
 use support::*;
+use testkit::fuzzing::{STRANGE, each_seed, mutate, mutate_text, peak_of, pick, random_bytes};
 
 fn damage(bytes: &[u8], random: &mut Random) -> Vec<u8> {
     match random.below(8) {

@@ -6,9 +6,6 @@
 mod api;
 mod config;
 mod content;
-#[cfg(test)]
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod node;
 mod record;
 mod settings;

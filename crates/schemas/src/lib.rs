@@ -4,6 +4,8 @@
 //! The crate does no I/O: a schema reaches another one only through the [`Import`]s that the caller gives. All work on a
 //! schema or a value has a limit of depth, steps and memory, and ends with an error at that limit.
 
+#![warn(clippy::disallowed_methods, clippy::disallowed_types)]
+
 mod avro;
 mod compatibility;
 mod json;

@@ -6,7 +6,7 @@ use barnabas_serdes::*;
 use client::{ConsumerRecord, Header, ProducerRecord, Properties, TimestampType};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use test_node::TestNode;
+use testkit::TestNode;
 
 static SERVER: LazyLock<(schema_registry::Registry, TestNode)> = LazyLock::new(|| {
     let node = TestNode::start_with(&[("group.initial.rebalance.delay.ms", "0")]);

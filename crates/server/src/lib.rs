@@ -1,5 +1,7 @@
 //! Runs a node's process: its threads, sockets, disks and configuration. The logic of a broker is in crate `broker`.
 
+#![warn(clippy::disallowed_types)]
+
 mod acceptor;
 mod address_quotas;
 mod audit;

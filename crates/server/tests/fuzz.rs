@@ -1,14 +1,11 @@
 //! Fuzz tests for configuration files and mount tables. Parsing a damaged file must either succeed or fail with an
 //! error that names a line, and must use no more memory than a few times the size of the file.
 
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
-
 use std::path::Path;
 
-use fuzzing::{STRANGE, each_seed, mutate, mutate_text, peak_of, random_bytes};
 use server::configuration::ConfigurationValues;
 use server::mounts;
+use testkit::fuzzing::{STRANGE, each_seed, mutate, mutate_text, peak_of, random_bytes};
 use text::properties::parse;
 
 const FILE: &str = "# a node

@@ -2,11 +2,14 @@
 //! values. The configs themselves are listed elsewhere: node, topic and group configs in `metadata`, and client configs
 //! in `client`.
 
+#![warn(clippy::disallowed_methods, clippy::disallowed_types)]
+
 pub mod address;
 mod allowed;
 pub mod definition;
 pub mod error;
 pub mod java;
+pub mod secrets;
 pub mod suggestion;
 mod validator;
 pub mod value;

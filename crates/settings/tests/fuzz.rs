@@ -1,12 +1,9 @@
 //! Fuzzes the parsing of config values. A mutated value must be either accepted, or rejected with a message that names
 //! the config. Formatting an accepted value and parsing it again must give the same value.
 
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
-
-use fuzzing::{STRANGE, each_seed, mutate_text, peak_of, pick};
 use settings::definition::{Check, NULL, string};
 use settings::{Definition, Kind, did_you_mean};
+use testkit::fuzzing::{STRANGE, each_seed, mutate_text, peak_of, pick};
 
 const CHECKS: &[(Kind, Check)] = &[
     (Kind::Boolean, Check::Any),

@@ -10,6 +10,8 @@
 //!
 //! A change takes effect in memory at once and is never undone. An acknowledgement is answered when its change is stored.
 
+#![warn(clippy::disallowed_methods, clippy::disallowed_types)]
+
 mod acknowledge;
 mod acquire;
 mod partition;

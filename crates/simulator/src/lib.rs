@@ -6,6 +6,8 @@
 //! nodes. `invariants` contains the properties that must hold, one per file. Nothing in this crate is part of a
 //! production node.
 
+#![warn(clippy::disallowed_methods, clippy::disallowed_types)]
+
 pub mod coverage;
 pub mod run;
 

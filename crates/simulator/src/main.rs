@@ -1,6 +1,8 @@
 //! Runs seeds and prints what they covered. For a seed that fails it prints the command that repeats it.
 //! `cargo xtask sim` calls this program.
 
+#![warn(clippy::disallowed_methods, clippy::disallowed_types)]
+
 mod parallel;
 #[cfg(feature = "planted")]
 mod planted_bugs;

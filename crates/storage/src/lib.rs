@@ -4,6 +4,8 @@
 //! All calls are synchronous. Because syncing blocks, a log does not sync its files itself. It returns a `FlushPlan`,
 //! and the caller decides which thread runs it.
 
+#![warn(clippy::disallowed_methods, clippy::disallowed_types)]
+
 mod checkpoint;
 mod cleaner;
 mod config;

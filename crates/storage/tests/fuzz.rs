@@ -2,14 +2,11 @@
 //! fails or gives a log that can be read, appended to, cleaned and opened again. Batches that recovery has verified are served
 //! with the right checksums.
 
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod support;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use fuzzing::{STRANGE, each_seed, mutate, mutate_text, peak_of, pick, random_bytes};
 use platform::{FileSystem, MemoryFileSystem, OpenMode, Random};
 use records::{Batches, Codec, Compression};
 use storage::{
@@ -18,6 +15,7 @@ use storage::{
     parse_partition_directory,
 };
 use support::batch_with;
+use testkit::fuzzing::{STRANGE, each_seed, mutate, mutate_text, peak_of, pick, random_bytes};
 use types::{LeaderEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicPartition, Uuid};
 
 const DIRECTORY: &str = "/data";

@@ -2,6 +2,7 @@
 //! whose names, internal topics and records equal those of the same program on the JVM. `docs/STREAMS-DSL.md` is the
 //! manual.
 
+#![warn(clippy::disallowed_methods, clippy::disallowed_types)]
 #![deny(missing_docs)]
 
 mod aggregate;

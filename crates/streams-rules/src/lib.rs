@@ -3,15 +3,13 @@
 //! clock: time is an argument in milliseconds, requests are return values, and responses are arguments. The crate
 //! `streams` drives these machines with a real cluster, and the crate `simulator` with a simulated one.
 
+#![warn(clippy::disallowed_methods, clippy::disallowed_types)]
 #![deny(missing_docs)]
 
 pub mod assignor;
 pub mod classic_member;
 pub mod commits;
 mod error;
-#[cfg(test)]
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 pub mod handover;
 pub mod layout;
 pub mod leader;

@@ -3,6 +3,8 @@
 //! A [`Topology`] is a graph of sources, processors and sinks. A [`Task`] runs one partition of one part of it, without
 //! a network or a clock: the runtime and the [`TestDriver`] give it records and the time, and take its output.
 
+#![warn(clippy::disallowed_methods, clippy::disallowed_types)]
+
 mod driver;
 mod error;
 mod processor;

@@ -1,14 +1,11 @@
 //! Subscriptions and pushes as a client sees them, the limits, and damaged pushes.
 
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
-
-use fuzzing::{each_seed, mutate, peak_of, pick};
 use platform::Random;
 use protocol::ErrorCode;
 use protocol::messages::{GetTelemetrySubscriptionsResponse, PushTelemetryRequest};
 use records::{Codec, Compression};
 use telemetry::{Client, Receiver, Subscription};
+use testkit::fuzzing::{each_seed, mutate, peak_of, pick};
 use types::Uuid;
 
 const SECOND: u64 = 1_000_000;

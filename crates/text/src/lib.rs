@@ -1,6 +1,8 @@
 //! Parses hand-written files: it detects their encoding, and reads Java properties and JSON. All commands use this
 //! crate, so they all interpret a file in the same way, whether it came from Notepad, PowerShell or `Properties.store`.
 
+#![warn(clippy::disallowed_methods, clippy::disallowed_types)]
+
 mod encoding;
 mod fault;
 pub mod json;

@@ -1,13 +1,10 @@
 //! Fuzz tests that parse damaged files. Parsing must either succeed or fail with an error that points to a line of the
 //! file, and its memory use must be bounded by the size of the file.
 
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
-
 use std::collections::BTreeMap;
 
-use fuzzing::{STRANGE, each_seed, mutate, mutate_text, peak_of, random_bytes};
 use platform::Random;
+use testkit::fuzzing::{STRANGE, each_seed, mutate, mutate_text, peak_of, random_bytes};
 use text::variables::{self, Environment};
 use text::{json, properties};
 

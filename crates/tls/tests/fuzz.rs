@@ -1,19 +1,17 @@
 //! Fuzz tests of the readers of stores, certificates and rules. Damaged input must give a result or an error, in memory
 //! that is bounded by its size, and a changed certificate must never be accepted.
 
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod support;
 
 use std::fs;
 
 use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
-use fuzzing::{each_seed, mutate, mutate_text, peak_of, pick};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use support::certificates::{named, pem};
 use support::{assert_refused, joined, shell, store, with};
 use tempfile::TempDir;
+use testkit::fuzzing::{each_seed, mutate, mutate_text, peak_of, pick};
 use tls::{Authority, CertificateFacts, ClientTls, PrincipalRules, ServerTls, Validity, trial_handshake};
 use yasna::models::ObjectIdentifier;
 

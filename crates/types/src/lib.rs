@@ -1,5 +1,7 @@
 //! Ids and offsets that all crates share. No logic and no dependencies.
 
+#![warn(clippy::disallowed_methods, clippy::disallowed_types)]
+
 mod ids;
 mod uuid;
 

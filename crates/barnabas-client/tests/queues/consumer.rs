@@ -187,7 +187,7 @@ async fn members_leave_while_they_do_not_poll() {
 
 #[tokio::test]
 async fn a_missing_permission_fails_the_poll() {
-    let node = test_node::TestNode::secured(&[]);
+    let node = testkit::TestNode::secured(&[]);
     let mut properties = parse_properties(
         br#"group.id=g
 security.protocol=SASL_PLAINTEXT

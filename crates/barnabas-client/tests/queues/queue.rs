@@ -6,7 +6,7 @@ use barnabas_client::messages::IncrementalAlterConfigsRequest;
 use barnabas_client::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use barnabas_client::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use barnabas_client::*;
-use test_node::TestNode;
+use testkit::TestNode;
 
 pub const EXPLICIT: &str = "share.acknowledgement.mode=explicit";
 

@@ -6,7 +6,7 @@ use super::fixtures::{config_topic, generations, status_topic};
 use super::job::Jobs;
 use super::status::{StatusRecord, StatusState};
 use super::wire::{Assignment, Claim, Protocol};
-use crate::fuzzing::{each_seed, mutate, peak_of, pick};
+use testkit::fuzzing::{each_seed, mutate, peak_of, pick};
 
 #[test]
 fn damaged_records() {

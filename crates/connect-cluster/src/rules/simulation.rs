@@ -14,7 +14,7 @@ use super::config_state::ConfigState;
 use super::job::{Job, Jobs};
 use super::member::{Election, Member};
 use super::wire::{Assignment, Claim, Protocol};
-use crate::fuzzing::{each_seed, pick};
+use testkit::fuzzing::{each_seed, pick};
 
 struct Worker {
     id: String,

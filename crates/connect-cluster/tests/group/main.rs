@@ -11,7 +11,7 @@ use client::{
     TransactionalProducer,
 };
 use connect_cluster::{Error, Health, State, TargetState};
-use test_node::TestNode;
+use testkit::TestNode;
 
 use crate::counter::copies;
 use crate::workers::{Workers, counter, node, until};

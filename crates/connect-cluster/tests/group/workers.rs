@@ -11,7 +11,7 @@ use connect_cluster::{
     DistributedConfig, Error, Herder, InternalAnswer, InternalRequest, State, Surroundings,
 };
 use connect_worker::{Mode, Worker, WorkerSettings};
-use test_node::TestNode;
+use testkit::TestNode;
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::oneshot;
 

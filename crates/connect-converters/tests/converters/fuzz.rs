@@ -4,9 +4,9 @@ use connect_api::{Bytes, Data, Decimal, Logical, Map, Schema, SchemaBuilder, Str
 use connect_converters::avro::{Avro, Settings};
 use platform::Random;
 
-use crate::fuzzing::{each_seed, mutate, peak_of, pick, random_bytes};
 use crate::registry::{foreign, foreign_cases};
 use crate::{Subject, kafka, notation};
+use testkit::fuzzing::{each_seed, mutate, peak_of, pick, random_bytes};
 
 /// Protobuf cannot tell an absent collection from an empty one, and has no collection or null inside an array.
 fn random_schema(depth: u64, is_item: bool, random: &mut Random) -> Schema {

@@ -1,8 +1,6 @@
 //! The tests of the crate. `cargo xtask fuzz` runs those in `fuzz` with more seeds.
 
 mod fuzz;
-#[path = "../../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod kafka;
 mod notation;
 mod registry;
@@ -11,7 +9,7 @@ use std::sync::LazyLock;
 
 use connect_api::testing::{assert_documented, properties, run};
 use connect_api::{Bytes, Converter, Data, PluginKind, Plugins, Result, Role};
-use test_node::TestNode;
+use testkit::TestNode;
 
 static PLUGINS: LazyLock<Plugins> = LazyLock::new(|| {
     let mut plugins = Plugins::default();

@@ -1,7 +1,7 @@
 //! Finds the database and the login in a connector's keys. No message shows the URL, which may hold a password.
 
 use connect_api::{Config, ConfigError, Error, Result};
-use connect_databases::{mysql, postgres};
+use connect_db_connections::{mysql, postgres};
 
 use super::{Dialect, sqlite};
 use crate::keys;

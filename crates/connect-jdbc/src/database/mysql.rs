@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use connect_api::{Error, Result};
-use connect_databases::mysql::{Options, error, server_code, within};
+use connect_db_connections::mysql::{Options, error, server_code, within};
 use mysql_async::consts::{ColumnFlags, ColumnType};
 use mysql_async::prelude::Queryable;
 use mysql_async::{BinaryProtocol, Conn, QueryResult, Row, Value};

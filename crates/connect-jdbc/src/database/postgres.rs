@@ -1,7 +1,7 @@
 //! Queries and statements on PostgreSQL. All values travel as text.
 
 use connect_api::{Error, Result};
-use connect_databases::postgres::{self, Connection, Format, Options, Statement};
+use connect_db_connections::postgres::{self, Connection, Format, Options, Statement};
 
 use super::{Cell, Column, Dialect};
 

@@ -1,7 +1,7 @@
 //! PostgreSQL's log leaves out a large value that has not changed. Debezium writes a placeholder in the field's type.
 
 use connect_api::{Config, ConfigError, Value};
-use connect_databases::postgres::bytea;
+use connect_db_connections::postgres::bytea;
 use md5::{Digest, Md5};
 
 use crate::database::write_hex;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use connect_api::{Decimal, Error, Result, Schema, SchemaBuilder, Str, Struct, Type, Value};
-use connect_databases::postgres::{array, bytea};
+use connect_db_connections::postgres::{array, bytea};
 
 use crate::calendar::{self, Calendar, DAY, INFINITY, MINUS_INFINITY};
 use crate::database::{Cell, Column, Dialect, Kind};

@@ -54,7 +54,7 @@ impl History {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fuzzing::each_seed;
+    use testkit::fuzzing::each_seed;
 
     #[test]
     fn a_translation_skips_no_record_and_repeats_few() {

@@ -13,7 +13,7 @@ use client::{
 };
 use connect_api::testing::{SourceTest, run};
 use connect_api::{Record, SourceConnector, Value};
-use test_node::TestNode;
+use testkit::TestNode;
 use tokio::time::{sleep, timeout};
 
 use crate::admin::{committed_of_all, partition_counts, topic_configs};

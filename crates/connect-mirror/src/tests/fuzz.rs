@@ -3,8 +3,8 @@
 use client::{TopicPartition, parse_properties};
 
 use crate::formats::{Checkpoint, OffsetPair, OffsetSync};
-use crate::fuzzing::{STRANGE, each_seed, mutate, mutate_text};
 use crate::{flow, keys, plan_mirroring};
+use testkit::fuzzing::{STRANGE, each_seed, mutate, mutate_text};
 
 #[test]
 fn damaged_files() {

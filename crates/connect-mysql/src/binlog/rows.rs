@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use connect_api::{Error, Result};
-use connect_changes::TableId;
+use connect_cdc::TableId;
 
 use super::cells::Storage;
 use super::input::{Input, damaged, lossy};

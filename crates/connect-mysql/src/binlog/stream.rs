@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use connect_api::{Error, Result};
-use connect_databases::mysql::{self, quote_text, within};
+use connect_db_connections::mysql::{self, quote_text, within};
 use futures_util::{FutureExt, StreamExt};
 use mysql_async::binlog::events::Event as Frame;
 use mysql_async::prelude::Queryable;

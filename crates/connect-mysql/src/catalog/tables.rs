@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use connect_api::Result;
-use connect_changes::TableId;
+use connect_cdc::TableId;
 
 use super::Column;
 use crate::ddl::{Alteration, Statement};

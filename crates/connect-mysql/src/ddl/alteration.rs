@@ -1,7 +1,7 @@
 //! Reads the clauses of `ALTER TABLE`. The body of `CREATE TABLE` is read as the alterations of an empty table.
 
 use connect_api::Result;
-use connect_changes::TableId;
+use connect_cdc::TableId;
 
 use super::column::{column, default};
 use super::tokens::{Token, Tokens};

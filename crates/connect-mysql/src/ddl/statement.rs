@@ -1,7 +1,7 @@
 //! Tells statements apart by their first words.
 
 use connect_api::{Error, Result};
-use connect_changes::TableId;
+use connect_cdc::TableId;
 
 use super::alteration::{clauses, key_columns, table_body};
 use super::tokens::Tokens;

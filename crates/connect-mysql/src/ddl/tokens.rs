@@ -4,7 +4,7 @@ use std::iter::Peekable;
 use std::str::Chars;
 
 use connect_api::{Error, Result};
-use connect_changes::TableId;
+use connect_cdc::TableId;
 
 use super::Session;
 

@@ -1,8 +1,8 @@
 //! Reads the DDL of all tables, and starts the catalog and the history with it.
 
 use connect_api::Result;
-use connect_changes::{Snapshot, TableId};
-use connect_databases::mysql::quote_name;
+use connect_cdc::{Snapshot, TableId};
+use connect_db_connections::mysql::quote_name;
 
 use crate::capture::{Capture, Origin};
 use crate::catalog::Catalog;

@@ -4,8 +4,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use connect_api::{Error, Result, SourceOffset};
-use connect_changes::{Change, Row, Snapshot, TableId};
-use connect_databases::mysql::{quote_name, within};
+use connect_cdc::{Change, Row, Snapshot, TableId};
+use connect_db_connections::mysql::{quote_name, within};
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, Value};
 use tokio::sync::mpsc;

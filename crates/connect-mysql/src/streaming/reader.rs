@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use connect_api::{Error, Result, Value};
-use connect_changes::TableId;
+use connect_cdc::TableId;
 use tokio::time::Instant;
 
 use super::cursor::Cursor;

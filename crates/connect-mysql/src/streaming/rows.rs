@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use connect_api::{Error, Result};
-use connect_changes::{Change, TableId};
+use connect_cdc::{Change, TableId};
 
 use super::Reader;
 use crate::binlog::{Layout, Operation, Rows, TableMap};

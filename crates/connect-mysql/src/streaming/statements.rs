@@ -1,7 +1,7 @@
 //! Handles the statements in the binlog: the bounds of transactions, and DDL.
 
 use connect_api::{Error, Result};
-use connect_changes::{Change, Snapshot, TableId};
+use connect_cdc::{Change, Snapshot, TableId};
 
 use super::Reader;
 use crate::binlog::Query;

@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use connect_api::{Error, Result, Value};
-use connect_changes::{TableDefinition, TableId};
+use connect_cdc::{TableDefinition, TableId};
 
 use super::defaults::default_cell;
 use super::{Cell, Charset, Charsets, Conversion};
@@ -14,7 +14,7 @@ use crate::settings::SourceSettings;
 pub struct Captured {
     pub declared: Rc<Table>,
     /// Makes the keys and envelopes.
-    pub table: connect_changes::Table,
+    pub table: connect_cdc::Table,
     charsets: Vec<Charset>,
     conversion: Conversion,
 }
@@ -42,7 +42,7 @@ impl Captured {
             charsets.push(charset);
         }
         let definition = TableDefinition { id: id.clone(), columns, primary_key: declared.key().to_vec() };
-        let table = connect_changes::Table::new(&settings.shared, definition)?;
+        let table = connect_cdc::Table::new(&settings.shared, definition)?;
         Ok(Captured { declared, table, charsets, conversion })
     }
 
@@ -70,10 +70,10 @@ impl Captured {
     }
 }
 
-fn describe(column: &Column, conversion: &Conversion, charset: &Charset) -> connect_changes::Column {
+fn describe(column: &Column, conversion: &Conversion, charset: &Charset) -> connect_cdc::Column {
     let plain = conversion.schema(column).build();
     let default = default_cell(column).and_then(|cell| conversion.value(cell, column, &plain, charset).ok());
-    connect_changes::Column {
+    connect_cdc::Column {
         name: column.name.clone(),
         schema: plain.to_builder().default_value(default.unwrap_or_default()).build(),
         type_name: column.full_type_name(),

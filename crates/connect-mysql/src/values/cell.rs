@@ -1,7 +1,7 @@
 //! One value of one row, before it has the type that the settings ask for.
 
 use bytes::Bytes;
-use connect_changes::logical;
+use connect_cdc::logical;
 
 use crate::catalog::Kind;
 

@@ -3,7 +3,7 @@
 use std::net::{Ipv4Addr, Ipv6Addr};
 
 use connect_api::{Bytes, Decimal, Error, Result, Schema, SchemaBuilder, Type, Value};
-use connect_changes::{Modes, logical};
+use connect_cdc::{Modes, logical};
 
 use super::{Cell, Charset, Civil, uuid_text};
 use crate::catalog::{Column, Kind};

@@ -9,7 +9,7 @@ use platform::Random;
 
 use super::model::{Model, Objects, Worker, crash_at};
 use super::record;
-use crate::fuzzing::{each_seed, pick};
+use testkit::fuzzing::{each_seed, pick};
 
 const RECORDS: i64 = 10;
 const LAYOUTS: [&str; 3] = [

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use connect_databases::postgres::oid;
+use connect_db_connections::postgres::oid;
 
 use super::shapes::Shape;
 

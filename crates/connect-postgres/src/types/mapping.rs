@@ -2,9 +2,9 @@
 
 use connect_api::bigdecimal::RoundingMode;
 use connect_api::{BigDecimal, Bytes, Error, Map, Result, Schema, SchemaBuilder, Str, Type, Value};
-use connect_changes::{Modes, logical};
-use connect_databases::postgres::array::{self, Element};
-use connect_databases::postgres::bytea;
+use connect_cdc::{Modes, logical};
+use connect_db_connections::postgres::array::{self, Element};
+use connect_db_connections::postgres::bytea;
 
 use super::{Kind, temporal};
 

@@ -1,8 +1,8 @@
 //! PostgreSQL's geometric types, those of PostGIS, and the vectors of pgvector.
 
 use connect_api::{Map, Schema, SchemaBuilder, Struct, Type, Value};
-use connect_changes::logical;
-use connect_databases::postgres::bytea;
+use connect_cdc::logical;
+use connect_db_connections::postgres::bytea;
 
 /// The codes of shapes in the format WKB.
 const LINE_STRING: u32 = 2;

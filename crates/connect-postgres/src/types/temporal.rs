@@ -1,8 +1,8 @@
 //! Dates, times and intervals, with Debezium's values for the infinities.
 
 use connect_api::{Result, Schema, Type, Value};
-use connect_changes::{Modes, logical};
-use connect_databases::postgres::datetime::{self, Moment};
+use connect_cdc::{Modes, logical};
+use connect_db_connections::postgres::datetime::{self, Moment};
 
 const MICROS_PER_SECOND: i128 = 1_000_000;
 const MICROS_PER_DAY: i64 = 86_400_000_000;

@@ -4,7 +4,7 @@ use super::java::{Fixture, config_of, start};
 use super::notation::text;
 use super::{catalog, transform, with_payload};
 use crate::dates::DateFormat;
-use crate::fuzzing::{STRANGE, each_seed, mutate, pick};
+use testkit::fuzzing::{STRANGE, each_seed, mutate, pick};
 
 fn damaged(text: &str, random: &mut platform::Random) -> String {
     String::from_utf8_lossy(&mutate(text.as_bytes(), random)).into_owned()

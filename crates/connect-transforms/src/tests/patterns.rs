@@ -5,8 +5,8 @@ use serde_json::Value as Json;
 
 use super::notation::text;
 use crate::dates::DateFormat;
-use crate::fuzzing::{each_seed, pick};
 use crate::routing::Router;
+use testkit::fuzzing::{each_seed, pick};
 
 const NOW_MS: i64 = 1_700_000_000_000;
 

@@ -70,7 +70,7 @@ pub fn key_info(key: &Key) -> Value {
         "name": key.name,
         "type": key.kind.name(),
         "required": key.required,
-        "default_value": key.default.as_deref().map(|text| if is_secret { connect_secrets::HIDDEN } else { text }),
+        "default_value": key.default.as_deref().map(|text| if is_secret { settings::secrets::HIDDEN } else { text }),
         "importance": key.importance_name(),
         "documentation": key.doc,
         "group": key.group,

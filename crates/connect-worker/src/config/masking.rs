@@ -2,7 +2,7 @@
 
 use client::Properties;
 use connect_api::{ConfigType, Key, Plugins};
-use connect_secrets::{HIDDEN, inner_secrets, is_named_as_secret};
+use settings::secrets::{HIDDEN, inner_secrets, is_named_as_secret};
 
 use crate::clients::is_address;
 use crate::pipeline::{CONVERTER_KEYS, converter_kind};

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use client::{ClientKind, Properties};
 use connect_api::{Config, ConfigDef, Plugin, Result};
-use connect_secrets::HIDDEN;
+use settings::secrets::HIDDEN;
 
 pub use infos::{ConfigInfos, plugin_keys};
 pub use masking::{masked, unmasked};

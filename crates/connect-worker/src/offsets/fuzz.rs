@@ -2,7 +2,7 @@
 
 use super::java_file::{decode, encode};
 use super::table::OffsetTable;
-use crate::fuzzing::{each_seed, mutate, peak_of};
+use testkit::fuzzing::{each_seed, mutate, peak_of};
 
 #[test]
 fn damaged_offsets_files() {

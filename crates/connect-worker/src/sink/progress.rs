@@ -94,7 +94,7 @@ impl Progress {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fuzzing::{each_seed, pick};
+    use testkit::fuzzing::{each_seed, pick};
 
     /// The model counts for each partition what is read, accepted and durable. Reading resumes at the group's offset.
     #[test]

@@ -96,7 +96,7 @@ impl<P: Ord + Clone, O> Submitted<P, O> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fuzzing::{each_seed, pick};
+    use testkit::fuzzing::{each_seed, pick};
 
     /// The model keeps every record. The offset of a record is its index.
     #[test]

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use client::*;
 use connect_worker::{Event, Mode, State, Status, TargetState, TaskId, TaskMetrics, Worker, WorkerSettings};
 use serde_json::Value;
-use test_node::TestNode;
+use testkit::TestNode;
 
 use crate::plugins;
 

@@ -1,7 +1,7 @@
 //! Two workers that speak HTTPS with client certificates: forwarding, secrets and the numbers of all tasks.
 
 use serde_json::json;
-use test_node::TestNode;
+use testkit::TestNode;
 use tls::{Authority, Validity};
 
 use crate::support::{Worker, properties};

@@ -9,7 +9,7 @@ use connect::api::{Decimal, Record, Result, SchemaBuilder, Struct, Type};
 use connect::{Mode, Options};
 use counter::Counter;
 use serde_json::json;
-use test_node::TestNode;
+use testkit::TestNode;
 
 use crate::support::{Worker, properties, wait_until};
 

@@ -3,7 +3,7 @@
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use connect::{Mode, Options, Plan};
-use test_node::TestNode;
+use testkit::TestNode;
 
 use crate::support::{Worker, properties};
 

@@ -2,7 +2,7 @@
 //! `cargo xtask connect-referee` names a table that it has just recorded, and a broker of Apache Kafka.
 
 use serde_json::{Value, json};
-use test_node::TestNode;
+use testkit::TestNode;
 
 use crate::support::{Answer, Worker, properties, wait_until};
 

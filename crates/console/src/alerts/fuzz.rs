@@ -1,7 +1,7 @@
 //! Feeds changed files of alerts to their parser.
 
 use super::Alerts;
-use crate::fuzzing::{each_seed, mutate_text};
+use testkit::fuzzing::{each_seed, mutate_text};
 
 const FILE: &str = "language=zh\ninterval.ms=500\nreceiver.m.type=email\nreceiver.m.server=[::1]:465\n\
     receiver.m.from=Ops <a@example.com>\nreceiver.m.to=b@example.com\nreceiver.w.type=feishu\n\

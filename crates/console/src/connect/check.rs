@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use axum::Json;
 use axum::http::Method;
 use barnabas_schema_client::escape;
-use connect_secrets::HIDDEN;
 use gateway::{Access, ApiError, Body, ConnectUse, Params};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use settings::secrets::HIDDEN;
 use utoipa::ToSchema;
 
 use super::changes::stored_config;

@@ -6,9 +6,9 @@ use std::sync::{LazyLock, Mutex, PoisonError};
 
 use axum::http::StatusCode;
 use barnabas_schema_client::escape;
-use connect_secrets::{HIDDEN, inner_secrets, is_named_as_secret};
 use gateway::{Access, ApiError, TargetConnect};
 use regex::Regex;
+use settings::secrets::{HIDDEN, inner_secrets, is_named_as_secret};
 
 use super::check::Definition;
 use super::{CLASS_KEY, Config};

@@ -12,7 +12,7 @@ use super::events::{Cursor, Output};
 use super::filter::{Conditions, Filter, Matching};
 use super::scan::{Keep, Scan, Selection};
 use super::walk::{Entry, Fetched, Walk};
-use crate::fuzzing::{STRANGE, each_seed, mutate, peak_of, pick, random_bytes};
+use testkit::fuzzing::{STRANGE, each_seed, mutate, peak_of, pick, random_bytes};
 
 const FORMATS: [Format; 14] = {
     use Format::*;

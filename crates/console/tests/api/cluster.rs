@@ -18,7 +18,7 @@ use client::messages::offset_commit_request::{OffsetCommitRequestPartition, Offs
 use client::{Admin, ApiRequest, Cluster, CoordinatorKind, Producer, ProducerRecord, Properties};
 use gateway::{Options, Target};
 use serde_json::Value;
-use test_node::{Answer, TestNode, Web};
+use testkit::{Answer, TestNode, Web};
 use tokio::runtime::Runtime;
 
 const DEADLINE: Duration = Duration::from_secs(120);

@@ -11,7 +11,7 @@ use client::messages::MetadataRequest;
 use client::messages::metadata_request::MetadataRequestTopic;
 use gateway::Options;
 use serde_json::{Value, json};
-use test_node::{Answer, TestNode, Web};
+use testkit::{Answer, TestNode, Web};
 
 const TOPICS: &str = "/api/clusters/test/topics";
 const PATIENCE: Duration = Duration::from_secs(60);

@@ -14,7 +14,7 @@ use client::{
     Acl, AclOperation, Admin, Codec, Compression, Producer, ProducerConfig, ProducerRecord, ResourcePattern,
 };
 use serde_json::Value;
-use test_node::{Answer, TestNode, Web};
+use testkit::{Answer, TestNode, Web};
 use tokio::runtime::Runtime;
 
 /// A console with a node, and a client that may do everything.

@@ -9,7 +9,7 @@ use client::messages::create_topics_request::CreatableTopic;
 use client::{Acl, AclOperation, Admin, Producer, ProducerRecord, ResourcePattern};
 use console::{Alerts, Watching};
 use serde_json::{Value, json};
-use test_node::{TestNode, Web};
+use testkit::{TestNode, Web};
 
 const DEADLINE: Duration = Duration::from_secs(120);
 

@@ -11,8 +11,8 @@ use platform::Random;
 use protocol::ErrorCode;
 use protocol::messages::*;
 
-use crate::fuzzing;
 use crate::harness::Driver;
+use testkit::fuzzing;
 
 const PARTITIONS: i32 = 3;
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rest::Limits;
 use serde_json::{Value, json};
-use test_node::{TestNode, Web};
+use testkit::{TestNode, Web};
 
 use crate::{NODE, create_topic, eventually, produce, root, serve};
 

@@ -12,7 +12,7 @@ use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use test_node::{TestNode, Web};
+use testkit::{TestNode, Web};
 
 /// The node of all tests that need no logins. Each test has topics and groups of its own.
 static NODE: LazyLock<TestNode> = LazyLock::new(|| {

@@ -4,7 +4,7 @@ use client::messages::IncrementalAlterConfigsRequest;
 use client::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use client::{Admin, Cluster, Properties};
 use serde_json::{Value, json};
-use test_node::{TestNode, Web};
+use testkit::{TestNode, Web};
 
 use crate::{create_topic, eventually, produce};
 

@@ -3,7 +3,7 @@
 use client::{Admin, TopicPartition};
 use rest::Limits;
 use serde_json::Value;
-use test_node::Web;
+use testkit::Web;
 
 use crate::{NODE, create_topic, eventually, lines, open, produce, serve};
 

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use client::Properties;
 use gateway::{Options, Target};
 use serde_json::{Value, json};
-use test_node::{Answer, TestNode, Web};
+use testkit::{Answer, TestNode, Web};
 
 use crate::queues::{SETTINGS, start_at_earliest};
 

@@ -3,7 +3,7 @@
 use gateway::{Options, TargetRegistry};
 use schema_registry::{Registry, Settings};
 use serde_json::{Value, json};
-use test_node::{TestNode, Web};
+use testkit::{TestNode, Web};
 
 use super::{NODE, create_topic, eventually, lines, root};
 

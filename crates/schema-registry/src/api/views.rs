@@ -109,7 +109,7 @@ impl<'a> Call<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fuzzing::{each_seed, pick};
+    use testkit::fuzzing::{each_seed, pick};
 
     #[test]
     fn a_text_is_written_as_the_library_writes_it() {

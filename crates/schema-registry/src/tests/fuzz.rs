@@ -6,7 +6,7 @@ use platform::Random;
 use serde_json::json;
 
 use super::{Memory, SCENARIOS, expand, request_of};
-use crate::fuzzing::{each_seed, mutate, pick};
+use testkit::fuzzing::{each_seed, mutate, pick};
 
 fn random_request(memory: &mut Memory, random: &mut Random) {
     let subject = format!("/subjects/{}", pick(&["a", "b", ":.x:a"], random));

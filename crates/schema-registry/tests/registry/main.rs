@@ -7,7 +7,7 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use client::{Acl, AclOperation, Admin, Properties, ResourcePattern, ResourceType};
 use schema_registry::{Registry, Settings};
 use serde_json::{Value, json};
-use test_node::TestNode;
+use testkit::TestNode;
 
 const QUICK_GROUPS: [(&str, &str); 1] = [("group.initial.rebalance.delay.ms", "0")];
 

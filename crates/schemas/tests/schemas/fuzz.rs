@@ -6,9 +6,9 @@ use schemas::wire::Framed;
 use schemas::{Format, Level, Policy, Schema};
 use serde_json::{Value, json};
 
-use crate::fuzzing::{each_seed, mutate, peak_of, pick, random_bytes};
 use crate::tables::{FORMATS, changes};
 use crate::{parse, texts};
+use testkit::fuzzing::{each_seed, mutate, peak_of, pick, random_bytes};
 
 /// Replaces a few words by others of the same text, or changes bytes.
 fn change(text: &str, random: &mut Random) -> String {

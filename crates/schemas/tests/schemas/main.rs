@@ -1,8 +1,6 @@
 //! The tests of the crate. `cargo xtask fuzz` runs those in `fuzz` with more seeds.
 
 mod fuzz;
-#[path = "../../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod limits;
 mod tables;
 mod texts;

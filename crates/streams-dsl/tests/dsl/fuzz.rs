@@ -3,9 +3,9 @@
 use platform::Random;
 use streams_topology::{ProducerRecord, TestDriver};
 
-use crate::fuzzing::{each_seed, mutate, peak_of, pick};
 use crate::program::build;
 use crate::restart::{Kafka, PROGRAMS, ordered_inputs};
+use testkit::fuzzing::{each_seed, mutate, peak_of, pick};
 
 const MEMORY_MAX: usize = 16 << 20;
 

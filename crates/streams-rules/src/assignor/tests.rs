@@ -3,9 +3,9 @@
 use types::TopicPartition;
 
 use super::*;
-use crate::fuzzing::{each_seed, mutate, peak_of, pick};
 use crate::handover::{Host, Hosts};
 use crate::user_data::{MemberAssignment, RUNNING, Subscription};
+use testkit::fuzzing::{each_seed, mutate, peak_of, pick};
 
 fn tasks(subtopology: i32, count: u64) -> BTreeSet<TaskId> {
     (0..count as i32).map(|partition| TaskId { subtopology, partition }).collect()

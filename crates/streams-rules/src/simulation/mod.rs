@@ -24,8 +24,8 @@ use super::layout::{Counts, Topics, tests};
 use super::leader::Survey;
 use super::streams_member::{self, StreamsMember};
 use super::user_data::RUNNING;
-use crate::fuzzing::each_seed;
 use crate::{Error, TaskId};
+use testkit::fuzzing::each_seed;
 
 const TICK_MS: i64 = 100;
 const SESSION_TIMEOUT_MS: i32 = 6000;

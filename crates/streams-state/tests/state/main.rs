@@ -1,8 +1,6 @@
 //! Stores against simple models, after a real `kill -9`, and in directories that others use.
 
 mod directory;
-#[path = "../../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod kill;
 mod model;
 

@@ -9,8 +9,8 @@ use streams_state::{
     ChangelogRecord, Key, OpenStore, Put, RecordContext, Scan, State, StateOptions, StoreKind, StoreSpec,
 };
 
-use crate::fuzzing::{each_seed, random_bytes};
 use crate::{TASK, consumed, open, scan};
+use testkit::fuzzing::{each_seed, random_bytes};
 
 /// Times are multiples of this, so that they collide, and a run passes several segments.
 const TICK: i64 = 10_000;

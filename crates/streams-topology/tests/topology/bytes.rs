@@ -7,8 +7,8 @@ use streams_topology::{
     TaskContext, TestDriver, Version, VersionedStore, WindowStore, Windowed, serdes,
 };
 
-use crate::fuzzing::{each_seed, random_bytes};
 use crate::{line_of, text};
+use testkit::fuzzing::{each_seed, random_bytes};
 
 fn hex(bytes: Option<&Bytes>) -> String {
     bytes.map_or("null".into(), |bytes| bytes.iter().map(|byte| format!("{byte:02x}")).collect())

@@ -4,8 +4,6 @@ mod asynchronous;
 mod bytes;
 mod caches;
 mod errors;
-#[path = "../../../../fuzz/fuzzing.rs"]
-mod fuzzing;
 mod graph;
 mod processors;
 mod runner;

@@ -6,9 +6,9 @@ use streams_topology::{
     StateOptions, Task, TaskConfig, Topology, Windowed, from_fn,
 };
 
-use crate::fuzzing::{each_seed, mutate, peak_of};
 use crate::runner::{active, add, commit, consumed, drain, in_memory, partition, process, standby, start};
 use crate::{Text, counting, line_of};
+use testkit::fuzzing::{each_seed, mutate, peak_of};
 
 fn merging(max_task_idle_ms: i64) -> Task {
     let mut topology = Topology::new();

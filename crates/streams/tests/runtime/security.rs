@@ -1,7 +1,7 @@
 //! TLS, and the logins of an application's clients.
 
 use barnabas_streams::{RunError, Streams};
-use test_node::TestNode;
+use testkit::TestNode;
 use tls::{Authority, Validity};
 
 use crate::setup::*;

@@ -10,7 +10,7 @@ use client::messages::create_topics_request::CreatableTopic;
 use client::{Admin, Cluster, Consumer, ConsumerConfig, ConsumerRecord, IsolationLevel, OffsetReset};
 use client::{Producer, ProducerConfig, ProducerRecord, TopicPartition};
 use tempfile::TempDir;
-use test_node::TestNode;
+use testkit::TestNode;
 use tokio::runtime::{Builder, Runtime};
 
 pub const PATIENCE: Duration = Duration::from_secs(120);

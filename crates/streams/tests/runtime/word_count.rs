@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use barnabas_streams::{Record, RestoreStep, Status, Streams, StreamsBuilder};
 use client::{EARLIEST, IsolationLevel, TopicPartition};
-use test_node::TestNode;
+use testkit::TestNode;
 
 use crate::setup::*;
 

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use test_node::TestNode;
+use testkit::TestNode;
 
 use super::{Site, check, now_ms};
 

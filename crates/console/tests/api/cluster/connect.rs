@@ -9,7 +9,7 @@ use axum::http::StatusCode;
 use client::{Acl, AclOperation, Properties, ResourcePattern};
 use gateway::{Options, TargetConnect};
 use serde_json::{Value, json};
-use test_node::{TestNode, Web};
+use testkit::{TestNode, Web};
 
 use super::{Site, check};
 

@@ -2,7 +2,7 @@
 
 use client::{Acl, AclOperation, ResourcePattern, ResourceType};
 use serde_json::{Value, json};
-use test_node::TestNode;
+use testkit::TestNode;
 
 use super::{Site, check, now_ms};
 

@@ -4,7 +4,7 @@ use client::Properties;
 use gateway::{Options, Target, TargetRegistry};
 use schema_registry::{Registry, Settings};
 use serde_json::{Value, json};
-use test_node::{TestNode, Web};
+use testkit::{TestNode, Web};
 
 use super::{SETTINGS, Site, check};
 

@@ -74,7 +74,7 @@ fn a_topic_is_cloned_and_emptied() {
 
 #[test]
 fn a_topic_may_span_several_responses() {
-    let site = Site::of(test_node::TestNode::start_with(&[("max.request.partition.size.limit", "3")]));
+    let site = Site::of(testkit::TestNode::start_with(&[("max.request.partition.size.limit", "3")]));
     for (name, partitions) in [("a", 2), ("b", 8), ("c", 2)] {
         site.create(name, partitions, &[]);
     }

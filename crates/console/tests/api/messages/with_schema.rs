@@ -6,7 +6,7 @@ use barnabas_schema_client::{Definition, Format, Registry, SchemaId};
 use client::{Codec, Header};
 use gateway::{Options, TargetRegistry};
 use serde_json::{Value, json};
-use test_node::{TestNode, Web};
+use testkit::{TestNode, Web};
 
 use super::{Site, record};
 

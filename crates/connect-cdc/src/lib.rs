@@ -1,0 +1,37 @@
+//! Debezium's records and settings, which the sources of database changes share. `docs/CONNECT-CHANGES.md` is the manual.
+//!
+//! A source reads its database, describes each table as a [`Table`], and gives each row change to the [`Emitter`]. This
+//! crate never talks to a database: for incremental snapshots the source implements [`Chunks`].
+
+mod columns;
+mod emitter;
+mod envelope;
+mod filter;
+mod heartbeat;
+mod incremental;
+mod keys;
+pub mod logical;
+mod meters;
+mod modes;
+mod names;
+mod notification;
+mod outbox;
+mod settings;
+mod snapshot;
+mod table;
+mod transaction;
+
+pub use emitter::{Change, Emitter};
+pub use envelope::{Operation, Place, SourceLayout};
+pub use incremental::{Chunk, ChunkQuery, Chunks, KeyText};
+pub use keys::config_def;
+pub use modes::{DecimalMode, Modes, TimeMode};
+pub use names::TableId;
+pub use settings::{Family, Settings};
+pub use snapshot::{Plan, Snapshot, SnapshotMode, SnapshotSettings, Stored};
+pub use table::{Column, Row, Table, TableDefinition};
+
+#[cfg(test)]
+mod fuzz;
+#[cfg(test)]
+mod tests;

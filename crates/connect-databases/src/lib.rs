@@ -1,8 +1,0 @@
-//! Connections to PostgreSQL and MySQL, for the connectors of databases.
-
-pub mod mysql;
-pub mod postgres;
-
-#[cfg(test)]
-#[path = "../../../fuzz/fuzzing.rs"]
-mod fuzzing;

@@ -1,0 +1,4 @@
+//! Connections to PostgreSQL and MySQL, for the connectors of databases.
+
+pub mod mysql;
+pub mod postgres;

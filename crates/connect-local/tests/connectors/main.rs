@@ -1,0 +1,28 @@
+//! Each connector in the test kit, on real files and sockets.
+
+mod datagen;
+mod file;
+mod syslog;
+mod tail;
+
+use std::io::Write;
+use std::path::Path;
+
+use connect_api::{Plugins, Record, testing};
+
+fn append(path: &Path, bytes: impl AsRef<[u8]>) {
+    std::fs::File::options().append(true).create(true).open(path).unwrap().write_all(bytes.as_ref()).unwrap();
+}
+
+fn values(records: &[Record]) -> Vec<String> {
+    records.iter().map(|record| record.value.value.to_string()).collect()
+}
+
+#[test]
+fn the_manual_has_every_key() {
+    let mut plugins = Plugins::default();
+    connect_local::register(&mut plugins);
+    let page =
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/CONNECTORS.md")).unwrap();
+    plugins.iter().for_each(|plugin| testing::assert_documented(&page, plugin.config_def()));
+}

@@ -1,0 +1,111 @@
+//! Log files through rotation, truncation and restarts.
+
+use std::fs;
+use std::path::Path;
+
+use connect_api::testing::{SourceTest, run};
+use connect_local::TailSource;
+
+use crate::{append, values};
+
+async fn start(folder: &Path, pattern: &str, more: &[(&str, &str)]) -> SourceTest {
+    let paths = folder.join(pattern);
+    let config = [("paths", paths.to_str().unwrap()), ("topic", "logs"), ("scan.interval.ms", "1")];
+    SourceTest::start::<TailSource>(&[&config, more].concat()).await.unwrap()
+}
+
+async fn take(source: &mut SourceTest, count: usize) -> Vec<String> {
+    let mut lines = values(&source.take(count).await.unwrap());
+    lines.sort();
+    lines
+}
+
+#[test]
+fn a_rotation_while_the_task_is_down_loses_and_doubles_nothing() {
+    run(async {
+        let folder = tempfile::tempdir().unwrap();
+        let log = folder.path().join("app.log");
+        append(&log, "a\nb\n");
+        append(&folder.path().join("app.log.2.gz"), "compressed\n");
+        let mut source = start(folder.path(), "app.log*", &[]).await;
+        let first = source.take(1).await.unwrap();
+        assert_eq!(first[0].key.value.as_str(), log.to_str());
+        source.commit().await.unwrap();
+        append(&log, "c\n");
+        fs::rename(&log, folder.path().join("app.log.1")).unwrap();
+        append(&log, "d\n");
+        source.crash().await.unwrap();
+        assert_eq!(take(&mut source, 3).await, ["b", "c", "d"]);
+        assert_eq!(source.poll().await.unwrap(), []);
+    });
+}
+
+#[test]
+fn a_deleted_file_is_read_to_its_last_byte() {
+    run(async {
+        let folder = tempfile::tempdir().unwrap();
+        let log = folder.path().join("app.log");
+        append(&log, "a\n");
+        let mut source = start(folder.path(), "app.log", &[("close.idle.ms", "1")]).await;
+        assert_eq!(take(&mut source, 1).await, ["a"]);
+        append(&log, "b\nunfinished");
+        fs::remove_file(&log).unwrap();
+        append(&log, "c\n");
+        assert_eq!(take(&mut source, 3).await, ["b", "c", "unfinished"]);
+    });
+}
+
+#[test]
+fn a_rewritten_file_is_read_from_its_start_even_if_it_is_longer() {
+    run(async {
+        let folder = tempfile::tempdir().unwrap();
+        let log = folder.path().join("app.log");
+        append(&log, "old\n");
+        let mut source = start(folder.path(), "*.log", &[]).await;
+        assert_eq!(take(&mut source, 1).await, ["old"]);
+        fs::write(&log, "while it runs\n").unwrap();
+        assert_eq!(take(&mut source, 1).await, ["while it runs"]);
+        source.commit().await.unwrap();
+        fs::write(&log, "while the task is down\n").unwrap();
+        source.crash().await.unwrap();
+        assert_eq!(take(&mut source, 1).await, ["while the task is down"]);
+    });
+}
+
+#[test]
+fn a_hole_is_skipped() {
+    run(async {
+        let folder = tempfile::tempdir().unwrap();
+        append(&folder.path().join("app.log"), "\0".repeat(100) + "after\n");
+        let mut source = start(folder.path(), "*.log", &[("record.max.bytes", "16")]).await;
+        assert_eq!(take(&mut source, 1).await, ["after"]);
+    });
+}
+
+#[test]
+fn the_lines_of_a_stack_trace_are_one_record() {
+    run(async {
+        let folder = tempfile::tempdir().unwrap();
+        append(&folder.path().join("app.log"), "1 error\n  at a\n  at b\n2 last\n  at c\n");
+        let joined = [("multiline.start.pattern", r"^\d"), ("multiline.timeout.ms", "1")];
+        let mut source = start(folder.path(), "*.log", &joined).await;
+        assert_eq!(take(&mut source, 1).await, ["1 error\n  at a\n  at b"]);
+        source.restart().await.unwrap();
+        assert_eq!(take(&mut source, 1).await, ["2 last\n  at c"]);
+    });
+}
+
+#[test]
+fn more_files_than_may_be_open_are_all_followed() {
+    run(async {
+        let folder = tempfile::tempdir().unwrap();
+        let mut source = start(folder.path(), "**/*.log", &[]).await;
+        for round in 0..2 {
+            let lines = Vec::from_iter((100..400).map(|file| format!("{round} {file}")));
+            lines.iter().for_each(|line| {
+                append(&folder.path().join(format!("{}.log", &line[2..])), format!("{line}\n"))
+            });
+            assert_eq!(take(&mut source, lines.len()).await, lines);
+        }
+    });
+}
