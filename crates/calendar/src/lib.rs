@@ -1,0 +1,1 @@
+//! The proleptic Gregorian calendar, for years that jiff does not have.
