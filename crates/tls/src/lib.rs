@@ -34,3 +34,4 @@ pub use server::ServerTls;
 pub use settings::Properties;
 pub use store::{private_key, trusted_certificates};
 pub use trial::trial_handshake;
+pub use verify::AnyCertificate;

@@ -27,7 +27,7 @@ impl Pattern {
     pub fn new(java: &str) -> Result<Pattern, String> {
         let translated = translate(java);
         let anywhere = compile(&translated, java)?;
-        Ok(Pattern { whole: compile(&format!(r"\A(?:{translated})\z"), java)?, anywhere })
+        Ok(Pattern { whole: compile(&text::pattern::anchored(&translated), java)?, anywhere })
     }
 
     pub fn matches_whole(&self, text: &str) -> bool {

@@ -2,7 +2,6 @@
 
 pub(crate) mod client;
 pub(crate) mod commands;
-mod insecure;
 pub(crate) mod offsets;
 pub(crate) mod server;
 pub(crate) mod sinks;

@@ -1,11 +1,11 @@
 //! Where Redis is and how to log in. Redis' own connectors and the sink that Confluent documents have different keys.
 
 use std::io::Read;
+use std::sync::Arc;
 use std::time::Duration;
 
 use connect_api::{Config, ConfigDef, Error, Key, Result};
 
-use super::insecure;
 use crate::keys;
 use crate::net::{self, Endpoint};
 
@@ -147,9 +147,12 @@ impl Server {
                     .map(|path| read_pem(own, path).map(|pem| *path = pem))
                     .transpose()?;
             }
-            let tls = net::load_tls(&settings, OWN_TLS)?;
-            server.endpoint.tls =
-                Some(if config.boolean("redis.insecure") { insecure::trusting_all(&tls) } else { tls });
+            let mut tls = net::load_tls(&settings, OWN_TLS)?;
+            if config.boolean("redis.insecure") {
+                let verifier = tls::AnyCertificate::new(tls.crypto_provider()).with_signature_check();
+                Arc::make_mut(&mut tls).dangerous().set_certificate_verifier(Arc::new(verifier));
+            }
+            server.endpoint.tls = Some(tls);
         } else {
             net::refuse_unused_tls(config, OWN_TLS, "Switch it on, or begin the address with rediss://")?;
         }
