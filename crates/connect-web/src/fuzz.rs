@@ -107,7 +107,7 @@ fn changed_settings_and_headers_cause_no_panic() {
 }
 
 #[test]
-fn pauses_grow_within_their_limits_and_the_retries_end() {
+fn backoffs_grow_within_their_limits_and_the_retries_end() {
     each_seed(20, |random| {
         let retries = random.below(70);
         let keys = [("connection.url", "localhost"), ("max.retries", &retries.to_string())];

@@ -153,7 +153,7 @@ impl TargetConnect {
         let arrived = |reason: String| Failure { reason, may_have_arrived: true };
         let exchange = async {
             let response = send(&format!("{url}{path}"), &self.trust, request).await.map_err(|error| {
-                Failure { reason: error.to_string(), may_have_arrived: error.is::<hyper::Error>() }
+                Failure { reason: error.to_string(), may_have_arrived: error.may_have_arrived() }
             })?;
             let status = response.status();
             let answer = read_body(response.into_body(), BODY_BYTES_MAX).await;

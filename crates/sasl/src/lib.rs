@@ -19,7 +19,7 @@ pub use error::Error;
 pub use jaas::{java_options, java_options_from_environment, login_modules};
 pub use kerberos::KerberosRules;
 pub use mechanism::MECHANISMS;
-pub use oauth::{KeySet, KeySource, http_agent};
+pub use oauth::{KeySet, KeySource};
 pub use properties::{Properties, listener_properties};
 pub use scram::{ScramCredential, ScramHash, TokenCredential};
 pub use server::{Context, Failure, Identity, Session, Step, Verifier};

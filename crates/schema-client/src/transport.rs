@@ -5,10 +5,10 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
+use http_client::http::{Request, Uri};
+use http_client::{Client, Options, Retries};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde_json::Value;
-use ureq::Agent;
-use ureq::http::{Request, Uri};
 
 use crate::login::basic_header;
 use crate::settings::Settings;
@@ -63,10 +63,9 @@ pub(crate) struct Transport {
     pub has_certificate: bool,
     /// The URL that has answered last.
     current: AtomicUsize,
-    agent: Agent,
+    client: Client,
     headers: Vec<(&'static str, String)>,
-    retries: i32,
-    first_pause: Duration,
+    retries: Retries,
 }
 
 impl Transport {
@@ -89,13 +88,12 @@ impl Transport {
             warnings.extend(loaded.warnings);
             trust = Some(loaded.config);
         }
-        let config = Agent::config_builder()
-            .timeout_connect(Some(settings.milliseconds("http.connect.timeout.ms", 5000, 1)?))
-            .max_redirects(0)
-            .http_status_as_error(false)
-            .proxy(None)
-            .user_agent("barnabas")
-            .accept(format!("{MEDIA_TYPE}, application/json"));
+        let client = Client::new(Options {
+            tls: trust,
+            connect_timeout: settings.milliseconds("http.connect.timeout.ms", 5000, 1)?,
+            accept: Some(format!("{MEDIA_TYPE}, application/json")),
+            ..Options::default()
+        });
         let headers = [
             ("target-sr-cluster", "bearer.auth.logical.cluster"),
             ("confluent-identity-pool-id", "bearer.auth.identity.pool.id"),
@@ -104,13 +102,16 @@ impl Transport {
             urls,
             has_certificate,
             current: AtomicUsize::new(0),
-            agent: sasl::http_agent(config.build(), trust),
+            client,
             headers: headers
                 .into_iter()
                 .filter_map(|(name, key)| Some((name, settings.take(key)?)))
                 .collect(),
-            retries: settings.number("max.retries", 3, 0)?,
-            first_pause: settings.milliseconds("retries.wait.ms", 250, 0)?,
+            retries: Retries::new(
+                settings.number("max.retries", 3, 0)?.unsigned_abs().into(),
+                settings.milliseconds("retries.wait.ms", 250, 0)?,
+                Duration::MAX,
+            ),
         })
     }
 
@@ -118,8 +119,9 @@ impl Transport {
     /// hangs does not hide the others.
     pub fn send(&self, call: &Call, deadline: Instant) -> Result<Value, Error> {
         let left = || deadline.saturating_duration_since(Instant::now());
-        let (mut pause, mut last) = (self.first_pause, self.too_late());
-        for round in 0..=self.retries {
+        let mut retries = self.retries;
+        let mut last = self.too_late();
+        loop {
             let (first, count) = (self.current.load(Ordering::Relaxed), self.urls.len());
             for step in (0..count).take_while(|_| !left().is_zero()) {
                 let index = (first + step) % count;
@@ -137,13 +139,11 @@ impl Transport {
                     return Err(last);
                 }
             }
-            if round == self.retries || pause >= left() {
-                break;
+            match retries.next_backoff() {
+                Some(backoff) if backoff < left() => std::thread::sleep(backoff),
+                _ => return Err(last),
             }
-            std::thread::sleep(pause);
-            pause = pause.saturating_mul(2);
         }
-        Err(last)
     }
 
     pub fn too_late(&self) -> Error {
@@ -157,11 +157,13 @@ impl Transport {
         for (name, value) in own.chain(authorization.map(|value| ("authorization", value))) {
             request = request.header(name, value);
         }
-        let response = match &call.body {
-            Some(body) => self.run(request.header("content-type", MEDIA_TYPE).body(body.as_str()), time),
-            None => self.run(request.body(()), time),
-        };
-        let (status, bytes) = response.map_err(explain)?;
+        if call.body.is_some() {
+            request = request.header("content-type", MEDIA_TYPE);
+        }
+        let response =
+            self.client.send(request, call.body.as_deref().map(str::as_bytes), time).map_err(explain)?;
+        let status = response.status().as_u16();
+        let bytes = response.into_body().read(ANSWER_BYTES_MAX).map_err(explain)?;
         let json = serde_json::from_slice::<Value>(&bytes);
         let failure = |reason| Err(Failure { reason, may_have_arrived: true });
         match (status, json) {
@@ -183,16 +185,6 @@ impl Transport {
             }
         }
     }
-
-    fn run(
-        &self,
-        request: Result<Request<impl ureq::AsSendBody>, ureq::http::Error>,
-        time: Duration,
-    ) -> Result<(u16, Vec<u8>), ureq::Error> {
-        let request = self.agent.configure_request(request?).timeout_global(Some(time)).build();
-        let (head, body) = self.agent.run(request)?.into_parts();
-        Ok((head.status.as_u16(), body.into_with_config().limit(ANSWER_BYTES_MAX).read_to_vec()?))
-    }
 }
 
 /// The text of an error, short and in one line.
@@ -201,23 +193,14 @@ fn message(body: &Value) -> String {
     text.chars().take(MESSAGE_CHARACTERS_MAX).map(|it| if it.is_control() { ' ' } else { it }).collect()
 }
 
-fn explain(error: ureq::Error) -> Failure {
-    use ureq::{Error, Timeout};
-    let is_unconnected = match &error {
-        Error::Io(error) => error.kind() == std::io::ErrorKind::ConnectionRefused,
-        Error::Timeout(step) => matches!(step, Timeout::Resolve | Timeout::Connect),
-        other => matches!(other, Error::HostNotFound | Error::ConnectionFailed),
-    };
-    let reason = match error {
-        Error::BodyExceedsLimit(_) => format!("has sent more than {ANSWER_BYTES_MAX} bytes"),
-        Error::Timeout(_) => TOO_LATE.to_owned(),
-        Error::Io(error) => match error.get_ref().and_then(|inner| inner.downcast_ref()) {
-            Some(failure) => {
-                format!("fails the TLS handshake (schema.registry.ssl.*): {}", tls::explain(failure))
-            }
-            None => format!("cannot be reached: {error}"),
-        },
+fn explain(error: http_client::Error) -> Failure {
+    let reason = match &error {
+        http_client::Error::BodyTooLarge(_) => format!("has sent more than {ANSWER_BYTES_MAX} bytes"),
+        http_client::Error::Timeout { .. } => TOO_LATE.to_owned(),
+        http_client::Error::Tls(reason) => {
+            format!("fails the TLS handshake (schema.registry.ssl.*): {reason}")
+        }
         other => format!("cannot be reached: {other}"),
     };
-    Failure { reason, may_have_arrived: !is_unconnected }
+    Failure { reason, may_have_arrived: error.may_have_arrived() }
 }

@@ -17,7 +17,7 @@ use crate::keys::{chosen, duration, sink_class, target};
 use crate::names::{Clock, Template, zone};
 use crate::plan::{Nulls, Output, Plan, Rotation};
 use crate::s3::http::parse_url;
-use crate::s3::{Encryption, Retries, Role, Settings, Source};
+use crate::s3::{Encryption, Role, Settings, Source, retries};
 use crate::store::{Folder, Store};
 use crate::task::{Dialect, Setup};
 use crate::view::View;
@@ -144,11 +144,11 @@ fn store(config: &Config) -> Result<Arc<dyn Store>> {
         acl: "",
         tagging: None,
         part_bytes: config.integer("aws.s3.part.size.bytes").max(5 << 20),
-        retries: Retries {
-            count: config.integer("aws.s3.backoff.max.retries"),
-            first_pause: duration(config, "aws.s3.backoff.delay.ms"),
-            pause_max: duration(config, "aws.s3.backoff.max.delay.ms"),
-        },
+        retries: retries(
+            config.integer("aws.s3.backoff.max.retries"),
+            duration(config, "aws.s3.backoff.delay.ms"),
+            duration(config, "aws.s3.backoff.max.delay.ms"),
+        ),
     };
     Ok(Arc::new(settings.build(config)?))
 }

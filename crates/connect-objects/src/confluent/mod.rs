@@ -10,7 +10,7 @@ use std::time::Duration;
 use connect_api::{Config, ConfigDef, Error, Key, Result};
 
 use crate::keys::{chosen, duration, sink_class, target};
-use crate::s3::{Encryption, Retries, Role, Settings, Source, Tagging};
+use crate::s3::{Encryption, Role, Settings, Source, Tagging, retries};
 use crate::store::{Folder, Store};
 use crate::task::{Dialect, Setup};
 
@@ -83,11 +83,11 @@ fn bucket(config: &Config) -> Result<Settings<'_>> {
         acl: config.string("s3.acl.canned"),
         tagging: config.boolean("s3.object.tagging").then(|| tagging(config)).transpose()?,
         part_bytes: config.integer("s3.part.size"),
-        retries: Retries {
-            count: config.integer("s3.part.retries"),
-            first_pause: duration(config, "s3.retry.backoff.ms"),
-            pause_max: Duration::from_secs(20),
-        },
+        retries: retries(
+            config.integer("s3.part.retries"),
+            duration(config, "s3.retry.backoff.ms"),
+            Duration::from_secs(20),
+        ),
     })
 }
 

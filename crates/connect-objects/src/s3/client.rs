@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use connect_api::{Error, Result};
+use http_client::Retries;
 use md5::{Digest, Md5};
 use rusty_s3::{Bucket, Method};
 
@@ -16,10 +17,9 @@ const SIGNATURE_SECONDS: u64 = 900;
 const BYTES_A_SECOND_MIN: usize = 256 << 10;
 const NAP: Duration = Duration::from_millis(50);
 
-pub struct Retries {
-    pub count: i64,
-    pub first_pause: Duration,
-    pub pause_max: Duration,
+/// The retry policy of a bucket. A negative `count` means no retries.
+pub fn retries(count: i64, initial_backoff: Duration, backoff_max: Duration) -> Retries {
+    Retries::new(count.try_into().unwrap_or(0), initial_backoff, backoff_max).with_jitter()
 }
 
 pub struct Client {
@@ -58,15 +58,13 @@ impl Client {
             call.headers.push(("content-md5", md5(call.body)));
         }
         call.headers.sort();
-        let (mut left, mut pause) = (self.retries.count, self.retries.first_pause);
+        let mut retries = self.retries;
         loop {
-            match self.attempt(&call) {
-                Err(error) if error.is_retriable() && left > 0 => {
-                    self.sleep(pause.min(self.retries.pause_max))
-                }
-                outcome => return outcome,
+            let outcome = self.attempt(&call);
+            match retries.next_backoff() {
+                Some(backoff) if outcome.as_ref().is_err_and(Error::is_retriable) => self.sleep(backoff),
+                _ => return outcome,
             }
-            (left, pause) = (left - 1, pause.saturating_mul(2));
         }
     }
 
@@ -99,10 +97,9 @@ impl Client {
         if answer.is_transient() { Err(self.error(call.name, &answer)) } else { Ok(answer) }
     }
 
-    /// Waits between half of `pause` and all of it, so that throttled tasks do not return together.
-    fn sleep(&self, pause: Duration) {
-        let share = crate::format::random().map_or(255, |bytes| bytes[0]);
-        let mut left = pause / 2 + pause / 510 * u32::from(share);
+    /// Ends early if the task stops.
+    fn sleep(&self, backoff: Duration) {
+        let mut left = backoff;
         while !left.is_zero() && !self.is_interrupted.load(Ordering::Relaxed) {
             std::thread::sleep(left.min(NAP));
             left = left.saturating_sub(NAP);

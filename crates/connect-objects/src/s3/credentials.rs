@@ -13,7 +13,7 @@ use super::{Role, profile, sts};
 
 const METADATA_TIME: Duration = Duration::from_secs(2);
 const RENEW_BEFORE: SignedDuration = SignedDuration::from_mins(5);
-const RENEW_PAUSE: SignedDuration = SignedDuration::from_secs(10);
+const RENEW_INTERVAL_MIN: SignedDuration = SignedDuration::from_secs(10);
 
 #[derive(Clone)]
 pub enum Source {
@@ -147,7 +147,7 @@ impl Login {
                 self.source.fetch(&self.region).or_else(|error| valid.ok_or(error))?
             }
         };
-        let due = lease.ends.checked_sub(RENEW_BEFORE).unwrap_or(now).max(now + RENEW_PAUSE);
+        let due = lease.ends.checked_sub(RENEW_BEFORE).unwrap_or(now).max(now + RENEW_INTERVAL_MIN);
         Ok(held.insert((lease, due)).0.keys.clone())
     }
 

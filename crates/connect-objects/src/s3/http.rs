@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use connect_api::{Error, Properties, Result};
+use http_client::http::{HeaderMap, Request};
+use http_client::{Client, Options};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use ureq::Agent;
-use ureq::http::{HeaderMap, Request};
 use url::Url;
 
 const ANSWER_BYTES_MAX: u64 = 32 << 20;
@@ -87,20 +87,14 @@ impl Answer {
 }
 
 #[derive(Clone)]
-pub struct Http(Agent);
+pub struct Http(Client);
 
 impl Http {
     /// `ssl` has the `ssl.*` settings, if any address may be `https`.
     pub fn new(ssl: Option<&Properties>) -> Result<Http> {
         let loaded = ssl.map(tls::ClientTls::load).transpose().map_err(Error::config)?;
         loaded.iter().flat_map(|tls| &tls.warnings).for_each(|warning| tracing::warn!("{warning}"));
-        let config = Agent::config_builder()
-            .timeout_connect(Some(Duration::from_secs(10)))
-            .max_redirects(0)
-            .http_status_as_error(false)
-            .proxy(None)
-            .user_agent("barnabas");
-        Ok(Http(sasl::http_agent(config.build(), loaded.map(|tls| tls.config))))
+        Ok(Http(Client::new(Options { tls: loaded.map(|tls| tls.config), ..Options::default() })))
     }
 
     pub fn send(
@@ -113,21 +107,10 @@ impl Http {
     ) -> Result<Answer> {
         let request = Request::builder().method(method).uri(url.as_str());
         let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, value));
-        let answer = match method {
-            "PUT" | "POST" => self.run(request.body(body), time),
-            _ => self.run(request.body(()), time),
-        };
-        answer.map_err(|error| explain(&url.origin().ascii_serialization(), error))
-    }
-
-    fn run(
-        &self,
-        request: Result<Request<impl ureq::AsSendBody>, ureq::http::Error>,
-        time: Duration,
-    ) -> Result<Answer, ureq::Error> {
-        let request = self.0.configure_request(request?).timeout_global(Some(time)).build();
-        let (head, body) = self.0.run(request)?.into_parts();
-        let body = body.into_with_config().limit(ANSWER_BYTES_MAX).read_to_vec()?;
+        let body = matches!(method, "PUT" | "POST").then_some(body);
+        let failed = |error| explain(&url.origin().ascii_serialization(), error);
+        let (head, body) = self.0.send(request, body, time).map_err(failed)?.into_parts();
+        let body = body.read(ANSWER_BYTES_MAX).map_err(failed)?;
         Ok(Answer {
             status: head.status.as_u16(),
             headers: head.headers,
@@ -136,19 +119,17 @@ impl Http {
     }
 }
 
-fn explain(origin: &str, error: ureq::Error) -> Error {
+fn explain(origin: &str, error: http_client::Error) -> Error {
     match error {
-        ureq::Error::Http(_) | ureq::Error::BadUri(_) => {
+        http_client::Error::InvalidRequest(_) | http_client::Error::InvalidUrl(_) => {
             Error::failed(format_args!("A setting has a character that a request to {origin} cannot have."))
         }
-        ureq::Error::Timeout(_) => Error::retriable(format_args!("{origin} has not answered in time.")),
-        ureq::Error::Io(error) => match error.get_ref().and_then(|inner| inner.downcast_ref()) {
-            Some(failure) => Error::failed(format_args!(
-                "The TLS handshake with {origin} fails (s3.ssl.*): {}",
-                tls::explain(failure)
-            )),
-            None => Error::retriable(format_args!("{origin} cannot be reached: {error}")),
-        },
+        http_client::Error::Timeout { .. } => {
+            Error::retriable(format_args!("{origin} has not answered in time."))
+        }
+        http_client::Error::Tls(reason) => {
+            Error::failed(format_args!("The TLS handshake with {origin} fails (s3.ssl.*): {reason}"))
+        }
         other => Error::retriable(format_args!("{origin} cannot be reached: {other}")),
     }
 }

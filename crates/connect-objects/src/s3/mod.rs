@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use connect_api::{Error, Result};
 use rusty_s3::Method;
 
-pub use client::Retries;
+pub use client::retries;
 pub use credentials::Source;
 pub use settings::{Encryption, Settings, Tagging};
 pub use sts::Role;

@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use connect_api::{Config, Error, Result};
+use http_client::Retries;
 use rusty_s3::{Bucket, UrlStyle};
 use url::{Host, Url};
 
 use super::client::{Client, md5};
 use super::credentials::Login;
 use super::http::{Headers, Http, form, parse_url};
-use super::{Retries, S3, Source};
+use super::{S3, Source};
 use crate::store::Finished;
 
 /// The texts are (key, value), so that an error can name the key.
@@ -176,7 +177,7 @@ mod tests {
                 acl: "",
                 tagging: None,
                 part_bytes: 0,
-                retries: Retries { count: 0, first_pause: Duration::ZERO, pause_max: Duration::ZERO },
+                retries: Retries::new(0, Duration::ZERO, Duration::ZERO),
             };
             assert_eq!(settings.bucket().unwrap().object_url("a+b").as_str(), expected);
         }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use connect_api::{Config, ConfigError, Result, SourcePartition};
-use ureq::http::Method;
+use http_client::http::Method;
 
 use super::ENTITIES;
 use crate::confluent;

@@ -1,4 +1,4 @@
-//! Asks for the entities in turn, each when its pause has passed.
+//! Asks for the entities in turn, each when its interval or backoff has passed.
 
 use std::time::Duration;
 
@@ -109,9 +109,9 @@ impl Polled {
             Err(error) if error.is_retriable() => (error, None),
             Err(error) => return Err(error),
         };
-        let pause = self.entity.retry.after_failure(asked);
+        let backoff = self.entity.retry.after_failure(asked);
         self.due = Instant::now()
-            + pause.ok_or_else(|| Error::failed(format_args!("max.retries is used up. {error}")))?;
+            + backoff.ok_or_else(|| Error::failed(format_args!("max.retries is used up. {error}")))?;
         Err(error)
     }
 }

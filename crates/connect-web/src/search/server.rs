@@ -5,9 +5,9 @@ use std::io::Write;
 use connect_api::{Bytes, Config, ConfigError, Error, Properties, Result};
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use http_client::Proxy;
+use http_client::http::Method;
 use serde_json::{Value as Json, json};
-use ureq::Proxy;
-use ureq::http::Method;
 use url::Url;
 
 use super::settings::{Naming, Settings, Stream};

@@ -28,7 +28,7 @@ pub struct Writer {
     /// The indices that exist, and whether their mappings are checked.
     prepared: BTreeSet<(String, bool)>,
     /// The `Retry-After` of the last answer.
-    asked_pause: Option<Duration>,
+    retry_after: Option<Duration>,
     replays: Replays,
     conflicts: Gauge,
 }
@@ -37,8 +37,8 @@ impl Writer {
     pub fn new(config: &Config, context: SinkContext, settings: Settings, server: Server) -> Writer {
         let conflicts = context.metrics.gauge("search_version_conflicts", &[]);
         let delivery = Delivery::new(config, context, Retry::new(config, Backoff::Doubling));
-        let (prepared, asked_pause, replays) = Default::default();
-        Writer { settings, server, delivery, prepared, asked_pause, replays, conflicts }
+        let (prepared, retry_after, replays) = Default::default();
+        Writer { settings, server, delivery, prepared, retry_after, replays, conflicts }
     }
 
     pub async fn put(&mut self, records: &[SinkRecord]) -> Result<()> {
@@ -46,7 +46,7 @@ impl Writer {
         self.replays.note_records(records, Instant::now());
         match outcome {
             Err(error) if error.is_retriable() => {
-                let again = self.delivery.again(&error, self.asked_pause.take());
+                let again = self.delivery.again(&error, self.retry_after.take());
                 Err(again.unwrap_or_else(|| Error::failed(format_args!("max.retries is used up. {error}"))))
             }
             outcome => {
@@ -117,7 +117,7 @@ impl Writer {
             }
             let lines: Vec<&[u8]> = part.iter().map(|action| &action.lines[..]).collect();
             let response = self.server.bulk(lines.concat()).await?;
-            self.asked_pause = response.retry_after;
+            self.retry_after = response.retry_after;
             let is_refused =
                 response.status == 413 || (response.status == 400 && blames_an_action(&response.body));
             let error = || self.server.error("write the documents", &response);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use connect_api::{Config, ConfigDef, ConfigError, Key};
-use ureq::http::Method;
+use http_client::http::Method;
 
 use super::plan::{ANSWER_BYTES_MAX, Format, Frame, Plan, converter, decimal_format, untrimmed};
 use crate::confluent::IDLE_TIME;
@@ -19,7 +19,7 @@ use crate::transport::{
 
 const URL: &str = "http.url";
 const TOKEN_URL: &str = "oauth2.access.token.url";
-const LAST_PAUSE: &str = "kafka.retry.backoff.ms";
+const LAST_BACKOFF: &str = "kafka.retry.backoff.ms";
 
 pub fn config_def() -> ConfigDef {
     let request = vec![
@@ -38,7 +38,7 @@ pub fn config_def() -> ConfigDef {
         text_or("batch.suffix", "\\n", "The text after the last record."),
         number("max.retries", 1, 0, "How often a request is repeated."),
         number("retry.backoff.ms", 3000, 0, "The pause. A longer `Retry-After` wins, up to an hour."),
-        Key::long(LAST_PAUSE)
+        Key::long(LAST_BACKOFF)
             .optional()
             .between(0, 86_400_000)
             .doc("If a server is down, the task waits this long instead of failing."),
@@ -110,7 +110,7 @@ pub fn read(config: &Config) -> Result<Plan, ConfigError> {
         on_error: Behavior::Fail,
         retry: Retry::new(config, Backoff::Constant),
         retried_statuses: Statuses::parse("400-")?,
-        pause_after_retries: config.optional_integer(LAST_PAUSE).map(|_| millis(config, LAST_PAUSE)),
+        backoff_after_retries: config.optional_integer(LAST_BACKOFF).map(|_| millis(config, LAST_BACKOFF)),
     })
 }
 

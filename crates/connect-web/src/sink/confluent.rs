@@ -1,7 +1,7 @@
 //! The keys of Confluent's HTTP sink.
 
 use connect_api::{Config, ConfigDef, ConfigError, Key, Regex};
-use ureq::http::Method;
+use http_client::http::Method;
 
 use super::plan::{ANSWER_BYTES_MAX, Format, Frame, Plan, converter, decimal_format, untrimmed};
 use super::reporter;
@@ -90,7 +90,7 @@ pub fn read(config: &Config) -> Result<Plan, ConfigError> {
         on_error: Behavior::of(&word(config, "behavior.on.error")),
         retry,
         retried_statuses,
-        pause_after_retries: None,
+        backoff_after_retries: None,
     })
 }
 

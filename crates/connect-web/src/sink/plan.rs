@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use connect_api::{Bytes, Config, ConfigError, Error, Key, Properties, Record, Regex, Result, Value};
 use connect_converters::JsonConverter;
-use ureq::http::Method;
+use http_client::http::Method;
 use url::Url;
 
 use crate::delivery::Behavior;
@@ -49,7 +49,7 @@ pub struct Plan {
     pub retry: Retry,
     pub retried_statuses: Statuses,
     /// With it the task never gives up on a server that is down. It waits this long and begins its retries again.
-    pub pause_after_retries: Option<Duration>,
+    pub backoff_after_retries: Option<Duration>,
 }
 
 /// Records that follow each other share a request if their heads are equal.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use connect_api::{Bytes, Config, Error, Result, SinkContext, SinkRecord, TopicPartition};
-use ureq::http::Method;
+use http_client::http::Method;
 
 use super::plan::{Head, Plan};
 use super::reporter::Reporter;
@@ -76,9 +76,9 @@ impl Sender {
             }
             let piece = self.plan.piece(&record.record);
             let fits = |batch: &Batch| {
-                let has_room =
+                let has_capacity =
                     batch.records.len() < self.plan.batch_size && batch.head.method != Method::DELETE;
-                has_room && piece.as_ref().is_ok_and(|(head, _)| *head == batch.head)
+                has_capacity && piece.as_ref().is_ok_and(|(head, _)| *head == batch.head)
             };
             if let Some(batch) = open.take_if(|batch| !fits(batch)) {
                 self.send(batch).await?;
@@ -138,11 +138,11 @@ impl Sender {
         if !blames_server || self.plan.on_error != Behavior::Fail {
             return self.give_up(&batch.records, &error, response.as_ref()).await;
         }
-        let Some(pause) = self.plan.pause_after_retries else {
+        let Some(backoff) = self.plan.backoff_after_retries else {
             self.report(&batch.records, Some(&error), response.as_ref()).await?;
             return Err(Error::failed(format_args!("Could not send records. {error}")));
         };
-        self.delivery.context.retry_after(pause);
+        self.delivery.context.retry_after(backoff);
         Err(Error::retriable(error))
     }
 

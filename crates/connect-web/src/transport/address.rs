@@ -1,8 +1,8 @@
 //! URLs and lists of headers as users write them. Either may hold a secret, so no error quotes them.
 
 use connect_api::ConfigError;
+use http_client::http::{HeaderName, HeaderValue};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use ureq::http::{HeaderName, HeaderValue};
 use url::Url;
 
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');

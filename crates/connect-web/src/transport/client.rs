@@ -1,14 +1,13 @@
-//! One request with limits of time and size. `ureq` blocks, so it runs on another thread and a task can always stop.
+//! One request with limits of time and size. The HTTP client blocks, so it runs on another thread and a task can always stop.
 //!
 //! A redirect is followed only within the same scheme, host and port, so no login reaches another server.
 
-use std::io::Read;
 use std::sync::Arc;
 use std::time::Duration;
 
 use connect_api::{Bytes, ConfigError, Error, Properties, Result};
-use ureq::http::Method;
-use ureq::{Agent, Proxy, ProxyProtocol};
+use http_client::Proxy;
+use http_client::http::Method;
 use url::{Position, Url};
 
 use super::{Login, retry_after, shown};
@@ -78,21 +77,10 @@ pub fn proxy(
     if host.is_empty() {
         return Ok(None);
     }
-    let (protocol, host) = match host.strip_prefix("https://") {
-        Some(host) => (ProxyProtocol::Https, host),
-        None => (ProxyProtocol::Http, host.trim_start_matches("http://")),
-    };
-    let invalid =
-        || ConfigError::about(key, format!("{key} must be a host name, and needs a port from 1 to 65535."));
-    let port = u16::try_from(port)
-        .ok()
-        .filter(|port| *port > 0 && !host.contains(['/', '@']))
-        .ok_or_else(invalid)?;
-    let mut proxy = Proxy::builder(protocol).host(host).port(port);
-    if !user.is_empty() {
-        proxy = proxy.username(user).password(password);
-    }
-    proxy.build().map(Some).map_err(|_| invalid())
+    let proxy = u16::try_from(port).ok().and_then(|port| Proxy::new(host, port, user, password));
+    proxy.map(Some).ok_or_else(|| {
+        ConfigError::about(key, format!("{key} must be a host name, and needs a port from 1 to 65535."))
+    })
 }
 
 #[derive(Clone)]
@@ -107,19 +95,15 @@ impl Client {
             loaded.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
             trust = Some(loaded.config);
         }
-        let config = Agent::config_builder()
-            .timeout_connect(Some(options.connect_time))
-            .timeout_per_read(Some(options.read_time))
-            .timeout_global(Some(options.request_time))
-            .max_idle_age(options.idle_time)
-            .max_redirects(0)
-            .http_status_as_error(false)
-            .proxy(options.proxy)
-            .user_agent("barnabas");
-        let wire = Wire {
-            agent: sasl::http_agent(config.build(), trust),
-            answer_bytes_max: options.answer_bytes_max,
-        };
+        let client = http_client::Client::new(http_client::Options {
+            tls: trust,
+            proxy: options.proxy,
+            connect_timeout: options.connect_time,
+            read_timeout: Some(options.read_time),
+            idle_timeout: Some(options.idle_time),
+            ..Default::default()
+        });
+        let wire = Wire { client, timeout: options.request_time, answer_bytes_max: options.answer_bytes_max };
         Ok(Client(Arc::new((wire, options.login))))
     }
 
@@ -140,7 +124,8 @@ impl Client {
 
 /// Sends requests as they are, and blocks.
 pub(super) struct Wire {
-    agent: Agent,
+    client: http_client::Client,
+    timeout: Duration,
     answer_bytes_max: u64,
 }
 
@@ -163,39 +148,32 @@ impl Wire {
     pub(super) fn exchange(&self, request: &Request) -> Result<Response> {
         let url = &request.url;
         let uri = format!("{}://{}", url.scheme(), &url[Position::BeforeHost..Position::AfterQuery]);
-        let mut head = ureq::http::Request::builder().method(request.method.clone()).uri(uri);
+        let mut head = http_client::http::Request::builder().method(request.method.clone()).uri(uri);
         for (name, value) in &request.headers {
             head = head.header(name, value);
         }
-        let sent = match &request.body {
-            Some(body) => head.body(&body[..]).map(|request| self.agent.run(request)),
-            None => head.body(()).map(|request| self.agent.run(request)),
-        };
-        let sent =
-            sent.map_err(|error| Error::data(format_args!("The request is not valid HTTP: {error}")))?;
-        let (head, answer) = sent.map_err(|error| explain(url, error))?.into_parts();
-        let mut body = Vec::new();
-        let read = answer.into_reader().take(self.answer_bytes_max + 1).read_to_end(&mut body);
-        let size = read.map_err(|error| explain(url, error.into()))?;
+        let sent = self.client.send(head, request.body.as_deref(), self.timeout);
+        let (head, body) = sent.map_err(|error| explain(url, error))?.into_parts();
+        let body = body.read_prefix(self.answer_bytes_max + 1).map_err(|error| explain(url, error))?;
         let header = |name| head.headers.get(name).and_then(|value| value.to_str().ok());
         Ok(Response {
             status: head.status.as_u16(),
             retry_after: header("retry-after").and_then(|text| retry_after(text, jiff::Timestamp::now())),
             location: header("location").map(str::to_owned),
-            is_cut: size as u64 > self.answer_bytes_max,
+            is_cut: body.len() as u64 > self.answer_bytes_max,
             body,
         })
     }
 }
 
-fn explain(url: &Url, error: ureq::Error) -> Error {
+fn explain(url: &Url, error: http_client::Error) -> Error {
     let reason = match error {
-        ureq::Error::Timeout(_) => "has not answered in time".to_owned(),
-        ureq::Error::BadUri(_) => "cannot be asked for this URL".to_owned(),
-        ureq::Error::Io(error) => match error.get_ref().and_then(|inner| inner.downcast_ref()) {
-            Some(failure) => format!("fails the TLS handshake: {}", tls::explain(failure)),
-            None => format!("cannot be reached: {error}"),
-        },
+        http_client::Error::InvalidRequest(error) => {
+            return Error::data(format_args!("The request is not valid HTTP: {error}"));
+        }
+        http_client::Error::Timeout { .. } => "has not answered in time".to_owned(),
+        http_client::Error::InvalidUrl(_) => "cannot be asked for this URL".to_owned(),
+        http_client::Error::Tls(reason) => format!("fails the TLS handshake: {reason}"),
         other => format!("cannot be reached: {other}"),
     };
     Error::retriable(format_args!("{} {reason}", shown(url)))

@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use connect_api::{ConfigError, Error, Result};
+use http_client::http::{HeaderValue, Method};
 use percent_encoding::percent_decode_str;
 use serde_json::Value as Json;
-use ureq::http::{HeaderValue, Method};
 use url::Url;
 
 use super::client::Wire;

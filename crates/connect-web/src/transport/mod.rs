@@ -1,4 +1,4 @@
-//! The HTTP client of all connectors: addresses, logins, requests and retries.
+//! What all connectors of this crate add to the HTTP client: addresses, logins, requests and retries.
 
 mod address;
 mod client;

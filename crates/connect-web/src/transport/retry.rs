@@ -1,58 +1,51 @@
-//! Which answers are tried again, how often, and after what pause.
+//! Which answers are tried again, how often, and after what backoff.
 
-use std::hash::{BuildHasher, RandomState};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use connect_api::{Config, ConfigError};
+use http_client::Retries;
 use jiff::Timestamp;
 use jiff::fmt::rfc2822::DateTimeParser;
 
 use crate::keys::{count, millis};
 
-const GROWN_PAUSE_MAX: Duration = Duration::from_secs(60);
+const BACKOFF_MAX: Duration = Duration::from_secs(60);
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(3600);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Backoff {
     Constant,
-    /// Each pause is between half of its limit and the limit, and the limit doubles.
+    /// Each backoff is between half of its limit and the limit, and the limit doubles.
     Doubling,
 }
 
 /// Counts the failures in a row.
 #[derive(Clone)]
-pub struct Retry {
-    retries_max: usize,
-    first_pause: Duration,
-    backoff: Backoff,
-    failures: usize,
-}
+pub struct Retry(Retries);
 
 impl Retry {
     /// From `max.retries` and `retry.backoff.ms`.
     pub fn new(config: &Config, backoff: Backoff) -> Retry {
-        let (retries_max, first_pause) = (count(config, "max.retries"), millis(config, "retry.backoff.ms"));
-        Retry { retries_max, first_pause, backoff, failures: 0 }
+        let retries_max = count(config, "max.retries") as u64;
+        let initial = millis(config, "retry.backoff.ms");
+        Retry(match backoff {
+            Backoff::Constant => Retries::new(retries_max, initial, initial),
+            Backoff::Doubling => Retries::new(retries_max, initial, BACKOFF_MAX.max(initial)).with_jitter(),
+        })
     }
 
     pub fn reset(&mut self) {
-        self.failures = 0;
+        self.0.reset();
     }
 
-    /// The pause before the next try. `None` if the retries are used up; the count then begins again.
+    /// The backoff before the next try. `None` if the retries are used up; the count then begins again.
     pub fn after_failure(&mut self, asked: Option<Duration>) -> Option<Duration> {
-        if self.failures >= self.retries_max {
+        let Some(backoff) = self.0.next_backoff() else {
             self.reset();
             return None;
-        }
-        let mut pause = self.first_pause;
-        if self.backoff == Backoff::Doubling {
-            let limit = pause.saturating_mul(1 << self.failures.min(20)).min(GROWN_PAUSE_MAX.max(pause));
-            pause = limit / 1000 * (500 + (RandomState::new().hash_one(0) % 501) as u32);
-        }
-        self.failures += 1;
-        Some(pause.max(asked.unwrap_or_default()))
+        };
+        Some(backoff.max(asked.unwrap_or_default()))
     }
 }
 

@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use client::Properties;
 use connect::{Connect, Mode, Options, Plan};
+use http_client::http::{HeaderMap, Request};
 use serde_json::Value;
-use ureq::http::{HeaderMap, Request};
 
 const DISTRIBUTED: &str = "group.id=connect-cluster
 config.storage.topic=connect-configs
@@ -109,15 +109,11 @@ impl Worker {
         for (name, value) in words[2..].iter().map(|header| header.split_once(':').unwrap()) {
             request = request.header(name, value.replace('~', " "));
         }
-        let config = ureq::Agent::config_builder().http_status_as_error(false).proxy(None);
-        let trust = (!self.tls.is_empty()).then(|| tls::ClientTls::load(&self.tls).unwrap().config);
-        let agent = sasl::http_agent(config.timeout_global(Some(Duration::from_secs(120))).build(), trust);
-        let response = match body {
-            "" => agent.run(request.body(()).unwrap()),
-            body => agent.run(request.body(body.as_bytes()).unwrap()),
-        };
-        let (head, mut body) = response.unwrap().into_parts();
-        let text = body.read_to_string().unwrap();
+        let tls = (!self.tls.is_empty()).then(|| tls::ClientTls::load(&self.tls).unwrap().config);
+        let client = http_client::Client::new(http_client::Options { tls, ..Default::default() });
+        let body = (!body.is_empty()).then_some(body.as_bytes());
+        let (head, body) = client.send(request, body, Duration::from_secs(120)).unwrap().into_parts();
+        let text = String::from_utf8(body.read(10 << 20).unwrap()).unwrap();
         let json = serde_json::from_str(&text).unwrap_or_default();
         Answer { status: head.status.as_u16(), headers: head.headers, text, json }
     }

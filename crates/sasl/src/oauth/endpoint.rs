@@ -2,12 +2,12 @@
 
 use std::time::{Duration, Instant};
 
+use http_client::http::{Request, Uri, request};
+use http_client::{Client, Error as Failure, Retries};
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
-use ureq::http::{Response, Uri};
-use ureq::{Agent, Body};
 
-use super::https;
+use super::trust::trust;
 use crate::error::printable;
 use crate::jaas::{Options, check_allowed};
 use crate::properties::{DOCUMENT_BYTES_MAX, get, number};
@@ -26,13 +26,14 @@ pub(super) struct Endpoint {
     uri: Uri,
     /// The URL without user, password and query.
     shown: String,
-    agent: Agent,
-    first_pause: Duration,
+    client: Client,
+    timeout: Duration,
+    retries: Retries,
     retry_time: Duration,
 }
 
 impl Endpoint {
-    /// Reads the URL in the setting `key`. `retry` names the settings of the first pause and of the time for all retries.
+    /// Reads the URL in the setting `key`. `retry` names the settings of the initial backoff and of the time for all retries.
     pub fn locate(
         key: &'static str,
         retry: [&str; 2],
@@ -56,26 +57,27 @@ impl Endpoint {
             number(properties, key, default, least..=i64::MAX)
                 .map(|ms| Duration::from_millis(ms.min(DAY_MS) as u64))
         };
-        let connect = time("sasl.login.connect.timeout.ms", 10_000, 1)?;
-        let config = Agent::config_builder()
-            .timeout_connect(Some(connect))
-            .timeout_global(Some(connect + time("sasl.login.read.timeout.ms", 10_000, 1)?))
-            .https_only(scheme == "https")
-            .max_redirects(REDIRECTS_MAX)
-            .http_status_as_error(false)
-            .max_idle_connections(0)
-            .proxy(None)
-            .user_agent("barnabas")
-            .accept("application/json")
-            .build();
-        let trust = (scheme == "https").then(|| https::trust(key, properties, options)).transpose()?;
+        let connect_timeout = time("sasl.login.connect.timeout.ms", 10_000, 1)?;
+        let timeout = connect_timeout + time("sasl.login.read.timeout.ms", 10_000, 1)?;
+        let client = Client::new(http_client::Options {
+            tls: (scheme == "https").then(|| trust(key, properties, options)).transpose()?,
+            connect_timeout,
+            idle_timeout: None,
+            redirects_max: REDIRECTS_MAX,
+            is_https_only: scheme == "https",
+            accept: Some("application/json".to_owned()),
+            ..Default::default()
+        });
+        let initial_backoff = time(retry[0], 100, 0)?.max(Duration::from_millis(1));
         let authority = uri.authority().and_then(|it| it.as_str().rsplit('@').next()).unwrap_or_default();
         Ok(Location::Http(Box::new(Endpoint {
             key,
             shown: format!("{scheme}://{authority}{}", uri.path()),
             uri,
-            agent: https::agent(config, trust),
-            first_pause: time(retry[0], 100, 0)?.max(Duration::from_millis(1)),
+            client,
+            timeout,
+            // Only `retry_time` ends the retries.
+            retries: Retries::new(u64::MAX, initial_backoff, Duration::MAX),
             retry_time: time(retry[1], 10_000, 0)?,
         })))
     }
@@ -84,38 +86,41 @@ impl Endpoint {
         &self.shown
     }
 
-    /// Repeats `attempt` while its error is retriable, with pauses that double.
+    /// Repeats `attempt` while its error is retriable, with exponential backoff.
     pub fn with_retries<T>(&self, attempt: impl Fn() -> Result<T, Error>) -> Result<T, Error> {
-        let (start, mut pause) = (Instant::now(), self.first_pause);
+        let start = Instant::now();
+        let mut retries = self.retries;
         loop {
             let outcome = attempt();
             let left = self.retry_time.saturating_sub(start.elapsed());
-            if left.is_zero() || !outcome.as_ref().is_err_and(Error::is_retriable) {
-                return outcome;
+            let may_retry = !left.is_zero() && outcome.as_ref().is_err_and(Error::is_retriable);
+            match retries.next_backoff() {
+                Some(backoff) if may_retry => std::thread::sleep(backoff.min(left)),
+                _ => return outcome,
             }
-            std::thread::sleep(pause.min(left));
-            pause = pause.saturating_mul(2);
         }
     }
 
     pub fn get(&self) -> Result<Vec<u8>, Error> {
-        self.body(self.agent.get(&self.uri).call())
+        self.send(Request::get(&self.uri), None)
     }
 
     /// Sends a form. It holds secrets, so it does not follow a redirect.
     pub fn post(&self, form: &str, authorization: Option<&str>) -> Result<Vec<u8>, Error> {
-        let mut request = self.agent.post(&self.uri).config().max_redirects(0).build();
+        let mut head = Request::post(&self.uri);
         if let Some(value) = authorization {
-            request = request.header("Authorization", value);
+            head = head.header("Authorization", value);
         }
-        let request = request.header("Cache-Control", "no-cache");
-        self.body(request.content_type("application/x-www-form-urlencoded").send(form))
+        let head = head
+            .header("Cache-Control", "no-cache")
+            .header("Content-Type", "application/x-www-form-urlencoded");
+        self.send(head, Some(form.as_bytes()))
     }
 
-    fn body(&self, outcome: Result<Response<Body>, ureq::Error>) -> Result<Vec<u8>, Error> {
-        let mut response = outcome.map_err(|error| self.explain(error))?;
+    fn send(&self, head: request::Builder, body: Option<&[u8]>) -> Result<Vec<u8>, Error> {
+        let response = self.client.send(head, body, self.timeout).map_err(|error| self.explain(error))?;
         let status = response.status();
-        let body = response.body_mut().with_config().limit(DOCUMENT_BYTES_MAX).read_to_vec();
+        let body = response.into_body().read(DOCUMENT_BYTES_MAX);
         if !status.is_success() {
             let text = self.says(&format!("answers {status}{}", oauth_error(&body.unwrap_or_default())));
             return Err(match status.as_u16() {
@@ -131,23 +136,20 @@ impl Endpoint {
         Ok(body)
     }
 
-    fn explain(&self, error: ureq::Error) -> Error {
+    fn explain(&self, error: Failure) -> Error {
         let wrong = |what: &str| Error::Config(self.says(what));
         match error {
-            ureq::Error::BodyExceedsLimit(_) => wrong("has sent more than 1 MiB"),
-            ureq::Error::RequireHttpsOnly(_) => wrong("redirects from https to http, which is not safe"),
-            ureq::Error::TlsRequired => wrong("redirects to https: use that URL"),
-            ureq::Error::TooManyRedirects => wrong(&format!("redirects more than {REDIRECTS_MAX} times")),
-            ureq::Error::Timeout(_) => Error::Unavailable(self.says(
+            Failure::BodyTooLarge(_) => wrong("has sent more than 1 MiB"),
+            Failure::HttpsOnly => wrong("redirects from https to http, which is not safe"),
+            Failure::TlsRequired => wrong("redirects to https: use that URL"),
+            Failure::TooManyRedirects => wrong(&format!("redirects more than {REDIRECTS_MAX} times")),
+            Failure::Timeout { .. } => Error::Unavailable(self.says(
                 "has not answered in time (sasl.login.connect.timeout.ms, sasl.login.read.timeout.ms)",
             )),
-            ureq::Error::Io(error) => match error.get_ref().and_then(|inner| inner.downcast_ref()) {
-                Some(failure) => wrong(&format!(
-                    "fails the TLS handshake (its ssl.* settings are options in sasl.jaas.config): {}",
-                    tls::explain(failure)
-                )),
-                None => Error::Unavailable(self.says(&format!("cannot be reached: {error}"))),
-            },
+            Failure::Tls(reason) => wrong(&format!(
+                "fails the TLS handshake (its ssl.* settings are options in sasl.jaas.config): {reason}"
+            )),
+            Failure::Io(error) => Error::Unavailable(self.says(&format!("cannot be reached: {error}"))),
             other => {
                 Error::Unavailable(self.says(&format!("cannot be read: {}", printable(&other.to_string()))))
             }

@@ -5,17 +5,16 @@ mod assertion;
 mod client;
 mod endpoint;
 mod grant;
-mod https;
 mod jwt;
 mod key_set;
 mod key_source;
 mod message;
 mod refresh;
 mod server;
+mod trust;
 mod unsecured;
 
 pub(crate) use client::{OAuthExchange, OAuthLogin};
-pub use https::agent as http_agent;
 pub use key_set::KeySet;
 pub use key_source::KeySource;
 pub(crate) use server::{Validator, Verdict};

@@ -12,8 +12,8 @@ use crate::{Error, Properties};
 
 /// The life of a token that tells nothing about it.
 const UNKNOWN_LIFE_MS: i64 = 60_000;
-/// The pause after a failed refresh, while the old token is valid.
-const REFRESH_PAUSE_MS: i64 = 10_000;
+/// The backoff after a failed refresh, while the old token is valid.
+const REFRESH_BACKOFF_MS: i64 = 10_000;
 /// For this time, logins without a token share the error of the last request.
 const ERROR_LIFE_MS: i64 = 1000;
 
@@ -94,7 +94,7 @@ impl TokenCache {
         if now_ms < token.refresh_ms.min(token.expires_ms) {
             return Some(token.text.clone());
         }
-        token.refresh_ms = now_ms + REFRESH_PAUSE_MS;
+        token.refresh_ms = now_ms + REFRESH_BACKOFF_MS;
         None
     }
 

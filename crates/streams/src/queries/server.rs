@@ -10,9 +10,9 @@ use barnabas_http::{Accounts, Attempt, Certificates, Limits, Mechanisms, Securit
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use client::Properties;
-use tokio_rustls::TlsConnector;
+use http_client::streaming::Pool;
 
-use super::peers::Peers;
+use super::peers::{ANSWER_BYTES_MAX, Peers};
 use super::routing::Router;
 use super::served::Served;
 use super::{QueryOptions, RemoteQuery, routes};
@@ -39,10 +39,9 @@ impl QueryServer {
         let security = security(&options)?;
         let peers = Peers {
             background: shared.background.clone(),
-            tls: options.tls.as_ref().map(connector).transpose()?,
+            connections: Arc::new(connections(options.tls.as_ref())?),
             authorization: options.logins.first().map(authorization).transpose()?,
             timeout: options.timeout,
-            idle: Arc::default(),
         };
         let cannot_listen = |error| RunError::Lifecycle(format!("Cannot serve queries at {host}: {error}"));
         let listener =
@@ -125,10 +124,11 @@ fn authorization((user, password): &(String, String)) -> Result<HeaderValue, Run
     HeaderValue::try_from(format!("Basic {}", STANDARD.encode(format!("{user}:{password}")))).map_err(refusal)
 }
 
-fn connector(settings: &Properties) -> Result<TlsConnector, RunError> {
+fn connections(tls: Option<&Properties>) -> Result<Pool, RunError> {
+    let Some(settings) = tls else { return Ok(Pool::new(None, ANSWER_BYTES_MAX)) };
     let loaded = tls::ClientTls::load(settings).map_err(refusal)?;
     loaded.warnings.iter().for_each(|warning| warnings::warn(warning));
-    Ok(loaded.config.into())
+    Ok(Pool::new(Some(loaded.config), ANSWER_BYTES_MAX))
 }
 
 struct LoggedFailures;
