@@ -14,10 +14,10 @@ use tokio::time::{sleep, timeout};
 use crate::NewConnector;
 use crate::rest::{Api, Process};
 
-/// The pause before a worker inside a node starts again.
-const RESTART_PAUSE: Duration = Duration::from_secs(5);
-/// The pause between two attempts to reach a broker, and between two looks at MirrorMaker's leadership.
-const POLL_PAUSE: Duration = Duration::from_millis(500);
+/// The backoff before a worker inside a node starts again.
+const RESTART_BACKOFF: Duration = Duration::from_secs(5);
+/// The interval between two attempts to reach a broker, and between two looks at MirrorMaker's leadership.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// What a stop may take beside `task.shutdown.graceful.timeout.ms`.
 const STOP_TIME: Duration = Duration::from_secs(15);
 
@@ -82,7 +82,7 @@ impl Flow {
                 Purpose::Worker { .. } => return Err(failure),
                 Purpose::Mirror { name, .. } => return Err(format!("{name}: {failure}")),
             }
-            if timeout(RESTART_PAUSE, stop.wait_for(|stops| *stops)).await.is_ok() {
+            if timeout(RESTART_BACKOFF, stop.wait_for(|stops| *stops)).await.is_ok() {
                 return Ok(());
             }
             herder = self.start(&api)?;
@@ -113,7 +113,7 @@ impl Flow {
                 }
                 Err(_) => {}
             }
-            sleep(POLL_PAUSE).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 }
@@ -140,7 +140,7 @@ async fn keep_configured(herder: &Herder, connectors: &[(String, Properties)]) -
                 Err(error) => tracing::warn!("MirrorMaker stores its connectors again: {error}"),
             }
         }
-        sleep(POLL_PAUSE).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 

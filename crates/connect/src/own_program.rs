@@ -17,6 +17,13 @@ Arguments: WORKER.properties [CONNECTOR.properties or .json]...";
 /// As in a node's log, these log only if a directive names them. They can quote secrets.
 const SILENT_LIBRARIES: &str = "rustls=off,ureq=off,rumqttc=off,amqprs=off,tokio_postgres=off";
 
+/// The former and the current tracing targets of renamed crates. As in a node's log, a directive may name either.
+const RENAMED_TARGETS: [(&str, &str); 3] = [
+    ("connectors", "connect_local"),
+    ("connect_changes", "connect_cdc"),
+    ("connect_databases", "connect_db_connections"),
+];
+
 type Reload = Box<dyn Fn(&str) + Send + Sync>;
 
 /// Adds directives to the log's first ones. Unset if the program has started a log of its own.
@@ -53,11 +60,31 @@ fn run(plugins: Plugins, files: &[PathBuf]) -> Result<(), String> {
 fn start_logging() {
     let first = format!("{SILENT_LIBRARIES},{}", std::env::var("BARNABAS_LOG").as_deref().unwrap_or("warn"));
     let lines = tracing_subscriber::fmt().with_writer(std::io::stderr).with_target(false).with_ansi(false);
-    let lines =
-        lines.log_internal_errors(false).with_env_filter(EnvFilter::new(&first)).with_filter_reloading();
+    let lines = lines.log_internal_errors(false).with_env_filter(env_filter(&first)).with_filter_reloading();
     let handle = lines.reload_handle();
     if lines.try_init().is_ok() {
-        let _ =
-            RELOAD.set(Box::new(move |more| drop(handle.reload(EnvFilter::new(format!("{first},{more}"))))));
+        let _ = RELOAD.set(Box::new(move |more| drop(handle.reload(env_filter(&format!("{first},{more}"))))));
+    }
+}
+
+fn env_filter(directives: &str) -> EnvFilter {
+    let with_current_target = |directive: &str| {
+        let (name, rest) = directive.split_at(directive.find([':', '[', '=']).unwrap_or(directive.len()));
+        let renamed = RENAMED_TARGETS.iter().find(|(former, _)| *former == name.trim());
+        format!("{}{rest}", renamed.map_or(name, |(_, current)| current))
+    };
+    EnvFilter::new(directives.split(',').map(with_current_target).collect::<Vec<_>>().join(","))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_directive_may_use_the_former_name_of_a_crate() {
+        let filter = env_filter("warn,connectors::syslog=off,connect_changes=debug,connect::connectors=info");
+        let meant =
+            EnvFilter::new("warn,connect_local::syslog=off,connect_cdc=debug,connect::connectors=info");
+        assert_eq!(filter.to_string(), meant.to_string());
     }
 }

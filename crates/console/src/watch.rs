@@ -14,7 +14,7 @@ use crate::cluster::{Sample, sample};
 use crate::history::{History, Recorder};
 
 const MINUTE: Duration = Duration::from_secs(60);
-/// Each further step of this many partitions makes the pause between two samples a minute longer.
+/// Each further step of this many partitions makes the interval between two samples a minute longer.
 const PARTITIONS_A_MINUTE: usize = 5000;
 const SAMPLE_TIME_MAX: Duration = Duration::from_secs(45);
 

@@ -13,8 +13,8 @@ use tokio::task::JoinSet;
 
 use crate::{Security, connection};
 
-/// The pause after `accept` has failed, which it does while the process has no free file descriptor.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// The backoff after `accept` has failed, which it does while the process has no free file descriptor.
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
@@ -110,7 +110,7 @@ pub fn start_with_hosts(
         loop {
             if let Err(error) = listener.accept().and_then(|first| run(&serving, &listener, first)) {
                 tracing::debug!("http: {error}");
-                thread::sleep(ACCEPT_PAUSE);
+                thread::sleep(ACCEPT_BACKOFF);
             }
         }
     })?;
@@ -176,6 +176,6 @@ async fn accept(listener: &tokio::net::TcpListener) -> (tokio::net::TcpStream, S
             Ok(accepted) => return accepted,
             Err(error) => tracing::debug!("http: {error}"),
         }
-        tokio::time::sleep(ACCEPT_PAUSE).await;
+        tokio::time::sleep(ACCEPT_BACKOFF).await;
     }
 }

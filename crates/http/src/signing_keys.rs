@@ -7,7 +7,7 @@ use sasl::{KeySet, KeySource};
 use tokio::time::{Instant, timeout};
 
 /// The shortest time between two fetches. Any client can cause one, with a token that names an unknown key.
-const FETCH_PAUSE: Duration = Duration::from_secs(1);
+const FETCH_INTERVAL_MIN: Duration = Duration::from_secs(1);
 /// How long a request waits for a fetch.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 
@@ -57,7 +57,7 @@ impl SigningKeys {
     async fn fetch(self: Arc<Self>) {
         let _fetching = self.fetching.lock().await;
         let last = self.last();
-        if last.as_ref().is_some_and(|last| last.at.elapsed() < FETCH_PAUSE) {
+        if last.as_ref().is_some_and(|last| last.at.elapsed() < FETCH_INTERVAL_MIN) {
             return;
         }
         let source = self.source.clone();

@@ -144,7 +144,7 @@ pub async fn offsets(
     }
 }
 
-/// How often a request is repeated while a leader or a coordinator moves. The pauses add up to about five seconds.
+/// How often a request is repeated while a leader or a coordinator moves. The backoffs add up to about five seconds.
 pub const RETRIES: u32 = 10;
 
 /// The offset of one partition at `EARLIEST` or `LATEST`.

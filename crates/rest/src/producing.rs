@@ -18,7 +18,7 @@ use crate::lookup;
 const TOPIC_AGE_MAX: Duration = Duration::from_secs(1);
 /// How long a request waits for a topic that the cluster creates on first use.
 const CREATION_TIME_MAX: Duration = Duration::from_secs(5);
-const CREATION_PAUSE: Duration = Duration::from_millis(20);
+const CREATION_BACKOFF: Duration = Duration::from_millis(20);
 const CHECKED_TOPICS_MAX: usize = 10_000;
 /// Other requests get a turn after this many records.
 const RECORDS_PER_TURN: usize = 1024;
@@ -108,7 +108,7 @@ impl LoginProducer {
                 self.cluster.forget(topic);
                 return Err(lookup::topic_error(topic, code));
             }
-            sleep(CREATION_PAUSE).await;
+            sleep(CREATION_BACKOFF).await;
         }
     }
 

@@ -131,8 +131,8 @@ mod tests {
     fn a_level_applies_to_the_loggers_below_its_name() {
         let loggers = Loggers::new(None);
         assert_eq!(loggers.set("org.apache.kafka.connect.runtime", "DEBUG").unwrap().len(), 3);
-        assert_eq!(loggers.set("connect_local::syslog", "FATAL").unwrap(), ["connect_local::syslog"]);
-        let expected = "connect_local::syslog=off,connect_worker=debug,connect_cluster=debug,connect::=debug";
+        assert_eq!(loggers.set("connectors::syslog", "FATAL").unwrap(), ["connectors::syslog"]);
+        let expected = "connectors::syslog=off,connect_worker=debug,connect_cluster=debug,connect::=debug";
         assert_eq!(directives(&loggers.lock()), expected);
         assert!(loggers.set("a=trace,b", "INFO").is_err());
         assert_eq!(loggers.set("ROOT", "INFO").unwrap().len(), TARGETS.len() + 2);

@@ -38,7 +38,7 @@ impl Headers {
     pub fn read(properties: &Properties) -> Result<Headers, String> {
         let origin = |text: &str| {
             let pattern = if text == "*" { ".*" } else { text };
-            Regex::new(&format!("(?i)^(?:{pattern})$"))
+            Regex::new(&format!("(?i){}", text::pattern::anchored(pattern)))
                 .map_err(|_| format!("{ORIGINS} must have origins, regular expressions or *, not '{text}'"))
         };
         let method = |text: &str| {

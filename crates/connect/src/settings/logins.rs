@@ -14,7 +14,7 @@ const EXTENSIONS: &str = "rest.extension.classes";
 const BASIC_EXTENSION: &str =
     "org.apache.kafka.connect.rest.basic.auth.extension.BasicAuthSecurityRestExtension";
 const METHOD: &str = "authentication.method";
-/// The pause before the answer to a wrong password, as on a broker.
+/// The delay before the answer to a wrong password, as on a broker.
 const FAILURE_DELAY: Duration = Duration::from_millis(100);
 
 pub enum Logins {

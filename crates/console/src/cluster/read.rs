@@ -23,8 +23,8 @@ use tokio::time::{Instant, sleep, timeout};
 /// The most partitions in one request. A broker answers such a request in about a millisecond.
 pub const BATCH_PARTITIONS: usize = 2000;
 /// A broker that takes longer counts as unreachable.
-const PATIENCE: Duration = Duration::from_secs(10);
-const RETRY_PAUSE: Duration = Duration::from_millis(50);
+const TIMEOUT: Duration = Duration::from_secs(10);
+const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
 /// Asks one broker.
 pub async fn ask<R: ApiRequest>(cluster: &Cluster, broker: i32, request: &R) -> Result<R::Response, Error> {
@@ -38,20 +38,20 @@ pub async fn ask_at_most<R: ApiRequest>(
     request: &R,
     version: i16,
 ) -> Result<R::Response, Error> {
-    call(&cluster.node(NodeId(broker)).await?, request, version, PATIENCE).await
+    call(&cluster.node(NodeId(broker)).await?, request, version, TIMEOUT).await
 }
 
 /// Asks any broker, and another one if the first has just gone.
 pub async fn ask_any<R: ApiRequest>(cluster: &Cluster, request: &R) -> Result<R::Response, Error> {
-    match call(&cluster.any().await?, request, i16::MAX, PATIENCE).await {
-        Err(error) if error.is_retriable() => call(&cluster.any().await?, request, i16::MAX, PATIENCE).await,
+    match call(&cluster.any().await?, request, i16::MAX, TIMEOUT).await {
+        Err(error) if error.is_retriable() => call(&cluster.any().await?, request, i16::MAX, TIMEOUT).await,
         outcome => outcome,
     }
 }
 
 /// Tries again while a leader or a coordinator moves or loads. A broker that is down fails at once.
 pub async fn settled<T, F: Future<Output = Result<T, Error>>>(attempt: impl Fn() -> F) -> Result<T, Error> {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         match attempt().await {
             Err(Error::Broker(code, _))
@@ -60,7 +60,7 @@ pub async fn settled<T, F: Future<Output = Result<T, Error>>>(attempt: impl Fn()
                     && Instant::now() < deadline => {}
             outcome => return outcome,
         }
-        sleep(RETRY_PAUSE).await;
+        sleep(RETRY_BACKOFF).await;
     }
 }
 
@@ -69,11 +69,11 @@ async fn call<R: ApiRequest>(
     connection: &Connection,
     request: &R,
     version: i16,
-    patience: Duration,
+    request_timeout: Duration,
 ) -> Result<R::Response, Error> {
-    timeout(patience, connection.call_at_most(request, version)).await.unwrap_or_else(|_| {
+    timeout(request_timeout, connection.call_at_most(request, version)).await.unwrap_or_else(|_| {
         connection.retire();
-        let (address, seconds) = (connection.address(), patience.as_secs());
+        let (address, seconds) = (connection.address(), request_timeout.as_secs());
         Err(Error::TimedOut(format!("The broker at {address} did not answer within {seconds} s.")))
     })
 }

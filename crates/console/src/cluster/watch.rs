@@ -1,5 +1,5 @@
 //! Keeps the snapshot of one login. A request that finds the snapshot old starts a round, so nothing is read while nobody
-//! looks. A round publishes the layout first, and then each kind of figures as it arrives. The pause between rounds is ten
+//! looks. A round publishes the layout first, and then each kind of figures as it arrives. The interval between rounds is ten
 //! times the length of a round, which limits the load on a large cluster.
 
 use std::sync::{Arc, OnceLock};
@@ -14,8 +14,8 @@ use super::lags::Lags;
 use super::read::ages::Ages;
 use super::snapshot::{Control, Layout, Sizes, Snapshot, Traffic};
 
-const PAUSE_MIN: Duration = Duration::from_secs(2);
-const PAUSE_MAX: Duration = Duration::from_secs(30);
+const INTERVAL_MIN: Duration = Duration::from_secs(2);
+const INTERVAL_MAX: Duration = Duration::from_secs(30);
 /// A request waits this long for the figures of a round, unless rounds are known to take longer.
 const FIGURES_WAIT: Duration = Duration::from_millis(120);
 /// A request waits for a new layout instead of showing one that is older than this.
@@ -114,7 +114,7 @@ impl Watch {
             if fresh || (is_idle && (age > AGE_MAX || state.error.is_some())) {
                 state.wanted += 1;
                 state.needed = state.wanted;
-            } else if is_idle && age > (took * 10).clamp(PAUSE_MIN, PAUSE_MAX) {
+            } else if is_idle && age > (took * 10).clamp(INTERVAL_MIN, INTERVAL_MAX) {
                 state.wanted += 1;
             }
             if !std::mem::replace(&mut state.has_task, true) {

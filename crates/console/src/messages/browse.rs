@@ -113,7 +113,7 @@ impl Browse {
                 self.wanted -= 1;
                 sink.message(&line.bytes).await;
             } else {
-                self.make_room(&queue);
+                self.free_memory(&queue);
                 match direction {
                     Direction::Forwards => self.scan_forwards(index).await?,
                     Direction::Backwards => self.scan_backwards(index, sink).await?,
@@ -143,7 +143,7 @@ impl Browse {
     }
 
     /// The lanes whose turn is farthest forget their messages. They keep their rank.
-    fn make_room(&mut self, queue: &BTreeSet<(i64, usize)>) {
+    fn free_memory(&mut self, queue: &BTreeSet<(i64, usize)>) {
         for (_, index) in queue.iter().rev() {
             if self.held_bytes <= HELD_BYTES_MAX {
                 return;

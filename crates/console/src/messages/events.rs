@@ -15,7 +15,7 @@ use super::message::{Extent, Message};
 use super::source::Offsets;
 use crate::list::inert;
 
-const PROGRESS_PAUSE: Duration = Duration::from_millis(200);
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
 const PIECE_BYTES: usize = 64 << 10;
 
 /// One line of the response. The first is `start`, and the last is `end` or `error`.
@@ -152,7 +152,7 @@ impl Sink {
 
     /// Whether it is time to report progress.
     pub fn is_due(&self) -> bool {
-        self.reported.elapsed() >= PROGRESS_PAUSE
+        self.reported.elapsed() >= PROGRESS_INTERVAL
     }
 
     pub async fn progress(&mut self, progress: Progress) {

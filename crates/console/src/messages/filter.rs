@@ -108,7 +108,7 @@ fn pattern(name: &str, text: &str, matching: Matching) -> Result<Option<Regex>, 
     }
     let source = match matching {
         Matching::Contains => format!("(?i){}", regex::escape(text)),
-        Matching::Equals => format!("^{}$", regex::escape(text)),
+        Matching::Equals => text::pattern::anchored(&regex::escape(text)),
         Matching::Regex => text.to_owned(),
     };
     let mut builder = RegexBuilder::new(&source);

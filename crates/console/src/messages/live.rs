@@ -16,9 +16,9 @@ use super::events::{Cursor, Progress, Sink};
 use super::scan::{Keep, Scan, Selection};
 use super::source::{Offsets, Source};
 
-const PAUSE: Duration = Duration::from_millis(200);
-/// A wide topic gets a longer pause, because each round asks about all of its partitions.
-const PAUSE_FOR_EACH_PARTITION: Duration = Duration::from_micros(250);
+const INTERVAL: Duration = Duration::from_millis(200);
+/// A wide topic gets a longer interval, because each round asks about all of its partitions.
+const INTERVAL_FOR_EACH_PARTITION: Duration = Duration::from_micros(250);
 const FETCHES_IN_A_ROUND: usize = 12;
 const FETCH_BYTES_MAX: f64 = (1 << 20) as f64;
 /// How often the reader looks for partitions that were added, or have lost or found a leader.
@@ -94,7 +94,7 @@ impl Live {
                 sink.progress(self.progress()).await;
                 reported = Instant::now();
             }
-            sleep(PAUSE + PAUSE_FOR_EACH_PARTITION * partitions.len() as u32).await;
+            sleep(INTERVAL + INTERVAL_FOR_EACH_PARTITION * partitions.len() as u32).await;
         }
     }
 

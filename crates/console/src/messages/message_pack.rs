@@ -65,7 +65,7 @@ impl Writer<'_> {
         if is_container(self.rest) || self.rest.first() == Some(&0xc1) {
             return None;
         }
-        let room = self.text_max.saturating_sub(self.text.len());
+        let free_bytes = self.text_max.saturating_sub(self.text.len());
         Some(match rmpv::decode::read_value_ref(&mut self.rest).ok()? {
             ValueRef::Nil => "null".to_owned(),
             ValueRef::Boolean(value) => value.to_string(),
@@ -74,9 +74,9 @@ impl Writer<'_> {
             ValueRef::F64(value) if value.is_finite() => format!("{value:?}"),
             ValueRef::F32(value) => format!("\"{value}\""),
             ValueRef::F64(value) => format!("\"{value}\""),
-            ValueRef::String(value) => quoted(value.as_str()?, room)?,
-            ValueRef::Binary(bytes) => format!("\"{}\"", hex(bytes, room)),
-            ValueRef::Ext(kind, bytes) => format!(r#"{{"ext":{kind},"hex":"{}"}}"#, hex(bytes, room)),
+            ValueRef::String(value) => quoted(value.as_str()?, free_bytes)?,
+            ValueRef::Binary(bytes) => format!("\"{}\"", hex(bytes, free_bytes)),
+            ValueRef::Ext(kind, bytes) => format!(r#"{{"ext":{kind},"hex":"{}"}}"#, hex(bytes, free_bytes)),
             ValueRef::Array(_) | ValueRef::Map(_) => return None,
         })
     }
@@ -88,11 +88,11 @@ impl Writer<'_> {
     }
 }
 
-/// A JSON string of the first characters of `text`: all of them, or enough to fill `room` bytes.
-fn quoted(text: &str, room: usize) -> Option<String> {
+/// A JSON string of the first characters of `text`: all of them, or enough to fill `free_bytes` bytes.
+fn quoted(text: &str, free_bytes: usize) -> Option<String> {
     let mut size = 0;
     let end = text.find(|letter: char| {
-        let is_full = size > room;
+        let is_full = size > free_bytes;
         size += if letter < ' ' && !"\u{8}\t\n\u{c}\r".contains(letter) { 6 } else { letter.len_utf8() };
         is_full
     });

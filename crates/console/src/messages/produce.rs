@@ -15,7 +15,7 @@ use super::scan::{WHOLE_RECORD_BYTES_MAX, on_worker};
 use super::source::{check_partition, describe, refusal};
 
 /// A user waits for the answer, so the producer gives up sooner than usual.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The messages that the cluster has acknowledged.
 #[derive(Debug, Default, Serialize, ToSchema)]
@@ -62,9 +62,9 @@ pub async fn send(
     let metadata = describe(&cluster, topic).await?;
     partition.map_or(Ok(()), |partition| check_partition(&metadata, partition))?;
     let config = ProducerConfig {
-        max_block: PATIENCE,
-        delivery_timeout: PATIENCE,
-        request_timeout: PATIENCE / 2,
+        max_block: TIMEOUT,
+        delivery_timeout: TIMEOUT,
+        request_timeout: TIMEOUT / 2,
         // The topic's own limit decides.
         max_request_bytes: WHOLE_RECORD_BYTES_MAX,
         ..ProducerConfig::default()

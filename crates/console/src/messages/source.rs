@@ -16,8 +16,8 @@ use tokio::time::{Instant, sleep};
 use super::walk::Fetched;
 
 /// How long a reader tries again while a leader changes.
-const PATIENCE: Duration = Duration::from_secs(20);
-const RETRY_PAUSE: Duration = Duration::from_millis(100);
+const TIMEOUT: Duration = Duration::from_secs(20);
+const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 /// How long a broker may take to find records that it has, for example in remote storage.
 const FETCH_WAIT_MS: i32 = 500;
 
@@ -74,14 +74,14 @@ impl Source {
     pub async fn offsets(&self, partitions: &[i32], time: i64) -> Result<Offsets, ApiError> {
         let row = |&partition| (TopicPartition { topic: Arc::clone(&self.topic), partition }, time);
         let wanted: Vec<_> = partitions.iter().map(row).collect();
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             // Without this check, each partition of a deleted topic would wait for a leader.
             self.cluster.topic(&self.topic).await.map_err(|error| refusal(error, &self.topic, "Describe"))?;
             let listed = list_offsets(&self.cluster, self.isolation, &wanted).await.into_iter();
             match listed.map(|(of, found)| Ok((of.partition, found?.offset))).collect() {
                 Ok(offsets) => return Ok(offsets),
-                Err(error) => self.pause_or_fail(error, deadline).await?,
+                Err(error) => self.back_off_or_fail(error, deadline).await?,
             }
         }
     }
@@ -104,26 +104,26 @@ impl Source {
         offset: i64,
         bytes_max: usize,
     ) -> Result<Option<Fetched>, ApiError> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             match self.fetch_once(partition, offset, bytes_max, FETCH_WAIT_MS).await {
                 Ok(fetched) => return Ok(Some(fetched)),
                 Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => return Ok(None),
                 Err(error) => {
                     self.cluster.forget(&self.topic);
-                    self.pause_or_fail(error, deadline).await?;
+                    self.back_off_or_fail(error, deadline).await?;
                 }
             }
         }
     }
 
-    async fn pause_or_fail(&self, error: Error, deadline: Instant) -> Result<(), ApiError> {
+    async fn back_off_or_fail(&self, error: Error, deadline: Instant) -> Result<(), ApiError> {
         let is_deleted = error.code() == Some(ErrorCode::UnknownTopicOrPartition)
             && self.cluster.topic(&self.topic).await.is_err();
         if is_deleted || !error.is_retriable() || Instant::now() >= deadline {
             return Err(refusal(error, &self.topic, "Read"));
         }
-        sleep(RETRY_PAUSE).await;
+        sleep(RETRY_BACKOFF).await;
         Ok(())
     }
 

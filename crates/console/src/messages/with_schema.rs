@@ -17,7 +17,7 @@ use super::decode::Format;
 use super::draft::BYTES_MAX;
 
 /// A reader waits this long for a schema, and then shows the bytes.
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 const NAMED_SCHEMAS_MAX: usize = 100;
 
 /// The schema that a key or a value names.
@@ -72,7 +72,7 @@ pub struct Reading {
 
 impl Schemas {
     pub fn new(access: &Access, topic: &str) -> Arc<Schemas> {
-        let lookups = access.registry().map(|registry| Lookups::new(registry.with_time(PATIENCE)));
+        let lookups = access.registry().map(|registry| Lookups::new(registry.with_time(TIMEOUT)));
         Arc::new(Schemas { lookups, topic: topic.to_owned(), places: Mutex::default() })
     }
 

@@ -1,7 +1,7 @@
 //! The share consumer inside an instance.
 //!
 //! It fetches only while a caller waits, because each fetched record is locked and counts as delivered. Records that a
-//! response has no room for, or whose schema could not be read, stay in `unsent` for as long as they are locked.
+//! response has no space for, or whose schema could not be read, stay in `unsent` for as long as they are locked.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;

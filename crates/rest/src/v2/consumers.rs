@@ -267,8 +267,7 @@ fn pattern(text: &str) -> Result<Pattern, ApiError> {
         ));
     }
     let compile = |text: &str| regex::RegexBuilder::new(text).size_limit(PATTERN_BYTES_MAX).build();
-    // The first step refuses a text such as `a)|(b`, which is valid only between the brackets.
-    let regex = compile(text).and_then(|_| compile(&format!("^(?:{text})$")));
+    let regex = text::pattern::whole_with(text, compile);
     let regex =
         regex.map_err(|cause| ApiError::new(UNPROCESSABLE, format!("topic_pattern is invalid: {cause}")))?;
     Ok(Pattern::new(move |topic| regex.is_match(topic)))

@@ -31,8 +31,8 @@ type Group = (Sent, OwnedSemaphorePermit);
 pub async fn run(destination: Destination, access: Access, body: Body) -> Result<Response, ApiError> {
     let (sender, groups) = mpsc::unbounded_channel();
     let mut answers = Answers::new(groups, &access.cluster_id, &destination.topic);
-    let room = Arc::new(Semaphore::new(UNSENT_BYTES_MAX));
-    tokio::spawn(Intake { destination, sender, room }.run(access, body));
+    let capacity = Arc::new(Semaphore::new(UNSENT_BYTES_MAX));
+    tokio::spawn(Intake { destination, sender, capacity }.run(access, body));
     let first = answers.next().await.ok_or_else(|| ApiError::new(BAD_PAYLOAD, "The body has no record."))?;
     let body = if answers.groups.is_closed() && answers.groups.is_empty() {
         Body::from(first)
@@ -46,7 +46,7 @@ pub async fn run(destination: Destination, access: Access, body: Body) -> Result
 struct Intake {
     destination: Destination,
     sender: mpsc::UnboundedSender<Group>,
-    room: Arc<Semaphore>,
+    capacity: Arc<Semaphore>,
 }
 
 impl Intake {
@@ -104,7 +104,7 @@ impl Intake {
         }
         let messages = records.iter().filter_map(|record| Some(record.as_ref().err()?.message.len()));
         let bytes = (records.len() * ANSWER_BYTES + messages.sum::<usize>()).min(UNSENT_BYTES_MAX);
-        if let Ok(permit) = Arc::clone(&self.room).acquire_many_owned(bytes as u32).await {
+        if let Ok(permit) = Arc::clone(&self.capacity).acquire_many_owned(bytes as u32).await {
             let _ = self.sender.send((self.destination.send(records).await, permit));
         }
     }

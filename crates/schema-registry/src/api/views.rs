@@ -11,7 +11,7 @@ use crate::content::Content;
 use crate::record::Version;
 use crate::subject;
 
-/// Room for the members of an answer beside the text.
+/// Capacity for the members of an answer beside the text.
 const HEAD_BYTES: usize = 256;
 
 /// Its `Serialize` lacks the text of the schema, so answers use `View::write`.
@@ -63,10 +63,10 @@ fn write_text(text: &str, body: &mut Vec<u8>) -> Result<(), ApiError> {
     body.push(b'"');
     let mut end = body.len();
     body.resize(end + 2 * text.len(), b'\\');
-    let room = body.as_mut_slice();
+    let buffer = body.as_mut_slice();
     for byte in text.bytes() {
         end += usize::from((byte == b'"') | (byte == b'\\'));
-        room[end] = byte;
+        buffer[end] = byte;
         end += 1;
     }
     body.truncate(end);

@@ -15,7 +15,7 @@ use client::{ApiRequest, Bytes, Cluster, Connection, CoordinatorKind, Error, Err
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::{Node, RETRY_PAUSE};
+use super::{Node, RETRY_BACKOFF};
 use crate::Settings;
 use crate::settings::Listener;
 
@@ -114,13 +114,13 @@ impl Member {
                     | ErrorCode::RebalanceInProgress
                     | ErrorCode::IllegalGeneration,
                 ) => {}
-                _ if is_passing => tokio::time::sleep(RETRY_PAUSE / 5).await,
+                _ if is_passing => tokio::time::sleep(RETRY_BACKOFF / 5).await,
                 _ => {
                     self.announce(Leader::Missing(format!(
                         "this node cannot join the group {}: {error}",
                         self.group_id
                     )));
-                    tokio::time::sleep(10 * RETRY_PAUSE).await;
+                    tokio::time::sleep(10 * RETRY_BACKOFF).await;
                     continue;
                 }
             }
@@ -155,7 +155,7 @@ impl Member {
             assignments: assign(&joined),
             ..Default::default()
         };
-        let synced = call_patiently(&coordinator, &sync).await?;
+        let synced = call_with_rebalance_timeout(&coordinator, &sync).await?;
         Error::check(synced.error_code, None)?;
         let assignment: Assignment = serde_json::from_slice(&synced.assignment)
             .map_err(|error| Error::Malformed(error.to_string()))?;
@@ -187,7 +187,7 @@ impl Member {
             }],
             ..Default::default()
         };
-        let joined = call_patiently(coordinator, &request).await?;
+        let joined = call_with_rebalance_timeout(coordinator, &request).await?;
         if !joined.member_id.is_empty() {
             self.member_id = joined.member_id.clone();
         }
@@ -207,7 +207,10 @@ impl Member {
     }
 }
 
-async fn call_patiently<R: ApiRequest>(coordinator: &Connection, request: &R) -> Result<R::Response, Error> {
+async fn call_with_rebalance_timeout<R: ApiRequest>(
+    coordinator: &Connection,
+    request: &R,
+) -> Result<R::Response, Error> {
     coordinator.call_within(request, coordinator.version(R::KEY)?, REBALANCE_TIME + LEAVE_TIME).await
 }
 

@@ -28,7 +28,7 @@ use shared_state::SharedState;
 
 /// The number of requests whose schemas are parsed at the same time.
 const WORKERS: usize = 4;
-const RETRY_PAUSE: Duration = Duration::from_millis(500);
+const RETRY_BACKOFF: Duration = Duration::from_millis(500);
 
 /// A registry that runs until this is dropped. It then leaves its group, and its listeners answer with the status 503.
 pub struct Registry {

@@ -6,7 +6,7 @@ use client::{Admin, Consumer, ConsumerConfig, ConsumerRecord, Error, LATEST, Off
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
-use super::{Node, RETRY_PAUSE};
+use super::{Node, RETRY_BACKOFF};
 use crate::record::{Entry, Record};
 use crate::state::State;
 
@@ -68,7 +68,7 @@ impl Node {
         consumer.assign([self.partition.clone()]);
         let (mut has_read, mut last_end) = (false, 0);
         loop {
-            match consumer.poll(RETRY_PAUSE).await {
+            match consumer.poll(RETRY_BACKOFF).await {
                 Ok(records) => {
                     let position = consumer.position(&self.partition);
                     if let Some(end) = position.filter(|end| *end != last_end || !records.is_empty()) {
@@ -83,7 +83,7 @@ impl Node {
                 }
                 Err(error) => {
                     tracing::warn!("schema registry: cannot read {}: {error}", self.settings.topic);
-                    tokio::time::sleep(10 * RETRY_PAUSE).await;
+                    tokio::time::sleep(10 * RETRY_BACKOFF).await;
                 }
             }
             has_read = true;

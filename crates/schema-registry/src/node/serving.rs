@@ -18,7 +18,7 @@ use serde_json::json;
 use tokio::time::timeout;
 
 use super::election::Leader;
-use super::{Node, RETRY_PAUSE};
+use super::{Node, RETRY_BACKOFF};
 use crate::Settings;
 use crate::api::{self, Answer, Outcome, Request};
 use crate::settings::Listener;
@@ -228,7 +228,7 @@ impl Node {
                 _ = changes.changed(), if may_repeat => continue,
             };
             let has_failed = forwarded.as_ref().map_or(true, |response| response.status().is_server_error());
-            let election_time = self.settings.session_time + self.settings.heartbeat_time + RETRY_PAUSE;
+            let election_time = self.settings.session_time + self.settings.heartbeat_time + RETRY_BACKOFF;
             if !has_failed || !may_repeat || timeout(election_time, changes.changed()).await.is_err() {
                 return forwarded;
             }

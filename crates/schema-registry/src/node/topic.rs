@@ -5,7 +5,7 @@ use client::messages::create_topics_request::{CreatableTopic, CreatableTopicConf
 use client::messages::metadata_request::MetadataRequestTopic;
 use client::{Admin, Error, ErrorCode};
 
-use super::{Node, RETRY_PAUSE};
+use super::{Node, RETRY_BACKOFF};
 
 const TOPIC_RESOURCE: i8 = 2;
 
@@ -17,7 +17,7 @@ impl Node {
                 Err(error) if error.is_retriable() => tracing::debug!("schema registry: {error}"),
                 result => return result.map_err(|error| error.to_string()),
             }
-            tokio::time::sleep(RETRY_PAUSE / 5).await;
+            tokio::time::sleep(RETRY_BACKOFF / 5).await;
         }
     }
 

@@ -10,7 +10,7 @@ use client::{ApiRequest, Cluster, Error, ErrorCode, Str};
 
 use super::call;
 
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A reassignment that runs.
 #[derive(Clone, Debug)]
@@ -52,7 +52,7 @@ pub async fn quorum(cluster: &Cluster) -> Result<describe_quorum_response::Parti
 }
 
 async fn ask_controller<R: ApiRequest>(cluster: &Cluster, request: &R) -> Result<R::Response, Error> {
-    call(&cluster.any().await?, request, i16::MAX, PATIENCE).await.map_err(|error| match error {
+    call(&cluster.any().await?, request, i16::MAX, TIMEOUT).await.map_err(|error| match error {
         Error::TimedOut(_) => {
             Error::TimedOut("No controller answers. Check that most controllers run.".to_owned())
         }

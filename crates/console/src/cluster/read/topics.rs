@@ -12,7 +12,7 @@ use tokio::time::{sleep, timeout};
 
 use super::brokers::Brokers;
 use super::controller::Moves;
-use super::{BATCH_PARTITIONS, RETRY_PAUSE, ask, ask_any, known};
+use super::{BATCH_PARTITIONS, RETRY_BACKOFF, ask, ask_any, known};
 
 /// The most topics that one request names.
 const BATCH_TOPICS: usize = 200;
@@ -214,7 +214,7 @@ pub async fn await_spreading(cluster: &Cluster, name: &str) -> Result<(), Error>
         |one: &MetadataResponseTopic| ErrorCode::from(one.error_code) == ErrorCode::UnknownTopicOrPartition;
     let waits = Brokers::read(cluster).await?.online().into_iter().map(|broker| async move {
         while ask(cluster, broker, request).await.is_ok_and(|response| response.topics.iter().any(lacks)) {
-            sleep(RETRY_PAUSE).await;
+            sleep(RETRY_BACKOFF).await;
         }
     });
     drop(timeout(SPREADING_MAX, join_all(waits)).await);

@@ -27,7 +27,7 @@ const REPLICAS: [&str; 2] =
 /// The controller refuses a longer value.
 const VALUE_BYTES_MAX: usize = i16::MAX as usize;
 const RATE_MIN: i64 = 1024;
-const CHECK_PAUSE: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The task gives up after this many failed checks in a row, which take at least an hour.
 const FAILURES_MAX: u32 = 3600;
 
@@ -129,7 +129,7 @@ fn replicas(moves: &BTreeMap<i32, Moving>, are_destinations: bool) -> Str {
 async fn remove_at_end(cluster: Cluster, throttled: Arc<Throttled>) {
     let mut failures = 0;
     loop {
-        tokio::time::sleep(CHECK_PAUSE).await;
+        tokio::time::sleep(CHECK_INTERVAL).await;
         match remove_if_ended(&cluster, &throttled).await {
             Ok(true) => return,
             Ok(false) => failures = 0,
