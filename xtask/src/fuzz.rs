@@ -1,26 +1,31 @@
 //! `cargo xtask fuzz`: feeds random and mutated bytes to the decoders, using an optimised build and many seeds. The
 //! fuzzers are ordinary tests in their crates, and `FUZZ_FIRST` and `FUZZ_SEEDS` tell them which seeds to run.
 
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 use clap::Args;
 
-use crate::shell::root;
+use crate::support::shell::root;
 
 /// The package of each fuzzer, and the arguments with which `cargo test` selects it.
 const TARGETS: &[(&str, &[&str])] = &[
-    ("protocol", &["--test", "robustness"]),
+    ("protocol", &["--test", "integration", "robustness::"]),
     ("text", &["--test", "fuzz"]),
     ("settings", &["--test", "fuzz"]),
-    ("tls", &["--test", "fuzz"]),
-    ("sasl", &["--test", "fuzz"]),
-    ("records", &["--test", "fuzz"]),
-    ("storage", &["--test", "fuzz"]),
-    ("metadata", &["--test", "fuzz"]),
-    ("coordinator", &["--test", "fuzz", "--test", "transaction_fuzz", "--test", "transaction_random"]),
-    ("coordinator", &["--test", "consumer_random", "--test", "streams"]),
+    ("settings", &["--lib", "secrets::"]),
+    ("tls", &["--test", "integration", "fuzz::"]),
+    ("sasl", &["--test", "integration", "fuzz::"]),
+    ("records", &["--test", "integration", "fuzz::"]),
+    ("storage", &["--test", "integration", "fuzz::"]),
+    ("metadata", &["--test", "integration", "fuzz::"]),
+    // A filter matches any part of a name, so this one selects `transaction_fuzz` too.
+    ("coordinator", &["--test", "integration", "fuzz::"]),
+    ("coordinator", &["--test", "integration", "transaction_random::"]),
+    ("coordinator", &["--test", "integration", "consumer_random::"]),
+    ("coordinator", &["--test", "integration", "share_random::"]),
+    ("coordinator", &["--test", "integration", "streams::"]),
     ("streams-rules", &["--lib"]),
     ("connect-cluster", &["--lib", "rules::"]),
     ("connect-transforms", &["--lib", "tests::fuzz::"]),
@@ -28,8 +33,8 @@ const TARGETS: &[(&str, &[&str])] = &[
     ("streams-dsl", &["--test", "dsl", "fuzz::"]),
     ("quota", &["--test", "rules"]),
     ("telemetry", &["--test", "pushes"]),
-    ("broker", &["--test", "fuzz"]),
-    ("quorum", &["--test", "fuzz"]),
+    ("broker", &["--test", "integration", "fuzz::"]),
+    ("quorum", &["--test", "integration", "fuzz::"]),
     ("server", &["--test", "fuzz"]),
     ("barnabas-http", &["--lib", "fuzz::"]),
     ("client", &["--lib", "fuzz::"]),
@@ -75,6 +80,9 @@ pub struct Fuzz {
 impl Fuzz {
     pub fn run(self) -> Result<()> {
         let wanted = |package: &str| self.package.as_deref().is_none_or(|only| only == package);
+        if !TARGETS.iter().any(|(package, _)| wanted(package)) {
+            bail!("{} has no fuzzer", self.package.as_deref().unwrap_or_default());
+        }
         for (package, tests) in TARGETS.iter().filter(|(package, _)| wanted(package)) {
             self.target(package, tests)?;
         }
@@ -82,9 +90,14 @@ impl Fuzz {
     }
 
     fn target(&self, package: &str, tests: &[&str]) -> Result<()> {
-        // build the tests first, so that building does not count towards the time limit
-        if !cargo_test(package, tests).arg("--no-run").status()?.success() {
+        // Listing builds the tests, so that building does not count towards the time limit.
+        let list = cargo_test(package, tests).args(["--", "--list"]).stderr(Stdio::inherit()).output()?;
+        if !list.status.success() {
             bail!("the tests of {package} do not build");
+        }
+        // `cargo test` succeeds if its filter matches nothing, for example after a module was renamed.
+        if !String::from_utf8_lossy(&list.stdout).lines().any(|line| line.ends_with(": test")) {
+            bail!("`{}` selects no test of {package}", tests.join(" "));
         }
         let (start, limit) = (Instant::now(), self.seconds.map(Duration::from_secs));
         let mut seed = self.first;
@@ -113,7 +126,7 @@ impl Fuzz {
 }
 
 fn cargo_test(package: &str, tests: &[&str]) -> Command {
-    let mut command = Command::new(crate::shell::cargo_program());
-    command.args(["test", "--quiet", "--release", "-p", package]).args(tests).current_dir(root());
+    let mut command = Command::new(crate::support::shell::cargo_program());
+    command.args(["test", "--quiet", "--profile", "sim", "-p", package]).args(tests).current_dir(root());
     command
 }

@@ -3,7 +3,8 @@
 //! it. `ACLS` gives the node an authorizer with this many ACLs. To count the instructions of 200,000 requests, run it
 //! under `valgrind --tool=callgrind --toggle-collect='cost::repeat*'`.
 
-#[path = "../tests/support/mod.rs"]
+#[allow(dead_code, reason = "the tests use the rest")]
+#[path = "../tests/integration/support/mod.rs"]
 mod support;
 
 use std::time::Instant;
@@ -60,7 +61,6 @@ fn repeat(node: &mut Node, connection: ConnectionId, frame: &Bytes) {
     }
 }
 
-#[allow(clippy::disallowed_methods, reason = "measures")]
 fn main() {
     let case = std::env::args().nth(1).unwrap_or_default();
     let count = std::env::args().nth(2).map(|count| count.parse().expect("ACLS is a number"));

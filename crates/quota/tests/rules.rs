@@ -94,5 +94,5 @@ fn many_client_ids_take_bounded_memory_and_stay_throttled() {
     for separate in [Limit { is_default: false, ..client(3001) }, Limit { rate: 20.0, ..client(3002) }] {
         assert_eq!(ledger.charge(0, &separate, 5.0), 0);
     }
-    assert_eq!(ledger.charge(9 * SECOND, &client(3000), 20.0), 1000, "accounts without a debt make room");
+    assert_eq!(ledger.charge(9 * SECOND, &client(3000), 20.0), 1000, "accounts without a debt free capacity");
 }

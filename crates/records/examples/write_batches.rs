@@ -1,8 +1,7 @@
 //! Writes batches to `rust.bin` for Apache Kafka's Java classes to read, and a text description of them to `rust.txt`.
 //! The command-line argument is the output directory (see `golden/README.md`).
-#![allow(clippy::disallowed_methods)] // a development tool that writes files
 
-#[path = "../tests/common/mod.rs"]
+#[path = "../tests/integration/common/mod.rs"]
 mod common;
 
 use records::control::{

@@ -1,12 +1,21 @@
-//! What the tests of several crates share. The feature `node` adds what needs the broker's code.
+//! What the tests of several crates share. The lowest crates use it too, so all that needs more than `platform` is
+//! behind a feature. A program that uses this crate gets the counting allocator of [`fuzzing`].
 
 pub mod fuzzing;
+#[cfg(feature = "identity-provider")]
+pub mod identity_provider;
+#[cfg(feature = "login-frames")]
+pub mod login_frames;
 #[cfg(feature = "node")]
 mod node;
+mod ports;
+mod process;
 #[cfg(feature = "node")]
 mod web;
 
 #[cfg(feature = "node")]
 pub use node::TestNode;
+pub use ports::{free_port, free_ports};
+pub use process::NodeProcess;
 #[cfg(feature = "node")]
 pub use web::{Answer, Web};

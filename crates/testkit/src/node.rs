@@ -1,7 +1,5 @@
 //! A whole node on threads of the test's process.
 
-use std::net::TcpListener;
-use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 
@@ -9,6 +7,8 @@ use client::{Cluster, Properties};
 use server::configuration::ConfigurationValues;
 use server::services::NodeHandle;
 use tempfile::TempDir;
+
+use crate::free_port;
 
 /// A node that stops when this is dropped.
 pub struct TestNode {
@@ -118,11 +118,4 @@ impl Drop for TestNode {
         self.handle.stop();
         let _ = self.thread.take().map(JoinHandle::join);
     }
-}
-
-/// A free port below the range of outgoing connections. No port is given out twice, and processes begin at different ones.
-fn free_port() -> u16 {
-    static TAKEN: AtomicU16 = AtomicU16::new(0);
-    let next = || 11_000 + (std::process::id() % 40) as u16 * 200 + TAKEN.fetch_add(1, Ordering::Relaxed);
-    std::iter::repeat_with(next).find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok()).unwrap()
 }

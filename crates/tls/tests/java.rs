@@ -1,24 +1,26 @@
-//! Compares this crate with Java and Apache Kafka, and reads the stores of the real `keytool`. `cargo xtask tls-referee`
+//! Compares this crate with Java and Apache Kafka, and reads the stores of the real `keytool`. `cargo xtask interop tls`
 //! runs it, with Kafka's jars in `KAFKA_CLASSPATH`.
 
+#[allow(dead_code, reason = "the other tests use the rest")]
+#[path = "integration/support/mod.rs"]
 mod support;
 
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use support::{assert_refused, cases, connect, shell, store};
+use support::{assert_refused, cases, connect, store};
 use tempfile::TempDir;
 use tls::{Properties, ServerTls};
 
-/// Runs `Referee.java` in `folder`, and returns one answer for each question.
+/// Runs `Interop.java` in `folder`, and returns one answer for each question.
 fn ask(folder: &Path, questions: &[String]) -> Vec<String> {
     fs::write(folder.join("questions"), questions.join("\n")).unwrap();
     let output = Command::new("java")
         .args(["-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"])
         .args(["--add-exports=java.base/sun.security.tools.keytool=ALL-UNNAMED", "-cp"])
-        .arg(std::env::var_os("KAFKA_CLASSPATH").expect("run cargo xtask tls-referee"))
-        .args([concat!(env!("CARGO_MANIFEST_DIR"), "/tests/Referee.java"), "questions", "answers"])
+        .arg(std::env::var_os("KAFKA_CLASSPATH").expect("run cargo xtask interop tls"))
+        .args([concat!(env!("CARGO_MANIFEST_DIR"), "/tests/Interop.java"), "questions", "answers"])
         .current_dir(folder)
         .output()
         .unwrap();
@@ -151,6 +153,7 @@ fn the_stores_of_keytool_work() {
     for host in ["one", "two"] {
         connect(&several, &several, host).unwrap();
     }
-    shell(folder, "head -c -30 rsa.jks > cut.jks");
+    let whole = fs::read(folder.join("rsa.jks")).unwrap();
+    fs::write(folder.join("cut.jks"), &whole[..whole.len() - 30]).unwrap();
     assert_refused(mutual("keystore.location=cut.jks"), "damaged or incomplete");
 }

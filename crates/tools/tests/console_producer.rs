@@ -8,6 +8,8 @@ use std::process::{Child, Command, ExitCode, Stdio};
 use std::thread::sleep;
 use std::time::Duration;
 
+use rustix::process::{Pid, Signal, kill_process};
+
 const SERVER: &str = "CONSOLE_PRODUCER_OF_TEST";
 
 #[test]
@@ -19,16 +21,16 @@ fn second_signal_ends_the_producer() {
         let ended = tools::run("console-producer", arguments.to_vec());
         panic!("the producer ended without a signal: {:?}", ended == Some(ExitCode::SUCCESS));
     }
-    for (signal, code) in [("INT", 130), ("TERM", 143), ("HUP", 129)] {
+    for (signal, code) in [(Signal::INT, 130), (Signal::TERM, 143), (Signal::HUP, 129)] {
         let (mut producer, _silent) = start("");
-        assert!(survives(&mut producer, signal), "{signal}");
+        assert!(survives(&mut producer, signal), "{signal:?}");
         end(producer, signal, code);
     }
     let (mut producer, _silent) = start("trap '' HUP; ");
-    for signal in ["HUP", "HUP", "TERM"] {
-        assert!(survives(&mut producer, signal), "nohup {signal}");
+    for signal in [Signal::HUP, Signal::HUP, Signal::TERM] {
+        assert!(survives(&mut producer, signal), "nohup {signal:?}");
     }
-    end(producer, "TERM", 143);
+    end(producer, Signal::TERM, 143);
 
     // Writes to standard error fail, as if the terminal were closed. The warning is lost, but the producer still sends
     // its input line.
@@ -73,17 +75,16 @@ fn start(before: &str) -> (Child, TcpStream) {
 }
 
 /// Sends a signal and returns whether the process still runs.
-fn survives(producer: &mut Child, signal: &str) -> bool {
+fn survives(producer: &mut Child, signal: Signal) -> bool {
     sleep(Duration::from_millis(400));
-    let sent = Command::new("kill").args([&format!("-{signal}"), &producer.id().to_string()]).status();
-    assert!(sent.unwrap().success());
+    kill_process(Pid::from_child(producer), signal).unwrap();
     sleep(Duration::from_millis(100));
     producer.try_wait().unwrap().is_none()
 }
 
 /// Repeats the signal until the process exits. One signal may not be enough, because the tool treats signals in quick
 /// succession as a single one.
-fn end(mut producer: Child, signal: &str, code: i32) {
+fn end(mut producer: Child, signal: Signal, code: i32) {
     let has_ended = (0..10).any(|_| !survives(&mut producer, signal));
     let _ = producer.kill();
     let output = producer.wait_with_output().unwrap();

@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 use barnabas_client::AcknowledgeType::{Accept, Reject, Release, Renew};
 use barnabas_client::*;
 
-use crate::queue::{EXPLICIT, Queue, assert_stored, deliveries, eventually, take};
+use crate::queue::{EXPLICIT, Queue, assert_stored, delivery_counts, eventually, take};
 
 const ONE_BY_ONE: &str = "share.acquire.mode=record_limit\nmax.poll.records=1";
 
@@ -17,7 +17,7 @@ async fn only_released_records_come_again() {
     queue.fill(4).await;
     let mut first = queue.consumer(&[EXPLICIT]);
     let records = take(&mut first, 4).await;
-    assert_eq!(deliveries(&records), [(0, 1), (1, 1), (2, 1), (3, 1)]);
+    assert_eq!(delivery_counts(&records), [(0, 1), (1, 1), (2, 1), (3, 1)]);
     for (record, kind) in records.iter().zip([Accept, Release, Reject, Renew]) {
         first.acknowledge(record, kind).unwrap();
     }
@@ -27,11 +27,11 @@ async fn only_released_records_come_again() {
     );
     assert_stored(first.commit().await);
     let again = take(&mut first, 1).await;
-    assert_eq!(deliveries(&again), [(1, 2)]);
+    assert_eq!(delivery_counts(&again), [(1, 2)]);
     first.acknowledge(&again[0], Accept).unwrap();
     assert_stored(first.close().await);
     queue.reaches(3, 1).await;
-    assert_eq!(deliveries(&take(&mut queue.consumer(&[]), 1).await), [(3, 2)]);
+    assert_eq!(delivery_counts(&take(&mut queue.consumer(&[]), 1).await), [(3, 2)]);
 }
 
 #[tokio::test]
@@ -41,7 +41,7 @@ async fn implicit_mode_accepts_at_commit_and_offsets_can_be_reset() {
     queue.fill(3).await;
     let mut consumer = queue.consumer(&[ONE_BY_ONE]);
     let records = take(&mut consumer, 2).await;
-    assert_eq!(deliveries(&records), [(0, 1), (1, 1)]);
+    assert_eq!(delivery_counts(&records), [(0, 1), (1, 1)]);
     assert!(matches!(consumer.acknowledge(&records[1], Accept), Err(Error::Config(_))));
     assert_stored(consumer.commit().await);
     queue.reaches(2, 1).await;
@@ -154,7 +154,7 @@ async fn transaction_markers_do_not_hold_up_the_group() {
     });
     queue.fill(1).await;
     let mut consumer = queue.consumer(&[]);
-    assert_eq!(deliveries(&take(&mut consumer, 3).await), [(0, 1), (4, 1), (6, 1)]);
+    assert_eq!(delivery_counts(&take(&mut consumer, 3).await), [(0, 1), (4, 1), (6, 1)]);
     assert_stored(consumer.commit().await);
     queue.reaches(7, 0).await;
 }
@@ -167,7 +167,7 @@ async fn finishing_returns_what_a_fetch_in_flight_acquires() {
     take(&mut consumer, 1).await;
     assert!(consumer.poll(Duration::ZERO).await.unwrap().is_empty());
     queue.fill(1).await;
-    assert_eq!(deliveries(&consumer.finish_fetches().await.unwrap()), [(1, 1)]);
+    assert_eq!(delivery_counts(&consumer.finish_fetches().await.unwrap()), [(1, 1)]);
 }
 
 #[tokio::test]
@@ -215,5 +215,5 @@ async fn delayed_records_wait() {
             record().deliver_after(hour).deliver_at(now),
         ])
         .await;
-    assert_eq!(deliveries(&take(&mut queue.consumer(&[]), 1).await), [(2, 1)]);
+    assert_eq!(delivery_counts(&take(&mut queue.consumer(&[]), 1).await), [(2, 1)]);
 }

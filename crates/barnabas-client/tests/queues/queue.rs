@@ -135,7 +135,7 @@ pub async fn take(consumer: &mut ShareConsumer, count: usize) -> Vec<ShareRecord
     records
 }
 
-pub fn deliveries(records: &[ShareRecord]) -> Vec<(i64, i16)> {
+pub fn delivery_counts(records: &[ShareRecord]) -> Vec<(i64, i16)> {
     records.iter().map(|record| (record.offset, record.delivery_count)).collect()
 }
 

@@ -1,4 +1,4 @@
-//! Avro, Protobuf and JSON Schema with a real registry. The crate `schemas` has codecs of its own, which referee.
+//! Avro, Protobuf and JSON Schema with a real registry. The crate `schemas` has codecs of its own, which check the bytes.
 
 use barnabas_schema_client::{Definition, Format, Reference, Registry};
 use connect_api::testing::properties;

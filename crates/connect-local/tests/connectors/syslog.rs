@@ -1,6 +1,6 @@
 //! Syslog over TCP, UDP and TLS.
 
-use std::net::{Ipv4Addr, TcpListener, UdpSocket};
+use std::net::{Ipv4Addr, UdpSocket};
 
 use connect_api::testing::{SourceTest, run};
 use connect_api::{Record, Result};
@@ -11,16 +11,11 @@ use tokio::net::TcpStream;
 
 const HOST: Ipv4Addr = Ipv4Addr::LOCALHOST;
 
-/// Another test may take the free port first, so this tries again.
 async fn start(more: &[(&str, &str)]) -> Result<(SourceTest, u16)> {
-    loop {
-        let port = TcpListener::bind((HOST, 0)).unwrap().local_addr().unwrap().port();
-        let config = [("syslog.listen.address", "127.0.0.1"), ("syslog.port", &port.to_string())];
-        match SourceTest::start::<SyslogSource>(&[&config, more].concat()).await {
-            Err(error) if error.message().contains("in use") => {}
-            started => return Ok((started?, port)),
-        }
-    }
+    let port = testkit::free_port();
+    let config = [("syslog.listen.address", "127.0.0.1"), ("syslog.port", &port.to_string())];
+    let source = SourceTest::start::<SyslogSource>(&[&config, more].concat()).await?;
+    Ok((source, port))
 }
 
 fn fields(record: &Record, names: &str) -> String {

@@ -11,7 +11,7 @@ use testkit::TestNode;
 
 use crate::plugins;
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The node of the tests, or the brokers in `CONNECT_TEST_BOOTSTRAP`, such as those of Apache Kafka.
 pub fn bootstrap() -> String {
@@ -43,7 +43,7 @@ pub fn until(mut holds: impl AsyncFnMut() -> bool) -> impl Future<Output = ()> {
     let (caller, start) = (std::panic::Location::caller(), Instant::now());
     async move {
         while !holds().await {
-            assert!(start.elapsed() < PATIENCE, "the condition at {caller} does not hold");
+            assert!(start.elapsed() < TIMEOUT, "the condition at {caller} does not hold");
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     }

@@ -2,6 +2,6 @@
 
 mod cluster;
 mod example;
+mod interop;
 mod protection;
-mod referee;
 mod support;

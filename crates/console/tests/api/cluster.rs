@@ -1,5 +1,5 @@
 //! The API of topics, groups, brokers, transactions and reassignments. Each test starts its own nodes, unless
-//! `CONSOLE_TEST_BOOTSTRAP` names a cluster of two brokers: `cargo xtask console-referee` gives it Apache Kafka's.
+//! `CONSOLE_TEST_BOOTSTRAP` names a cluster of two brokers: `cargo xtask interop console` gives it Apache Kafka's.
 
 mod brokers;
 mod connect;

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use testkit::{Answer, TestNode, Web};
 
 const TOPICS: &str = "/api/clusters/test/topics";
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn log_in(web: &Web, body: Value) -> Web {
     let answer = web.post("/api/login", &body);
@@ -149,7 +149,7 @@ fn watch(web: &Web, user: &str) -> (TcpStream, String) {
     let host = web.url.trim_start_matches("http://");
     let login = BASE64_STANDARD.encode(format!("{user}:{user}-secret"));
     let mut stream = TcpStream::connect(host).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     let head = format!("Host: {host}\r\nAuthorization: Basic {login}\r\nConnection: close");
     write!(stream, "GET {TOPICS}/watched/messages?from=live HTTP/1.1\r\n{head}\r\n\r\n").unwrap();
     let mut status = [0; 12];
@@ -177,7 +177,7 @@ fn one_login_gets_half_of_the_live_views_and_loses_them_when_its_user_is_deleted
     };
     runtime.block_on(async { Admin::new(node.cluster().await).call(&request).await }).unwrap();
     assert_eq!(admin.post(users, &json!({"name": "eve", "password": "eve-secret"})).status, 201);
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while web.user("eve").get(&format!("{TOPICS}/watched/messages")).status != 200 {
         assert!(Instant::now() < deadline, "the user or the topic has not arrived");
     }
@@ -189,7 +189,7 @@ fn one_login_gets_half_of_the_live_views_and_loses_them_when_its_user_is_deleted
     assert_eq!(watch(&web, "ann").1, "200");
 
     assert_eq!(admin.send("DELETE", &format!("{users}?name=eve"), b"").status, 204);
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     for (mut view, _) in views {
         while view.read(&mut [0; 4096]).unwrap() > 0 {
             assert!(Instant::now() < deadline, "the view of a deleted user goes on");

@@ -11,7 +11,7 @@ use sasl::Properties;
 use tls::{Authority, ClientTls, Issued, Validity};
 
 use crate::support::{
-    PATIENT, Users, ask, ask_on, basic, connect, is_closed, logins, properties, start, wait_until,
+    LONG_TIMEOUTS, Users, ask, ask_on, basic, connect, is_closed, logins, properties, start, wait_until,
 };
 
 fn issue_for_server(authority: &Authority) -> Issued {
@@ -41,7 +41,7 @@ fn open(
 #[test]
 fn a_required_certificate_is_the_login_and_public_paths_need_none() {
     let (authority, users) = (Authority::new("CA").unwrap(), Arc::new(Users::default()));
-    let (address, _) = start(PATIENT, https(&authority, "required", logins(&[], &users)));
+    let (address, _) = start(LONG_TIMEOUTS, https(&authority, "required", logins(&[], &users)));
     let valid = authority.issue("CN=ann", &[], Validity::days(90)).unwrap();
     let get = |own, line| ask_on(&mut open(address, &authority, own), line, &["Host: any.example"]);
     assert_eq!(get(Some(&valid), "GET /who").body, "User:CN=ann None");
@@ -59,7 +59,7 @@ fn a_required_certificate_is_the_login_and_public_paths_need_none() {
 #[test]
 fn a_certificate_does_not_replace_the_password() {
     let (authority, users) = (Authority::new("CA").unwrap(), Arc::new(Users::default()));
-    let (address, _) = start(PATIENT, https(&authority, "required", logins(&["PLAIN"], &users)));
+    let (address, _) = start(LONG_TIMEOUTS, https(&authority, "required", logins(&["PLAIN"], &users)));
     let valid = authority.issue("CN=ann", &[], Validity::days(90)).unwrap();
     let status =
         |own, headers: &[&str]| ask_on(&mut open(address, &authority, own), "GET /who", headers).status;
@@ -73,10 +73,10 @@ fn a_certificate_does_not_replace_the_password() {
 #[test]
 fn plain_http_is_told_to_use_https_and_a_slow_handshake_ends() {
     let (authority, users) = (Authority::new("CA").unwrap(), Arc::new(Users::default()));
-    let (address, _) = start(PATIENT, https(&authority, "none", logins(&[], &users)));
+    let (address, _) = start(LONG_TIMEOUTS, https(&authority, "none", logins(&[], &users)));
     let answer = ask(address, "GET /public", &[]);
     assert_eq!((answer.status, &*answer.body), (400, "this port needs https://...\n"));
-    let limits = Limits { handshake_time: Duration::from_millis(50), ..PATIENT };
+    let limits = Limits { handshake_time: Duration::from_millis(50), ..LONG_TIMEOUTS };
     let (address, _) = start(limits, https(&authority, "none", logins(&[], &users)));
     let mut slow = connect(address);
     let _ = slow.write_all(&[22, 3]);
@@ -93,7 +93,8 @@ fn a_new_key_store_is_used_without_a_restart() {
         properties(&[("ssl.keystore.type", "PEM"), ("ssl.keystore.location", path.to_str().unwrap())]);
     let certificates = Some(Certificates::load(settings).unwrap());
     std::fs::write(&path, "half written").unwrap();
-    let (address, _) = start(PATIENT, Some(Security { certificates, ..logins(&["PLAIN"], &Arc::default()) }));
+    let (address, _) =
+        start(LONG_TIMEOUTS, Some(Security { certificates, ..logins(&["PLAIN"], &Arc::default()) }));
     let mut earlier = open(address, &old, None);
     assert_eq!(ask_on(&mut earlier, "GET /who", &[&basic("pat", "plain")]).status, 200);
     std::fs::write(&path, issue_for_server(&new).key_store_pem()).unwrap();

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use barnabas_http::Security;
 
 use crate::support::{
-    LONG, PATIENT, Users, ask, ask_on, basic, connect, is_closed, logins, start, wait_until,
+    LONG, LONG_TIMEOUTS, Users, ask, ask_on, basic, connect, is_closed, logins, start, wait_until,
 };
 
 const ALL: [&str; 3] = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"];
@@ -14,7 +14,7 @@ const ALL: [&str; 3] = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"];
 #[test]
 fn a_password_is_checked_by_each_mechanism() {
     let users = Arc::new(Users::default());
-    let (address, _) = start(PATIENT, Some(logins(&ALL, &users)));
+    let (address, _) = start(LONG_TIMEOUTS, Some(logins(&ALL, &users)));
     for (header, body, report) in [
         (basic("pat", "plain"), r#"User:pat Some(("PLAIN", Password of "pat"))"#, "PLAIN User:pat ok"),
         (
@@ -38,7 +38,7 @@ fn a_password_is_checked_by_each_mechanism() {
 #[test]
 fn only_public_paths_need_no_login() {
     let users = Arc::new(Users::default());
-    let (address, _) = start(PATIENT, Some(logins(&ALL, &users)));
+    let (address, _) = start(LONG_TIMEOUTS, Some(logins(&ALL, &users)));
     assert_eq!(ask(address, "GET /public", &[&basic("pat", "wrong")]).body, "User:ANONYMOUS None");
     for line in ["GET /who", "GET /public/../who", "GET /who?/public", "GET /missing", "POST /echo"] {
         let answer = ask(address, line, &[]);
@@ -50,7 +50,7 @@ fn only_public_paths_need_no_login() {
 #[test]
 fn a_connection_is_reported_once_and_checked_each_time() {
     let users = Arc::new(Users::default());
-    let (address, server) = start(PATIENT, Some(logins(&ALL, &users)));
+    let (address, server) = start(LONG_TIMEOUTS, Some(logins(&ALL, &users)));
     let mut socket = connect(address);
     for _ in 0..2 {
         assert_eq!(ask_on(&mut socket, "GET /who", &[&basic("pat", "plain")]).status, 200);
@@ -64,7 +64,7 @@ fn a_connection_is_reported_once_and_checked_each_time() {
 #[test]
 fn a_failed_login_waits_while_others_are_served() {
     let users = Arc::new(Users::default());
-    let (address, _) = start(PATIENT, Some(Security { failure_delay: LONG, ..logins(&ALL, &users) }));
+    let (address, _) = start(LONG_TIMEOUTS, Some(Security { failure_delay: LONG, ..logins(&ALL, &users) }));
     let mut wrong = connect(address);
     write!(wrong, "GET /who HTTP/1.1\r\n{}\r\n\r\n", basic("sam", "wrong")).unwrap();
     wait_until(|| !users.take_reports().is_empty());

@@ -15,7 +15,7 @@ use sasl::{Properties, ScramCredential, ScramHash, Verifier};
 
 /// A time that no test waits for, even on an overloaded machine.
 pub const LONG: Duration = Duration::from_secs(120);
-pub const PATIENT: Limits = Limits {
+pub const LONG_TIMEOUTS: Limits = Limits {
     connections: 64,
     head_bytes: 8 << 10,
     body_bytes: 10,

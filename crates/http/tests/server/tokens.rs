@@ -5,9 +5,9 @@ use std::sync::Arc;
 use barnabas_http::{Mechanisms, Security};
 use sasl::Verifier;
 use serde_json::json;
+use testkit::identity_provider::Key;
 
-use crate::provider::Key;
-use crate::support::{PATIENT, Users, ask, logins, properties, start, wait_until};
+use crate::support::{LONG_TIMEOUTS, Users, ask, logins, properties, start, wait_until};
 
 #[test]
 fn a_token_needs_a_key_that_the_provider_has_now() {
@@ -21,7 +21,7 @@ fn a_token_needs_a_key_that_the_provider_has_now() {
         properties(&[("sasl.mechanism", "OAUTHBEARER"), ("sasl.oauthbearer.jwks.endpoint.url", &url)]);
     let (mechanisms, users) =
         (Mechanisms::new(&[Verifier::new(&settings).unwrap()]), Arc::new(Users::default()));
-    let (address, _) = start(PATIENT, Some(Security { mechanisms, ..logins(&[], &users) }));
+    let (address, _) = start(LONG_TIMEOUTS, Some(Security { mechanisms, ..logins(&[], &users) }));
     let present = |key: &Key, id: &str, expires: i64| {
         let token =
             key.token(json!({"alg": "ES256", "kid": id}), &json!({"sub": "ann", "iat": 1, "exp": expires}));

@@ -1,6 +1,6 @@
 //! Lists the configs that Barnabas does not support. Most are ignored, with a warning if they are set. Some are
 //! rejected, because ignoring them would make the node less secure than its configuration suggests. Every config that
-//! is not listed here takes effect; `tests/every_config.rs` verifies that some code reads it.
+//! is not listed here takes effect; `tests/integration/every_config.rs` verifies that some code reads it.
 
 use std::collections::BTreeMap;
 

@@ -58,7 +58,7 @@ fn lines(text: &str) -> Vec<Value> {
 /// The lines of a response that does not end, with its status.
 fn open(web: &Web, path: &str, headers: &[(&str, &str)]) -> (u16, impl Iterator<Item = String> + use<>) {
     let config = ureq::Agent::config_builder().http_status_as_error(false).proxy(None);
-    let agent = config.timeout_global(Some(PATIENCE)).build().new_agent();
+    let agent = config.timeout_global(Some(TIMEOUT)).build().new_agent();
     let request = headers.iter().fold(agent.get(format!("{}{path}", web.url)), |request, (name, value)| {
         request.header(*name, *value)
     });
@@ -68,11 +68,11 @@ fn open(web: &Web, path: &str, headers: &[(&str, &str)]) -> (u16, impl Iterator<
     (status, BufReader::new(body).lines().map(Result::unwrap))
 }
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[track_caller]
 fn eventually(mut is_done: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while !is_done() {
         assert!(Instant::now() < deadline, "the condition never held");
         std::thread::sleep(Duration::from_millis(10));

@@ -5,13 +5,13 @@ use std::net::TcpStream;
 
 use serde_json::{Value, json};
 
-use crate::{PATIENCE, create_topic, lines, root, serve};
+use crate::{TIMEOUT, create_topic, lines, root, serve};
 
 #[test]
 fn each_record_of_a_stream_is_answered_while_the_request_is_open() {
     let web = serve();
     let mut socket = TcpStream::connect(web.url.strip_prefix("http://").unwrap()).unwrap();
-    socket.set_read_timeout(Some(PATIENCE)).unwrap();
+    socket.set_read_timeout(Some(TIMEOUT)).unwrap();
     let received = BufReader::new(socket.try_clone().unwrap()).lines().map(Result::unwrap);
     let mut answers =
         received.filter_map(|line| serde_json::from_str::<Value>(&line).ok().filter(Value::is_object));

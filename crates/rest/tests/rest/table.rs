@@ -212,8 +212,8 @@ impl Run {
                 && row.included.as_ref().is_none_or(|wanted| includes(&answer.json, wanted))
         };
         // A broker learns of a change a little later, and a group takes its time to form.
-        let is_patient = route.method == "GET" && self.failures.is_empty();
-        let deadline = Instant::now() + Duration::from_secs(if is_patient { 30 } else { 0 });
+        let may_retry = route.method == "GET" && self.failures.is_empty();
+        let deadline = Instant::now() + Duration::from_secs(if may_retry { 30 } else { 0 });
         let answer = loop {
             let answer = web.send(route.method, &format!("{prefix}{path}{}", row.query), row.body.as_bytes());
             if is_right(&answer) || Instant::now() >= deadline {

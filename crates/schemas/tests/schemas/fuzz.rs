@@ -1,4 +1,4 @@
-//! Random schemas and values. Other libraries referee: `apache-avro` reads Avro, and `jsonschema` validates JSON.
+//! Random schemas and values. Other libraries check the results: `apache-avro` reads Avro, and `jsonschema` validates JSON.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use platform::Random;

@@ -1,8 +1,8 @@
 //! Tests of the DSL through its public interface.
 
 mod fuzz;
+mod interop;
 mod operators;
 mod program;
-mod referee;
 mod restart;
 mod topologies;

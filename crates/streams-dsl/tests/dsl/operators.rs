@@ -1,4 +1,4 @@
-//! What the referee cannot compare with Java: nulls for types that are not `Option`, the operators that Java lacks, the
+//! What the interop test cannot compare with Java: nulls for types that are not `Option`, the operators that Java lacks, the
 //! messages of mistakes, and the places where Barnabas deliberately differs.
 
 use std::sync::{Arc, Mutex};
@@ -21,7 +21,7 @@ fn row(key: &str, value: &str) -> Row {
 }
 
 fn uncached(builder: &StreamsBuilder) -> TestDriver {
-    crate::referee::uncached_driver(&builder.build().unwrap()).unwrap()
+    crate::interop::uncached_driver(&builder.build().unwrap()).unwrap()
 }
 
 fn output(driver: &TestDriver) -> Vec<Row> {

@@ -1,13 +1,13 @@
 //! A new task goes on from nothing but changelogs and committed offsets, as it does when it takes over from a Java
-//! program. The referee shows that those changelogs have Java's bytes.
+//! program. The interop test shows that those changelogs have Java's bytes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use streams_topology::*;
 
+use crate::interop::{inputs, line};
 use crate::program::build;
-use crate::referee::{inputs, line};
 
 /// Programs with one subtopology, which together have every kind of store.
 pub const PROGRAMS: [&str; 10] = [
@@ -109,7 +109,7 @@ impl Kafka {
     }
 }
 
-/// The inputs of the referee with rising timestamps, because a processor forgets its stream time in a restart, as on
+/// The inputs of the interop test with rising timestamps, because a processor forgets its stream time in a restart, as on
 /// the JVM.
 pub fn ordered_inputs(program: &str) -> Vec<ProducerRecord> {
     let timed = |((record, _), step): ((ProducerRecord, _), i64)| ProducerRecord {

@@ -1,0 +1,14 @@
+//! Tests the command line as a new user sees it: a binary outside the checkout, run from a shell.
+
+mod commands;
+mod connect;
+mod console;
+mod http;
+mod outage;
+mod queues;
+mod schemas;
+mod secrets;
+mod secured;
+mod starts;
+mod streams;
+mod user;

@@ -1,0 +1,123 @@
+//! Tests the tools at a node that requires a login and has an authorizer.
+
+use super::user::{Node, User, unused_ports, wait_until};
+
+const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
+const SCRAM: &str = "org.apache.kafka.common.security.scram.ScramLoginModule required";
+const AS_ADMIN: &str = "export BARNABAS_COMMAND_CONFIG=admin.properties;";
+
+/// Also writes `admin.properties` for the super user, and `alice.properties` for a user who does not exist yet.
+fn secured_node(user: &User) -> Node {
+    let (port, write) =
+        (unused_ports(), |name: &str, text: String| std::fs::write(user.path(name), text).unwrap());
+    let controller = port + 1;
+    let server = format!(
+        "process.roles=broker,controller\nnode.id=1\nlog.dirs=data\ncontroller.quorum.voters=1@127.0.0.1:{controller}
+         listeners=SASL_PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}
+         controller.listener.names=CONTROLLER\ninter.broker.listener.name=SASL_PLAINTEXT
+         listener.security.protocol.map=SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT
+         sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256\nsasl.mechanism.inter.broker.protocol=PLAIN
+         listener.name.sasl_plaintext.plain.sasl.jaas.config={PLAIN} username=admin password=pw user_admin=pw;
+         listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config={SCRAM};
+         authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+         super.users=User:admin;User:ANONYMOUS\noffsets.topic.replication.factor=1\ngroup.initial.rebalance.delay.ms=0"
+    );
+    write("server.properties", server);
+    let client =
+        format!("bootstrap.servers=127.0.0.1:{port}\nsecurity.protocol=SASL_PLAINTEXT\nsasl.mechanism=");
+    write("admin.properties", format!("{client}PLAIN\nsasl.jaas.config={PLAIN} username=admin password=pw;"));
+    write(
+        "alice.properties",
+        format!("{client}SCRAM-SHA-256\nsasl.jaas.config={SCRAM} username=alice password=\"a b\";"),
+    );
+    let node = user.launch("barnabas server server.properties", port);
+    until(user, &format!("{AS_ADMIN} barnabas topics create orders --if-not-exists && echo done"), "done");
+    node
+}
+
+/// Repeats a command until its output contains `part`. A node applies a change shortly after it has answered.
+fn until(user: &User, line: &str, part: &str) {
+    wait_until(|| user.run(0, &format!("{line}; true")).contains(part));
+}
+
+#[test]
+fn user_is_added_allowed_and_removed() {
+    let user = User::new();
+    let node = secured_node(&user);
+    let admin = |code, line: &str, part| user.expect(code, &format!("{AS_ADMIN} {line}"), part);
+    let server = format!("--bootstrap-server 127.0.0.1:{}", node.port);
+    let produce = format!(
+        "echo tea | barnabas console-producer {server} --topic orders --sync --producer.config alice.properties"
+    );
+    // The option replaces the variable.
+    admin(1, "barnabas topics list --command-config alice.properties", "check the username and the password");
+    admin(1, "barnabas users add alice", "The password is empty");
+    admin(
+        0,
+        "printf 'a b\\r\\n' | barnabas users add alice",
+        "Added user alice for SCRAM-SHA-256, SCRAM-SHA-512.",
+    );
+    until(&user, &produce, "Not authorized to access topics: [orders]");
+    admin(0, "barnabas users list --json", "\"iterations\": 4096");
+    admin(1, "barnabas acls list --command-config alice.properties", "ClusterAuthorizationException");
+
+    admin(0, "barnabas acls allow alice --producer --consumer --topic orders --group g", "Adding ACLs");
+    until(&user, &format!("{AS_ADMIN} barnabas acls list alice --json"), "\"resource_type\": \"GROUP\"");
+    user.run(0, &produce);
+    let consume =
+        format!("barnabas console-consumer {server} --topic orders --from-beginning --max-messages 1");
+    user.expect(0, &format!("{consume} --command-config alice.properties --group g"), "tea\n");
+    user.expect(1, &format!("{consume} --command-config alice.properties --group h"), "access group: h");
+
+    let remove = format!("barnabas kafka-acls {server} --remove --group g");
+    admin(1, &remove, "add --force");
+    admin(0, &format!("echo n | {remove}"), "name=g, patternType=LITERAL)`? (y/n)");
+    admin(0, "echo y | barnabas acls remove alice --operation Read", "Removed 2 ACLs.");
+    admin(1, "barnabas acls remove alice --topic other --force", "No ACL matches");
+    admin(0, "barnabas users remove alice", "Removed user alice");
+    until(&user, &produce, "SaslAuthenticationException");
+}
+
+#[test]
+fn tools_find_their_login() {
+    let user = User::new();
+    let node = secured_node(&user);
+    let server = format!("--bootstrap-server 127.0.0.1:{}", node.port);
+    user.expect(1, &format!("barnabas topics list {server}"), "requires a login");
+    user.expect(
+        1,
+        "BARNABAS_COMMAND_CONFIG=none barnabas topics list",
+        "BARNABAS_COMMAND_CONFIG: none (No such file",
+    );
+    user.expect(0, "barnabas cluster status --command-config admin.properties --json", "\"partitions\"");
+    let jaas = format!(
+        "echo 'KafkaClient {{ {PLAIN} username=admin password=pw; }};' > jaas.conf; grep -v jaas admin.properties > short.properties
+         KAFKA_OPTS=-Djava.security.auth.login.config=jaas.conf barnabas topics list --command-config short.properties"
+    );
+    user.expect(0, &jaas, "orders");
+    for (line, part) in [
+        ("cluster status".to_owned(), ""),
+        ("groups list --json".to_owned(), "[]"),
+        ("quorum describe".to_owned(), "LeaderId"),
+        ("completion -- barnabas topics describe or".to_owned(), "orders"),
+        (format!("features {server} describe"), "metadata.version"),
+        (
+            format!("e2e-latency {server} --topic orders --num-records 1 --producer-acks 1 --record-size 1"),
+            "Avg latency",
+        ),
+        (
+            format!(
+                "producer-perf-test {server} --topic orders --num-records 1 --record-size 1 --throughput -1"
+            ),
+            "1 records sent",
+        ),
+        (format!("consumer-perf-test {server} --topic orders --num-records 1"), "nMsg"),
+        (format!("verifiable-producer {server} --topic orders --max-messages 1"), "producer_send_success"),
+        (
+            format!("verifiable-consumer {server} --topic orders --group-id v --max-messages 1"),
+            "records_consumed",
+        ),
+    ] {
+        user.expect(0, &format!("{AS_ADMIN} barnabas {line}"), part);
+    }
+}

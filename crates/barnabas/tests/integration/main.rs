@@ -1,0 +1,14 @@
+//! Tests that run the `barnabas` binary.
+
+mod authorization;
+mod consumer_protocol;
+mod held_requests;
+mod installed;
+mod nodes;
+mod output;
+mod quotas;
+mod replica_verification;
+mod secure;
+mod signals;
+mod transactions;
+mod transport;

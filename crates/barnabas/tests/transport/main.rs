@@ -1,8 +1,0 @@
-//! Tests what secures connections with real nodes: certificates that change, and a cluster that becomes secure while it
-//! runs.
-
-mod certificates;
-mod node;
-#[path = "../nodes/ports.rs"]
-mod ports;
-mod rolling;

@@ -1,0 +1,13 @@
+//! Tests of the controller, its records and its image.
+
+mod cluster;
+mod controller;
+mod elr_changes;
+mod every_config;
+mod fuzz;
+mod harness;
+mod kafka_log;
+mod manual;
+mod random;
+mod tokens;
+mod topic_policy;

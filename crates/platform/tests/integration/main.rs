@@ -1,0 +1,5 @@
+//! Tests of the real and the in-memory file system.
+
+mod both;
+mod locks;
+mod memory;

@@ -1,0 +1,5 @@
+//! Tests of the controller's actor with logins and damaged input.
+
+mod fuzz;
+mod logins;
+mod secured;

@@ -1,0 +1,5 @@
+//! Tests of single replicas and of whole clusters under faults.
+
+mod random_cluster;
+mod roles;
+mod support;

@@ -1,0 +1,9 @@
+//! Tests of record batches against Kafka's bytes, random records and damaged input.
+
+mod bounds;
+mod codecs;
+mod common;
+mod fuzz;
+mod golden;
+mod properties;
+mod refusals;

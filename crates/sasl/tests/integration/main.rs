@@ -1,0 +1,8 @@
+//! Tests of the SASL mechanisms, client against server.
+
+mod endpoints;
+mod fuzz;
+mod kerberos;
+mod passwords;
+mod support;
+mod tokens;

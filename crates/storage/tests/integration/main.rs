@@ -1,0 +1,13 @@
+//! Tests of the log against a model, crashes, Kafka's files and damaged input.
+
+mod cleaner;
+mod crash;
+mod files;
+mod fuzz;
+mod gaps;
+mod golden;
+mod log;
+mod model;
+mod power;
+mod producers;
+mod support;
