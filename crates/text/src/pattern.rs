@@ -14,9 +14,11 @@ pub fn whole_with<R, E>(pattern: &str, compile: impl Fn(&str) -> Result<R, E>) -
     compile(&anchored(pattern))
 }
 
-/// Puts anchors around a pattern that is known to be valid.
+/// Puts anchors around a pattern, without checking it. Users see the result where a syntax error quotes the pattern.
+///
+/// A `(?m)` in the pattern ends with the group. The compiler's own multi-line option must be off.
 pub fn anchored(pattern: &str) -> String {
-    format!(r"\A(?:{pattern})\z")
+    format!("^(?:{pattern})$")
 }
 
 #[cfg(test)]
@@ -28,6 +30,12 @@ mod tests {
         let regex = whole("a|b.").unwrap();
         let matches = ["a", "bc", "ab", "abc", "a\n", ""].map(|text| regex.is_match(text));
         assert_eq!(matches, [true, true, false, false, false, false]);
+    }
+
+    #[test]
+    fn multi_line_mode_does_not_reach_the_anchors() {
+        let regex = whole("(?m)a").unwrap();
+        assert_eq!(["a", "a\nb", "b\na"].map(|text| regex.is_match(text)), [true, false, false]);
     }
 
     #[test]

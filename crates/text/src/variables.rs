@@ -11,6 +11,8 @@ use std::path::{Component, Path, PathBuf};
 
 use regex::Regex;
 
+use crate::pattern::anchored;
+
 const PROVIDERS: &str = "config.providers";
 const PACKAGE: &str = "org.apache.kafka.common.config.provider.";
 /// The hint shown when a `${...}` variable is not replaced because no config provider is configured.
@@ -153,7 +155,7 @@ fn providers(
 /// The `allowlist.pattern`, which must match the whole name of an environment variable.
 fn pattern(parameter: Option<(String, &str)>) -> Result<Option<Regex>, Refused> {
     let Some((key, pattern)) = parameter else { return Ok(None) };
-    match Regex::new(&format!("^(?:{pattern})$")) {
+    match Regex::new(&anchored(pattern)) {
         Ok(pattern) => Ok(Some(pattern)),
         Err(_) => {
             let message =
