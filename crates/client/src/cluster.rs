@@ -51,14 +51,14 @@ struct Failure {
     at: Instant,
     /// For this long after `at`, callers get the cached `error`. After that, the client tries to connect to the broker
     /// again.
-    pause: Duration,
+    backoff: Duration,
     error: Error,
 }
 
 /// `reconnect.backoff.ms`.
-const RECONNECT_PAUSE: Duration = Duration::from_millis(50);
+const RECONNECT_BACKOFF: Duration = Duration::from_millis(50);
 /// `reconnect.backoff.max.ms`.
-const RECONNECT_PAUSE_MAX: Duration = Duration::from_secs(1);
+const RECONNECT_BACKOFF_MAX: Duration = Duration::from_secs(1);
 
 /// The `endpoint_type` of a DescribeCluster request that asks for controllers.
 const CONTROLLERS: i8 = 2;
@@ -250,16 +250,17 @@ impl Cluster {
             return Ok(open);
         }
         let last_failure = self.state().failures.get(&key).cloned();
-        if let Some(failure) = last_failure.as_ref().filter(|tried| tried.at.elapsed() < tried.pause) {
+        if let Some(failure) = last_failure.as_ref().filter(|tried| tried.at.elapsed() < tried.backoff) {
             return Err(failure.error.clone());
         }
         let opened = Connection::open_with(address, self.config(), &self.options().security).await;
         match &opened {
             Ok(_) => drop(self.state().failures.remove(&key)),
             Err(error) => {
-                let pause =
-                    last_failure.map_or(RECONNECT_PAUSE, |tried| (tried.pause * 2).min(RECONNECT_PAUSE_MAX));
-                let failure = Failure { at: Instant::now(), pause, error: error.clone() };
+                let backoff = last_failure.map_or(RECONNECT_BACKOFF, |tried| {
+                    backoff::exponential(tried.backoff, RECONNECT_BACKOFF_MAX, 1)
+                });
+                let failure = Failure { at: Instant::now(), backoff, error: error.clone() };
                 self.state().failures.insert(key.clone(), failure);
             }
         }

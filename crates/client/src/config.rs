@@ -123,8 +123,8 @@ impl ClientConfig {
     /// Returns the backoff before retry number `tries`, counted from 0. As in Kafka, it has a random jitter of up to
     /// 20%, so that clients that failed together do not retry together.
     pub fn backoff(&self, tries: u32) -> Duration {
-        let pause = self.retry_backoff.saturating_mul(1 << tries.min(16)).min(self.retry_backoff_max);
-        pause * (800 + SHARED.below(401) as u32) / 1000
+        let delay = backoff::exponential(self.retry_backoff, self.retry_backoff_max, tries.min(16));
+        delay * (800 + SHARED.below(401) as u32) / 1000
     }
 }
 

@@ -99,7 +99,7 @@ pub struct Consumer {
 }
 
 /// How long `poll` waits for an event before it checks the group, the positions and the fetched records again.
-const PAUSE: Duration = Duration::from_millis(100);
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Time between two checks for partitions without a leader.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(700);
@@ -322,12 +322,12 @@ impl Consumer {
                     None => std::future::pending().await,
                 }
             };
-            let pause = self.pause_between_checks();
+            let interval = self.check_interval();
             tokio::select! {
                 errors = self.fetcher.wait(&self.config) => self.handle_errors(errors?)?,
                 Some(ended) = self.lookups.join_next_with_id() => self.handle_lookup(ended)?,
                 () = changes => {}
-                () = sleep(pause) => {}
+                () = sleep(interval) => {}
             }
         }
     }
@@ -348,7 +348,7 @@ impl Consumer {
         });
         let missing = self.fetcher.send(ready, &self.config);
         let due = self.refreshed.elapsed() > self.cluster.config().metadata_max_age;
-        if (missing.is_empty() && !due) || self.refreshed.elapsed() < PAUSE {
+        if (missing.is_empty() && !due) || self.refreshed.elapsed() < CHECK_INTERVAL {
             return;
         }
         self.refreshed = Instant::now();
@@ -425,9 +425,9 @@ impl Consumer {
 
     /// Adds as many records of a batch to `out` as `max.poll.records` allows. The next poll starts with the rest.
     fn add_records(&mut self, mut records: Vec<ConsumerRecord>, next: i64, out: &mut Vec<ConsumerRecord>) {
-        let room = self.config.max_poll_records.saturating_sub(out.len());
-        if records.len() > room {
-            self.rest.extend(records.drain(room..));
+        let capacity = self.config.max_poll_records.saturating_sub(out.len());
+        if records.len() > capacity {
+            self.rest.extend(records.drain(capacity..));
         }
         let Some(last) = records.last() else { return };
         let partition = TopicPartition { topic: Arc::clone(&last.topic), partition: last.partition };

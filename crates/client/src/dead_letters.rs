@@ -114,12 +114,12 @@ impl DeadLetters {
             let end = scanner.end(&partition, IsolationLevel::ReadCommitted).await?;
             let marks = marks(&mut scanner, &partition, from, end).await?;
             let mut kept = VecDeque::new();
-            let room = filter.limit - if filter.newest_first { 0 } else { page.letters.len() };
+            let capacity = filter.limit - if filter.newest_first { 0 } else { page.letters.len() };
             let mut each = |record| {
                 let letter = DeadLetter::parse(record, &marks);
                 let Some(letter) = letter.filter(|letter| filter.matches(letter)) else { return };
                 page.total += 1;
-                if kept.len() < room || (filter.newest_first && kept.pop_front().is_some()) {
+                if kept.len() < capacity || (filter.newest_first && kept.pop_front().is_some()) {
                     kept.push_back(letter.detached(filter.copy_bytes_max));
                 }
             };

@@ -10,10 +10,10 @@ use crate::{ClientConfig, Error};
 /// Returns the backoff after `tries` earlier retries. For CONCURRENT_TRANSACTIONS, the backoff starts at just one
 /// millisecond. That error is normal while the coordinator writes the previous transaction's markers, which only takes
 /// milliseconds.
-pub fn pause(config: &ClientConfig, error: &Error, tries: u32) -> Duration {
+pub fn backoff(config: &ClientConfig, error: &Error, tries: u32) -> Duration {
     match error.code() {
         Some(ErrorCode::ConcurrentTransactions) => {
-            Duration::from_millis(2u64.saturating_pow(tries)).min(config.retry_backoff)
+            backoff::exponential(Duration::from_millis(1), config.retry_backoff, tries)
         }
         _ => config.backoff(tries),
     }
@@ -33,7 +33,7 @@ pub async fn within<T, F: Future<Output = Result<T, Error>>>(
             match attempt().await {
                 Err(error) if error.is_retriable() => {
                     reason = format!(": {error}");
-                    sleep(pause(config, &error, tries)).await;
+                    sleep(backoff(config, &error, tries)).await;
                 }
                 outcome => return outcome,
             }

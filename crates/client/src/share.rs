@@ -27,7 +27,7 @@ use leaders::Leaders;
 use membership::Membership;
 
 /// The longest time for which `poll` sleeps before it looks at its backoffs again.
-const PAUSE: Duration = Duration::from_millis(100);
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A member of a share group. Any number of members take records from the same partitions.
 ///
@@ -126,7 +126,7 @@ impl ShareConsumer {
             tokio::select! {
                 biased;
                 () = self.leaders.wait() => {}
-                () = sleep_until(deadline.min(now + PAUSE)) => {}
+                () = sleep_until(deadline.min(now + CHECK_INTERVAL)) => {}
             }
             (now, has_waited) = (Instant::now(), true);
         }

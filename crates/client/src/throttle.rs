@@ -1,6 +1,6 @@
 //! Client-side throttling after a quota is exceeded (KIP-219). The broker answers immediately, then stops reading from
 //! the connection for the throttle time. The client therefore holds its requests back for that long, and does not count
-//! the pause towards their timeouts.
+//! the delay towards their timeouts.
 
 use std::time::Duration;
 

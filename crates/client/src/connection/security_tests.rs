@@ -11,7 +11,7 @@ use types::TopicPartition;
 use crate::test_broker::TestBroker;
 use crate::*;
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const POLL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A broker whose listener has this protocol, and the properties of a client that suits it.
 fn secured(protocol: &str) -> (TestBroker, Properties) {
@@ -77,8 +77,8 @@ fn consumer(cluster: Cluster, in_group: bool) -> Consumer {
 async fn errors(properties: &Properties) -> [Error; 4] {
     [
         send(&Producer::new(cluster(properties), ProducerConfig::default()), "a").await.unwrap_err(),
-        consumer(cluster(properties), true).poll(PATIENCE).await.unwrap_err(),
-        consumer(cluster(properties), false).poll(PATIENCE).await.unwrap_err(),
+        consumer(cluster(properties), true).poll(POLL_TIMEOUT).await.unwrap_err(),
+        consumer(cluster(properties), false).poll(POLL_TIMEOUT).await.unwrap_err(),
         Admin::new(cluster(properties)).brokers().await.unwrap_err(),
     ]
 }
@@ -96,7 +96,7 @@ async fn records_pass_through_each_protocol() {
     for protocol in ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"] {
         let (_broker, properties) = secured(protocol);
         send(&Producer::new(cluster(&properties), ProducerConfig::default()), &value).await.unwrap();
-        let records = consumer(cluster(&properties), true).poll(PATIENCE).await.unwrap();
+        let records = consumer(cluster(&properties), true).poll(POLL_TIMEOUT).await.unwrap();
         assert_eq!(records[0].value.as_deref(), Some(value.as_bytes()), "{protocol}");
     }
 }
@@ -184,12 +184,12 @@ async fn changed_password_reaches_running_clients() {
     let producer = Producer::new(cluster(&properties), ProducerConfig::default());
     let mut consumer = consumer(cluster(&properties), false);
     send(&producer, "a").await.unwrap();
-    consumer.poll(PATIENCE).await.unwrap();
+    consumer.poll(POLL_TIMEOUT).await.unwrap();
     broker.state().guard.password = Some("new");
     // Let the sessions expire.
     tokio::time::sleep(Duration::from_millis(2)).await;
     let code = Some(ErrorCode::SaslAuthenticationFailed);
-    assert_eq!(consumer.poll(PATIENCE).await.unwrap_err().code(), code);
+    assert_eq!(consumer.poll(POLL_TIMEOUT).await.unwrap_err().code(), code);
     // The first record meets the repeated login, and the second one a new connection.
     for value in ["b", "c"] {
         assert_eq!(send(&producer, value).await.unwrap_err().code(), code);
@@ -202,12 +202,12 @@ async fn authorization_errors_name_the_topic_or_the_group() {
     let producer = Producer::new(cluster(&properties), ProducerConfig::default());
     let mut member = consumer(cluster(&properties), true);
     send(&producer, "a").await.unwrap();
-    member.poll(PATIENCE).await.unwrap();
+    member.poll(POLL_TIMEOUT).await.unwrap();
 
     broker.state().guard.refuses_group = true;
     for consumer in [&mut member, &mut consumer(cluster(&properties), true)] {
         assert_eq!(
-            consumer.poll(PATIENCE).await.unwrap_err().to_string(),
+            consumer.poll(POLL_TIMEOUT).await.unwrap_err().to_string(),
             "Not authorized to access group: g"
         );
     }
@@ -216,8 +216,8 @@ async fn authorization_errors_name_the_topic_or_the_group() {
     for error in [
         send(&producer, "b").await.unwrap_err(),
         send(&Producer::new(cluster(&properties), ProducerConfig::default()), "c").await.unwrap_err(),
-        consumer(cluster(&properties), true).poll(PATIENCE).await.unwrap_err(),
-        consumer(cluster(&properties), false).poll(PATIENCE).await.unwrap_err(),
+        consumer(cluster(&properties), true).poll(POLL_TIMEOUT).await.unwrap_err(),
+        consumer(cluster(&properties), false).poll(POLL_TIMEOUT).await.unwrap_err(),
     ] {
         assert_eq!(error.to_string(), "Not authorized to access topics: [t]");
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Consumer, PAUSE};
+use super::{CHECK_INTERVAL, Consumer};
 
 /// How long a broker holds the fetch of an idle consumer.
 const IDLE_WAIT: Duration = Duration::from_secs(5);
@@ -21,12 +21,12 @@ impl Consumer {
         }
     }
 
-    pub(super) fn pause_between_checks(&self) -> Duration {
+    pub(super) fn check_interval(&self) -> Duration {
         let is_waiting =
             || self.fetcher.is_fetching() || self.positions.values().all(|position| position.paused);
         match self.busy_fetch_max_wait.is_some() && is_waiting() {
-            true => IDLE_WAIT.min(self.config.max_poll_interval / 4).max(PAUSE),
-            false => PAUSE,
+            true => IDLE_WAIT.min(self.config.max_poll_interval / 4).max(CHECK_INTERVAL),
+            false => CHECK_INTERVAL,
         }
     }
 }

@@ -12,7 +12,7 @@ use protocol::{ApiKey, ErrorCode, Str};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
-use super::PAUSE;
+use super::CHECK_INTERVAL;
 use super::group::{Group, Identity, millis};
 use super::ownership::{Ownership, PartitionId};
 use super::subscription::Subscription;
@@ -76,9 +76,10 @@ impl Membership {
             }
             if is_complete {
                 tries = 0;
-                let _ = timeout(config.metadata_max_age.max(PAUSE), self.lookup_is_due.notified()).await;
+                let _ =
+                    timeout(config.metadata_max_age.max(CHECK_INTERVAL), self.lookup_is_due.notified()).await;
             } else {
-                sleep(config.backoff(tries).max(PAUSE)).await;
+                sleep(config.backoff(tries).max(CHECK_INTERVAL)).await;
                 tries = tries.saturating_add(1);
             }
         }

@@ -12,7 +12,7 @@ use types::TopicPartition;
 
 use super::fetched::Fetched;
 use super::fetcher::{Fetcher, PartitionError};
-use super::{ConsumerConfig, PAUSE, subscription};
+use super::{CHECK_INTERVAL, ConsumerConfig, subscription};
 use crate::{Cluster, ConsumerRecord, Error};
 
 /// How long a broker may hold a fetch that lacks some partitions. Those partitions can only be fetched after it.
@@ -157,7 +157,7 @@ impl PartitionReader {
                 Err(error) => self.failure = Some(error),
             },
             Some(outcome) = self.refreshing.join_next() => self.failure = outcome.ok().and_then(Result::err),
-            () = sleep(PAUSE) => {}
+            () = sleep(CHECK_INTERVAL) => {}
         }
     }
 
@@ -184,9 +184,9 @@ impl PartitionReader {
         let refill_below = (self.config.max_partition_fetch_bytes.unsigned_abs() as usize / 2).max(1);
         let (mut ready, mut is_complete) = (Vec::new(), true);
         for (partition, cursor) in self.cursors.iter().filter(|(_, cursor)| !cursor.is_paused) {
-            let has_room = cursor.queue.iter().map(Fetched::size).sum::<usize>() < refill_below;
-            is_complete &= has_room && self.lag(partition).is_some();
-            if has_room {
+            let has_capacity = cursor.queue.iter().map(Fetched::size).sum::<usize>() < refill_below;
+            is_complete &= has_capacity && self.lag(partition).is_some();
+            if has_capacity {
                 ready.push((partition.clone(), cursor.fetch_offset));
             }
         }
@@ -201,7 +201,7 @@ impl PartitionReader {
     fn refresh(&mut self, topics: BTreeSet<Arc<str>>) {
         if topics.is_empty()
             || !self.refreshing.is_empty()
-            || self.refreshed.is_some_and(|at| at.elapsed() < PAUSE)
+            || self.refreshed.is_some_and(|at| at.elapsed() < CHECK_INTERVAL)
         {
             return;
         }

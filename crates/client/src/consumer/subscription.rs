@@ -12,7 +12,9 @@ use tokio::time::{Instant, sleep};
 use types::TopicPartition;
 
 use super::group::{Group, Joined};
-use super::{Consumer, ConsumerConfig, GroupProtocol, PAUSE, Position, Rebalance, committable, offsets};
+use super::{
+    CHECK_INTERVAL, Consumer, ConsumerConfig, GroupProtocol, Position, Rebalance, committable, offsets,
+};
 use crate::{Cluster, Error};
 
 /// Selects topics by their names.
@@ -273,7 +275,7 @@ impl Consumer {
 }
 
 /// The longest time between two looks at a subscribed topic that does not exist.
-const MISSING_TOPIC_PAUSE_MAX: Duration = Duration::from_secs(5);
+const MISSING_TOPIC_BACKOFF_MAX: Duration = Duration::from_secs(5);
 
 /// The subscribed topics and their partition counts, which the group leader watches for changes during its generation.
 struct Watched {
@@ -288,21 +290,21 @@ impl Watched {
     /// Waits until topics or partitions are added or removed, then triggers a rebalance and returns.
     async fn watch(self, group: Arc<Group>) {
         // Enforce a minimum interval, because Kafka allows `metadata.max.age.ms=0`, which would make this a busy loop.
-        let age = self.cluster.config().metadata_max_age.max(PAUSE);
+        let age = self.cluster.config().metadata_max_age.max(CHECK_INTERVAL);
         // A missing topic is often being created, so look again soon.
         let lacks_topic = matches!(&self.subscription, Subscription::Topics(names) if names.iter().any(|name| !self.counts.contains_key(name)));
-        let (mut pause, age) =
-            if lacks_topic { (PAUSE, age.min(MISSING_TOPIC_PAUSE_MAX)) } else { (age, age) };
+        let (mut delay, age) =
+            if lacks_topic { (CHECK_INTERVAL, age.min(MISSING_TOPIC_BACKOFF_MAX)) } else { (age, age) };
         loop {
-            sleep(pause).await;
-            pause = match self.partition_counts(&group).await {
+            sleep(delay).await;
+            delay = match self.partition_counts(&group).await {
                 Ok(counts) if counts != self.counts => return group.request_rejoin(),
-                Err(error) if error.is_retriable() => self.cluster.config().retry_backoff.max(PAUSE),
+                Err(error) if error.is_retriable() => self.cluster.config().retry_backoff.max(CHECK_INTERVAL),
                 Err(error) => {
                     group.fail(error);
                     age
                 }
-                Ok(_) => pause.saturating_mul(2).min(age),
+                Ok(_) => backoff::exponential(delay, age, 1),
             };
         }
     }

@@ -96,7 +96,7 @@ async fn the_time_in_a_poll_does_not_count_as_idle() {
     let mut consumer = consumer(&broker, Assignor::Range);
     consumer.poll(TIMEOUT).await.unwrap();
     let later = async {
-        sleep(2 * PAUSE).await;
+        sleep(2 * CHECK_INTERVAL).await;
         let time = Instant::now();
         produce(&broker, "b").await;
         time

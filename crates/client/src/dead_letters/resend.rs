@@ -101,7 +101,8 @@ impl DeadLetters {
             }
             last = Some(state);
             // The jitter keeps runs that have waited together apart.
-            sleep(Duration::from_millis(((QUIET_MS + SHARED.below(QUIET_MS)) as u64) << takeovers)).await;
+            let quiet = Duration::from_millis((QUIET_MS + SHARED.below(QUIET_MS)) as u64);
+            sleep(backoff::exponential(quiet, Duration::MAX, takeovers)).await;
         }
     }
 

@@ -85,8 +85,8 @@ impl Accumulator {
             return None;
         }
         let queue = self.topics.entry(Arc::clone(topic)).or_default().queues.entry(partition).or_default();
-        let has_room = queue.batches.back().is_some_and(|batch| batch.has_room(size, rules.batch_bytes));
-        if !has_room {
+        let fits = queue.batches.back().is_some_and(|batch| batch.has_capacity_for(size, rules.batch_bytes));
+        if !fits {
             let number = self.next_number;
             self.next_number += NUMBERS;
             self.incomplete.insert(number);
@@ -96,7 +96,7 @@ impl Accumulator {
                 BatchOptions { compression: rules.compression, transactional, ..Default::default() };
             queue.batches.push_back(PendingBatch::new(number, now, options, capacity));
         }
-        queue.batches.back_mut().map(|batch| (batch, !has_room))
+        queue.batches.back_mut().map(|batch| (batch, !fits))
     }
 
     /// Queues a batch that the application has filled. `create` gets the batch's number. Returns false once the

@@ -76,7 +76,7 @@ impl PendingBatch {
     }
 
     /// Whether a record fits. An empty batch accepts a record of any size.
-    pub fn has_room(&self, size: usize, batch_bytes: usize) -> bool {
+    pub fn has_capacity_for(&self, size: usize, batch_bytes: usize) -> bool {
         let fits = |filling: &BatchBuilder| filling.is_empty() || filling.size() + size <= batch_bytes;
         // A batch accepts no more records once it has a sequence number, because the next batch's sequence number
         // depends on this batch's record count.
@@ -311,19 +311,19 @@ mod tests {
     #[test]
     fn batches_with_a_sequence_accept_no_more_records() {
         let mut numbered = batch(Compression::NONE);
-        assert!(numbered.has_room(10, 1 << 20));
+        assert!(numbered.has_capacity_for(10, 1 << 20));
         numbered.numbering = Some((Identity { id: ProducerId(9), epoch: ProducerEpoch(0) }, 0));
-        assert!(!numbered.has_room(10, 1 << 20));
+        assert!(!numbered.has_capacity_for(10, 1 << 20));
     }
 
     #[test]
     fn first_record_always_fits() {
         let empty = PendingBatch::new(0, Instant::now(), BatchOptions::default(), 0);
-        assert!(empty.has_room(1 << 20, 100));
+        assert!(empty.has_capacity_for(1 << 20, 100));
         let mut filled = batch(Compression::NONE);
-        assert!(!filled.has_room(100, 100));
+        assert!(!filled.has_capacity_for(100, 100));
         filled.bytes().unwrap();
-        assert!(!filled.has_room(1, 1 << 20));
+        assert!(!filled.has_capacity_for(1, 1 << 20));
         assert_eq!((filled.count(), filled.reserved), (2, 20));
     }
 }

@@ -364,7 +364,8 @@ impl Inner {
         queue.is_broken |= needs_epoch || (!will_retry && is_numbered);
         if will_retry {
             sent.batch.in_doubt = is_numbered && !needs_epoch && !lacks_older;
-            sent.batch.not_before = Some(now + retry::pause(self.cluster.config(), error, sent.batch.tries));
+            sent.batch.not_before =
+                Some(now + retry::backoff(self.cluster.config(), error, sent.batch.tries));
             sent.batch.tries += 1;
             return queue.put_back(sent.batch);
         }
@@ -549,7 +550,7 @@ impl Inner {
         }
     }
 
-    /// Refreshes the metadata of topics without a leader, with one request at a time and a pause after each.
+    /// Refreshes the metadata of topics without a leader, with one request at a time and a backoff after each.
     fn refresh(self: &Arc<Self>, topics: Vec<Arc<str>>) {
         if self.refreshing.swap(true, Ordering::AcqRel) {
             return;

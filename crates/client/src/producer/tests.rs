@@ -287,7 +287,7 @@ async fn partition_without_a_leader_is_reported_once() {
     sleep(Duration::from_millis(1500)).await;
     let expected = ["[Producer] partition t-1 has no leader, so its records have to wait"];
     assert_eq!(*WARNINGS.lock().unwrap(), expected);
-    // Metadata is refreshed with pauses, so there are few requests for it.
+    // Metadata is refreshed with a backoff, so there are few requests for it.
     let requests = broker.state().requests.get(&ApiKey::Metadata).copied().unwrap_or(0);
     assert!(requests < 30, "{requests}");
     broker.state().lacks_leaders = false;

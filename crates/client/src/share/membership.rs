@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use types::{NodeId, TopicIdPartition, TopicPartition, Uuid};
 
-use super::{PAUSE, ShareConsumerConfig};
+use super::{CHECK_INTERVAL, ShareConsumerConfig};
 use crate::consumer::subscription::check_topics;
 use crate::coordinator::Coordinator;
 use crate::random::SHARED;
@@ -22,7 +22,7 @@ use crate::{Cluster, CoordinatorKind, Error};
 const JOIN_EPOCH: i32 = 0;
 const LEAVE_EPOCH: i32 = -1;
 /// The time until the next heartbeat after one that has failed.
-const RETRY_PAUSE: Duration = Duration::from_secs(1);
+const RETRY_BACKOFF: Duration = Duration::from_secs(1);
 /// How long a member tries to leave. After that, its session timeout removes it.
 const LEAVE_TIME_MAX: Duration = Duration::from_secs(5);
 
@@ -173,17 +173,17 @@ impl Member {
                 self.heartbeat_due.notified().await;
             }
             let epoch = self.state().epoch;
-            let pause = match self.heartbeat(epoch).await {
+            let delay = match self.heartbeat(epoch).await {
                 Ok(response) => self.on_response(response),
                 Err(error) => self.on_error(error),
             };
-            drop(timeout(pause, self.heartbeat_due.notified()).await);
+            drop(timeout(delay, self.heartbeat_due.notified()).await);
         }
     }
 
     fn becomes_idle(&self) -> bool {
         let mut state = self.state();
-        state.is_idle = state.last_activity.elapsed() > self.config.max_poll_interval.max(2 * PAUSE);
+        state.is_idle = state.last_activity.elapsed() > self.config.max_poll_interval.max(2 * CHECK_INTERVAL);
         state.is_idle
     }
 
@@ -217,14 +217,14 @@ impl Member {
             });
             self.assign(partitions.collect());
         }
-        Duration::from_millis(response.heartbeat_interval_ms.max(0) as u64).max(PAUSE)
+        Duration::from_millis(response.heartbeat_interval_ms.max(0) as u64).max(CHECK_INTERVAL)
     }
 
     fn on_error(&self, error: Error) -> Duration {
         match error {
             Error::Broker(ErrorCode::UnknownMemberId | ErrorCode::FencedMemberEpoch, _) => {
                 self.reset();
-                return PAUSE;
+                return CHECK_INTERVAL;
             }
             Error::Unsupported(_) | Error::Broker(ErrorCode::UnsupportedVersion, _) => {
                 let text = "The cluster does not have share groups. Enable them with: kafka-features.sh upgrade --feature share.version=1";
@@ -239,7 +239,7 @@ impl Member {
             }
             error => self.state().failure = Some(error.naming_group(&self.group_id)),
         }
-        RETRY_PAUSE
+        RETRY_BACKOFF
     }
 
     async fn leave(&self) {

@@ -40,7 +40,7 @@ pub struct Session {
     /// When the response to the fetch in flight is overdue.
     pub fetch_overdue: Option<Instant>,
     /// After a failure, no fetch begins before this time.
-    pub paused_until: Option<Instant>,
+    pub backoff_until: Option<Instant>,
     pub failures: u32,
 }
 
@@ -50,7 +50,7 @@ impl Session {
     }
 
     pub fn wants_fetch(&self, now: Instant) -> bool {
-        !self.route.partitions.is_empty() && self.paused_until.is_none_or(|until| until <= now)
+        !self.route.partitions.is_empty() && self.backoff_until.is_none_or(|until| until <= now)
     }
 
     /// A fetch cannot carry renewals, and it would add the partitions of its acknowledgements to the session.

@@ -68,7 +68,7 @@ impl Leaders {
             return;
         };
         self.end_session(node, &error);
-        self.pause(node);
+        self.back_off(node);
         match error.code() {
             _ if !error.is_retriable() => self.failure = Some(error.naming_group(&self.member.group_id)),
             Some(ErrorCode::ShareSessionLimitReached) => (self.cluster.config().warn)(&format!(
@@ -117,7 +117,7 @@ impl Leaders {
             false => (0, turn.empty_fetches.saturating_add(1)),
         };
         match has_error && !has_records {
-            true => self.pause(node),
+            true => self.back_off(node),
             false => self.sessions.entry(node).or_default().failures = 0,
         }
         Ok(())
@@ -167,9 +167,9 @@ impl Leaders {
     }
 
     /// Looks for new leaders, and lets the next fetch from this one wait.
-    fn pause(&mut self, node: NodeId) {
+    fn back_off(&mut self, node: NodeId) {
         let session = self.sessions.entry(node).or_default();
-        session.paused_until = Instant::now().checked_add(self.cluster.config().backoff(session.failures));
+        session.backoff_until = Instant::now().checked_add(self.cluster.config().backoff(session.failures));
         session.failures = session.failures.saturating_add(1);
         self.member.stale_routes.notify_one();
     }
