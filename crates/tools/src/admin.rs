@@ -116,7 +116,7 @@ pub fn joined(numbers: &[i32]) -> String {
 /// of a topic.
 pub fn topic_filter(text: &str) -> Result<regex::Regex, ToolExit> {
     let text = text.trim().replace(',', "|").replace([' ', '"', '\''], "");
-    regex::Regex::new(&format!("^(?:{text})$"))
+    regex::Regex::new(&text::pattern::anchored(&text))
         .map_err(|_| ToolExit::error(format!("{text} is an invalid regex.")))
 }
 

@@ -77,7 +77,7 @@ fn assign_or_subscribe(consumer: &mut Consumer, settings: &Settings) -> Result<(
         (Some(topic), None) => consumer.subscribe(vec![topic.clone()]).map_err(failed),
         (None, _) => {
             let pattern = settings.include.clone().unwrap_or_default();
-            let whole = regex::Regex::new(&format!("^(?:{pattern})$"));
+            let whole = regex::Regex::new(&text::pattern::anchored(&pattern));
             let whole = whole.map_err(|error| {
                 unknown_error(&format!("java.util.regex.PatternSyntaxException: {error}"))
             })?;

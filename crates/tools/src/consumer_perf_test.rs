@@ -229,7 +229,7 @@ async fn consume(cluster: Cluster, config: ConsumerOptions, settings: Settings) 
     let subscribed = match (&settings.topic, &settings.include) {
         (Some(topic), _) => consumer.subscribe(vec![topic.clone()]),
         (None, pattern) => {
-            let whole = regex::Regex::new(&format!("^(?:{})$", pattern.clone().unwrap_or_default()));
+            let whole = regex::Regex::new(&text::pattern::anchored(pattern.as_deref().unwrap_or_default()));
             let whole = whole.map_err(|error| {
                 ToolExit::error(format!("java.util.regex.PatternSyntaxException: {error}"))
             })?;

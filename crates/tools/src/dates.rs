@@ -12,7 +12,7 @@ pub fn now_ms() -> i64 {
 /// all other characters are copied unchanged. Two consecutive single quotes produce an apostrophe, both inside and
 /// outside quoted text.
 pub fn format(ms: i64, pattern: &str) -> String {
-    let (year, month, day) = civil(ms.div_euclid(86_400_000));
+    let (year, month, day) = calendar::civil_from_days(ms.div_euclid(86_400_000));
     let of_day = ms.rem_euclid(86_400_000);
     let hour = of_day / 3_600_000;
     let mut out = String::new();
@@ -37,8 +37,8 @@ pub fn format(ms: i64, pattern: &str) -> String {
         let value = match letter {
             'y' if width == 2 => year.rem_euclid(100),
             'y' => year,
-            'M' => month,
-            'd' => day,
+            'M' => month.into(),
+            'd' => day.into(),
             'H' => hour,
             'h' => (hour + 11) % 12 + 1,
             'm' => of_day / 60_000 % 60,
@@ -56,19 +56,6 @@ pub fn format(ms: i64, pattern: &str) -> String {
         out.push_str(&format!("{value:0width$}"));
     }
     out
-}
-
-/// Year, month and day of a day number since 1970 (Howard Hinnant's days algorithm).
-fn civil(days: i64) -> (i64, i64, i64) {
-    let shifted = days + 719_468;
-    let era = shifted.div_euclid(146_097);
-    let of_era = shifted.rem_euclid(146_097);
-    let year_of_era = (of_era - of_era / 1460 + of_era / 36_524 - of_era / 146_096) / 365;
-    let of_year = of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let from_march = (5 * of_year + 2) / 153;
-    let day = of_year - (153 * from_march + 2) / 5 + 1;
-    let month = if from_march < 10 { from_march + 3 } else { from_march - 9 };
-    (year_of_era + era * 400 + i64::from(month <= 2), month, day)
 }
 
 #[cfg(test)]

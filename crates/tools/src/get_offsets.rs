@@ -145,7 +145,7 @@ fn rules(parsed: &Parsed) -> Result<Result<Vec<Rule>, String>, ToolExit> {
 }
 
 fn whole_name_regex(expression: &str) -> Option<Regex> {
-    Regex::new(&format!("^(?:{expression})$")).ok()
+    Regex::new(&text::pattern::anchored(expression)).ok()
 }
 
 /// Parses `topic`, `topic:1`, `topic:1-3`, `topic:1-`, `topic:-3` or `:1`.

@@ -1,6 +1,8 @@
 //! Parses points in time and durations as users write them for `--to-datetime` and `--by-duration` (ISO
 //! 8601). Results are in milliseconds.
 
+use jiff::civil::Date;
+
 /// Parses a time such as `2017-09-01T12:30:45.123`, optionally followed by `Z` or a time zone offset. The default time
 /// zone is UTC.
 pub fn datetime(text: &str) -> Result<i64, String> {
@@ -35,7 +37,8 @@ pub fn datetime(text: &str) -> Result<i64, String> {
     if !fits {
         return Err(unparseable());
     }
-    let minutes = (days(year, month, day) * 24 + hours) * 60 + minutes - offset;
+    let days = days(year, month, day).ok_or_else(unparseable)?;
+    let minutes = (days * 24 + hours) * 60 + minutes - offset;
     Ok((minutes * 60 + seconds) * 1000 + millis)
 }
 
@@ -53,12 +56,10 @@ fn zone_minutes(zone: &str) -> Option<i64> {
     Some(sign * (hours * 60 + minutes))
 }
 
-/// Days from 1970-01-01 to a date of the Gregorian calendar.
-fn days(year: i64, month: i64, day: i64) -> i64 {
-    // The calculation counts years from March, so that the leap day is the last day of a year.
-    let (year, month) = if month > 2 { (year, month - 3) } else { (year - 1, month + 9) };
-    let leaps = year / 4 - year / 100 + year / 400;
-    year * 365 + leaps + (month * 306 + 5) / 10 + day - 1 - 719_468
+/// Days from 1970-01-01 to a date. A day beyond the end of its month carries over, as in Java.
+fn days(year: i64, month: i64, day: i64) -> Option<i64> {
+    let first = Date::new(year.try_into().ok()?, month.try_into().ok()?, 1).ok()?;
+    Some(first.duration_since(Date::constant(1970, 1, 1)).as_hours() / 24 + day - 1)
 }
 
 /// Parses `P1DT2H30M5.5S`. Every part may be negative.
@@ -78,6 +79,8 @@ mod tests {
             ("2020-02-29T12:30:45Z", Some(1_582_979_445_000)),
             ("2020-02-29T14:30:45.000+02:00", Some(1_582_979_445_000)),
             ("2020-02-29T12:30", Some(1_582_979_400_000)),
+            ("2020-02-30T00:00", Some(1_583_020_800_000)),
+            ("9999-12-31T23:59:59.999", Some(253_402_300_799_999)),
             ("2020-02-29", None),
             ("2020-13-01T00:00:00.000", None),
             ("xT", None),

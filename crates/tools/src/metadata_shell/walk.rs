@@ -57,7 +57,7 @@ pub fn matches(pattern: &str, name: &str) -> bool {
     if !pattern.contains(['*', '?', '{', '\\']) {
         return pattern == name;
     }
-    let mut text = String::from("^(?s:");
+    let mut text = String::from("(?s:");
     let mut open = false;
     let mut letters = pattern.chars();
     while let Some(letter) = letters.next() {
@@ -77,8 +77,8 @@ pub fn matches(pattern: &str, name: &str) -> bool {
             letter => text.push_str(&regex::escape(&letter.to_string())),
         }
     }
-    text.push_str(")$");
-    regex::Regex::new(&text).is_ok_and(|regex| regex.is_match(name))
+    text.push(')');
+    regex::Regex::new(&text::pattern::anchored(&text)).is_ok_and(|regex| regex.is_match(name))
 }
 
 #[cfg(test)]

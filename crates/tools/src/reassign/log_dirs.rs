@@ -17,7 +17,7 @@ use crate::admin::{Admin, java_text};
 use crate::options::Parsed;
 use crate::output::say;
 
-const PAUSE: Duration = Duration::from_millis(100);
+const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
 /// The value of `--timeout`.
 pub fn timeout(parsed: &Parsed) -> Result<Duration, ToolExit> {
@@ -47,7 +47,7 @@ pub async fn start(admin: &Admin, moves: &Directories, timeout: Duration) -> Res
                 names.join(",")
             )));
         }
-        sleep(PAUSE).await;
+        sleep(RETRY_BACKOFF).await;
     }
 }
 
