@@ -20,11 +20,11 @@ use crate::{Error, TaskId};
 
 const JOIN_EPOCH: i32 = 0;
 const LEAVE_EPOCH: i32 = -1;
-/// After a change the member sends heartbeats sooner than it must, because one change often follows another. The pause
+/// After a change the member sends heartbeats sooner than it must, because one change often follows another. The delay
 /// begins with this value and doubles up to the group's interval.
-const FIRST_PAUSE_MS: i64 = 5;
-/// The longest pause while the broker says that the assignment is not ready.
-const DELAYED_PAUSE_MS: i64 = 200;
+const HEARTBEAT_DELAY_FIRST_MS: i64 = 5;
+/// The longest delay while the broker says that the assignment is not ready.
+const NOT_READY_DELAY_MAX_MS: i64 = 200;
 
 mod status {
     pub const STALE_TOPOLOGY: i8 = 0;
@@ -69,7 +69,7 @@ pub struct StreamsMember {
     reported: [BTreeSet<TaskId>; 3],
     endpoints_epoch: i32,
     heartbeat_at_ms: i64,
-    pause_ms: i64,
+    heartbeat_delay_ms: i64,
     interval_ms: i64,
     sources_missing_since_ms: Option<i64>,
     /// Why the broker cannot assign tasks, if it has said so in the last response.
@@ -92,7 +92,7 @@ impl StreamsMember {
             reported: Default::default(),
             endpoints_epoch: -1,
             heartbeat_at_ms: i64::MIN,
-            pause_ms: FIRST_PAUSE_MS,
+            heartbeat_delay_ms: HEARTBEAT_DELAY_FIRST_MS,
             interval_ms: 5000,
             sources_missing_since_ms: None,
             obstacle: None,
@@ -128,7 +128,7 @@ impl StreamsMember {
             return Step::WaitUntil(self.heartbeat_at_ms.min(self.count_at_ms.unwrap_or(i64::MAX)));
         }
         if has_news {
-            self.pause_ms = FIRST_PAUSE_MS;
+            self.heartbeat_delay_ms = HEARTBEAT_DELAY_FIRST_MS;
         }
         (self.reported, self.may_be_known) = (held, true);
         Step::Do(Request::Heartbeat(Box::new(self.heartbeat())))
@@ -229,7 +229,7 @@ impl StreamsMember {
         }
         // A new epoch without new tasks may mean that an input has got more partitions.
         if has_new_epoch || response.active_tasks.is_some() {
-            (self.count_at_ms, self.pause_ms) = (Some(now_ms), FIRST_PAUSE_MS);
+            (self.count_at_ms, self.heartbeat_delay_ms) = (Some(now_ms), HEARTBEAT_DELAY_FIRST_MS);
         }
         if let Some(endpoints) = &response.partitions_by_user_endpoint {
             handover.hosts = Some(hosts(endpoints));
@@ -238,10 +238,11 @@ impl StreamsMember {
         self.interval_ms = i64::from(response.heartbeat_interval_ms).max(1);
         let statuses = response.status.as_deref().unwrap_or_default();
         let is_delayed = statuses.iter().any(|one| one.status_code != status::STALE_TOPOLOGY);
-        self.pause_ms =
-            self.pause_ms.min(if is_delayed { DELAYED_PAUSE_MS } else { i64::MAX }).min(self.interval_ms);
-        self.heartbeat_at_ms = now_ms + self.pause_ms;
-        self.pause_ms *= 2;
+        let delay_max_ms =
+            if is_delayed { self.interval_ms.min(NOT_READY_DELAY_MAX_MS) } else { self.interval_ms };
+        self.heartbeat_delay_ms = self.heartbeat_delay_ms.min(delay_max_ms);
+        self.heartbeat_at_ms = now_ms + self.heartbeat_delay_ms;
+        self.heartbeat_delay_ms *= 2;
         handover.is_stable = !is_delayed && self.count_at_ms.is_none();
         self.on_statuses(now_ms, statuses, handover);
     }

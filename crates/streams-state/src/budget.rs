@@ -62,14 +62,14 @@ impl Share {
         self.exchange(self.bytes, 0);
     }
 
-    pub fn has_room_for(&self, bytes: usize) -> bool {
+    pub fn has_capacity_for(&self, bytes: usize) -> bool {
         self.budget.used.load(Relaxed) + bytes <= self.budget.limit
     }
 
     /// Whether the budget is nearly used up, and this holder has more than an equal part of it.
     pub fn crowds_others(&self) -> bool {
         let limit = self.budget.limit;
-        !self.has_room_for(limit / 8) && self.bytes > limit / self.budget.holders.load(Relaxed)
+        !self.has_capacity_for(limit / 8) && self.bytes > limit / self.budget.holders.load(Relaxed)
     }
 }
 

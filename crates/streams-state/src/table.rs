@@ -43,7 +43,7 @@ struct Backing {
     disk: Box<dyn Disk>,
     unsaved: Share,
     copies: Share,
-    /// The reads from disk that found no room for a copy.
+    /// The reads from disk that found no capacity for a copy.
     misses: usize,
     /// Whether rows have left the memory since `take_has_forgotten`.
     has_forgotten: bool,
@@ -80,7 +80,7 @@ impl Table {
         self.uses.disk_reads += 1;
         let value = backing.disk.get(key)?;
         let bytes = row_bytes(key, value.as_ref());
-        if backing.copies.has_room_for(bytes) {
+        if backing.copies.has_capacity_for(bytes) {
             backing.copies.exchange(0, bytes);
             // The value is copied, because the engine's would keep its whole block in memory.
             self.entries.insert(key.into(), Entry { value: value.as_deref().map(Blob::new), is_copy: true });
@@ -194,7 +194,7 @@ impl Table {
         rows.push((checkpoint.0, Some(checkpoint.1)));
         backing.disk.write(rows)?;
 
-        if keeps_copies && backing.copies.has_room_for(backing.unsaved.bytes() + ENTRY_BYTES * 16) {
+        if keeps_copies && backing.copies.has_capacity_for(backing.unsaved.bytes() + ENTRY_BYTES * 16) {
             backing.copies.exchange(0, backing.unsaved.bytes());
             self.entries.values_mut().for_each(|entry| entry.is_copy = true);
         } else {
@@ -241,7 +241,7 @@ impl Table {
 
     /// Whether the unsaved rows of all tables exceed their budget.
     pub fn is_over_budget(&self) -> bool {
-        self.backing.as_ref().is_some_and(|backing| !backing.unsaved.has_room_for(0))
+        self.backing.as_ref().is_some_and(|backing| !backing.unsaved.has_capacity_for(0))
     }
 
     pub fn disk_bytes(&self) -> u64 {

@@ -1,4 +1,4 @@
-//! The programs that `cargo xtask exactly-once` and `cargo xtask streams-bench` run. `smoke` is what Kafka's
+//! The programs that `cargo xtask chaos exactly-once` and `cargo xtask bench streams` run. `smoke` is what Kafka's
 //! smoke-test driver expects, and each of the others has a twin in `compat/programs`. The arguments
 //! are a properties file and the name of the workload.
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use backoff::Backoff;
 use client::messages::MetadataResponse;
 use client::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use client::{
@@ -14,19 +15,21 @@ use crate::RunError;
 use crate::rules::layout::{Counts, Layout, Topics};
 use crate::rules::leader::Survey;
 
-/// Repeats `attempt` after retriable errors, for `time_limit` at most. The first pauses are short, because topics and
+/// Repeats `attempt` after retriable errors, for `time_limit` at most. The first delays are short, because topics and
 /// coordinators that were just created are ready within milliseconds.
 pub async fn retrying<T, F: Future<Output = Result<T, Error>>>(
     time_limit: Duration,
     attempt: impl Fn() -> F,
 ) -> Result<T, Error> {
-    let (start, mut pause) = (Instant::now(), Duration::from_millis(2));
+    let start = Instant::now();
+    let mut backoff = Backoff::new(Duration::from_millis(2), Duration::from_millis(500));
     loop {
         match attempt().await {
-            Err(error) if error.is_retriable() && start.elapsed() < time_limit => sleep(pause).await,
+            Err(error) if error.is_retriable() && start.elapsed() < time_limit => {
+                sleep(backoff.next_delay()).await
+            }
             outcome => return outcome,
         }
-        pause = (pause * 2).min(Duration::from_millis(500));
     }
 }
 

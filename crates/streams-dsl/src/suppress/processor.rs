@@ -74,7 +74,7 @@ impl<K: Item, V: Item> Suppression<K, V> {
         View { stores, history_ms: None, read: Arc::new(read) }
     }
 
-    /// The oldest row, if it has waited long enough or has to make room.
+    /// The oldest row, if it has waited long enough or has to free space.
     fn due_row(&self, context: &TaskContext) -> Result<Option<(Bytes, Buffered)>, BoxError> {
         let (buffer, rules) = (lock(&self.buffer), self.rules);
         let has_waited =

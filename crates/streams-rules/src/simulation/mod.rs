@@ -192,8 +192,8 @@ impl World {
         }
         let Some(command) = self.next_command(thread) else { return };
         let token = (!self.is_lost(thread)).then(|| self.broker.send(&command));
-        let patience_ms = if token.is_some() { 2 * i64::from(REBALANCE_TIMEOUT_MS) } else { 500 };
-        thread.call = Some((command, token, self.now_ms + patience_ms));
+        let timeout_ms = if token.is_some() { 2 * i64::from(REBALANCE_TIMEOUT_MS) } else { 500 };
+        thread.call = Some((command, token, self.now_ms + timeout_ms));
     }
 
     fn next_command(&mut self, thread: &mut Thread) -> Option<Command> {

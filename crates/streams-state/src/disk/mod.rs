@@ -6,7 +6,7 @@ pub(crate) use lsm::Lsm;
 
 use crate::{Blob, Result};
 
-/// The longest key that an engine must take, with room for the bounds of a scan.
+/// The longest key that an engine must take, with space for the bounds of a scan.
 pub(crate) const KEY_BYTES_MAX: usize = 65_000;
 
 /// A set of named, ordered maps on disk.

@@ -79,7 +79,7 @@ impl Store {
         self.cache.as_ref().map_or(0, |cache| cache.share.bytes())
     }
 
-    /// Whether this cache should flush to leave room for the caches of other tasks.
+    /// Whether this cache should flush to leave capacity for the caches of other tasks.
     pub fn crowds_other_caches(&self) -> bool {
         self.cache.as_ref().is_some_and(|cache| cache.share.crowds_others())
     }

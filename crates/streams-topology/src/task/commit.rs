@@ -140,8 +140,8 @@ impl Task {
         Ok(())
     }
 
-    /// Flushes the caches that take the room of others. Otherwise an idle task could keep the budget until its commit.
-    pub(super) fn yield_cache_room(&mut self) -> Result<()> {
+    /// Flushes the caches that take the capacity of others. Otherwise an idle task could keep the budget until its commit.
+    pub(super) fn yield_cache_capacity(&mut self) -> Result<()> {
         for own in &self.own {
             if self.cx.stores[own.index].attached.store.lock().crowds_other_caches() {
                 self.cx.flush_cache(own.index)?;

@@ -157,7 +157,7 @@ impl Task {
         }
         let calls = self.cx.punctuate(PunctuationType::StreamTime)?
             + self.cx.punctuate(PunctuationType::WallClockTime)?;
-        self.yield_cache_room()?;
+        self.yield_cache_capacity()?;
         self.evict()?;
         self.poll_calls()?;
         Ok(calls)

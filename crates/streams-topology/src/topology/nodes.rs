@@ -10,7 +10,7 @@ use crate::{
     BoxError, FixedKeyProcessor, Item, Processor, ProcessorNode, Record, Result, SinkNode, Source, Topics,
 };
 
-/// Each node on a path takes room on the thread's stack.
+/// Each node on a path takes space on the thread's stack.
 const DEPTH_MAX: usize = 400;
 
 impl Topology {
@@ -26,14 +26,12 @@ impl Topology {
                 names.retain(|topic| seen.insert(topic.clone()));
                 None
             }
-            Topics::Pattern(text) => {
-                match Regex::new(text).and_then(|_| Regex::new(&format!("^(?:{text})$"))) {
-                    Ok(pattern) => Some(pattern),
-                    Err(error) => {
-                        return invalid(format!("the pattern of source {name} is not valid: {error}"));
-                    }
+            Topics::Pattern(text) => match text::pattern::whole(text) {
+                Ok(pattern) => Some(pattern),
+                Err(error) => {
+                    return invalid(format!("the pattern of source {name} is not valid: {error}"));
                 }
-            }
+            },
         };
         for node in &self.nodes {
             let NodeKind::Source(other, other_pattern) = &node.kind else { continue };

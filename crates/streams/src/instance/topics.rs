@@ -22,7 +22,7 @@ fn of_subtopology(one: &Subtopology, settings: &Settings) -> Result<SubtopologyT
         configs: topic.configs(&settings.topic_configs, settings.additional_retention_ms),
     };
     let whole = |pattern: &String| {
-        Regex::new(&format!("^(?:{pattern})$")).map_err(|error| RunError::Config(error.to_string()))
+        Regex::new(&text::pattern::anchored(pattern)).map_err(|error| RunError::Config(error.to_string()))
     };
     Ok(SubtopologyTopics {
         sources: one.source_topics.iter().cloned().collect(),
