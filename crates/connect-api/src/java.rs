@@ -2,6 +2,8 @@
 
 pub use settings::java::{double_text, parse_double, parse_integer};
 
+use calendar::Calendar;
+
 use crate::Value;
 
 /// The milliseconds of a day.
@@ -54,40 +56,22 @@ pub struct Civil {
     pub millis: i64,
 }
 
-/// The Julian day numbers of 1 January 1970 and of 15 October 1582.
-const EPOCH_DAY: i64 = 2_440_588;
-const FIRST_GREGORIAN_DAY: i64 = 2_299_161;
-
 impl Civil {
     /// The date and time at these milliseconds since 1970.
     pub fn at(epoch_ms: i64) -> Civil {
-        let number = epoch_ms.div_euclid(DAY_MS) + EPOCH_DAY;
-        // Years start in March here, so that the leap day is the last.
-        let (centuries, days) = if number >= FIRST_GREGORIAN_DAY {
-            let centuries = (4 * (number + 32_044) + 3) / 146_097;
-            (centuries, number + 32_044 - 146_097 * centuries / 4)
-        } else {
-            (0, number + 32_082)
-        };
-        let years = (4 * days + 3).div_euclid(1461);
-        let day_of_year = days - (1461 * years).div_euclid(4);
-        let month = (5 * day_of_year + 2) / 153;
-        Civil {
-            year: 100 * centuries + years - 4800 + month / 10,
-            month: month + 3 - 12 * (month / 10),
-            day: day_of_year - (153 * month + 2) / 5 + 1,
-            millis: epoch_ms.rem_euclid(DAY_MS),
-        }
+        let days = epoch_ms.div_euclid(DAY_MS);
+        let (year, month, day) = Calendar::in_force_on(days.into()).date(days);
+        Civil { year, month: month.into(), day: day.into(), millis: epoch_ms.rem_euclid(DAY_MS) }
     }
 
     /// The milliseconds since 1970, if they fit. Parts beyond their range carry over, as in a lenient calendar.
     pub fn epoch_ms(self) -> Option<i64> {
-        let months = i128::from(self.year) * 12 + i128::from(self.month) + 4800 * 12 - 3;
-        let (years, month) = (months.div_euclid(12), months.rem_euclid(12));
-        let days = i128::from(self.day) + (153 * month + 2) / 5 + 365 * years + years.div_euclid(4);
-        let gregorian = days - years.div_euclid(100) + years.div_euclid(400) - 32_045;
-        let number = if gregorian >= FIRST_GREGORIAN_DAY.into() { gregorian } else { days - 32_083 };
-        i64::try_from((number - i128::from(EPOCH_DAY)) * i128::from(DAY_MS) + i128::from(self.millis)).ok()
+        let gregorian = Calendar::Gregorian.exact_days(self.year, self.month, self.day);
+        let days = match Calendar::in_force_on(gregorian) {
+            Calendar::Gregorian => gregorian,
+            Calendar::Julian => Calendar::Julian.exact_days(self.year, self.month, self.day),
+        };
+        i64::try_from(days * i128::from(DAY_MS) + i128::from(self.millis)).ok()
     }
 
     /// `yyyy-MM-dd`

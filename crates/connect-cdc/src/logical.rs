@@ -6,11 +6,6 @@ pub(crate) const DAY_MICROS: i64 = 86_400_000_000;
 pub(crate) const ZONED_TIMESTAMP: &str = "io.debezium.time.ZonedTimestamp";
 pub(crate) const ZONED_TIME: &str = "io.debezium.time.ZonedTime";
 
-/// The days from 0000-03-01 to 1970-01-01.
-const EPOCH_DAY: i64 = 719_468;
-/// The days in 400 years.
-const ERA_DAYS: i64 = 146_097;
-
 /// A type with this name and version 1.
 pub fn named(kind: Type, name: &str) -> SchemaBuilder {
     SchemaBuilder::new(kind).name(name).version(1)
@@ -122,27 +117,17 @@ pub fn zoned_time_text(micros_utc: i64) -> String {
 
 /// The days since 1970 in the Gregorian calendar, also before its start. The year before 1 is 0.
 pub fn days(year: i64, month: u32, day: u32) -> i64 {
-    // Years start in March here, so that the leap day is the last.
-    let months = year.clamp(i32::MIN.into(), i32::MAX.into()) * 12 + i64::from(month) - 3;
-    let (years, month) = (months.div_euclid(12), months.rem_euclid(12));
-    let leap_days = years.div_euclid(4) - years.div_euclid(100) + years.div_euclid(400);
-    365 * years + leap_days + (153 * month + 2) / 5 + i64::from(day) - 1 - EPOCH_DAY
+    calendar::days_from_civil(year.clamp(i32::MIN.into(), i32::MAX.into()), month, day)
 }
 
 /// `2020-01-02`. A year of more than four digits has a sign, as in Java.
 pub(crate) fn date_text(days: i64) -> String {
-    let (era, day_of_era) =
-        ((days + EPOCH_DAY).div_euclid(ERA_DAYS), (days + EPOCH_DAY).rem_euclid(ERA_DAYS));
-    let years = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * years + years / 4 - years / 100);
-    let months = (5 * day_of_year + 2) / 153;
-    let year = era * 400 + years + months / 10;
+    let (year, month, day) = calendar::civil_from_days(days);
     let sign = match year {
         ..0 => "-",
         0..10_000 => "",
         _ => "+",
     };
-    let (month, day) = ((months + 2) % 12 + 1, day_of_year - (153 * months + 2) / 5 + 1);
     format!("{sign}{:04}-{month:02}-{day:02}", year.abs())
 }
 

@@ -195,7 +195,7 @@ pub async fn perform_duties(shared: &Arc<Shared>, rules: &KeyRules) {
     loop {
         shared.until(Local::is_leader).await;
         let round = shared.read(|local| local.rounds.completed);
-        let pause = match maintain(shared, rules).await {
+        let delay = match maintain(shared, rules).await {
             Ok(due_ms) => {
                 tries = 0;
                 // The limit keeps a very short lifetime from filling the topic.
@@ -211,7 +211,7 @@ pub async fn perform_duties(shared: &Arc<Shared>, rules: &KeyRules) {
             }
         };
         tokio::select! {
-            () = sleep(pause) => {}
+            () = sleep(delay) => {}
             () = shared.until(|local| local.rounds.completed != round) => {}
         }
     }

@@ -59,7 +59,7 @@ async fn run(shared: Arc<Shared>, name: String, signals: Arc<Signals>) {
             Ok(tasks) => break tasks,
             // The connector has failed or is paused. It asks again when it runs.
             Err(connect_worker::Error::Invalid(_)) => return,
-            Err(error) => pause(&name, &error.into(), &mut tries).await,
+            Err(error) => back_off(&name, &error.into(), &mut tries).await,
         }
     };
     loop {
@@ -68,14 +68,14 @@ async fn run(shared: Arc<Shared>, name: String, signals: Arc<Signals>) {
             if error.status() == TOO_LARGE {
                 return shared.update(|local| local.fail_connector(&name, &error));
             }
-            pause(&name, &error, &mut tries).await;
+            back_off(&name, &error, &mut tries).await;
         }
         shared.update(|_| signals.has_published.store(true, Ordering::Relaxed));
         signals.compare.notified().await;
     }
 }
 
-async fn pause(name: &str, error: &Error, tries: &mut u32) {
+async fn back_off(name: &str, error: &Error, tries: &mut u32) {
     if *tries >= SILENT_TRIES {
         tracing::warn!(
             "The tasks of connector {name} are not published yet, and the worker tries again: {error}"

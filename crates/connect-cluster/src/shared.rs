@@ -94,7 +94,7 @@ pub fn wall_clock_ms() -> i64 {
     SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as i64
 }
 
-/// The pause before another try: 250 ms, then twice as long each time.
+/// The delay before another try: 250 ms, then twice as long each time.
 pub fn backoff(tries: u32, limit: Duration) -> Duration {
-    Duration::from_millis(250 << tries.min(16)).min(limit)
+    backoff::exponential(Duration::from_millis(250), limit, tries)
 }

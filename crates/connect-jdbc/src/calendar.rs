@@ -4,6 +4,7 @@
 
 use std::fmt::Write;
 
+use calendar::{FIRST_GREGORIAN_DAY, civil_from_days, days_from_civil};
 use connect_api::java::{Civil, DAY_MS};
 use jiff::Timestamp;
 use jiff::tz::{Offset, TimeZone};
@@ -13,8 +14,6 @@ pub const DAY: i128 = 86_400 * SECOND;
 /// The numbers that PostgreSQL's JDBC driver and Debezium give for `infinity` and `-infinity`, in any unit.
 pub const INFINITY: i64 = 9_223_372_036_825_200_000;
 pub const MINUS_INFINITY: i64 = -9_223_372_036_832_400_000;
-/// 15 October 1582.
-const FIRST_GREGORIAN_DAY: i64 = -141_427;
 
 #[derive(Clone, Default)]
 pub struct Calendar {
@@ -119,16 +118,19 @@ impl Calendar {
     }
 
     fn civil(&self, days: i64) -> (i64, i64, i64) {
-        // The Gregorian calendar repeats after 400 years, and Java's calendar is Gregorian after 1970.
-        let cycles = if self.is_hybrid && days < FIRST_GREGORIAN_DAY { 0 } else { days.div_euclid(146_097) };
-        let civil = Civil::at((days - cycles * 146_097).saturating_mul(DAY_MS));
-        (civil.year + cycles * 400, civil.month, civil.day)
+        if self.is_hybrid && days < FIRST_GREGORIAN_DAY {
+            let civil = Civil::at(days.saturating_mul(DAY_MS));
+            return (civil.year, civil.month, civil.day);
+        }
+        let (year, month, day) = civil_from_days(days);
+        (year, month.into(), day.into())
     }
 
     fn days(&self, year: i64, month: i64, day: i64) -> Option<i64> {
-        let cycles = if self.is_hybrid && year <= 1582 { 0 } else { (year - 2000).div_euclid(400) };
-        let millis = Civil { year: year - cycles * 400, month, day, millis: 0 }.epoch_ms()?;
-        Some(millis.div_euclid(DAY_MS) + cycles * 146_097)
+        if self.is_hybrid && year <= 1582 {
+            return Some(Civil { year, month, day, millis: 0 }.epoch_ms()?.div_euclid(DAY_MS));
+        }
+        Some(days_from_civil(year, month.try_into().ok()?, day.try_into().ok()?))
     }
 }
 

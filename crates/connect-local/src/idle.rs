@@ -2,20 +2,26 @@
 
 use std::time::Duration;
 
+use backoff::Backoff;
+
 const WAIT_MIN: Duration = Duration::from_millis(5);
 const WAIT_MAX: Duration = Duration::from_millis(500);
 
-#[derive(Default)]
-pub struct Idle(Duration);
+pub struct Idle(Backoff);
+
+impl Default for Idle {
+    fn default() -> Idle {
+        Idle(Backoff::new(WAIT_MIN, WAIT_MAX))
+    }
+}
 
 impl Idle {
     /// Waits after an empty poll, each time twice as long.
     pub async fn after_poll(&mut self, was_empty: bool) {
         if was_empty {
-            self.0 = (self.0 * 2).clamp(WAIT_MIN, WAIT_MAX);
-            tokio::time::sleep(self.0).await;
+            tokio::time::sleep(self.0.next_delay()).await;
         } else {
-            self.0 = Duration::ZERO;
+            self.0.reset();
         }
     }
 }

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use backoff::Backoff;
 use connect_api::{Config, Error, Result};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -87,15 +88,15 @@ async fn repeat(
     mut has_succeeded: bool,
     job: impl AsyncFn() -> Result<()>,
 ) {
-    let mut retry_delay = RETRY_DELAY_FIRST;
+    let mut backoff = Backoff::new(RETRY_DELAY_FIRST, RETRY_DELAY_MAX);
     loop {
         if has_succeeded {
             let Some(interval) = interval else { return };
-            retry_delay = RETRY_DELAY_FIRST;
+            backoff.reset();
             sleep(interval).await;
         } else {
-            sleep(interval.map_or(retry_delay, |interval| interval.min(retry_delay))).await;
-            retry_delay = (retry_delay * 2).min(RETRY_DELAY_MAX);
+            let delay = backoff.next_delay();
+            sleep(interval.map_or(delay, |interval| interval.min(delay))).await;
         }
         has_succeeded = attempt(&config, what, job()).await;
     }

@@ -43,7 +43,7 @@ pub struct Task {
     stored: Option<Position>,
     phase: Phase,
     /// The next poll waits this long.
-    pause: Duration,
+    poll_delay: Duration,
 }
 
 impl Task {
@@ -55,14 +55,14 @@ impl Task {
             capture: Capture::new(settings, connector, offset.as_ref(), &context)?,
             stored,
             phase: Phase::Starting,
-            pause: Duration::ZERO,
+            poll_delay: Duration::ZERO,
         })
     }
 
     /// The records that were emitted before a retriable error are returned by a later poll.
     pub async fn poll(&mut self) -> Result<Vec<SourceRecord>> {
-        if !self.pause.is_zero() {
-            sleep(std::mem::take(&mut self.pause)).await;
+        if !self.poll_delay.is_zero() {
+            sleep(std::mem::take(&mut self.poll_delay)).await;
         }
         let capture = &mut self.capture;
         match &mut self.phase {
@@ -73,7 +73,7 @@ impl Task {
                 Ok(None) => {}
                 Ok(Some(position)) if *streams => {
                     self.phase = Phase::Streaming(Box::new(Reader::new(facts.clone(), position)));
-                    self.pause = capture.settings.shared.snapshot.streaming_delay;
+                    self.poll_delay = capture.settings.shared.snapshot.streaming_delay;
                 }
                 Ok(Some(_)) => self.phase = Phase::Finished,
                 Err(error) => {

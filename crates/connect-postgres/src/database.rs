@@ -11,7 +11,7 @@ use crate::setup::Setup;
 
 /// A commit that waits for a synchronous standby is in the log long before other sessions see it.
 const VISIBILITY_TIMEOUT: Duration = Duration::from_secs(5);
-const VISIBILITY_PAUSE: Duration = Duration::from_millis(2);
+const VISIBILITY_CHECK_INTERVAL: Duration = Duration::from_millis(2);
 
 pub struct Database {
     pub setup: Rc<Setup>,
@@ -73,7 +73,7 @@ impl Database {
                 tracing::warn!("The transaction {xid} is in the log, but queries do not see it yet.");
                 break;
             }
-            sleep(VISIBILITY_PAUSE).await;
+            sleep(VISIBILITY_CHECK_INTERVAL).await;
         }
         Ok(())
     }

@@ -129,14 +129,14 @@ impl Opener {
             return Ok(slot);
         };
         let setup = &database.setup;
-        let patience = setup
+        let timeout = setup
             .millis("slot.retry.delay.ms")
             .saturating_mul(setup.config.integer("slot.max.retries") as u32);
         let message = format!(
             "The replication slot {} is in use by PostgreSQL's process {process}. Each connector needs its own slot.name.",
             setup.slot
         );
-        let has_time = self.waits_since.get_or_insert_with(Instant::now).elapsed() < patience;
+        let has_time = self.waits_since.get_or_insert_with(Instant::now).elapsed() < timeout;
         Err(if has_time { Error::retriable(message) } else { Error::failed(message) })
     }
 }

@@ -12,7 +12,7 @@ use crate::setup::Setup;
 
 const BEGIN: &str = "BEGIN READ ONLY ISOLATION LEVEL REPEATABLE READ";
 /// The server frees a slot a moment after its connection has closed.
-const RELEASE_PAUSE: Duration = Duration::from_millis(20);
+const RELEASE_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 const RELEASE_ATTEMPTS: u32 = 50;
 
 pub struct Slot {
@@ -74,7 +74,7 @@ pub async fn read(database: &mut Database) -> Result<Option<Slot>> {
 pub async fn read_when_free(database: &mut Database) -> Result<Option<Slot>> {
     for _ in 0..RELEASE_ATTEMPTS {
         match read(database).await? {
-            Some(Slot { user: Some(_), .. }) => sleep(RELEASE_PAUSE).await,
+            Some(Slot { user: Some(_), .. }) => sleep(RELEASE_CHECK_INTERVAL).await,
             slot => return Ok(slot),
         }
     }

@@ -23,8 +23,10 @@ pub struct RestartDelays {
 impl RestartDelays {
     /// The delay doubles with each failure. It starts again after a run that has lasted for the longest delay.
     fn next(&self, last: Option<Duration>, run_time: Duration) -> Duration {
-        let doubled = last.filter(|_| run_time < self.max).map(|last| last.saturating_mul(2));
-        doubled.unwrap_or(self.first).min(self.max)
+        match last {
+            Some(last) if run_time < self.max => backoff::exponential(last, self.max, 1),
+            _ => self.first.min(self.max),
+        }
     }
 }
 

@@ -116,7 +116,7 @@ impl Tolerance<'_> {
         }
         self.note(failure, record);
         self.instance.meter.update(|totals| totals.retries += 1);
-        let delay = FIRST_DELAY.saturating_mul(1 << retries.count.min(20));
+        let delay = backoff::exponential(FIRST_DELAY, Duration::MAX, retries.count.min(20));
         retries.count = retries.count.saturating_add(1);
         // The random share keeps tasks that have failed together from retrying together.
         let share = 500 + (RandomState::new().hash_one(()) % 501) as u32;

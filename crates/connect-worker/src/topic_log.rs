@@ -17,7 +17,7 @@ use crate::{Error, WorkerSettings};
 
 /// How long `open` waits for enough brokers to hold a new topic. The brokers may start together with the worker.
 const BROKERS_WAIT: Duration = Duration::from_secs(60);
-const PAUSE_AFTER_ERROR: Duration = Duration::from_secs(1);
+const RETRY_BACKOFF: Duration = Duration::from_secs(1);
 const TOPIC_RESOURCE: i8 = 2;
 
 /// A topic in which workers keep their state.
@@ -164,7 +164,7 @@ async fn prepare(cluster: &Cluster, topic: &InternalTopic) -> Result<usize, Erro
                 if !std::mem::replace(&mut has_warned, true) {
                     tracing::warn!("{} The worker tries for one minute.", creation.explain(name, error));
                 }
-                sleep(PAUSE_AFTER_ERROR).await;
+                sleep(RETRY_BACKOFF).await;
             }
             outcome => break outcome.map_err(|error| creation.explain(name, error))?,
         }
@@ -275,7 +275,7 @@ impl Follower {
                         self.topic
                     ));
                 }
-                sleep(PAUSE_AFTER_ERROR).await;
+                sleep(RETRY_BACKOFF).await;
                 continue;
             }
             tokio::select! {

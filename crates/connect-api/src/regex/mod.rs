@@ -37,7 +37,7 @@ impl Regex {
         Ok(Regex {
             pattern: pattern.to_owned(),
             anywhere,
-            whole: compile(&format!(r"\A(?:{translated})\z"))?,
+            whole: compile(&text::pattern::anchored(&translated))?,
         })
     }
 

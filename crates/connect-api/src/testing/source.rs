@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// How long [`SourceTest::take`] waits for its records.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TAKE_TIMEOUT: Duration = Duration::from_secs(60);
 
 type Offsets = BTreeMap<SourcePartition, SourceOffset>;
 
@@ -72,7 +72,7 @@ impl SourceTest {
 
     /// Polls until there are `count` records, and acknowledges exactly those. It fails after a minute.
     pub async fn take(&mut self, count: usize) -> Result<Vec<Record>> {
-        let (deadline, mut records) = (Instant::now() + PATIENCE, Vec::new());
+        let (deadline, mut records) = (Instant::now() + TAKE_TIMEOUT, Vec::new());
         while records.len() < count {
             match self.waiting.pop_front() {
                 Some((task, record)) => records.extend(self.acknowledge(task, record).record),

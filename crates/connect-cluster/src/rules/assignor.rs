@@ -38,9 +38,9 @@ pub struct Assignor {
     waiting_until_ms: Option<u64>,
     /// Whether the last round has stopped jobs to even out the load.
     has_moved: bool,
-    /// The number of pauses since the load was last even.
-    pauses: u32,
-    paused_until_ms: u64,
+    /// The number of backoffs since the load was last even.
+    backoffs: u32,
+    backoff_until_ms: u64,
 }
 
 impl Assignor {
@@ -104,21 +104,21 @@ impl Assignor {
         let surplus: Vec<(usize, Job)> =
             [false, true].iter().flat_map(|kind| surplus(workers, *kind)).collect();
         if surplus.is_empty() {
-            (self.has_moved, self.pauses, self.paused_until_ms) = (false, 0, 0);
+            (self.has_moved, self.backoffs, self.backoff_until_ms) = (false, 0, 0);
             return 0;
         }
         if self.has_moved {
-            self.pauses = self.pauses.saturating_add(1);
-            self.paused_until_ms = now_ms + 40u64.saturating_pow(self.pauses).min(self.delay_ms_max);
+            self.backoffs = self.backoffs.saturating_add(1);
+            self.backoff_until_ms = now_ms + 40u64.saturating_pow(self.backoffs).min(self.delay_ms_max);
         }
-        self.has_moved = now_ms >= self.paused_until_ms;
+        self.has_moved = now_ms >= self.backoff_until_ms;
         if self.has_moved {
             for (worker, job) in surplus {
                 workers[worker].keep.remove(&job);
                 workers[worker].stop.insert(job);
             }
         }
-        self.paused_until_ms.saturating_sub(now_ms)
+        self.backoff_until_ms.saturating_sub(now_ms)
     }
 }
 

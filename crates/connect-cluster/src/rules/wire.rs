@@ -148,7 +148,8 @@ fn put_jobs(out: &mut Vec<u8>, jobs: &Jobs) {
 }
 
 fn jobs(input: &mut &[u8]) -> Option<Jobs> {
-    let (mut jobs, mut room) = (Jobs::new(), JOBS_BYTES_MAX);
+    let mut jobs = Jobs::new();
+    let mut free_bytes = JOBS_BYTES_MAX;
     let connectors = if input.is_empty() { 0 } else { input.try_get_i32().ok()? };
     for _ in 0..connectors {
         let connector = string(input)?;
@@ -157,7 +158,7 @@ fn jobs(input: &mut &[u8]) -> Option<Jobs> {
                 -1 => None,
                 task => Some(u32::try_from(task).ok()?),
             };
-            room = room.checked_sub(connector.len() + size_of::<Job>())?;
+            free_bytes = free_bytes.checked_sub(connector.len() + size_of::<Job>())?;
             jobs.insert(Job { connector: connector.clone(), task });
         }
     }

@@ -1,9 +1,8 @@
 //! The ISO text of dates and times. PostgreSQL's years reach from 4713 BC to 5874897, beyond what libraries take.
 
 const MICROS_PER_DAY: i128 = 86_400_000_000;
-const DAYS_PER_400_YEARS: i64 = 146_097;
-/// From 1 March of the year 0.
-const DAYS_BEFORE_1970: i64 = 719_468;
+/// The last day whose distance from 1 March of the year 0 fits 64 bits. `civil` saturates there.
+const DAYS_MAX: i64 = i64::MAX - 719_468;
 
 /// A date or a timestamp. The last timestamps do not fit 64 bits when they count from 1970.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,16 +47,8 @@ pub fn time(text: &str) -> Option<(i64, i32)> {
 
 /// The year, the month and the day of a day since 1970. The year 0 is 1 BC.
 pub fn civil(days: i64) -> (i64, u8, u8) {
-    let days = days.saturating_add(DAYS_BEFORE_1970);
-    let (era, day) = (days.div_euclid(DAYS_PER_400_YEARS), days.rem_euclid(DAYS_PER_400_YEARS));
-    let year = (day - day / 1460 + day / 36_524 - day / 146_096) / 365;
-    let day = day - (365 * year + year / 4 - year / 100);
-    let month = (5 * day + 2) / 153;
-    (
-        era * 400 + year + i64::from(month >= 10),
-        ((month + 2) % 12 + 1) as u8,
-        (day - (153 * month + 2) / 5 + 1) as u8,
-    )
+    let (year, month, day) = calendar::civil_from_days(days.min(DAYS_MAX));
+    (year, month as u8, day as u8)
 }
 
 fn infinite(text: &str) -> Option<Moment> {
@@ -72,17 +63,13 @@ fn era(text: &str) -> (&str, bool) {
     text.strip_suffix(" BC").map_or((text, false), |text| (text, true))
 }
 
-/// The years begin in March here, so that a leap day is the last day of its year.
 fn days(text: &str, is_bc: bool) -> Option<i64> {
-    let mut parts = text.splitn(3, '-').map(|part| part.parse::<u32>().ok().map(i64::from));
-    let (year, month, day) = (parts.next()??, parts.next()??, parts.next()??);
+    let mut parts = text.splitn(3, '-').map(|part| part.parse::<u32>().ok());
+    let (year, month, day) = (i64::from(parts.next()??), parts.next()??, parts.next()??);
     if !(1..=12).contains(&month) || !(1..=31).contains(&day) {
         return None;
     }
-    let year = if is_bc { 1 - year } else { year } - i64::from(month <= 2);
-    let (era, year) = (year.div_euclid(400), year.rem_euclid(400));
-    let day = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
-    Some(era * DAYS_PER_400_YEARS + year * 365 + year / 4 - year / 100 + day - DAYS_BEFORE_1970)
+    Some(calendar::days_from_civil(if is_bc { 1 - year } else { year }, month, day))
 }
 
 /// Reads `hh`, `hh:mm` or `hh:mm:ss`.

@@ -21,7 +21,7 @@ use crate::lines::decode_utf_8;
 /// A further connection ends the one that has been silent longest. Senders connect again by themselves.
 const CONNECTIONS_MAX: usize = 1024;
 const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(10);
-/// The pause after a socket's error, such as a lack of file descriptors.
+/// The backoff after a socket's error, such as a lack of file descriptors.
 const BACKOFF: Duration = Duration::from_millis(100);
 
 pub struct Received {

@@ -1,4 +1,4 @@
-//! The tests of the connectors as a whole. `cargo xtask mirror-referee` runs them in workers, beside Java's MirrorMaker.
+//! The tests of the connectors as a whole. `cargo xtask interop mirror` runs them in workers, beside Java's MirrorMaker.
 
 mod clusters;
 mod configs;

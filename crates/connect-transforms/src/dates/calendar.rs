@@ -1,26 +1,15 @@
 //! Days since 1970 in Java's calendar, which is Julian before 15 October 1582 and Gregorian from then on.
 //! The year 0 is 1 BC. Months count from 0, and weekdays from Sunday as 0.
 
+use calendar::{Calendar, FIRST_GREGORIAN_DAY};
 use connect_api::java::{Civil, DAY_MS};
 
-const FIRST_GREGORIAN_DAY: i64 = -141_427;
-
-/// The first day of a month in one of the two calendars. A month outside 0 to 11 moves the year.
-fn month_start(year: i64, month: i64, is_gregorian: bool) -> i64 {
-    // In a year that starts in March, the leap day is the last one.
-    let months = year * 12 + month - 2;
-    let (year, month) = (months.div_euclid(12), months.rem_euclid(12));
-    let julian = year * 365 + year.div_euclid(4) + (153 * month + 2) / 5 - 719_470;
-    if is_gregorian { julian - year.div_euclid(100) + year.div_euclid(400) + 2 } else { julian }
-}
-
 /// The day that `find` gives in the calendar that is valid on that day. `find` gets the first day of the month and
-/// that of the next.
+/// that of the next. A month outside 0 to 11 moves the year.
 pub fn day_in_month(year: i64, month: i64, find: impl Fn(i64, i64) -> i64) -> i64 {
-    let day = |is_gregorian| {
-        find(month_start(year, month, is_gregorian), month_start(year, month + 1, is_gregorian))
-    };
-    Some(day(true)).filter(|day| *day >= FIRST_GREGORIAN_DAY).unwrap_or_else(|| day(false))
+    let day = |calendar: Calendar| find(calendar.days(year, month + 1, 1), calendar.days(year, month + 2, 1));
+    let gregorian = day(Calendar::Gregorian);
+    if gregorian >= FIRST_GREGORIAN_DAY { gregorian } else { day(Calendar::Julian) }
 }
 
 pub fn year_start(year: i64) -> i64 {

@@ -124,7 +124,7 @@ impl<'a> Source<'a> {
             }
         };
         drop(poll);
-        let pause = match outcome {
+        let delay = match outcome {
             Ok(records) => {
                 (self.polled, self.poll_retries) = (records.into_iter(), Retries::default());
                 if self.polled.len() > 0 {
@@ -142,9 +142,9 @@ impl<'a> Source<'a> {
                 self.run.tolerance.note_retry(&failure, FailedRecord::default(), &mut self.poll_retries)
             }
         };
-        if !pause.is_zero() {
+        if !delay.is_zero() {
             self.output.send_open(target).await?;
-            instance.until_stop(sleep(pause)).await;
+            instance.until_stop(sleep(delay)).await;
         }
         Ok(())
     }

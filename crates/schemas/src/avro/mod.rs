@@ -1,7 +1,7 @@
 //! Avro schemas as a graph of nodes.
 //!
-//! The crate `apache-avro` only referees in the tests. Its schemas lose the order and some of the attributes that the stored
-//! text needs, and its decoder limits neither the depth nor the number of values.
+//! The crate `apache-avro` serves only the interop tests. Its schemas lose the order and some of the attributes that the
+//! stored text needs, and its decoder limits neither the depth nor the number of values.
 
 mod compare;
 mod decode;
