@@ -1,0 +1,57 @@
+# Runs each stage of `.ci/run` as a job. The script installs the programs that a stage needs.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  stage:
+    name: ${{ matrix.stage }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [test, lint, docs, features, api, deny, seeds, interop, console, library, connectors, clients]
+        options: [--init]
+        # These two create namespaces and mount file systems.
+        include:
+          - { stage: packages, options: --init --privileged }
+          - { stage: chaos, options: --init --privileged }
+    # The stages install Debian's packages, as root. The Rust version is `rust-version` of Cargo.toml.
+    container:
+      image: rust:1.95-bookworm
+      options: ${{ matrix.options }}
+    env:
+      BARNABAS_CACHE: /var/cache/barnabas
+      STAGE: ${{ matrix.stage }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+
+      # The checkout belongs to the runner's user, and git refuses it for root.
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+
+      - run: rustup component add clippy rustfmt
+
+      - uses: actions/cache@v4
+        with:
+          path: |
+            /usr/local/cargo/registry/index
+            /usr/local/cargo/registry/cache
+            ${{ env.BARNABAS_CACHE }}
+          key: downloads-${{ matrix.stage }}-${{ hashFiles('Cargo.lock', 'compat/**', 'xtask/src/support/**') }}
+          restore-keys: downloads-${{ matrix.stage }}-
+
+      - run: .ci/run --stage "$STAGE"
