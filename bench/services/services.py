@@ -1,6 +1,6 @@
 """Measures the console's search, its live view, its history and the REST API, and fails if one is over its limit.
 
-    cargo xtask services-bench -- rest live
+    cargo xtask bench services -- rest live
 
 The console runs as a process beside the node, so that its memory and CPU time can be told from the broker's.
 """
@@ -25,7 +25,7 @@ from collections.abc import Iterator
 from typing import Any
 
 # A node would take the variable for one of its settings.
-BINARY = os.environ.pop("BARNABAS_BINARY", "target/release/barnabas")
+BINARY = os.environ.pop("BARNABAS_BINARY", "target/dist/barnabas")
 RECORD_BYTES = 1000
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 misses: list[str] = []

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The transforms of Kafka and Debezium, which referee crate connect-transforms. -->
+<!-- The transforms of Kafka and Debezium, for the interop tests of crate connect-transforms. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>barnabas.compat</groupId>

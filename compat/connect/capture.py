@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Records what a worker of Apache Kafka Connect answers and stores. `cargo xtask connect-referee` runs it.
+"""Records what a worker of Apache Kafka Connect answers and stores. `cargo xtask interop connect` runs it.
 
     capture.py --class-path JARS --server host:port --table crates/connect/testdata/rest.txt --into compat/connect
 

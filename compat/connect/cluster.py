@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Proves what docs/CONNECT-CLUSTER.md says about groups of workers. `cargo xtask connect-cluster` runs it.
+"""Proves what docs/CONNECT-CLUSTER.md says about groups of workers. `cargo xtask interop connect-cluster` runs it.
 
     cluster.py --binary barnabas --class-path JARS --server host:port --folder DIR replace exactly-once scale
 

@@ -29,7 +29,7 @@ class Writer(threading.Thread):
 
     def __init__(self, scenario: Scenario, rate: int, end: float) -> None:
         super().__init__(daemon=True)
-        self.scenario, self.pause, self.end = scenario, NUMBERS_PER_WRITE / rate, end
+        self.scenario, self.interval, self.end = scenario, NUMBERS_PER_WRITE / rate, end
         self.acknowledged, self.written = set(range(-scenario.preloaded, 0)), 0
         self.last_error = ""
 
@@ -43,7 +43,7 @@ class Writer(threading.Thread):
             except Exception:  # noqa: BLE001 - each client has its own errors for a server that is down
                 self.last_error = traceback.format_exc()
                 time.sleep(0.5)
-            time.sleep(self.pause)
+            time.sleep(self.interval)
 
     def verdict(self, deadline: float) -> tuple[str, list[str]]:
         """Waits for the acknowledged numbers. Returns a summary and the faults."""
@@ -71,14 +71,14 @@ class Writer(threading.Thread):
 class Killer(threading.Thread):
     """Kills one of its services at a time, and starts it again."""
 
-    def __init__(self, what: str, services: Sequence[Service], seed: int, pause: float, end: float) -> None:
+    def __init__(self, what: str, services: Sequence[Service], seed: int, interval: float, end: float) -> None:
         super().__init__(name=what, daemon=True)
-        self.services, self.pause, self.end = services, pause, end
+        self.services, self.interval, self.end = services, interval, end
         self.random, self.kills, self.finished = random.Random(f"{seed} {what}"), 0, False
 
     def run(self) -> None:
-        while (pause := self.pause * self.random.uniform(0.3, 1.7)) < self.end - time.monotonic():
-            time.sleep(pause)
+        while (interval := self.interval * self.random.uniform(0.3, 1.7)) < self.end - time.monotonic():
+            time.sleep(interval)
             victim = self.random.choice(self.services)
             assert victim.process and victim.process.poll() is None, f"{victim.folder} has ended by itself"
             victim.kill()
@@ -118,7 +118,7 @@ def run(arguments: argparse.Namespace, world: World, stack: contextlib.ExitStack
     victims: dict[str, tuple[Sequence[Service], float]] = {"brokers": (world.kafka.nodes, 20)}
     victims |= {f"{'transactional' if it else 'plain'} workers": (workers, 20) for it, workers in groups.items()}
     victims |= {name: ([system], min(45, 15 * arguments.minutes)) for name, system in world.systems.items()}
-    killers = [Killer(name, services, arguments.seed, pause, end) for name, (services, pause) in victims.items()]
+    killers = [Killer(name, services, arguments.seed, interval, end) for name, (services, interval) in victims.items()]
     writers = [Writer(scenario, arguments.rate, end) for scenario in all_scenarios]
     for thread in [*killers, *writers]:
         thread.start()

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Java's MirrorMaker 2 and its client, which referee crate connect-mirror. -->
+<!-- Java's MirrorMaker 2 and its client, for the interop tests of crate connect-mirror. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>barnabas.compat</groupId>

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Kafka Streams and its test driver, which referee the DSL of crate streams-dsl. -->
+<!-- Kafka Streams and its test driver, for the interop tests of crate streams-dsl. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>barnabas.compat</groupId>

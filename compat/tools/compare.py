@@ -54,9 +54,9 @@ def kafka(jars, lines):
     """Runs all lines in one Java virtual machine. Yields the exit code, the output and the errors of each."""
     classpath = ':'.join(p for p in sorted(glob.glob(jars + '/*.jar')) if not re.search(r'-test\.jar$|/(junit|mockito|byte-buddy|kafka-test)', p))
     classes = tempfile.mkdtemp()
-    subprocess.run(['javac', '-nowarn', '-cp', classpath, '-d', classes, HERE + '/Referee.java'], check=True, stderr=subprocess.DEVNULL)
+    subprocess.run(['javac', '-nowarn', '-cp', classpath, '-d', classes, HERE + '/ToolRunner.java'], check=True, stderr=subprocess.DEVNULL)
     java = ['java', '-Xmx200m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-Djava.security.manager=allow', f'-Djava.security.policy=={HERE}/all.policy',
-            f'-Dlog4j2.configurationFile={HERE}/log4j2-off.properties', '-cp', classes + ':' + classpath, 'Referee']
+            f'-Dlog4j2.configurationFile={HERE}/log4j2-off.properties', '-cp', classes + ':' + classpath, 'ToolRunner']
     process = subprocess.Popen(java, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
     # the process catches every exit, even its own, so it must be killed
     atexit.register(process.kill)

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	often    = 10 * time.Millisecond
-	patience = 5 * time.Minute
+	often          = 10 * time.Millisecond
+	requestTimeout = 5 * time.Minute
 )
 
 // replicated creates s.count topics with s.partitions partitions and s.replicas replicas. It returns when all
@@ -34,7 +34,7 @@ func replicated(s settings) (result, error) {
 	for i := 1; i < s.count; i++ {
 		names = append(names, fmt.Sprintf("%s-%d", s.topic, i))
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	start := time.Now()
 	for _, name := range names { // one topic at a time, because Kafka's controller refuses more than 10,000 records at once
@@ -229,12 +229,12 @@ func (w *writer) longestPause() (time.Duration, error) {
 //	change         tries to change the metadata every 10 ms until that succeeds; prints "changed NANOS", the time of the change
 //	pause          prints "pause MICROS MICROS", the longest time without an answer of each client since the last "pause"
 func probe(s settings) (result, error) {
-	impatient := []kgo.Opt{kgo.ProducerLinger(0), kgo.RetryBackoffFn(func(int) time.Duration { return often }),
+	quickRetries := []kgo.Opt{kgo.ProducerLinger(0), kgo.RetryBackoffFn(func(int) time.Duration { return often }),
 		kgo.MetadataMinAge(often), kgo.DialTimeout(100 * time.Millisecond), kgo.DisableIdempotentWrite(),
 		// short timeouts: the client must not wait for a leader that hangs, nor for connections that its kernel no longer
 		// accepts
 		kgo.ProduceRequestTimeout(100 * time.Millisecond), kgo.RequestTimeoutOverhead(100 * time.Millisecond)}
-	quick, err := startWriter(s, impatient...)
+	quick, err := startWriter(s, quickRetries...)
 	if err != nil {
 		return result{}, err
 	}
@@ -242,14 +242,14 @@ func probe(s settings) (result, error) {
 	if err != nil {
 		return result{}, err
 	}
-	control, err := client(s, append(impatient, kgo.RetryTimeout(10*time.Second))...)
+	control, err := client(s, append(quickRetries, kgo.RetryTimeout(10*time.Second))...)
 	if err != nil {
 		return result{}, err
 	}
 	input := bufio.NewScanner(os.Stdin)
 	for input.Scan() {
 		command, argument, _ := strings.Cut(input.Text(), " ")
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 		line, err := obey(ctx, s, command, argument, quick, usual, control)
 		cancel()
 		if err != nil {

@@ -66,7 +66,7 @@ func newConsumer(l *line, topic, group string, number int) *consumer {
 	return &consumer{line: l, next: join}
 }
 
-// beat sends a heartbeat and returns the pause before the next one. A new assignment is confirmed without a pause.
+// beat sends a heartbeat and returns the interval before the next one. A new assignment is confirmed at once.
 func (c *consumer) beat() (time.Duration, error) {
 	reply, err := ask(c.line, &c.next, func(r *kmsg.ConsumerGroupHeartbeatResponse) int16 { return r.ErrorCode })
 	c.next.MemberEpoch, c.next.RebalanceTimeoutMillis, c.next.SubscribedTopicNames, c.next.Topics = reply.MemberEpoch, -1, nil, nil
@@ -116,7 +116,7 @@ func (c *census) attend(s settings, group string, number int, stop <-chan struct
 	defer l.Close()
 	member := newConsumer(l, s.topic, group, number)
 	for {
-		pause, err := member.beat()
+		interval, err := member.beat()
 		if err != nil {
 			return err
 		}
@@ -126,7 +126,7 @@ func (c *census) attend(s settings, group string, number int, stop <-chan struct
 		select {
 		case <-stop:
 			return member.leave()
-		case <-time.After(pause):
+		case <-time.After(interval):
 		}
 	}
 }

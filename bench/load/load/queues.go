@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// The loads of `cargo xtask queue-bench`. Each has one partition or queue, and s.connections consumers.
+// The loads of `cargo xtask bench queues`. Each has one partition or queue, and s.connections consumers.
 
 // window is how far the producer of tasks may run ahead of the consumers.
 const window = 1000
@@ -94,7 +94,7 @@ func ordinaryBacklog(s settings) (result, error) {
 // tasks sends single tasks for s.seconds, at s.rate or as fast as the consumers take them. A task's value begins with
 // the time at which it was sent. Each consumer is a function that passes the value of every task to its argument.
 func tasks(s settings, send func(value []byte), consumers []func(func(value []byte))) (result, error) {
-	start, room := time.Now(), make(chan struct{}, window)
+	start, capacity := time.Now(), make(chan struct{}, window)
 	var latencies []time.Duration
 	var lock sync.Mutex
 	var open sync.WaitGroup
@@ -104,14 +104,14 @@ func tasks(s settings, send func(value []byte), consumers []func(func(value []by
 			lock.Lock()
 			latencies = append(latencies, latency)
 			lock.Unlock()
-			<-room
+			<-capacity
 			open.Done()
 		})
 	}
 	value := text(s.recordBytes)[0]
 	one := func() {
 		binary.BigEndian.PutUint64(value, uint64(time.Since(start)))
-		room <- struct{}{}
+		capacity <- struct{}{}
 		open.Add(1)
 		send(value)
 	}

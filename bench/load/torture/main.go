@@ -1,4 +1,4 @@
-// The client of `cargo xtask torture`. It checks what must hold while a broker is killed, gets random frames, or has a
+// The client of `cargo xtask chaos torture`. It checks what must hold while a broker is killed, gets random frames, or has a
 // full disk.
 package main
 

@@ -24,12 +24,12 @@ _RESERVATIONS: list[socket.socket] = []
 
 def until(what: str, look: Callable[[], T | None], seconds: float = 120) -> T:
     """Calls `look` until its result is true, and returns that result."""
-    deadline, pause = time.monotonic() + seconds, 0.02
+    deadline, backoff = time.monotonic() + seconds, 0.02
     while not (found := look()):
         if time.monotonic() > deadline:
             raise TimeoutError(f"waited {seconds} s for {what}")
-        time.sleep(pause)
-        pause = min(pause * 1.3, 0.5)
+        time.sleep(backoff)
+        backoff = min(backoff * 1.3, 0.5)
     return found
 
 

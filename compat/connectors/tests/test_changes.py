@@ -86,14 +86,14 @@ def test_filters_masks_keys_and_side_topics(database, kafka, worker, name):
 
 
 @contextlib.contextmanager
-def writing(database, rows, pause=0.002):
+def writing(database, rows, delay=0.002):
     """Keeps updating and deleting rows of `t`."""
     stops = threading.Event()
 
     def write():
         draw = random.Random(1)
         with contextlib.closing(database.server.connect(database.name)) as connection:
-            while not stops.wait(pause):
+            while not stops.wait(delay):
                 low = draw.randrange(rows)
                 connection.cursor().execute(f"update t set n = n + 1 where id between {low} and {low + 3}")
                 connection.cursor().execute(f"delete from t where id = {draw.randrange(rows)} and id % 9 = 0")
@@ -159,7 +159,7 @@ def test_an_incremental_snapshot_under_writes(database, kafka, worker, name, opt
 @pytest.mark.full
 def test_an_incremental_snapshot_goes_on_after_a_kill(database, kafka, folder, name):
     fill(database, 3000)
-    with Worker(folder, kafka, name, {"offset.flush.interval.ms": 50}) as worker, writing(database, 3000, pause=0.05):
+    with Worker(folder, kafka, name, {"offset.flush.interval.ms": 50}) as worker, writing(database, 3000, delay=0.05):
         worker.run_connector(name, incremental(database, kafka, name) | {"incremental.snapshot.chunk.size": 10})
         kafka.records(f"__debezium-heartbeat.{name}", 1)
         database.sql("""insert into signals values ('1', 'execute-snapshot', '{"data-collections": [".*[.]t"]}')""")

@@ -8,7 +8,7 @@ import org.apache.kafka.clients.consumer.KafkaShareConsumer;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 
 /**
- * The Java workers of `cargo xtask queue-chaos`. Each thread takes one task at a time, and writes events like those of
+ * The Java workers of `cargo xtask chaos queues`. Each thread takes one task at a time, and writes events like those of
  * kafka-verifiable-share-consumer.sh to a file of its own. Arguments: servers, topic, group, threads, prefix of the files.
  */
 public class QueueWorkers {

@@ -12,7 +12,7 @@ use rdkafka::producer::{BaseProducer, BaseRecord, DeliveryResult, Producer, Prod
 use rdkafka::{ClientConfig, ClientContext, Message};
 
 const PARTITIONS: usize = 3;
-const PAUSE: Duration = Duration::from_millis(50);
+const POLL_TIMEOUT: Duration = Duration::from_millis(50);
 
 /// Supplies the token, and collects the outcomes of records and of logins.
 struct Context {
@@ -82,7 +82,7 @@ fn produce(producer: &BaseProducer<Context>, topic: &str, value: &str) -> Result
     let start = Instant::now();
     loop {
         ensure!(start.elapsed().as_secs() < 60, "the records were not acknowledged within a minute");
-        producer.poll(PAUSE);
+        producer.poll(POLL_TIMEOUT);
         let outcomes = producer.context().outcomes.lock().unwrap().clone();
         if outcomes.into_iter().collect::<Result<Vec<()>, _>>().map_err(anyhow::Error::msg)?.len()
             == PARTITIONS
@@ -97,7 +97,7 @@ fn consume(consumer: &BaseConsumer<Context>, topic: &str, value: &str) -> Result
     let (start, mut found) = (Instant::now(), 0);
     while found < PARTITIONS {
         ensure!(start.elapsed().as_secs() < 60, "{found} records were read within a minute");
-        let message = consumer.poll(PAUSE).transpose()?;
+        let message = consumer.poll(POLL_TIMEOUT).transpose()?;
         found += usize::from(message.is_some_and(|message| message.payload() == Some(value.as_bytes())));
     }
     Ok(())

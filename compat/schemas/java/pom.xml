@@ -1,7 +1,7 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>barnabas</groupId>
-  <artifactId>avro-referee</artifactId>
+  <artifactId>avro-interop</artifactId>
   <version>1</version>
   <dependencies>
     <dependency>

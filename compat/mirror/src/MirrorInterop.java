@@ -15,7 +15,7 @@ import org.apache.kafka.connect.mirror.*;
  * none may be doubled. Java's client reads our heartbeats and checkpoints.
  * Arguments: two new clusters, a folder, `enabled` or `disabled` for exactly once, and the command of our MirrorMaker.
  */
-public class MirrorReferee {
+public class MirrorInterop {
     private static final int PARTITIONS = 3, DELETED = 50;
     private static final Duration POLL = Duration.ofMillis(100);
     private static final Map<String, String> FILE = new HashMap<>();

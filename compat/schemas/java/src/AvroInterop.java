@@ -9,7 +9,7 @@ import org.apache.avro.SchemaCompatibility;
  * Asks Avro's Java library about the tables in the folder that the argument names. It fails if the library disagrees with a
  * verdict of avro.txt, and prints the lines of avro-java.txt with the library's own answers.
  */
-public class AvroReferee {
+public class AvroInterop {
     public static void main(String[] arguments) throws Exception {
         int wrong = 0;
         for (String[] row : rows(Path.of(arguments[0], "avro.txt"))) {

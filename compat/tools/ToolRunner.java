@@ -15,7 +15,7 @@ import org.apache.kafka.common.utils.Exit;
  * tabs. The answer has the exit code and the output of the tool.
  */
 @SuppressWarnings("removal")
-public class Referee {
+public class ToolRunner {
     static volatile CompletableFuture<Integer> ended = new CompletableFuture<>();
 
     static class Caught extends OutputStream {
@@ -35,8 +35,8 @@ public class Referee {
         Caught err = new Caught();
         System.setOut(new PrintStream(out, true, StandardCharsets.UTF_8));
         System.setErr(new PrintStream(err, true, StandardCharsets.UTF_8));
-        Exit.setExitProcedure(Referee::leave);
-        Exit.setHaltProcedure(Referee::leave);
+        Exit.setExitProcedure(ToolRunner::leave);
+        Exit.setHaltProcedure(ToolRunner::leave);
         // tools that use argparse4j do not exit through Kafka's Exit class
         System.setSecurityManager(new SecurityManager() {
             @Override public void checkExit(int code) { leave(code, null); }

@@ -9,17 +9,17 @@ import org.apache.kafka.streams.processor.internals.*;
 import org.apache.kafka.streams.test.TestRecord;
 
 /**
- * DslReferee PROGRAMS ANSWERS FOLDER: runs each program in Kafka's test driver. ANSWERS gets the topologies and a digest of
+ * DslInterop PROGRAMS ANSWERS FOLDER: runs each program in Kafka's test driver. ANSWERS gets the topologies and a digest of
  * each topic. FOLDER gets the records behind the digests, one file for each run.
  */
-public final class DslReferee {
+public final class DslInterop {
     private static final int RANDOM_PROGRAMS = 120, RECORDS = 120;
     private static final StringBuilder answers = new StringBuilder();
     private static Path folder;
 
     public static void main(String[] arguments) throws Exception {
         folder = Files.createDirectories(Path.of(arguments[2]));
-        answers.append("# Recorded from Kafka Streams 4.3.1 by `cargo xtask dsl-referee`: see README.md beside this file.\n");
+        answers.append("# Recorded from Kafka Streams 4.3.1 by `cargo xtask interop dsl`: see README.md beside this file.\n");
         for (String line : Files.readAllLines(Path.of(arguments[0]))) {
             if (!line.isBlank() && !line.startsWith("#")) answer(line, true);
         }
@@ -97,7 +97,7 @@ public final class DslReferee {
             feed(driver, program);
             for (String topic : new TreeSet<>(driver.producedTopicNames())) {
                 var records = driver.createOutputTopic(topic, new ByteArrayDeserializer(), new ByteArrayDeserializer()).readRecordsToList();
-                List<String> lines = new ArrayList<>(accepted(program, topic, records).stream().map(DslReferee::line).toList());
+                List<String> lines = new ArrayList<>(accepted(program, topic, records).stream().map(DslInterop::line).toList());
                 // Buffers leave the timestamp to the producer, and write the keys of a commit in the order of a hash table.
                 boolean isBuffer = records.get(0).timestamp() == null;
                 if (isBuffer) lines.sort(Comparator.comparing(line -> line.split(" ")[0]));
