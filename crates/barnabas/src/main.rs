@@ -20,6 +20,7 @@ mod log_file;
 mod missing_tools;
 mod names;
 mod node;
+mod panics;
 #[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
 mod resolver;
 mod run_class;
@@ -55,6 +56,7 @@ struct AllocatorSettings(*const std::ffi::c_char);
 unsafe impl Sync for AllocatorSettings {}
 
 fn main() -> ExitCode {
+    panics::print_backtraces();
     #[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
     resolver::use_built_in_sources();
     #[cfg(feature = "gssapi")]

@@ -1,0 +1,60 @@
+//! Prints a backtrace for each panic, so that the first crash in production is enough to find its cause.
+
+use std::backtrace::Backtrace;
+use std::io::Write;
+
+/// Makes a panic print a backtrace if `RUST_BACKTRACE` is not set. If it is set, Rust's own hook obeys it. Call this
+/// before other hooks are installed, because they pass a panic on to the previous hook.
+///
+/// Setting the variable instead would make every `anyhow` error capture a backtrace, and child processes would inherit
+/// it.
+pub fn print_backtraces() {
+    if std::env::var_os("RUST_BACKTRACE").is_some() {
+        return;
+    }
+    std::panic::set_hook(Box::new(|panic| {
+        let thread = std::thread::current();
+        let name = thread.name().unwrap_or("<unnamed>");
+        // The message goes out first, in case the stack cannot be read. `eprintln!` would panic again if it cannot
+        // write.
+        let mut stderr = std::io::stderr().lock();
+        let _ = writeln!(stderr, "\nthread '{name}' {panic}");
+        let _ = write!(stderr, "stack backtrace:\n{}", Backtrace::force_capture());
+    }));
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    const IS_CHILD: &str = "BARNABAS_TEST_PANICS";
+
+    #[inline(never)]
+    fn function_with_a_bug() {
+        panic!("on purpose");
+    }
+
+    /// A hook applies to the whole process, so the test runs itself again in a child process.
+    #[test]
+    fn a_panic_prints_one_backtrace_unless_that_is_turned_off() {
+        if std::env::var_os(IS_CHILD).is_some() {
+            super::print_backtraces();
+            return function_with_a_bug();
+        }
+        for (setting, backtraces) in [(None, 1), (Some("0"), 0), (Some("1"), 1)] {
+            let output = Command::new(std::env::current_exe().unwrap())
+                .args(["a_panic_prints_one_backtrace", "--nocapture"])
+                .env(IS_CHILD, "1")
+                .env_remove("RUST_BACKTRACE")
+                .envs(setting.map(|value| ("RUST_BACKTRACE", value)))
+                .output()
+                .unwrap();
+            let printed = String::from_utf8_lossy(&output.stderr);
+            assert!(
+                printed.contains("panicked at") && printed.contains("on purpose"),
+                "{setting:?}: {printed}"
+            );
+            assert_eq!(printed.matches("function_with_a_bug").count(), backtraces, "{setting:?}: {printed}");
+        }
+    }
+}
