@@ -26,6 +26,13 @@ const TARGETS: &[(&str, &str)] = &[
     ),
 ];
 
+/// The former and the current tracing targets of renamed crates. A filter may name either.
+const RENAMED_TARGETS: &[(&str, &str)] = &[
+    ("connectors", "connect_local"),
+    ("connect_changes", "connect_cdc"),
+    ("connect_databases", "connect_db_connections"),
+];
+
 /// The function that replaces the current filter. `start` sets it.
 static RELOAD: OnceLock<Box<dyn Fn(EnvFilter) + Send + Sync>> = OnceLock::new();
 
@@ -77,7 +84,18 @@ fn reload(change: impl FnOnce(&mut (Option<String>, String))) {
 }
 
 fn env_filter(directives: &str) -> EnvFilter {
-    EnvFilter::new(format!("{SILENT_LIBRARIES},{directives}").trim_end_matches(','))
+    let directives: Vec<_> = directives.split(',').map(with_current_target).collect();
+    EnvFilter::new(format!("{SILENT_LIBRARIES},{}", directives.join(",")).trim_end_matches(','))
+}
+
+/// Replaces a former crate name at the start of a directive, which has the form `crate::module[span]=level`.
+fn with_current_target(directive: &str) -> String {
+    let trimmed = directive.trim();
+    let (name, rest) = trimmed.split_at(trimmed.find([':', '[', '=']).unwrap_or(trimmed.len()));
+    match RENAMED_TARGETS.iter().find(|(former, _)| *former == name) {
+        Some((_, current)) => format!("{current}{rest}"),
+        None => directive.to_owned(),
+    }
 }
 
 fn initial_directives() -> String {
@@ -171,7 +189,27 @@ pub fn write_refusal(text: &str) {
 
 #[cfg(test)]
 mod tests {
-    use super::{filter_of, levels};
+    use tracing_subscriber::EnvFilter;
+
+    use super::{SILENT_LIBRARIES, env_filter, filter_of, levels};
+
+    #[test]
+    fn filters_may_name_the_former_targets_of_renamed_crates() {
+        for (given, meant) in [
+            ("warn,connectors=debug", "warn,connect_local=debug"),
+            ("connectors::syslog=off,info", "connect_local::syslog=off,info"),
+            ("connect_changes", "connect_cdc"),
+            ("connect_databases[query]=trace", "connect_db_connections[query]=trace"),
+            ("connect_cdc=info,connect_changes=debug", "connect_cdc=debug"),
+            (
+                "connectors_of_mine=info,connect::connectors=off",
+                "connectors_of_mine=info,connect::connectors=off",
+            ),
+        ] {
+            let expected = EnvFilter::new(format!("{SILENT_LIBRARIES},{meant}"));
+            assert_eq!(env_filter(given).to_string(), expected.to_string(), "{given}");
+        }
+    }
 
     #[test]
     fn filters_are_converted_to_levels_and_back() {
