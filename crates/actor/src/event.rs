@@ -111,7 +111,7 @@ pub enum ActorId {
 }
 
 /// A failed disk operation. Normally the whole log directory is then considered lost, and nothing in it is retried. The
-/// exception is a file write that fails with `is_out_of_room`: the directory stays in use, and the file is written
+/// exception is a file write that fails with `is_out_of_resources`: the directory stays in use, and the file is written
 /// again at its next scheduled time.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("log directory {}: {reason}", directory.0)]
@@ -120,7 +120,7 @@ pub struct DiskFailure {
     pub reason: String,
     /// True if the disk is full or the process has reached its open file limit. In that case, the failed operation has
     /// changed nothing.
-    pub is_out_of_room: bool,
+    pub is_out_of_resources: bool,
 }
 
 /// Something that happened outside the actor.

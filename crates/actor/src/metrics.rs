@@ -275,7 +275,7 @@ pub struct Metrics {
     pub offline_log_directories: u64,
     /// Replicas of this node that have no open log, and therefore no row in `partitions`.
     pub replicas_without_log: u64,
-    /// The number of open log files, the limit on that number, and the number of files closed to make room for others.
+    /// The number of open log files, the limit on that number, and the number of files closed to stay within it.
     pub log_files: u64,
     pub log_files_max: u64,
     pub log_files_closed_for_others: u64,

@@ -14,7 +14,7 @@ use actor::fetch_part::{PartitionFetch, TopicKey};
 use platform::Time;
 use protocol::ErrorCode;
 
-/// A session that has been idle for longer than this may be evicted to make room for any new session.
+/// A session that has been idle for longer than this may be evicted in favour of any new session.
 const EVICTION_MS: u64 = 120_000;
 
 /// The fields of a partition's fetch result that decide whether the response must contain the partition.
@@ -102,7 +102,8 @@ fn detached(item: PartitionFetch) -> PartitionFetch {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FetchKind {
     Sessionless,
-    /// The response contains all requested partitions. A new session is created for them if the session cache has room.
+    /// The response contains all requested partitions. A new session is created for them unless the session cache is
+    /// full.
     Full {
         privileged: bool,
         uses_topic_ids: bool,
@@ -224,7 +225,7 @@ impl FetchSessions {
     }
 
     /// Creates a session with the partitions of a full fetch. Returns the session id, or 0 if the session cache has no
-    /// room.
+    /// capacity.
     pub fn create(
         &mut self,
         now: Time,
@@ -234,7 +235,7 @@ impl FetchSessions {
     ) -> i32 {
         let FetchKind::Full { privileged, uses_topic_ids } = kind else { return 0 };
         let count = answered.len();
-        if count == 0 || self.slots == 0 || !self.make_room(now, privileged, count) {
+        if count == 0 || self.slots == 0 || !self.ensure_capacity(now, privileged, count) {
             return 0;
         }
         let id = loop {
@@ -275,8 +276,8 @@ impl FetchSessions {
         }
     }
 
-    /// Returns true if there is room for a session of `size` partitions. Evicts another session if necessary.
-    fn make_room(&mut self, now: Time, privileged: bool, size: usize) -> bool {
+    /// Returns true if the cache has capacity for a session of `size` partitions. Evicts another session if necessary.
+    fn ensure_capacity(&mut self, now: Time, privileged: bool, size: usize) -> bool {
         if self.sessions.len() < self.slots {
             return true;
         }

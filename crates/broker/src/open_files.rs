@@ -1,6 +1,6 @@
 //! Tracks how many log files a shard has open. When there are too many, it chooses which partition has to close files.
 //!
-//! Eviction uses the second-chance algorithm. Partitions with open files form a queue. To make room, the partition at
+//! Eviction uses the second-chance algorithm. Partitions with open files form a queue. To free a slot, the partition at
 //! the front closes any files that it has not used since it was last at the front, and then moves to the back. Busy
 //! files therefore stay open, and using a file only costs setting a flag.
 

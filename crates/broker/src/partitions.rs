@@ -184,7 +184,7 @@ impl Partitions {
     }
 
     /// Called at the end of a turn. If the shard is near its open file limit, closes about as many idle files as were
-    /// opened during this turn, to leave room for the next turn. Returns the partitions that must be flushed before
+    /// opened during this turn, to leave capacity for the next turn. Returns the partitions that must be flushed before
     /// their idle files can be closed.
     pub fn free_files_ahead(&mut self, max: usize) -> Vec<Slot> {
         self.count_files();

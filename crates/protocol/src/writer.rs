@@ -16,7 +16,7 @@ const SHARED_BYTES_MIN: usize = 4096;
 const BUFFER_SIZE: usize = 1024;
 /// After a records chunk, a new buffer is allocated if the current buffer has less free space than this. The amount is
 /// enough for one partition's fields.
-const ROOM_MIN: usize = 128;
+const FREE_SPACE_MIN: usize = 128;
 
 /// A part of a frame. Chunks are sent in order.
 #[derive(Clone, Debug)]
@@ -54,8 +54,8 @@ impl Writer {
         Writer { buffer: BytesMut::with_capacity(bytes), ..Writer::default() }
     }
 
-    /// Creates a writer for a whole frame and reserves room for the size prefix. The caller must call `finish_frame` to
-    /// fill it in.
+    /// Creates a writer for a whole frame and reserves space for the size prefix. The caller must call `finish_frame`
+    /// to fill it in.
     pub fn frame() -> Writer {
         let mut writer = Writer::with_capacity(256);
         writer.i32(0);
@@ -140,7 +140,7 @@ impl Writer {
         self.chunks.push(chunk);
         // Allocate a new buffer only when the current one is nearly full, so that one buffer holds the fields of many
         // partitions.
-        if self.buffer.capacity() < ROOM_MIN {
+        if self.buffer.capacity() < FREE_SPACE_MIN {
             self.buffer = BytesMut::with_capacity(BUFFER_SIZE);
         }
     }

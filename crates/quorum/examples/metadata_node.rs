@@ -1,4 +1,4 @@
-//! Runs the quorum of a node without its server. `cargo xtask metadata-referee` uses this program to check that Apache
+//! Runs the quorum of a node without its server. `cargo xtask interop metadata` uses this program to check that Apache
 //! Kafka can read what the quorum writes, and that the quorum can read what Kafka writes. Usage: `format DIR`, `create
 //! DIR TOPIC…`, `list DIR`.
 
@@ -48,7 +48,6 @@ fn main() {
 }
 
 fn now() -> Time {
-    #[allow(clippy::disallowed_methods, reason = "an example with a clock of its own")]
     let wall = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).expect("after 1970");
     Time { monotonic_us: wall.as_micros() as u64, wall_ms: wall.as_millis() as i64 }
 }

@@ -315,7 +315,7 @@ impl Quorum {
         let Some(outcome) = outcome else { return self.refuse(caller, turn) };
         let Outcome { records, atomic, reply } = outcome;
         let response = wrap(reply);
-        if !records.is_empty() && !self.has_room_for(&response) {
+        if !records.is_empty() && !self.has_free_space_for(&response) {
             return self.refuse_on_full_disk(caller, &response, turn);
         }
         if let Some((response, offset)) = self.append(Outcome { records, atomic, reply: response }, turn) {
@@ -330,14 +330,14 @@ impl Quorum {
         self.answer(caller, refused_with(response, ErrorCode::KafkaStorageError), turn);
     }
 
-    /// Whether the disk has room for the metadata records behind this response. Requests that help to free space are
+    /// Whether the disk has space for the metadata records behind this response. Requests that help to free space are
     /// allowed to use the disk reserve.
-    fn has_room_for(&self, response: &Response) -> bool {
+    fn has_free_space_for(&self, response: &Response) -> bool {
         match response {
             Response::DeleteTopics(_) | Response::AlterConfigs(_) | Response::IncrementalAlterConfigs(_) => {
                 self.log.has_reserve()
             }
-            _ => self.log.has_room(CHANGE_BYTES),
+            _ => self.log.has_free_space(CHANGE_BYTES),
         }
     }
 
@@ -352,7 +352,7 @@ impl Quorum {
             return self.refuse(caller, turn);
         };
         let writes_records = !outcome.records.is_empty() || outcome.reply.kraft_version.is_some();
-        if writes_records && !self.log.has_room(CHANGE_BYTES) {
+        if writes_records && !self.log.has_free_space(CHANGE_BYTES) {
             let response = Response::UpdateFeatures(outcome.reply.response);
             return self.refuse_on_full_disk(caller, &response, turn);
         }

@@ -1,5 +1,5 @@
 //! Reserves disk space for the metadata log by keeping a zero-filled file next to it. When the disk is full, the file
-//! is shrunk in steps. This makes room for the small writes that are needed to start the node, or to record a change
+//! is shrunk in steps. This frees space for the small writes that are needed to start the node, or to record a change
 //! that frees up space. The file is refilled once the disk has plenty of space again.
 
 use std::io;

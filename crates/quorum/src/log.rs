@@ -134,14 +134,14 @@ impl MetadataLog {
 
     /// Whether the disk has at least `least` usable bytes. Used to reject requests before the disk fills up, because a
     /// node stops if it cannot write its metadata log.
-    pub fn has_room(&self, least: u64) -> bool {
+    pub fn has_free_space(&self, least: u64) -> bool {
         self.file_system.space(&self.directory).map_or(true, |(_, usable)| usable >= least)
     }
 
-    /// Whether there is room to write a metadata change that helps to free disk space. Such a change may use the space
+    /// Whether there is space to write a metadata change that helps to free disk space. Such a change may use the space
     /// held by the reserve file.
     pub fn has_reserve(&self) -> bool {
-        !self.reserve.is_empty() || self.has_room(SMALL_CHANGE_BYTES)
+        !self.reserve.is_empty() || self.has_free_space(SMALL_CHANGE_BYTES)
     }
 
     /// The total size of the log and all snapshots, in bytes.

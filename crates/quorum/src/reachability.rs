@@ -63,7 +63,7 @@ impl BrokerEndpoints {
             0
         } else {
             let rounds = u32::try_from(self.failures / count).unwrap_or(u32::MAX);
-            RETRY_US.saturating_mul(1 << (rounds - 1).min(20)).min(RECHECK_US)
+            backoff::exponential(RETRY_US, RECHECK_US, rounds - 1)
         }
     }
 }

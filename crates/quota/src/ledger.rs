@@ -97,7 +97,7 @@ impl Ledger {
     }
 
     fn entry(&mut self, now_us: u64, limit: &Limit) -> &mut Entry {
-        let account = self.account_with_room(now_us, limit);
+        let account = self.account_within_capacity(now_us, limit);
         let entry = self.entries.entry(account).or_insert_with_key(|account| {
             self.bytes += bytes_of(account);
             // A mutation bucket starts full, because topics are often created in a burst (KIP-599). Other buckets start
@@ -121,7 +121,7 @@ impl Ledger {
 
     /// Returns the client's own account, unless that is a new account of a default quota and the memory is full. Such
     /// clients share one account for each rate, so they are still throttled.
-    fn account_with_room(&mut self, now_us: u64, limit: &Limit) -> Account {
+    fn account_within_capacity(&mut self, now_us: u64, limit: &Limit) -> Account {
         let Limit { account, rate, is_default } = limit;
         if self.bytes >= BYTES_MAX && now_us >= self.next_sweep_us {
             self.next_sweep_us = now_us + SWEEP_US;

@@ -8,7 +8,7 @@ use types::NodeId;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum ConnectionState {
     InFlight { correlation: u64, deadline: u64, kind: RequestKind },
-    BackOff { until: u64 },
+    Backoff { until: u64 },
 }
 
 /// The kind of a request in flight, which decides how its answer is handled.
@@ -38,7 +38,7 @@ impl Connections {
     }
 
     pub fn is_backing_off(&self, id: NodeId) -> bool {
-        matches!(self.by_node.get(&id), Some(ConnectionState::BackOff { .. }))
+        matches!(self.by_node.get(&id), Some(ConnectionState::Backoff { .. }))
     }
 
     pub fn any_in_flight(&self) -> bool {
@@ -63,10 +63,10 @@ impl Connections {
     }
 
     /// Called when a request has been answered or has failed. Frees its connection, or starts a back-off.
-    pub fn finish_request(&mut self, correlation: u64, back_off_until: Option<u64>) {
+    pub fn finish_request(&mut self, correlation: u64, backoff_until: Option<u64>) {
         let Some((id, _)) = self.in_flight(correlation) else { return };
-        match back_off_until {
-            Some(until) => self.by_node.insert(id, ConnectionState::BackOff { until }),
+        match backoff_until {
+            Some(until) => self.by_node.insert(id, ConnectionState::Backoff { until }),
             None => self.by_node.remove(&id),
         };
     }
@@ -76,12 +76,12 @@ impl Connections {
     }
 
     /// Starts a back-off for each connection whose request has timed out, and ends the back-offs that are over.
-    pub fn expire(&mut self, now: u64, back_off_until: u64) {
+    pub fn expire(&mut self, now: u64, backoff_until: u64) {
         self.by_node.retain(|_, connection| match connection {
-            ConnectionState::BackOff { until } => *until > now,
+            ConnectionState::Backoff { until } => *until > now,
             ConnectionState::InFlight { deadline, .. } => {
                 if *deadline <= now {
-                    *connection = ConnectionState::BackOff { until: back_off_until };
+                    *connection = ConnectionState::Backoff { until: backoff_until };
                 }
                 true
             }
@@ -91,7 +91,7 @@ impl Connections {
     pub fn next_deadline(&self) -> Option<u64> {
         let at = |connection: &ConnectionState| match connection {
             ConnectionState::InFlight { deadline, .. } => *deadline,
-            ConnectionState::BackOff { until } => *until,
+            ConnectionState::Backoff { until } => *until,
         };
         self.by_node.values().map(at).min()
     }

@@ -53,11 +53,11 @@ impl Raft {
                 request.epoch,
                 turn,
             )?;
-            let back_off = self.successor_back_off(&request);
+            let backoff = self.successor_backoff(&request);
             if let Role::Follower(role) = &mut self.role
                 && role.leader == request.leader
             {
-                role.fetch_deadline = turn.now + back_off;
+                role.fetch_deadline = turn.now + backoff;
             }
         }
         self.reply(requester, code, Body::EndQuorumEpoch, turn);
@@ -66,7 +66,7 @@ impl Raft {
 
     /// How long this node waits before starting an election after the leader has resigned. The first preferred
     /// successor listed in the request starts immediately and the others start later, to avoid a split vote.
-    fn successor_back_off(&self, request: &EndQuorumEpochRequest) -> u64 {
+    fn successor_backoff(&self, request: &EndQuorumEpochRequest) -> u64 {
         let max = self.settings.election_backoff_ms_max;
         let candidates = &request.candidates;
         if candidates.is_empty() {
@@ -77,7 +77,7 @@ impl Raft {
             Some(position) => {
                 let shift = |bits: usize| u32::try_from(bits).unwrap_or(u32::MAX);
                 let shortest = max.checked_shr(shift(candidates.len() - 1)).unwrap_or(0);
-                shortest.saturating_mul(1u64.checked_shl(shift(position - 1)).unwrap_or(u64::MAX)).min(max)
+                backoff::exponential(shortest, max, shift(position - 1))
             }
             None => max,
         }

@@ -411,8 +411,8 @@ impl Raft {
             RequestKind::AddVoter | RequestKind::RemoveVoter => self.on_join_answer(&answer, turn),
             _ => self.on_quorum_answer(from, kind, answer, turn)?,
         };
-        let back_off = (!is_successful).then_some(turn.now + self.settings.retry_backoff_ms);
-        self.connections.finish_request(correlation, back_off);
+        let backoff_until = (!is_successful).then_some(turn.now + self.settings.retry_backoff_ms);
+        self.connections.finish_request(correlation, backoff_until);
         Ok(())
     }
 

@@ -4,7 +4,6 @@
 //! Results from November 2026, measured on one of two shared virtual cores with AVX-512, with the batches in cache.
 //! Uncompressed 1 KiB records validate at 45 to 50 GB/s, and 100 B records at 14 GB/s (8 ns per record). The checksum
 //! alone runs at 105 to 115 GB/s. LogAppendTime adds 0.3 us per batch.
-#![allow(clippy::disallowed_methods)] // a development tool that reads the clock
 
 use std::hint::black_box;
 use std::time::Instant;

@@ -160,8 +160,8 @@ impl Acceptor {
 
     /// Counts an accepted connection. Returns how long to wait before the next one is accepted, if connections arrive
     /// faster than the rate limit allows.
-    pub fn pause_us(&self, now_us: u64) -> Option<u64> {
-        self.limits.pause_us(now_us)
+    pub fn throttle_us(&self, now_us: u64) -> Option<u64> {
+        self.limits.throttle_us(now_us)
     }
 
     pub fn next_owner(&mut self, shards: usize) -> ActorId {
@@ -233,7 +233,7 @@ mod tests {
         acceptor.listen().unwrap();
         let _client = std::net::TcpStream::connect(acceptor.address().unwrap()).unwrap();
         let Accepted::Connection(socket, ..) = acceptor.accept() else { panic!("no connection") };
-        // Linux doubles the requested buffer sizes to leave room for its own bookkeeping.
+        // Linux doubles the requested buffer sizes to leave space for its own bookkeeping.
         assert_eq!(sockopt::socket_send_buffer_size(&socket).unwrap(), 100_000);
         assert_eq!(sockopt::socket_recv_buffer_size(&socket).unwrap(), 120_000);
     }

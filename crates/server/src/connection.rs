@@ -16,7 +16,7 @@ use crate::limits::Slot;
 use crate::output::{FlushStatus, Output};
 use crate::parts::{Frame, JoinError, Part, ResponseJoiner, Sizes, ends_request};
 use crate::receive_threshold::ReceiveThreshold;
-use crate::request_memory::{HeldBytes, Permit, RequestKind, Room};
+use crate::request_memory::{FreeMemory, HeldBytes, Permit, RequestKind};
 use crate::transport::{NodeLogin, TlsSession};
 
 /// No further request is read while this many bytes of responses wait to be sent.
@@ -124,7 +124,7 @@ pub struct ReadLimits {
     pub frame_max: usize,
     /// The limit for the unanswered requests of the connection, in bytes.
     pub held_max: usize,
-    pub room: Room,
+    pub free_memory: FreeMemory,
 }
 
 /// The reason why reading has ended.
@@ -216,10 +216,11 @@ impl TcpConnection {
     pub fn read(&mut self, scratch: &mut [u8], limits: ReadLimits) -> Result<(), ReadEnd> {
         let mut frames = Vec::new();
         let mut result = Ok(());
-        let is_limited = !limits.room.is_ample || self.frame_bytes >= limits.held_max || self.awaits_login();
+        let is_limited =
+            !limits.free_memory.is_ample || self.frame_bytes >= limits.held_max || self.awaits_login();
         let frame_by_frame = !self.is_dialed() && is_limited;
         for _ in 0..READS_PER_TURN {
-            if frame_by_frame && self.blocked_kind(limits.room).is_some() {
+            if frame_by_frame && self.blocked_kind(limits.free_memory).is_some() {
                 break;
             }
             match self.read_once(scratch, frame_by_frame, limits.frame_max, &mut frames) {
@@ -254,11 +255,11 @@ impl TcpConnection {
 
     /// Returns the kind of the arriving request if reading it has to pause for lack of memory, or `None` if reading may
     /// continue. The first bytes of a frame may always be read, because they are needed to determine its kind.
-    pub fn blocked_kind(&self, room: Room) -> Option<RequestKind> {
+    pub fn blocked_kind(&self, free_memory: FreeMemory) -> Option<RequestKind> {
         let (kind, length) = self.reader.arriving().filter(|_| self.uses_request_memory())?;
         let has_permit = self.permit.as_ref().is_some_and(|permit| permit.kind == kind);
         let is_small = kind == RequestKind::Other && length <= ALWAYS_READ_MAX;
-        let may = room.is_for(kind) || self.is_next_unblocked() && (has_permit || is_small);
+        let may = free_memory.is_for(kind) || self.is_next_unblocked() && (has_permit || is_small);
         (!may).then_some(kind)
     }
 
@@ -289,8 +290,9 @@ impl TcpConnection {
     }
 
     /// Whether the connection holds a partly received request while the memory for that kind of request is exhausted.
-    pub fn holds_scarce_memory(&self, room: Room) -> bool {
-        self.uses_request_memory() && self.reader.arriving().is_some_and(|(kind, _)| !room.is_for(kind))
+    pub fn holds_scarce_memory(&self, free_memory: FreeMemory) -> bool {
+        self.uses_request_memory()
+            && self.reader.arriving().is_some_and(|(kind, _)| !free_memory.is_for(kind))
     }
 
     /// Whether the peer has stalled in the middle of a request: there has been no progress for `stalled_after_us`, and
@@ -337,9 +339,9 @@ impl TcpConnection {
         frames: &mut Vec<Frame>,
     ) -> Result<bool, ReadEnd> {
         if let Some(tls) = &mut self.tls {
-            let room = if frame_by_frame { self.reader.missing_of_piece() } else { usize::MAX };
+            let bytes_max = if frame_by_frame { self.reader.missing_of_piece() } else { usize::MAX };
             let whole = frames.len();
-            let has_more = tls.read(&self.socket, room, |plain| {
+            let has_more = tls.read(&self.socket, bytes_max, |plain| {
                 self.bytes_since_progress += plain.len();
                 self.reader.push(plain, frame_max, frames).map_err(ReadEnd::Invalid)
             })?;
@@ -350,7 +352,8 @@ impl TcpConnection {
         if is_known && let Some(mut direct) = self.reader.direct_read() {
             let spare = direct.spare();
             if spare.len() >= DIRECT_MIN {
-                let (room, whole) = (spare.len(), frames.len());
+                let capacity = spare.len();
+                let whole = frames.len();
                 let count = match rustix::io::read(socket, spare) {
                     Ok((filled, _)) => filled.len(),
                     Err(error) => return on_read_error(error),
@@ -363,12 +366,12 @@ impl TcpConnection {
                 unsafe { direct.filled(count, frame_max, frames) }.map_err(ReadEnd::Invalid)?;
                 // Stop reading once a large frame is complete, so that it is processed while it is still in the CPU
                 // caches.
-                return Ok(count == room && frames.len() == whole);
+                return Ok(count == capacity && frames.len() == whole);
             }
         }
-        let room =
+        let bytes_max =
             if frame_by_frame { self.reader.missing_of_piece().min(scratch.len()) } else { scratch.len() };
-        let scratch = &mut scratch[..room];
+        let scratch = &mut scratch[..bytes_max];
         match rustix::io::read(socket, &mut *scratch) {
             Ok(0) => Err(ReadEnd::Closed),
             Ok(count) => {

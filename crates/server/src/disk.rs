@@ -36,10 +36,10 @@ impl JobContext {
     fn finish(self, result: io::Result<()>) {
         let JobContext { token, directory, .. } = self;
         // These errors are temporary: nothing was written, and the disk is not broken.
-        let is_out_of_room = [Errno::NOSPC, Errno::DQUOT, Errno::MFILE, Errno::NFILE, Errno::NOMEM];
+        let exhausted = [Errno::NOSPC, Errno::DQUOT, Errno::MFILE, Errno::NFILE, Errno::NOMEM];
         let result = result.map_err(|error| DiskFailure {
             directory,
-            is_out_of_room: Errno::from_io_error(&error).is_some_and(|errno| is_out_of_room.contains(&errno)),
+            is_out_of_resources: Errno::from_io_error(&error).is_some_and(|errno| exhausted.contains(&errno)),
             reason: error.to_string(),
         });
         self.to.send(Mail::Event(Event::DiskDone { token, result }));

@@ -158,8 +158,8 @@ impl FrameReader {
             length = self.partial.len() + missing;
         }
         self.expected = Some(length);
-        // Reserve room for the rest of the field being received. The buffered part is copied to a larger buffer only if
-        // that field does not fit.
+        // Reserve capacity for the rest of the field being received. The buffered part is copied to a larger buffer
+        // only if that field does not fit.
         let arrived = self.partial.len();
         let wanted = splitter.wanted(arrived).min(length.saturating_sub(arrived));
         if self.partial.capacity() - arrived < wanted {
@@ -241,8 +241,8 @@ pub struct DirectRead<'a> {
 impl DirectRead<'_> {
     pub fn spare(&mut self) -> &mut [std::mem::MaybeUninit<u8>] {
         let spare = self.reader.partial.spare_capacity_mut();
-        let room = spare.len().min(self.missing);
-        &mut spare[..room]
+        let length = spare.len().min(self.missing);
+        &mut spare[..length]
     }
 
     /// # Safety

@@ -8,6 +8,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use actor::authentication::SaslUpdate;
+use backoff::Backoff;
 use sasl::KeySource;
 
 use crate::mailboxes::Mailboxes;
@@ -18,9 +19,9 @@ const FIRST_FETCH_MAX: Duration = Duration::from_secs(10);
 const REFRESH_MIN: Duration = Duration::from_millis(500);
 /// Tokens with unknown keys cause at most one fetch in this time, because anyone can send them.
 const HURRIED_INTERVAL: Duration = Duration::from_secs(10);
-/// The pause after a failed fetch. It doubles with each further failure.
-const RETRY_MIN: Duration = Duration::from_secs(1);
-const RETRY_MAX: Duration = Duration::from_secs(60);
+/// The backoff after a failed fetch. It doubles with each further failure.
+const BACKOFF_MIN: Duration = Duration::from_secs(1);
+const BACKOFF_MAX: Duration = Duration::from_secs(60);
 
 /// The threads, by URL. A thread ends when its sender is dropped.
 #[derive(Default)]
@@ -104,7 +105,7 @@ fn fetch(source: &KeySource, mailboxes: &Mailboxes) -> Result<(), sasl::Error> {
 struct Schedule {
     refresh: Duration,
     due: Duration,
-    retry: Duration,
+    backoff: Backoff,
     /// The earliest time for the next fetch because of an unknown key.
     hurried_from: Duration,
     is_hurried: bool,
@@ -113,7 +114,8 @@ struct Schedule {
 impl Schedule {
     fn new(refresh: Duration) -> Schedule {
         let (due, hurried_from) = (Duration::ZERO, Duration::ZERO);
-        Schedule { refresh: refresh.max(REFRESH_MIN), due, retry: RETRY_MIN, hurried_from, is_hurried: false }
+        let backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
+        Schedule { refresh: refresh.max(REFRESH_MIN), due, backoff, hurried_from, is_hurried: false }
     }
 
     fn is_due(&self, now: Duration) -> bool {
@@ -129,9 +131,13 @@ impl Schedule {
         if std::mem::take(&mut self.is_hurried) {
             self.hurried_from = now + HURRIED_INTERVAL;
         }
-        let pause = if has_succeeded { self.refresh } else { self.retry.min(self.refresh) };
-        self.due = now.saturating_add(pause);
-        self.retry = if has_succeeded { RETRY_MIN } else { RETRY_MAX.min(self.retry * 2) };
+        let delay = if has_succeeded {
+            self.backoff.reset();
+            self.refresh
+        } else {
+            self.backoff.next_delay().min(self.refresh)
+        };
+        self.due = now.saturating_add(delay);
     }
 }
 

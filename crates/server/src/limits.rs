@@ -120,7 +120,7 @@ impl ConnectionLimits {
 
     /// Counts a connection against the rate limit. If connections are arriving too fast, returns how long to wait
     /// before accepting the next one. A burst of up to one second's quota is allowed.
-    pub fn pause_us(&self, now_us: u64) -> Option<u64> {
+    pub fn throttle_us(&self, now_us: u64) -> Option<u64> {
         let mut counts = self.0.lock().ok()?;
         let each_us = SECOND_US / u64::from(counts.bounds.per_second_max?.max(1));
         counts.taken_until_us = counts.taken_until_us.max(now_us.saturating_sub(SECOND_US)) + each_us;
@@ -185,13 +185,13 @@ mod tests {
     #[test]
     fn the_rate_of_new_connections_is_limited() {
         let limits = ConnectionLimits::new(100, 100, BTreeMap::new());
-        assert_eq!(limits.pause_us(5_000_000), None);
+        assert_eq!(limits.throttle_us(5_000_000), None);
         limits.set(ConnectionBounds { per_second_max: Some(10), ..Default::default() });
         for _ in 0..10 {
-            assert_eq!(limits.pause_us(5_000_000), None);
+            assert_eq!(limits.throttle_us(5_000_000), None);
         }
-        assert_eq!(limits.pause_us(5_000_000), Some(100_000));
-        assert_eq!(limits.pause_us(5_100_000), Some(100_000));
-        assert_eq!(limits.pause_us(9_000_000), None);
+        assert_eq!(limits.throttle_us(5_000_000), Some(100_000));
+        assert_eq!(limits.throttle_us(5_100_000), Some(100_000));
+        assert_eq!(limits.throttle_us(9_000_000), None);
     }
 }

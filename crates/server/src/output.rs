@@ -121,17 +121,17 @@ impl Output {
     /// number of bytes.
     fn take(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let mut filled = 0;
-        while let (Some(chunk), room @ [_, ..]) = (self.chunks.front_mut(), &mut buffer[filled..]) {
+        while let (Some(chunk), free_space @ [_, ..]) = (self.chunks.front_mut(), &mut buffer[filled..]) {
             match chunk {
                 Chunk::Bytes(bytes) => {
-                    let count = bytes.len().min(room.len());
-                    room[..count].copy_from_slice(&bytes[..count]);
+                    let count = bytes.len().min(free_space.len());
+                    free_space[..count].copy_from_slice(&bytes[..count]);
                     self.consume(count);
                     filled += count;
                 }
                 Chunk::File(slice) => {
                     let may_wait = std::mem::take(&mut self.is_warmed);
-                    let Some(count) = read_start(slice, room, may_wait)? else { break };
+                    let Some(count) = read_start(slice, free_space, may_wait)? else { break };
                     slice.position += count as u64;
                     slice.size -= count as u64;
                     if slice.size == 0 {

@@ -37,15 +37,15 @@ pub struct HeldBytes {
 
 /// Whether there is enough request memory to read more Produce requests, and to read more requests of other kinds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Room {
+pub struct FreeMemory {
     pub produce: bool,
     pub others: bool,
     /// There is so much free memory that frames may be read before the earlier ones are answered.
     pub is_ample: bool,
 }
 
-/// A node's memory budget for requests. Each thread reports its usage with `change` once per turn, and calls `room` to
-/// find out whether it may read more.
+/// A node's memory budget for requests. Each thread reports its usage with `change` once per turn, and calls
+/// `free_memory` to find out whether it may read more.
 #[derive(Debug)]
 pub struct RequestMemory {
     produce_max: usize,
@@ -112,8 +112,8 @@ impl HeldBytes {
     }
 }
 
-impl Room {
-    pub const ALL: Room = Room { produce: true, others: true, is_ample: true };
+impl FreeMemory {
+    pub const ALL: FreeMemory = FreeMemory { produce: true, others: true, is_ample: true };
 
     pub fn is_for(self, kind: RequestKind) -> bool {
         match kind {
@@ -151,12 +151,12 @@ impl RequestMemory {
 
     /// The free memory as one thread sees it. `now` is the thread's current usage, and `before` is the usage that it
     /// last reported.
-    pub fn room(&self, before: HeldBytes, now: HeldBytes) -> Room {
+    pub fn free_memory(&self, before: HeldBytes, now: HeldBytes) -> FreeMemory {
         let arriving = self.arriving.load(Ordering::Relaxed) + now.arriving - before.arriving;
         let unwritten = self.unwritten.load(Ordering::Relaxed) + now.unwritten - before.unwritten;
         let others = self.others.load(Ordering::Relaxed) + now.others - before.others;
         let produce = arriving + unwritten;
-        Room {
+        FreeMemory {
             produce: is_below(produce, self.produce_max),
             others: is_below(others, RESERVE),
             is_ample: is_below(produce, self.produce_max / 2) && is_below(others, RESERVE / 2),
@@ -201,17 +201,20 @@ mod tests {
     fn each_kind_of_requests_has_its_own_limit() {
         let memory = RequestMemory::new(100);
         memory.change(NONE, HeldBytes { arriving: 25, unwritten: 24, others: 100 });
-        assert_eq!(memory.room(NONE, NONE), Room::ALL);
+        assert_eq!(memory.free_memory(NONE, NONE), FreeMemory::ALL);
         memory.change(NONE, HeldBytes { arriving: 25, unwritten: 25, ..NONE });
-        assert_eq!(memory.room(NONE, NONE), Room { is_ample: false, ..Room::ALL });
-        let full = Room { produce: false, is_ample: false, ..Room::ALL };
-        assert_eq!(memory.room(NONE, HeldBytes { unwritten: 1, ..NONE }), full);
+        assert_eq!(memory.free_memory(NONE, NONE), FreeMemory { is_ample: false, ..FreeMemory::ALL });
+        let full = FreeMemory { produce: false, is_ample: false, ..FreeMemory::ALL };
+        assert_eq!(memory.free_memory(NONE, HeldBytes { unwritten: 1, ..NONE }), full);
         memory.change(NONE, HeldBytes { arriving: 1, others: RESERVE as isize, ..NONE });
-        assert_eq!(memory.room(NONE, NONE), Room { produce: false, others: false, is_ample: false });
+        assert_eq!(
+            memory.free_memory(NONE, NONE),
+            FreeMemory { produce: false, others: false, is_ample: false }
+        );
         // A total can be negative: one thread may write a request that another thread has read, and report the decrease
         // before the other thread reports the increase.
         memory.change(NONE, HeldBytes { unwritten: -200, others: -(RESERVE as isize), ..NONE });
-        assert_eq!(memory.room(NONE, NONE), Room::ALL);
+        assert_eq!(memory.free_memory(NONE, NONE), FreeMemory::ALL);
     }
 
     #[test]
@@ -223,7 +226,7 @@ mod tests {
         drop(permit);
         assert!(memory.permit(RequestKind::Produce, 50).is_some());
         memory.change(NONE, HeldBytes { unwritten: 50, ..NONE });
-        assert!(memory.permit(RequestKind::Produce, 50).is_none(), "what is written soon makes room");
+        assert!(memory.permit(RequestKind::Produce, 50).is_none(), "what is written soon frees memory");
     }
 
     #[test]

@@ -83,8 +83,8 @@ impl SharePartition {
         for Acknowledgement { offsets, kind } in all {
             for (range, status) in self.select(offsets.clone(), |_| true) {
                 match (kind, &status.state) {
-                    (AcknowledgeType::Gap, _) => self.complete(range, ARCHIVED, status.deliveries),
-                    (AcknowledgeType::Accept, _) => self.complete(range, ACKNOWLEDGED, status.deliveries),
+                    (AcknowledgeType::Gap, _) => self.complete(range, ARCHIVED, status.delivery_count),
+                    (AcknowledgeType::Accept, _) => self.complete(range, ACKNOWLEDGED, status.delivery_count),
                     (AcknowledgeType::Release, _) => self.release(range, &status, now_us),
                     (AcknowledgeType::Reject, _) => self.give_up(range, &status),
                     (AcknowledgeType::Renew, State::Acquired { member, .. }) => {

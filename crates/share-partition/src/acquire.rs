@@ -74,7 +74,7 @@ impl SharePartition {
     /// The offset at which the next acquisition begins. `None` if the limit of locks allows none.
     pub fn next_offset(&self) -> Option<i64> {
         let offset = self.spans.next_available(self.spans.start()).0.start;
-        (self.room_at(offset, 0) > 0).then_some(offset)
+        (self.lock_capacity_at(offset, 0) > 0).then_some(offset)
     }
 
     /// Locks records for a member. Returns their offsets in ascending order.
@@ -93,11 +93,12 @@ impl SharePartition {
         let mut ranges = choice.ranges.iter().peekable();
         for (part, mut status) in choice.parts {
             while ranges.next_if(|range| range.last_offset < part.start).is_some() {}
-            if let Some(range) = ranges.peek().filter(|_| status.deliveries == 0) {
+            if let Some(range) = ranges.peek().filter(|_| status.delivery_count == 0) {
                 status.first_delivery = range.first_offset..range.last_offset + 1;
             }
-            self.redeliveries += if status.deliveries > 0 { part.end.abs_diff(part.start) } else { 0 };
-            status.deliveries = status.deliveries.saturating_add(1);
+            self.redelivery_count +=
+                if status.delivery_count > 0 { part.end.abs_diff(part.start) } else { 0 };
+            status.delivery_count = status.delivery_count.saturating_add(1);
             status.state = State::Acquired { member: member_id.clone(), until_us };
             self.spans.set(part, status);
         }
@@ -113,23 +114,23 @@ impl SharePartition {
         log: &mut dyn Log,
     ) -> Option<i64> {
         let (available, status) = self.spans.next_available(from.max(self.spans.start()));
-        let room = self.room_at(available.start, choice.count).min(demand.records);
+        let capacity = self.lock_capacity_at(available.start, choice.count).min(demand.records);
         let is_in_response = available.start < choice.included_end;
-        if room <= 0 && (demand.is_strict || !is_in_response) {
+        if capacity <= 0 && (demand.is_strict || !is_in_response) {
             return None;
         }
         let allowed = self.allowance(&status, choice)?;
         let batch = log.batch_at(available.start)?;
         let mut part = available.start..available.end.min(batch.offsets.end);
-        if batch.is_hidden && !(batch.is_abort_marker && status.deliveries == 0) {
-            self.complete(part.clone(), ARCHIVED, status.deliveries);
+        if batch.is_hidden && !(batch.is_abort_marker && status.delivery_count == 0) {
+            self.complete(part.clone(), ARCHIVED, status.delivery_count);
             return Some(part.end);
         }
         if !is_in_response && demand.has_records && batch.size > demand.bytes {
             return None;
         }
-        let count = if demand.is_strict { allowed.min(room) } else { allowed };
-        if self.settings.has_delivery_times && status.deliveries == 0 && self.delay(part.clone(), log)? {
+        let count = if demand.is_strict { allowed.min(capacity) } else { allowed };
+        if self.settings.has_delivery_times && status.delivery_count == 0 && self.delay(part.clone(), log)? {
             return Some(part.start);
         }
         part.end = part.end.min(part.start.saturating_add(count));
@@ -157,7 +158,7 @@ impl SharePartition {
     ///
     /// Kafka limits the distance from the start offset. With delays that would let a delayed record hold up all others,
     /// so only the locks count.
-    fn room_at(&self, offset: i64, chosen: i64) -> i64 {
+    fn lock_capacity_at(&self, offset: i64, chosen: i64) -> i64 {
         let (spans, is_new) = (&self.spans, offset >= self.spans.end());
         match self.settings.has_delays() {
             _ if self.unwritten.len() > WRITE_BATCHES_MAX => 0,
@@ -173,14 +174,14 @@ impl SharePartition {
     /// One record that makes consumers fail must not use up the deliveries of its neighbours. So suspect records come
     /// without others, in groups that halve with each delivery, and alone in their last delivery.
     fn allowance(&self, status: &Status, choice: &mut Choice) -> Option<i64> {
-        let (limit, suspect) = (self.settings.delivery_limit, self.settings.suspect_deliveries());
-        let is_last = limit > 2 && status.deliveries >= limit - 1;
-        if status.deliveries >= suspect && (choice.suspects.is_none() || is_last) {
+        let (limit, suspect) = (self.settings.delivery_limit, self.settings.suspect_delivery_count());
+        let is_last = limit > 2 && status.delivery_count >= limit - 1;
+        if status.delivery_count >= suspect && (choice.suspects.is_none() || is_last) {
             if choice.count > 0 {
                 return None;
             }
             let together = &status.first_delivery;
-            let halved = (together.end - together.start) >> (status.deliveries - suspect + 1).min(62);
+            let halved = (together.end - together.start) >> (status.delivery_count - suspect + 1).min(62);
             choice.suspects = Some((together.clone(), if is_last { 1 } else { halved.max(1) }));
         }
         match &choice.suspects {
@@ -196,7 +197,7 @@ impl Choice {
     /// Adds offsets. They extend the last range if they can, unless that range has `range_size` offsets.
     fn add(&mut self, part: Range<i64>, status: Status, range_size: Option<i64>) {
         self.count += part.end - part.start;
-        let (last_offset, delivery_count) = (part.end - 1, status.deliveries.saturating_add(1));
+        let (last_offset, delivery_count) = (part.end - 1, status.delivery_count.saturating_add(1));
         let extended = self.ranges.last_mut().filter(|last| {
             (last.last_offset + 1, last.delivery_count) == (part.start, delivery_count)
                 && range_size.is_none_or(|size| part.start - last.first_offset < size)

@@ -18,7 +18,7 @@ pub struct SharePartition {
     pub settings: Settings,
     pub(crate) spans: Spans,
     pub(crate) unwritten: Unwritten,
-    pub(crate) redeliveries: u64,
+    pub(crate) redelivery_count: u64,
 }
 
 /// A member with the number of records that it holds, and how many of them were delivered before.
@@ -33,7 +33,7 @@ pub struct Holder {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DeadLetter {
     pub offset: i64,
-    pub deliveries: i16,
+    pub delivery_count: i16,
 }
 
 /// The numbers of offsets in each state, for metrics.
@@ -63,18 +63,18 @@ impl SharePartition {
     ) -> SharePartition {
         let spans = Spans::starting_at(start_offset.max(0));
         let mut partition =
-            SharePartition { settings, spans, unwritten: Unwritten::default(), redeliveries: 0 };
+            SharePartition { settings, spans, unwritten: Unwritten::default(), redelivery_count: 0 };
         for batch in batches {
             let range = batch.first_offset.max(0)..batch.last_offset.saturating_add(1);
-            let deliveries = batch.delivery_count.max(0);
-            let stored = Status { state: State::Archiving, deliveries, first_delivery: range.clone() };
+            let delivery_count = batch.delivery_count.max(0);
+            let stored = Status { state: State::Archiving, delivery_count, first_delivery: range.clone() };
             let status = match batch.delivery_state {
                 ACKNOWLEDGED if is_planted(Planted::AcceptedRecordsForgotten) => Status::NEW,
                 ACKNOWLEDGED | ARCHIVED => Status::COMPLETE,
                 ARCHIVING if is_planted(Planted::DeadLetterForgotten) => Status::COMPLETE,
                 ARCHIVING => stored,
                 _ if is_planted(Planted::DelayForgotten) => stored.with(State::Available),
-                _ => stored.with(partition.state_before_retry(deliveries, now_us)),
+                _ => stored.with(partition.state_before_retry(delivery_count, now_us)),
             };
             partition.spans.set(range, status);
         }
@@ -85,7 +85,7 @@ impl SharePartition {
     pub fn reconfigure(&mut self, settings: Settings) {
         self.settings = settings;
         for (range, status) in self.select(0..i64::MAX, |state| matches!(state, State::Delayed { .. })) {
-            let still_waits = if status.deliveries == 0 {
+            let still_waits = if status.delivery_count == 0 {
                 settings.has_delivery_times
             } else {
                 settings.retry_delay_ms > 0
@@ -113,8 +113,8 @@ impl SharePartition {
     }
 
     /// The deliveries since `load` that were not the first of their record.
-    pub fn redeliveries(&self) -> u64 {
-        self.redeliveries
+    pub fn redelivery_count(&self) -> u64 {
+        self.redelivery_count
     }
 
     /// The members that hold records, beginning with the one that holds most.
@@ -125,7 +125,7 @@ impl SharePartition {
             let new = || Holder { member: member.clone(), acquired: 0, redelivered: 0 };
             let holder = by_member.entry(member).or_insert_with(new);
             holder.acquired += range.end - range.start;
-            holder.redelivered += if status.deliveries > 1 { range.end - range.start } else { 0 };
+            holder.redelivered += if status.delivery_count > 1 { range.end - range.start } else { 0 };
         }
         let mut holders: Vec<Holder> = by_member.into_values().collect();
         holders.sort_by_key(|holder| Reverse(holder.acquired));
@@ -208,7 +208,7 @@ impl SharePartition {
         let mut deleted = self.select(0..log_start_offset, is_given_up);
         deleted.push((self.spans.end()..log_start_offset, Status::NEW));
         for (range, status) in deleted.into_iter().filter(|(range, _)| !range.is_empty()) {
-            self.complete(range, ARCHIVED, status.deliveries);
+            self.complete(range, ARCHIVED, status.delivery_count);
         }
     }
 
@@ -220,15 +220,15 @@ impl SharePartition {
     /// stored. Before that, a crash could bring its record back.
     pub fn dead_letters(&self) -> impl Iterator<Item = DeadLetter> {
         self.spans.archiving().flat_map(|(range, status)| {
-            let deliveries = status.deliveries;
-            range.map(move |offset| DeadLetter { offset, deliveries })
+            let delivery_count = status.delivery_count;
+            range.map(move |offset| DeadLetter { offset, delivery_count })
         })
     }
 
     /// Archives records whose dead letters are committed, or are no longer wanted.
     pub fn archive(&mut self, offsets: Range<i64>) {
         for (range, status) in self.select(offsets, |state| *state == State::Archiving) {
-            self.complete(range, ARCHIVED, status.deliveries);
+            self.complete(range, ARCHIVED, status.delivery_count);
         }
     }
 
@@ -241,31 +241,35 @@ impl SharePartition {
         wanted.map(|(range, status)| (range, status.clone())).collect()
     }
 
-    pub(crate) fn complete(&mut self, range: Range<i64>, stored_state: i8, deliveries: i16) {
-        self.unwritten.add(range.clone(), stored_state, deliveries);
+    pub(crate) fn complete(&mut self, range: Range<i64>, stored_state: i8, delivery_count: i16) {
+        self.unwritten.add(range.clone(), stored_state, delivery_count);
         self.spans.set(range, Status::COMPLETE);
     }
 
     /// Ends a delivery that has failed.
     pub(crate) fn release(&mut self, range: Range<i64>, status: &Status, now_us: u64) {
-        if status.deliveries >= self.settings.delivery_limit - i16::from(is_planted(Planted::GivenUpEarly)) {
+        if status.delivery_count
+            >= self.settings.delivery_limit - i16::from(is_planted(Planted::GivenUpEarly))
+        {
             return self.give_up(range, status);
         }
-        self.unwritten.add(range.clone(), AVAILABLE, status.deliveries);
-        self.spans.set(range, status.with(self.state_before_retry(status.deliveries, now_us)));
+        self.unwritten.add(range.clone(), AVAILABLE, status.delivery_count);
+        self.spans.set(range, status.with(self.state_before_retry(status.delivery_count, now_us)));
     }
 
     pub(crate) fn give_up(&mut self, range: Range<i64>, status: &Status) {
         if !self.settings.has_dead_letters {
-            return self.complete(range, ARCHIVED, status.deliveries);
+            return self.complete(range, ARCHIVED, status.delivery_count);
         }
-        self.unwritten.add(range.clone(), ARCHIVING, status.deliveries);
-        self.spans
-            .set(range, Status { state: State::Archiving, deliveries: status.deliveries, ..Status::NEW });
+        self.unwritten.add(range.clone(), ARCHIVING, status.delivery_count);
+        self.spans.set(
+            range,
+            Status { state: State::Archiving, delivery_count: status.delivery_count, ..Status::NEW },
+        );
     }
 
-    fn state_before_retry(&self, deliveries: i16, now_us: u64) -> State {
-        let retry_at_us = self.settings.retry_at_us(deliveries, now_us);
+    fn state_before_retry(&self, delivery_count: i16, now_us: u64) -> State {
+        let retry_at_us = self.settings.retry_at_us(delivery_count, now_us);
         retry_at_us.map_or(State::Available, |until_us| State::Delayed { until_us })
     }
 }

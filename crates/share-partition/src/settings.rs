@@ -45,15 +45,16 @@ impl Settings {
     }
 
     /// When a record may be delivered again after this many deliveries. `None` means at once.
-    pub(crate) fn retry_at_us(&self, deliveries: i16, now_us: u64) -> Option<u64> {
-        (self.retry_delay_ms > 0 && deliveries > 0).then(|| {
-            let doubled = self.retry_delay_ms.saturating_mul(1 << (deliveries - 1).min(62));
-            after_ms(now_us, doubled.min(self.retry_delay_ms_max.max(self.retry_delay_ms)))
+    pub(crate) fn retry_at_us(&self, delivery_count: i16, now_us: u64) -> Option<u64> {
+        (self.retry_delay_ms > 0 && delivery_count > 0).then(|| {
+            let max_ms = self.retry_delay_ms_max.max(self.retry_delay_ms);
+            let retries = u32::from(delivery_count.unsigned_abs()) - 1;
+            after_ms(now_us, backoff::exponential(self.retry_delay_ms, max_ms, retries))
         })
     }
 
     /// A record with this many deliveries may be the one that makes its consumers fail.
-    pub(crate) fn suspect_deliveries(&self) -> i16 {
+    pub(crate) fn suspect_delivery_count(&self) -> i16 {
         (self.delivery_limit - self.delivery_limit / 2).max(2)
     }
 }

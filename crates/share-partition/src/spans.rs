@@ -27,17 +27,17 @@ pub(crate) enum State {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Status {
     pub state: State,
-    pub deliveries: i16,
+    pub delivery_count: i16,
     /// The offsets that were first delivered together. Suspect records are delivered in fractions of it.
     pub first_delivery: Range<i64>,
 }
 
 impl Status {
-    pub const NEW: Status = Status { state: State::Available, deliveries: 0, first_delivery: 0..0 };
-    pub const COMPLETE: Status = Status { state: State::Complete, deliveries: 0, first_delivery: 0..0 };
+    pub const NEW: Status = Status { state: State::Available, delivery_count: 0, first_delivery: 0..0 };
+    pub const COMPLETE: Status = Status { state: State::Complete, delivery_count: 0, first_delivery: 0..0 };
 
     pub fn with(&self, state: State) -> Status {
-        Status { state, deliveries: self.deliveries, first_delivery: self.first_delivery.clone() }
+        Status { state, delivery_count: self.delivery_count, first_delivery: self.first_delivery.clone() }
     }
 }
 

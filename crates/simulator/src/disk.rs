@@ -62,7 +62,7 @@ impl World {
         }
         let result = result.map_err(|error| DiskFailure {
             directory,
-            is_out_of_room: error.kind() == std::io::ErrorKind::StorageFull,
+            is_out_of_resources: error.kind() == std::io::ErrorKind::StorageFull,
             reason: error.to_string(),
         });
         if let Err(failure) = &result

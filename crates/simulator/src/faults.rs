@@ -221,9 +221,9 @@ impl World {
                 return self.end_fault_in(lasts, machine, fault);
             }
             Fault::FullDisk => {
-                let room = self.draws.faults.below(4000);
+                let free_space = self.draws.faults.below(4000);
                 let used = self.files(machine).used();
-                self.files(machine).set_capacity(used + room);
+                self.files(machine).set_capacity(used + free_space);
             }
             Fault::SyncError | Fault::WriteError | Fault::TornWrite | Fault::ReadError => {
                 self.set_fault_rate(machine, fault, rate);

@@ -14,7 +14,7 @@ use crate::invariants::commits::Commits;
 use crate::invariants::compaction;
 use crate::invariants::confirmed_topics::ConfirmedTopics;
 use crate::invariants::counts::Counts;
-use crate::invariants::deliveries::Deliveries;
+use crate::invariants::delivered_offsets::DeliveredOffsets;
 use crate::invariants::exactly_once::ExactlyOnce;
 use crate::invariants::failover::Failover;
 use crate::invariants::fencing::Fencing;
@@ -135,7 +135,7 @@ pub struct Model {
     pub compaction: compaction::History,
     pub schema_ids: SchemaIds,
     pub counts: Counts,
-    pub deliveries: Deliveries,
+    pub delivered_offsets: DeliveredOffsets,
     pub exactly_once: ExactlyOnce,
     pub ownership: Ownership,
     pub handovers: Handovers,

@@ -12,7 +12,7 @@ use crate::world::{MachineIndex, SECOND, World, WorldEvent};
 const CHECK_INTERVAL: u64 = 20_000;
 
 /// While other faults are being injected: the longest time to wait for a restarted node before stopping the next one.
-const PATIENCE: u64 = 6 * SECOND;
+const RESTART_TIMEOUT: u64 = 6 * SECOND;
 
 /// Without other faults, the longest time from the stop of a node until it is back in all its in-sync sets.
 const TURN_MAX: u64 = 12 * SECOND;
@@ -113,7 +113,7 @@ impl World {
                 format!("node {machine} is not back in sync {} ms after it was asked to stop", took / 1000);
             self.model.violation(text);
         }
-        !is_without_faults && took > PATIENCE
+        !is_without_faults && took > RESTART_TIMEOUT
     }
 
     fn end_rolling_restart(&mut self, is_without_faults: bool) {

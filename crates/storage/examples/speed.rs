@@ -1,6 +1,5 @@
 //! Measures how fast one log appends, opens and recovers on the real file system: `cargo run --release -p storage
 //! --example speed -- DIRECTORY [GIB]`. It prints figures and asserts none of them.
-#![allow(clippy::disallowed_methods, reason = "a measurement needs the clock")]
 
 use std::io::IoSlice;
 use std::path::PathBuf;

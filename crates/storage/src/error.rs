@@ -54,9 +54,10 @@ impl<T> AtPath<T> for io::Result<T> {
     fn at_path(self, path: impl FnOnce() -> PathBuf) -> Result<T> {
         self.map_err(|error| {
             let path = path();
-            let no_room = [Errno::NOSPC, Errno::DQUOT, Errno::FBIG, Errno::MFILE, Errno::NFILE, Errno::NOMEM];
+            let exhausted =
+                [Errno::NOSPC, Errno::DQUOT, Errno::FBIG, Errno::MFILE, Errno::NFILE, Errno::NOMEM];
             match Errno::from_io_error(&error) {
-                Some(errno) if no_room.contains(&errno) => Error::OutOfResources { path, error },
+                Some(errno) if exhausted.contains(&errno) => Error::OutOfResources { path, error },
                 _ => Error::DirectoryFailed { path, error },
             }
         })
@@ -73,7 +74,7 @@ pub(crate) fn read_existing(file_system: &dyn FileSystem, path: &Path) -> Result
 
 /// Interprets the result of a write that can be retried later. Returns true if the write succeeded, and false if it ran
 /// out of disk space, memory or file descriptors. Any other error is passed on.
-pub(crate) fn had_room(written: Result<()>) -> Result<bool> {
+pub(crate) fn had_resources(written: Result<()>) -> Result<bool> {
     match written {
         Err(Error::OutOfResources { .. }) => Ok(false),
         other => other.map(|()| true),

@@ -63,11 +63,11 @@ pub fn partition_directory(partition: &TopicPartition, kind: DirectoryKind, uniq
     }
     let suffix = format!("-{}.{}{}", partition.partition, Hex(unique), kind.suffix());
     let topic = &partition.topic;
-    let mut room = NAME_MAX.saturating_sub(suffix.len()).min(topic.len());
-    while !topic.is_char_boundary(room) {
-        room -= 1;
+    let mut length = NAME_MAX.saturating_sub(suffix.len()).min(topic.len());
+    while !topic.is_char_boundary(length) {
+        length -= 1;
     }
-    format!("{}{suffix}", &topic[..room])
+    format!("{}{suffix}", &topic[..length])
 }
 
 struct Hex(Uuid);

@@ -77,7 +77,7 @@ impl Subscription {
 /// Compiles `selector=pattern`. The pattern must match the whole value.
 fn compile(item: &str) -> Result<(String, Regex), String> {
     let (selector, pattern) = item.split_once('=').ok_or_else(|| format!("{item} has no '='"))?;
-    match RegexBuilder::new(&format!("^(?:{})$", pattern.trim())).size_limit(PATTERN_BYTES_MAX).build() {
+    match RegexBuilder::new(&text::pattern::anchored(pattern.trim())).size_limit(PATTERN_BYTES_MAX).build() {
         Ok(regex) => Ok((selector.trim().to_owned(), regex)),
         Err(error) => Err(format!("{item}: {}", error.to_string().lines().last().unwrap_or_default())),
     }

@@ -1,9 +1,9 @@
 //! Connections to other nodes. Each peer has an address, one connection, and a queue of requests with deadlines. After
-//! a failure, the peer is paused for a backoff period before it is dialed again. The backoff is reduced by how long the
+//! a failure, the peer is in backoff for a while before it is dialed again. The backoff is reduced by how long the
 //! last connection lived. When a long-lived connection fails, the peer is therefore redialed immediately, which quickly
 //! shows whether it is still alive.
 //!
-//! The states of one peer: Idle -> Dialing -> CheckingApiVersions -> Ready; any failure -> Paused -> Idle.
+//! The states of one peer: Idle -> Dialing -> CheckingApiVersions -> Ready; any failure -> Backoff -> Idle.
 
 mod frames;
 mod peer;
@@ -126,17 +126,17 @@ impl<T> PeerConnections<T> {
         }
     }
 
-    /// Whether `send` would accept a request: the address is known, the peer is not paused after a failure, and it has
-    /// fewer unanswered requests than the limit.
+    /// Whether `send` would accept a request: the address is known, the peer is not in backoff after a failure, and it
+    /// has fewer unanswered requests than the limit.
     pub fn may_send(&self, now: Time, id: NodeId) -> bool {
         self.peers
             .get(&id)
-            .is_some_and(|peer| !peer.is_paused(now) && peer.count() < self.settings.requests_max)
+            .is_some_and(|peer| !peer.is_in_backoff(now) && peer.count() < self.settings.requests_max)
     }
 
-    /// If the peer is paused after a failure, returns when that backoff ends, in monotonic microseconds.
-    pub fn paused_until(&self, now: Time, id: NodeId) -> Option<u64> {
-        self.peers.get(&id).filter(|peer| peer.is_paused(now)).and_then(Peer::deadline)
+    /// If the peer is in backoff after a failure, returns when that backoff ends, in monotonic microseconds.
+    pub fn backoff_until(&self, now: Time, id: NodeId) -> Option<u64> {
+        self.peers.get(&id).filter(|peer| peer.is_in_backoff(now)).and_then(Peer::deadline)
     }
 
     /// Sends the request as soon as the peer is connected. A `Done` always follows, either at once or after a
@@ -224,7 +224,7 @@ impl<T> PeerConnections<T> {
         let ids: Vec<NodeId> = self.peers.iter().filter(|(_, peer)| due(peer)).map(|(id, _)| *id).collect();
         for id in ids {
             let Some(peer) = self.peers.get_mut(&id) else { continue };
-            if peer.end_pause(now) {
+            if peer.end_backoff(now) {
                 continue;
             }
             // Responses arrive in request order, so an overdue response also blocks all later responses. The whole
@@ -263,8 +263,8 @@ impl<T> PeerConnections<T> {
         let lasted_us = peer.ready_us(now);
         self.drop_connection(&mut peer, effects);
         self.done.extend(peer.fail_all(id, failure));
-        let pause_us = self.pause_us(peer.failures).saturating_sub(lasted_us);
-        if let Some(text) = peer.pause(now.monotonic_us.saturating_add(pause_us), id, reason) {
+        let backoff_us = self.backoff_us(peer.failures).saturating_sub(lasted_us);
+        if let Some(text) = peer.back_off(now.monotonic_us.saturating_add(backoff_us), id, reason) {
             effects.push(Effect::Log { level: crate::event::Level::Info, text });
         }
         self.peers.insert(id, peer);
@@ -280,9 +280,9 @@ impl<T> PeerConnections<T> {
 
     /// Returns the reconnect backoff. It doubles with each consecutive failure, up to the maximum, and then gets a
     /// random jitter of up to 20%.
-    fn pause_us(&mut self, failures: u32) -> u64 {
+    fn backoff_us(&mut self, failures: u32) -> u64 {
         let PeerSettings { reconnect_backoff_ms: first, reconnect_backoff_ms_max: max, .. } = self.settings;
-        let ms = first.saturating_mul(1 << failures.min(20)).min(max);
+        let ms = backoff::exponential(first, max, failures);
         let us = ms.saturating_mul(1000);
         (us - us / 5).saturating_add(self.random.below((us / 5 * 2).max(1)))
     }

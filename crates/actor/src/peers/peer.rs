@@ -14,7 +14,7 @@ use crate::event::{Address, ConnectionId};
 #[derive(Debug)]
 enum State {
     Idle,
-    Paused {
+    Backoff {
         until_us: u64,
     },
     Dialing {
@@ -101,12 +101,12 @@ impl<T> Peer<T> {
         self.unsent.len() + self.sent.len()
     }
 
-    pub fn is_paused(&self, now: Time) -> bool {
-        matches!(self.state, State::Paused { until_us } if until_us > now.monotonic_us)
+    pub fn is_in_backoff(&self, now: Time) -> bool {
+        matches!(self.state, State::Backoff { until_us } if until_us > now.monotonic_us)
     }
 
     pub fn needs_dial(&self) -> bool {
-        matches!(self.state, State::Idle | State::Paused { .. })
+        matches!(self.state, State::Idle | State::Backoff { .. })
     }
 
     pub fn push(&mut self, request: Request, token: T, deadline_us: u64) {
@@ -223,20 +223,20 @@ impl<T> Peer<T> {
             State::Dialing { connection, .. }
             | State::CheckingApiVersions { connection, .. }
             | State::Ready { connection, .. } => Some(connection),
-            State::Idle | State::Paused { .. } => None,
+            State::Idle | State::Backoff { .. } => None,
         }
     }
 
-    /// Pauses the peer after a failure. Returns a message to log, but only for the first of a series of consecutive
+    /// Starts the backoff after a failure. Returns a message to log, but only for the first of a series of consecutive
     /// failures.
-    pub fn pause(&mut self, until_us: u64, id: NodeId, reason: &str) -> Option<String> {
-        self.state = State::Paused { until_us };
+    pub fn back_off(&mut self, until_us: u64, id: NodeId, reason: &str) -> Option<String> {
+        self.state = State::Backoff { until_us };
         self.failures = self.failures.saturating_add(1);
         (self.failures == 1).then(|| format!("connection to node {id} at {} failed: {reason}", self.address))
     }
 
-    pub fn end_pause(&mut self, now: Time) -> bool {
-        let is_over = matches!(self.state, State::Paused { until_us } if until_us <= now.monotonic_us);
+    pub fn end_backoff(&mut self, now: Time) -> bool {
+        let is_over = matches!(self.state, State::Backoff { until_us } if until_us <= now.monotonic_us);
         if is_over {
             self.state = State::Idle;
         }
@@ -270,11 +270,11 @@ impl<T> Peer<T> {
         late
     }
 
-    /// The next time at which a request times out, the connection set-up times out, or the pause ends, in monotonic
+    /// The next time at which a request times out, the connection set-up times out, or the backoff ends, in monotonic
     /// microseconds.
     pub fn deadline(&self) -> Option<u64> {
         let own = match self.state {
-            State::Paused { until_us } => Some(until_us),
+            State::Backoff { until_us } => Some(until_us),
             State::Dialing { deadline_us, .. } | State::CheckingApiVersions { deadline_us, .. } => {
                 Some(deadline_us)
             }

@@ -161,7 +161,7 @@ fn api_versions_is_repeated_in_a_version_that_the_peer_supports() {
 }
 
 #[test]
-fn a_failure_ends_all_requests_and_pauses_the_peer() {
+fn a_failure_ends_all_requests_and_starts_a_backoff() {
     let refused = |asker: &mut Asker, connection| {
         asker.event(10, Event::DialFailed { connection, reason: "refused".into() });
     };
@@ -184,9 +184,9 @@ fn a_failure_ends_all_requests_and_pauses_the_peer() {
         let disconnected = Err(Failure::Disconnected);
         assert_eq!(asker.done(), [(1, Err(failure)), (2, Err(failure))], "{row}");
         asker.send(11, metadata(), 3);
-        assert_eq!(asker.done(), [(3, disconnected)], "{row}: the peer is paused");
+        assert_eq!(asker.done(), [(3, disconnected)], "{row}: the peer is in backoff");
         assert_eq!(asker.dialed(), None, "{row}");
-        let until = asker.peers.deadline().expect("the peer is paused");
+        let until = asker.peers.deadline().expect("the peer is in backoff");
         let least = if connects { 40_000 } else { 50_000 };
         assert!((least..=least + 20_000).contains(&until), "{row}: {until}");
         asker.peers.on_tick(at(70), &mut asker.effects);
@@ -211,9 +211,9 @@ fn a_peer_is_dialed_again_at_once_after_a_long_connection() {
     assert_eq!(
         asker.done(),
         [(3, Err(Failure::Disconnected))],
-        "the peer is paused after the second failure"
+        "the peer is in backoff after the second failure"
     );
-    let until = asker.peers.deadline().expect("the peer is paused");
+    let until = asker.peers.deadline().expect("the peer is in backoff");
     assert!((180_000..=220_000).contains(&until), "{until}");
 }
 

@@ -101,9 +101,9 @@ fn launch_and_wait(folder: &Folder, nodes: &[Node], launched: &mut BTreeMap<u16,
 
 /// Searches upwards from `wanted` for enough consecutive free ports for `count` nodes, and returns the first of them.
 fn choose_port(wanted: u16, count: u16) -> Result<u16> {
-    let has_room = |first: &u16| (*first..first + count * 2).all(|port| try_port(port).is_ok());
+    let are_free = |first: &u16| (*first..first + count * 2).all(|port| try_port(port).is_ok());
     let port =
-        (wanted..=u16::MAX - count * 2).step_by(2).find(has_room).context("there are no free ports")?;
+        (wanted..=u16::MAX - count * 2).step_by(2).find(are_free).context("there are no free ports")?;
     if port != wanted {
         println!("Not all ports from {wanted} on are free, so the cluster starts at port {port}.\n");
     }

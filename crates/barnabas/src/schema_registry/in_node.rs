@@ -23,7 +23,7 @@ use crate::services::{self, bind, check_address, is_loopback, read_properties, s
 pub const LISTENER: &str = "barnabas.schema.registry.listener";
 const FILE: &str = "barnabas.schema.registry.file";
 const FIRST_PORT: u16 = 8081;
-const RETRY_PAUSE: Duration = Duration::from_secs(5);
+const RETRY_BACKOFF: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
 pub struct NodeRegistry {
@@ -101,7 +101,7 @@ fn run_with(node: &Arc<NodeHandle>, socket: TcpListener) -> watch::Receiver<Opti
     let running = Arc::new(Mutex::new(None));
     let (own, slot) = (Arc::clone(node), Arc::clone(&running));
     let start = move || {
-        let registry = start_patiently(&own, &socket);
+        let registry = start_with_retries(&own, &socket);
         announce.send_replace(Some(registry.look_up()));
         *slot.lock().unwrap_or_else(PoisonError::into_inner) = Some(registry);
     };
@@ -116,7 +116,7 @@ fn run_with(node: &Arc<NodeHandle>, socket: TcpListener) -> watch::Receiver<Opti
 }
 
 /// The cluster may lack brokers or rights for a long time. The broker serves meanwhile.
-fn start_patiently(node: &NodeHandle, socket: &TcpListener) -> Registry {
+fn start_with_retries(node: &NodeHandle, socket: &TcpListener) -> Registry {
     let start = || -> Result<Registry> {
         // The dynamic configs may have replaced the node's keys and its login.
         let plan = Plan::of(node)?.context(LISTENER)?;
@@ -130,7 +130,7 @@ fn start_patiently(node: &NodeHandle, socket: &TcpListener) -> Registry {
                  brokers as offsets.topic.replication.factor says"
             ),
         }
-        std::thread::sleep(RETRY_PAUSE);
+        std::thread::sleep(RETRY_BACKOFF);
     }
 }
 

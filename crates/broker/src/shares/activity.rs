@@ -93,7 +93,7 @@ fn result(group: &Str, values: impl Iterator<Item = String>) -> DescribeConfigsR
 }
 
 fn describe(topic: &str, partition: i32, records: &SharePartition) -> String {
-    let (sizes, redelivered) = (records.sizes(), records.redeliveries());
+    let (sizes, redelivered) = (records.sizes(), records.redelivery_count());
     let mut text = format!(
         r#"{{"topic":"{topic}","partition":{partition},"acquired":{},"delayed":{},"redelivered":{redelivered},"holders":["#,
         sizes.acquired, sizes.delayed

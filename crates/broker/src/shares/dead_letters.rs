@@ -20,10 +20,10 @@ use records::{BatchBuilder, BatchOptions, Batches, RecordHeader};
 use share_partition::{DeadLetter, Version};
 use types::{Offset, ProducerEpoch, ProducerId, TopicIdPartition};
 
-use super::errands::{Ask, Errand, Purpose};
 use super::queue::{Queue, RETRY_MS};
 use super::queues::QueueId;
 use super::reader::BATCH_BYTES_MAX;
+use super::rpcs::{Ask, Purpose, Rpc};
 use crate::handlers::topic_creation;
 use crate::partition::Partition;
 use crate::shard::{Shard, Turn};
@@ -99,7 +99,7 @@ impl Shard {
                 }));
                 self.send_letters(turn, id, &letters, (&topic, target));
             }
-            Err(reason) => self.pause_dead_letters(turn, id, &topic, &reason),
+            Err(reason) => self.back_off_dead_letters(turn, id, &topic, &reason),
         }
     }
 
@@ -160,11 +160,11 @@ impl Shard {
             let batch =
                 match copy.and_then(|copy| build(queue, &source.topic, letter, copy, turn.now.wall_ms)) {
                     Ok(batch) => batch,
-                    Err(reason) => return self.pause_dead_letters(turn, id, topic, &reason),
+                    Err(reason) => return self.back_off_dead_letters(turn, id, topic, &reason),
                 };
             queue.letters.in_flight += 1;
             let (ask, purpose) = (Ask::Produce(topic.clone(), batch), Purpose::DeadLetter(id, letter));
-            self.shares.errands.push(Errand::new(turn, queue.group.clone(), target, ask, purpose));
+            self.shares.rpcs.push(Rpc::new(turn, queue.group.clone(), target, ask, purpose));
         }
         // The shard serves other requests before the next round.
         if originals.bytes_read > 0 {
@@ -172,19 +172,13 @@ impl Shard {
         }
     }
 
-    pub(super) fn on_dead_letter_sent(
-        &mut self,
-        turn: &mut Turn,
-        id: QueueId,
-        letter: Letter,
-        errand: Errand,
-    ) {
-        let (Some(queue), Ask::Produce(topic, _)) = (self.shares.queues.change(id), &errand.ask) else {
+    pub(super) fn on_dead_letter_sent(&mut self, turn: &mut Turn, id: QueueId, letter: Letter, rpc: Rpc) {
+        let (Some(queue), Ask::Produce(topic, _)) = (self.shares.queues.change(id), &rpc.ask) else {
             return;
         };
         queue.letters.in_flight -= 1;
-        let (offset, target) = (letter.record.offset, (topic, errand.partition));
-        match errand.outcome.error {
+        let (offset, target) = (letter.record.offset, (topic, rpc.partition));
+        match rpc.outcome.error {
             ErrorCode::None | ErrorCode::DuplicateSequenceNumber => {
                 self.metrics.shares.dead_letters += 1;
                 queue.records.iter_mut().for_each(|records| records.archive(offset..offset + 1));
@@ -196,12 +190,12 @@ impl Shard {
             ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge if letter.has_copy => {
                 self.send_letters(turn, id, &[Letter { has_copy: false, ..letter }], target);
             }
-            error => self.pause_dead_letters(turn, id, topic, &error.to_string()),
+            error => self.back_off_dead_letters(turn, id, topic, &error.to_string()),
         }
     }
 
     /// Ends a round that has failed. Its records stay archiving. An empty reason is not logged.
-    fn pause_dead_letters(&mut self, turn: &mut Turn, id: QueueId, topic: &str, reason: &str) {
+    fn back_off_dead_letters(&mut self, turn: &mut Turn, id: QueueId, topic: &str, reason: &str) {
         let Some(queue) = self.shares.queues.get(id) else { return };
         queue.letters.next_round_us = turn.after_ms(RETRY_MS);
         if reason.is_empty() {
@@ -240,8 +234,8 @@ fn build(
     [key, value]: KeyAndValue,
     now_ms: i64,
 ) -> Result<Bytes, String> {
-    let DeadLetter { offset, deliveries } = letter.record;
-    let message = match deliveries >= queue.config.settings.delivery_limit {
+    let DeadLetter { offset, delivery_count } = letter.record;
+    let message = match delivery_count >= queue.config.settings.delivery_limit {
         true => "Offset delivery count exceeded the threshold.",
         false => "Offset rejected by client.",
     };
@@ -250,7 +244,7 @@ fn build(
         ("__dlq.errors.partition", queue.id.partition.to_string()),
         ("__dlq.errors.offset", offset.to_string()),
         ("__dlq.errors.group", queue.group.to_string()),
-        ("__dlq.errors.delivery.count", deliveries.to_string()),
+        ("__dlq.errors.delivery.count", delivery_count.to_string()),
         ("__dlq.errors.message", message.to_owned()),
     ];
     let headers = texts

@@ -17,7 +17,7 @@ use crate::purgatory::Purgatory;
 use crate::shard::{Origin, Shard, Turn};
 
 /// The time after which a queue wakes the next probe, if its records are still available.
-const PROBE_PAUSE_MS: i64 = 2;
+const PROBE_INTERVAL_MS: i64 = 2;
 
 type Results = Vec<(TopicIdPartition, Result<Acquired, ErrorCode>)>;
 
@@ -152,7 +152,7 @@ impl Shard {
                 self.reply_to_share_fetch(turn, &waiting, results);
                 // A probe leaves the records available. The acquisition that follows it serves the queue again.
                 if is_probe {
-                    return Some(turn.after_ms(PROBE_PAUSE_MS));
+                    return Some(turn.after_ms(PROBE_INTERVAL_MS));
                 }
                 continue;
             }
@@ -219,7 +219,7 @@ impl Shard {
         partition.counts.add(&counts);
         self.metrics.all_topics.add(&counts);
         if partition.take_out_of_files() {
-            self.make_room_for_files(turn);
+            self.free_file_descriptors(turn);
         }
         if is_empty {
             if has_changed {

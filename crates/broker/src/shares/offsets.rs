@@ -9,7 +9,7 @@ use coordinator::share::Operation;
 use protocol::Response;
 use protocol::messages::DescribeShareGroupOffsetsResponse;
 
-use super::errands::{Ask, Errand, Purpose};
+use super::rpcs::{Ask, Purpose, Rpc};
 use crate::internal_topics::InternalTopic;
 use crate::shard::{Answer, Shard, Turn};
 use types::TopicIdPartition;
@@ -44,7 +44,7 @@ impl Shard {
                     if one.error_code == 0 && self.cluster.leader_of(&partition).is_some() {
                         let (ask, purpose) =
                             (Ask::State(Operation::Summarize), Purpose::Describe(id, (g, t, p)));
-                        self.shares.errands.push(Errand::new(
+                        self.shares.rpcs.push(Rpc::new(
                             turn,
                             group.group_id.clone(),
                             partition,
@@ -63,32 +63,26 @@ impl Shard {
         Answer::Later
     }
 
-    pub(super) fn on_offset_described(
-        &mut self,
-        turn: &mut Turn,
-        id: WorkId,
-        (g, t, p): Place,
-        errand: Errand,
-    ) {
+    pub(super) fn on_offset_described(&mut self, turn: &mut Turn, id: WorkId, (g, t, p): Place, rpc: Rpc) {
         let Some(description) = self.shares.descriptions.get_mut(&id) else { return };
         let group = &mut description.response.groups[g];
         let topic = &mut group.topics[t];
-        let (one, outcome) = (&mut topic.partitions[p], errand.outcome);
+        let (one, outcome) = (&mut topic.partitions[p], rpc.outcome);
         if outcome.error.is_error() {
             (one.error_code, one.error_message, one.lag) = (outcome.error.code(), outcome.message, -1);
-        } else if matches!(errand.ask, Ask::EndOffset(_)) {
-            one.lag = (errand.end_offset - one.start_offset - one.lag).max(0);
+        } else if matches!(rpc.ask, Ask::EndOffset(_)) {
+            one.lag = (rpc.end_offset - one.start_offset - one.lag).max(0);
         } else {
             (one.start_offset, one.leader_epoch) = (outcome.start_offset, outcome.leader_epoch);
             if outcome.start_offset >= 0 && outcome.complete_count >= 0 {
                 one.lag = outcome.complete_count.into();
                 let ask = Ask::EndOffset(topic.topic_name.clone());
-                return self.shares.errands.push(Errand::new(
+                return self.shares.rpcs.push(Rpc::new(
                     turn,
                     group.group_id.clone(),
-                    errand.partition,
+                    rpc.partition,
                     ask,
-                    errand.purpose,
+                    rpc.purpose,
                 ));
             }
         }

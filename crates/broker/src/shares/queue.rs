@@ -16,15 +16,15 @@ use types::{Offset, TopicIdPartition};
 
 use super::config::{ShareGroupConfig, Start};
 use super::dead_letters::Letters;
-use super::errands::{Ask, Errand, Purpose};
 use super::queues::QueueId;
 use super::reader::Headers;
+use super::rpcs::{Ask, Purpose, Rpc};
 use crate::partition::Partition;
 use crate::shard::{Shard, Turn};
 
 /// How long a queue without sessions stays if its group has retry delays. Loading it again would restart them.
 const DELAYS_KEPT_MS: i64 = 7 * 24 * 60 * 60 * 1000;
-/// The pause after a failure that errands do not retry by themselves.
+/// The backoff after a failure that RPCs do not retry by themselves.
 pub(super) const RETRY_MS: i64 = 1_000;
 
 /// Whether the share coordinator has the start offset.
@@ -114,15 +114,15 @@ impl Queue {
         })
     }
 
-    fn errand(&self, turn: &Turn, operation: Operation, purpose: Purpose) -> Errand {
-        Errand::new(turn, self.group.clone(), self.id, Ask::State(operation), purpose)
+    fn rpc(&self, turn: &Turn, operation: Operation, purpose: Purpose) -> Rpc {
+        Rpc::new(turn, self.group.clone(), self.id, Ask::State(operation), purpose)
     }
 
-    fn read(&mut self, turn: &Turn, id: QueueId) -> Errand {
+    fn read(&mut self, turn: &Turn, id: QueueId) -> Rpc {
         self.phase = Phase::Reading;
         let read = Operation::Read { leader_epoch: self.leader_epoch };
         // A queue that has its records only needs to know whether the state is still the same one.
-        self.errand(turn, if self.records.is_some() { Operation::Summarize } else { read }, Purpose::Load(id))
+        self.rpc(turn, if self.records.is_some() { Operation::Summarize } else { read }, Purpose::Load(id))
     }
 
     /// Moves on as far as the time and the log allow.
@@ -151,7 +151,7 @@ impl Queue {
         Ok(())
     }
 
-    fn next_write(&mut self, turn: &Turn, id: QueueId) -> Option<Errand> {
+    fn next_write(&mut self, turn: &Turn, id: QueueId) -> Option<Rpc> {
         let write =
             self.records.as_mut().filter(|_| self.next_write_us <= turn.now.monotonic_us)?.begin_write()?;
         let update = StateUpdate {
@@ -161,7 +161,7 @@ impl Queue {
             complete_count: write.complete_count,
             batches: write.batches,
         };
-        Some(self.errand(turn, Operation::Write(update), Purpose::Store(id)))
+        Some(self.rpc(turn, Operation::Write(update), Purpose::Store(id)))
     }
 
     fn is_unused(&self, now_us: u64) -> bool {
@@ -172,9 +172,9 @@ impl Queue {
     }
 
     fn next_deadline(&self, now_us: u64) -> Option<u64> {
-        let pauses = [self.next_write_us, self.kept_until_us, self.letters.next_round_us];
+        let deadlines = [self.next_write_us, self.kept_until_us, self.letters.next_round_us];
         let timer = self.records.as_ref().and_then(SharePartition::next_deadline);
-        pauses.into_iter().filter(|at_us| *at_us > now_us).chain(timer).min()
+        deadlines.into_iter().filter(|at_us| *at_us > now_us).chain(timer).min()
     }
 }
 
@@ -226,7 +226,7 @@ impl Shard {
             kept_until_us: 0,
             lock_timeouts: 0,
         });
-        self.shares.errands.push(self.shares.queues.get(id).expect("inserted above").read(turn, id));
+        self.shares.rpcs.push(self.shares.queues.get(id).expect("inserted above").read(turn, id));
         Ok(id)
     }
 
@@ -254,7 +254,7 @@ impl Shard {
         if queue.members.insert(session.member.clone(), sender) != Some(sender)
             && queue.phase == Phase::Serving
         {
-            self.shares.errands.push(queue.read(turn, id));
+            self.shares.rpcs.push(queue.read(turn, id));
         }
         Ok(id)
     }
@@ -308,7 +308,7 @@ impl Shard {
         };
         if let Some(write) = queue.next_write(turn, id) {
             self.metrics.shares.state_writes += 1;
-            self.shares.errands.push(write);
+            self.shares.rpcs.push(write);
         }
         if queue.is_unused(now_us) {
             // The search skips a partition with a queue, so it takes over from one that has not seen its state.
@@ -345,7 +345,7 @@ impl Shard {
         let is_same = stored.state_epoch == queue.state_epoch && stored.start_offset >= 0;
         match (stored.error, &queue.records) {
             // Fetches stay empty meanwhile. Kafka's consumer would take this error for a fatal one.
-            (ErrorCode::CoordinatorNotAvailable, _) => self.shares.errands.push(queue.read(turn, id)),
+            (ErrorCode::CoordinatorNotAvailable, _) => self.shares.rpcs.push(queue.read(turn, id)),
             (ErrorCode::None, Some(_)) if is_same => queue.phase = Phase::Serving,
             (ErrorCode::None, Some(_)) => self.end_queue(turn, id, ErrorCode::NotLeaderOrFollower),
             (ErrorCode::None, None) => {

@@ -8,7 +8,7 @@ use coordinator::share::{Operation, key_of};
 use protocol::ErrorCode;
 use types::{Offset, TopicIdPartition};
 
-use super::errands::{Ask, Errand, Purpose};
+use super::rpcs::{Ask, Purpose, Rpc};
 use crate::cluster::is_internal;
 use crate::internal_topics::InternalTopic;
 use crate::shard::{Shard, Turn};
@@ -36,7 +36,7 @@ impl Shard {
         }
     }
 
-    /// Runs with the timers, so that a long search leaves room for requests.
+    /// Runs with the timers, so that a long search leaves time for requests.
     pub(super) fn continue_search(&mut self, turn: &Turn) {
         while self.shares.search.can_continue()
             && let Some(id) = self.shares.search.partitions.pop_first()
@@ -51,25 +51,25 @@ impl Shard {
                     InternalTopic::ShareGroupState.partition_of(&self.cluster, &key_of(group, &id));
                 if coordinator.is_some() && self.shares.queues.find(&id, group).is_none() {
                     let ask = Ask::State(Operation::Read { leader_epoch });
-                    self.shares.errands.push(Errand::new(turn, group.clone(), id, ask, Purpose::Search));
+                    self.shares.rpcs.push(Rpc::new(turn, group.clone(), id, ask, Purpose::Search));
                     self.shares.search.reads += 1;
                 }
             }
         }
     }
 
-    pub(super) fn on_state_searched(&mut self, turn: &Turn, errand: &Errand) {
-        let (id, group) = (errand.partition, &errand.group);
-        if errand.outcome.error == ErrorCode::CoordinatorNotAvailable
+    pub(super) fn on_state_searched(&mut self, turn: &Turn, rpc: &Rpc) {
+        let (id, group) = (rpc.partition, &rpc.group);
+        if rpc.outcome.error == ErrorCode::CoordinatorNotAvailable
             && self.shares.queues.find(&id, group).is_none()
             && let Ok(leader_epoch) = self.shared_partition(&id).map(|led| led.replica.leader_epoch.0)
         {
             let ask = Ask::State(Operation::Read { leader_epoch });
-            return self.shares.errands.push(Errand::new(turn, group.clone(), id, ask, Purpose::Search));
+            return self.shares.rpcs.push(Rpc::new(turn, group.clone(), id, ask, Purpose::Search));
         }
         self.shares.search.reads -= 1;
         // The queue reads the state again, because another queue may have changed it meanwhile.
-        if share_partition::has_dead_letters(&errand.outcome.batches)
+        if share_partition::has_dead_letters(&rpc.outcome.batches)
             && self.shares.queues.find(&id, group).is_none()
         {
             _ = self.create_queue(turn, group, &id, true);

@@ -33,7 +33,7 @@ pub(crate) struct Sessions {
     by_key: BTreeMap<ShareSessionKey, Session>,
     /// The number of sessions on each other shard.
     elsewhere: BTreeMap<ShardId, usize>,
-    /// The fetches that found no room for a session. Their error waits, so that clients do not retry in a loop.
+    /// The fetches that found the session cache full. Their error waits, so that clients do not retry in a loop.
     pub refused: Purgatory<Call>,
 }
 

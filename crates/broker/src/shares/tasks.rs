@@ -8,7 +8,7 @@ use coordinator::group::ShareTask;
 use protocol::{ErrorCode, Str};
 use types::{LeaderEpoch, TopicIdPartition};
 
-use super::errands::{Ask, Errand, Purpose};
+use super::rpcs::{Ask, Purpose, Rpc};
 use crate::partitions::Slot;
 use crate::shard::{Shard, Turn};
 
@@ -18,7 +18,7 @@ pub(super) struct RunningTask {
     /// The partition of `__consumer_offsets` whose coordinator waits, with the epoch of that coordinator.
     coordinator: (TopicIdPartition, LeaderEpoch),
     group: Str,
-    errand_count: usize,
+    rpc_count: usize,
     errors: Vec<(TopicIdPartition, ErrorCode)>,
 }
 
@@ -30,22 +30,21 @@ impl Shard {
         let running = RunningTask {
             coordinator,
             group: group.clone(),
-            errand_count: operations.len(),
+            rpc_count: operations.len(),
             errors: Vec::new(),
         };
         self.shares.tasks.insert(id, running);
         for (partition, operation) in operations {
-            let mut errand =
-                Errand::new(turn, group.clone(), partition, Ask::State(operation), Purpose::Task(id));
-            errand.deadline_us = turn.after_ms(timeout_ms.into());
-            self.shares.errands.push(errand);
+            let mut rpc = Rpc::new(turn, group.clone(), partition, Ask::State(operation), Purpose::Task(id));
+            rpc.deadline_us = turn.after_ms(timeout_ms.into());
+            self.shares.rpcs.push(rpc);
         }
     }
 
-    pub(super) fn on_task_errand_done(&mut self, turn: &mut Turn, id: WorkId, errand: &Errand) {
+    pub(super) fn on_task_rpc_done(&mut self, turn: &mut Turn, id: WorkId, rpc: &Rpc) {
         let Some(task) = self.shares.tasks.get_mut(&id) else { return };
-        task.errors.push((errand.partition, errand.outcome.error));
-        if task.errors.len() == task.errand_count
+        task.errors.push((rpc.partition, rpc.outcome.error));
+        if task.errors.len() == task.rpc_count
             && let Some(task) = self.shares.tasks.remove(&id)
             && let Some(slot) = self.partitions.slot(&task.coordinator.0)
             && self

@@ -10,8 +10,8 @@ use crate::shard::Turn;
 
 /// A confirmation that is used after this time is renewed, and no batch waits for that.
 const RENEW_US: u64 = 10_000_000;
-/// The pause after a renewal, in case that it fails.
-const RENEW_PAUSE_US: u64 = 1_000_000;
+/// The backoff after a renewal, in case that it fails.
+const RENEW_BACKOFF_US: u64 = 1_000_000;
 /// No batch relies on an older confirmation. So a deleted schema ends, also if the registry is down.
 const EXPIRE_US: u64 = 60_000_000;
 const CONFIRMED_MAX: usize = 10_000;
@@ -46,7 +46,7 @@ impl Cache {
             return false;
         };
         if entry.renews_us <= now_us {
-            entry.renews_us = now_us + RENEW_PAUSE_US;
+            entry.renews_us = now_us + RENEW_BACKOFF_US;
             self.ask(turn, question);
         }
         true

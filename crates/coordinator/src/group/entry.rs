@@ -38,7 +38,7 @@ pub(crate) struct Group {
     /// The time at which this group is currently scheduled in the coordinator's `timers`.
     pub scheduled_timer_us: Option<u64>,
     /// After a failed write, no timer of the group runs before this time.
-    pub timers_paused_until_us: u64,
+    pub timers_backoff_until_us: u64,
 }
 
 impl Group {
@@ -84,7 +84,7 @@ impl Group {
             Some(classic) => classic.timer_us?,
             None => self.modern()?.timer_us()?,
         };
-        Some(due_us.max(self.timers_paused_until_us))
+        Some(due_us.max(self.timers_backoff_until_us))
     }
 
     /// An offset commit counts as a heartbeat, except while the group waits for its members' SyncGroups.

@@ -20,7 +20,7 @@ use super::streams;
 use super::turn::GroupTurn;
 use crate::runtime::{Token, WriteId, WriteRecord};
 
-/// How long the timers of a group pause after a failed write. Without a pause, a timer would repeat the write at once.
+/// The backoff of a group's timers after a failed write. Without it, a timer would repeat the write at once.
 const RETRY_MS: i32 = 500;
 
 /// The changes that one command or timer has made to one group.
@@ -229,7 +229,7 @@ impl Groups {
                 None => self.journal.last_writes.remove(&id),
             };
             let group = self.entry(&id);
-            group.timers_paused_until_us = turn.after_ms(RETRY_MS);
+            group.timers_backoff_until_us = turn.after_ms(RETRY_MS);
             // If the failed edit created a classic group, fail any JoinGroup that is waiting in that group before
             // undoing the edit.
             if let Some(classic) = group.classic_mut() {

@@ -1,5 +1,5 @@
 //! Commands that wait for a busy transactional id. An id is busy for a moment after each transaction, while its markers
-//! are written. Kafka answers CONCURRENT_TRANSACTIONS then, and the sender pauses before it asks again. Here the command
+//! are written. Kafka answers CONCURRENT_TRANSACTIONS then, and the sender retries after a backoff. Here the command
 //! waits instead, and runs as soon as the id is free.
 
 use std::collections::{BTreeMap, BTreeSet};

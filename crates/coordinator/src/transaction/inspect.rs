@@ -99,8 +99,5 @@ fn pattern(request: &ListTransactionsRequest) -> Result<Option<Regex>, ErrorCode
     if text.is_empty() {
         return Ok(None);
     }
-    // Compile the pattern on its own first. An invalid pattern such as `a)(b` would otherwise become valid when it is
-    // wrapped in a group.
-    let whole = Regex::new(text).and_then(|_| Regex::new(&format!(r"\A(?:{text})\z")));
-    whole.map(Some).map_err(|_| ErrorCode::InvalidRegularExpression)
+    text::pattern::whole(text).map(Some).map_err(|_| ErrorCode::InvalidRegularExpression)
 }

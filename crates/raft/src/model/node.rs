@@ -99,10 +99,10 @@ impl Node {
     }
 
     /// Ends the back-off on each of this node's connections. Returns false if none was backing off.
-    pub fn end_back_offs(&mut self) -> bool {
+    pub fn end_backoffs(&mut self) -> bool {
         let mut any = false;
         for connection in self.raft.connections.by_node.values_mut() {
-            if let ConnectionState::BackOff { until } = connection {
+            if let ConnectionState::Backoff { until } = connection {
                 *until = NOW;
                 any = true;
             }

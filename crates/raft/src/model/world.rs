@@ -186,7 +186,7 @@ impl World {
             if !bounds.slow_flush && node.raft.flushed < Offset(node.log.end()) {
                 let is_planted = bounds.planted_bug == Some(PlantedBug::FlushNotDurable);
                 self.act(index, &mut out, |node, out| flush(node, is_planted, out));
-            } else if node.end_back_offs() {
+            } else if node.end_backoffs() {
                 self.act(index, &mut out, |node, out| node.raft.step(now(), Input::Tick, &mut node.log, out));
             } else {
                 break;

@@ -20,9 +20,9 @@ use types::{LeaderEpoch, NodeId, Offset, TopicIdPartition};
 
 use session::Session;
 
-/// The initial back-off after a fetch error. It is short, because many errors clear up as soon as the leader has the
-/// latest metadata. Each further error doubles the back-off, up to `backoff_us`.
-const FIRST_PAUSE_US: u64 = 10_000;
+/// The initial backoff after a fetch error. It is short, because many errors clear up as soon as the leader has the
+/// latest metadata. Each further error doubles the backoff, up to `backoff_us`.
+const INITIAL_BACKOFF_US: u64 = 10_000;
 
 /// The `replica.fetch.*` settings, and the id of this node.
 #[derive(Clone, Copy, Debug)]
@@ -138,7 +138,7 @@ pub struct Fetcher {
     session: Session,
     /// The partitions whose fetch state has changed since it was last sent to the leader.
     changed: BTreeSet<TopicIdPartition>,
-    /// The paused partitions, ordered by the time at which they may be fetched again.
+    /// The partitions that are in backoff or throttled, ordered by the time at which they may be fetched again.
     waiting: BTreeSet<(u64, TopicIdPartition)>,
     /// The partitions that are not fetched until the shard supplies their position again with `set`.
     held: BTreeSet<TopicIdPartition>,
@@ -148,7 +148,7 @@ pub struct Fetcher {
     /// The partitions whose next request asks for the end or the start of the leader's log.
     seeking: BTreeSet<TopicIdPartition>,
     pending_request: Option<PendingRequest>,
-    /// The end of the back-off after a failure to reach the leader. No request is sent before this time.
+    /// The end of the backoff after a failure to reach the leader. No request is sent before this time.
     resume_at_us: u64,
     failures: u32,
 }
@@ -234,8 +234,7 @@ impl Fetcher {
     /// Called when the shard could not apply a fetch result to this partition. The partition is fetched again after
     /// `replica.fetch.backoff.ms`.
     pub fn retry_later(&mut self, id: &TopicIdPartition, now_us: u64) {
-        let pause = self.settings.backoff_us;
-        self.wait(id, Wait::Until(now_us.saturating_add(pause)));
+        self.wait(id, Wait::Until(now_us.saturating_add(self.settings.backoff_us)));
     }
 
     /// Stops fetching this partition until `at_us`. Has no effect if the partition is already waiting for a call to
@@ -280,16 +279,15 @@ impl Fetcher {
         now_us < self.held_until_us
     }
 
-    /// Pauses fetching of this partition after an error. The pause grows with each consecutive error.
-    fn pause(&mut self, id: &TopicIdPartition, now_us: u64) {
-        let backoff_us = self.settings.backoff_us;
+    /// Delays the next fetch of this partition after an error. The backoff grows with each consecutive error.
+    fn back_off(&mut self, id: &TopicIdPartition, now_us: u64) {
         let Some(followed) = self.partitions.get_mut(id) else { return };
-        let pause = pause_after(followed.failures, backoff_us);
+        let backoff_us = backoff_after(followed.failures, self.settings.backoff_us);
         followed.failures = followed.failures.saturating_add(1);
-        self.wait(id, Wait::Until(now_us.saturating_add(pause)));
+        self.wait(id, Wait::Until(now_us.saturating_add(backoff_us)));
     }
 
-    fn end_pauses(&mut self, now_us: u64) {
+    fn end_waits(&mut self, now_us: u64) {
         while self.waiting.first().is_some_and(|(at, _)| *at <= now_us) {
             let Some((_, id)) = self.waiting.pop_first() else { return };
             self.wait(&id, Wait::None);
@@ -301,7 +299,7 @@ impl Fetcher {
         if self.pending_request.is_some() || now_us < self.resume_at_us {
             return None;
         }
-        self.end_pauses(now_us);
+        self.end_waits(now_us);
         if self.waits_for_held(now_us) {
             return None;
         }
@@ -337,7 +335,7 @@ impl Fetcher {
     pub fn on_failed(&mut self, now_us: u64) {
         self.pending_request = None;
         self.session.reset();
-        self.resume_at_us = now_us.saturating_add(pause_after(self.failures, self.settings.backoff_us));
+        self.resume_at_us = now_us.saturating_add(backoff_after(self.failures, self.settings.backoff_us));
         self.failures = self.failures.saturating_add(1);
     }
 }
@@ -347,6 +345,6 @@ fn ms_until(now_us: u64, at_us: u64) -> i32 {
     i32::try_from(at_us.saturating_sub(now_us).div_ceil(1000)).unwrap_or(i32::MAX)
 }
 
-fn pause_after(failures: u32, max_us: u64) -> u64 {
-    FIRST_PAUSE_US.saturating_mul(1 << failures.min(20)).min(max_us)
+fn backoff_after(failures: u32, max_us: u64) -> u64 {
+    backoff::exponential(INITIAL_BACKOFF_US, max_us, failures.min(20))
 }

@@ -65,12 +65,12 @@ impl Fetcher {
                         self.wait(&id, Wait::Fenced);
                         deliveries.push(Delivery::Fenced { id });
                     }
-                    _ => self.pause(&id, now_us),
+                    _ => self.back_off(&id, now_us),
                 }
             }
         }
         for (id, _) in asked.into_values() {
-            self.pause(&id, now_us);
+            self.back_off(&id, now_us);
         }
         deliveries
     }

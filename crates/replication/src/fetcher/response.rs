@@ -60,7 +60,7 @@ impl Fetcher {
                 if followed.failures > 0 {
                     // Back off first. The previous fetch failed too, so asking for the leader's offsets may not fix the
                     // problem.
-                    self.pause(&id, now_us);
+                    self.back_off(&id, now_us);
                 } else {
                     followed.failures = 1;
                 }
@@ -72,7 +72,7 @@ impl Fetcher {
                 Some(Delivery::Fenced { id })
             }
             _ => {
-                self.pause(&id, now_us);
+                self.back_off(&id, now_us);
                 None
             }
         }

@@ -84,7 +84,7 @@ impl Fetcher {
         })
     }
 
-    /// How long the leader may delay its response. The wait is capped so that it ends by the time the next paused
+    /// How long the leader may delay its response. The wait is capped so that it ends by the time the next waiting
     /// partition is due to be fetched again.
     fn wait_ms(&self, now_us: u64) -> i32 {
         let next = self.waiting.first().map_or(i32::MAX, |(at, _)| ms_until(now_us, *at).max(1));

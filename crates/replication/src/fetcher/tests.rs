@@ -117,7 +117,7 @@ fn a_session_names_only_changes() {
     fetcher.on_fetched(0, answer(6, vec![]));
     fetcher.on_failed(0);
     assert_eq!(summary(&fetch(&mut fetcher, 20_000)), (6, 0, vec![(0, 20), (1, 12)], vec![]));
-    // The leader answers with session id 0: it has no room for a session.
+    // The leader answers with session id 0: it has no capacity for a session.
     fetcher.on_fetched(0, answer(0, vec![good(0)]));
     assert_eq!(summary(&fetch(&mut fetcher, 20_000)), (0, 0, vec![(0, 20), (1, 12)], vec![]));
 }
@@ -138,31 +138,31 @@ fn responses_to_an_old_position_are_dropped() {
 }
 
 #[test]
-fn an_error_of_a_partition_pauses_only_that_one() {
+fn an_error_of_a_partition_backs_off_only_that_one() {
     let mut fetcher = fetcher(2);
     fetch(&mut fetcher, 0);
     let delivered = fetcher.on_fetched(0, answer(5, vec![good(0), bad(1, ErrorCode::UnknownLeaderEpoch)]));
     assert_eq!(delivered.len(), 1);
     assert_eq!(summary(&fetch(&mut fetcher, 0)), (5, 1, vec![], vec![1]));
     fetcher.on_fetched(0, answer(5, vec![]));
-    assert_eq!(summary(&fetch(&mut fetcher, FIRST_PAUSE_US)), (5, 2, vec![(1, 10)], vec![]));
-    // A second consecutive error doubles the partition's back-off.
-    fetcher.on_fetched(FIRST_PAUSE_US, answer(5, vec![bad(1, ErrorCode::NotLeaderOrFollower)]));
-    assert_eq!(summary(&fetch(&mut fetcher, 2 * FIRST_PAUSE_US)), (5, 3, vec![], vec![1]));
+    assert_eq!(summary(&fetch(&mut fetcher, INITIAL_BACKOFF_US)), (5, 2, vec![(1, 10)], vec![]));
+    // A second consecutive error doubles the partition's backoff.
+    fetcher.on_fetched(INITIAL_BACKOFF_US, answer(5, vec![bad(1, ErrorCode::NotLeaderOrFollower)]));
+    assert_eq!(summary(&fetch(&mut fetcher, 2 * INITIAL_BACKOFF_US)), (5, 3, vec![], vec![1]));
     fetcher.on_fetched(0, answer(5, vec![]));
-    assert_eq!(summary(&fetch(&mut fetcher, 3 * FIRST_PAUSE_US)), (5, 4, vec![(1, 10)], vec![]));
+    assert_eq!(summary(&fetch(&mut fetcher, 3 * INITIAL_BACKOFF_US)), (5, 4, vec![(1, 10)], vec![]));
 }
 
 #[test]
-fn a_new_position_ends_a_pause() {
+fn a_new_position_ends_a_backoff() {
     let mut fetcher = fetcher(1);
     fetch(&mut fetcher, 0);
     fetcher.on_fetched(0, answer(5, vec![bad(0, ErrorCode::UnknownLeaderEpoch)]));
     fetcher.set(id(0), &"t".into(), Position { leader_epoch: LeaderEpoch(5), ..at(10) });
     let request = fetch(&mut fetcher, 0);
     assert_eq!(request.max_wait_ms, 500);
-    fetcher.on_fetched(FIRST_PAUSE_US, answer(5, vec![]));
-    assert_eq!(summary(&fetch(&mut fetcher, FIRST_PAUSE_US)), (5, 2, vec![], vec![]));
+    fetcher.on_fetched(INITIAL_BACKOFF_US, answer(5, vec![]));
+    assert_eq!(summary(&fetch(&mut fetcher, INITIAL_BACKOFF_US)), (5, 2, vec![], vec![]));
 }
 
 #[test]
@@ -220,7 +220,10 @@ fn an_offset_out_of_range_requests_the_leaders_end_and_start() {
                 "the session has the same position"
             );
             fetcher.on_fetched(0, answer(5, vec![bad(0, ErrorCode::OffsetOutOfRange)]));
-            assert_eq!((fetcher.poll(0, 77), fetcher.next_deadline_us()), (None, Some(2 * FIRST_PAUSE_US)));
+            assert_eq!(
+                (fetcher.poll(0, 77), fetcher.next_deadline_us()),
+                (None, Some(2 * INITIAL_BACKOFF_US))
+            );
         }
     }
 }
@@ -229,19 +232,19 @@ const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 
 #[test]
-fn pauses_grow_while_the_leader_cannot_be_reached() {
+fn backoffs_grow_while_the_leader_cannot_be_reached() {
     let mut fetcher = fetcher(1);
     let mut now = 0;
-    let mut pauses = Vec::new();
+    let mut backoffs = Vec::new();
     for _ in 0..9 {
         fetch(&mut fetcher, now);
         fetcher.on_failed(now);
         assert_eq!(fetcher.poll(now, 77), None);
         let next = fetcher.next_deadline_us().unwrap();
-        pauses.push((next - now) / 1000);
+        backoffs.push((next - now) / 1000);
         now = next;
     }
-    assert_eq!(pauses, [10, 20, 40, 80, 160, 320, 640, 1000, 1000]);
+    assert_eq!(backoffs, [10, 20, 40, 80, 160, 320, 640, 1000, 1000]);
     fetch(&mut fetcher, now);
     fetcher.on_fetched(now, answer(1, vec![]));
     fetch(&mut fetcher, now);
@@ -282,13 +285,13 @@ fn requests_wait_for_held_partitions_for_a_limited_time() {
 }
 
 #[test]
-fn a_response_is_held_back_no_longer_than_a_partition_pauses() {
+fn a_response_is_held_back_no_longer_than_a_partition_backs_off() {
     let mut fetcher = fetcher(2);
     fetch(&mut fetcher, 0);
     fetcher.on_fetched(0, answer(5, vec![good(0), bad(1, ErrorCode::UnknownLeaderEpoch)]));
     assert_eq!(fetch(&mut fetcher, 4_500).max_wait_ms, 6);
     fetcher.on_fetched(0, answer(5, vec![]));
-    assert_eq!(fetch(&mut fetcher, FIRST_PAUSE_US).max_wait_ms, 500);
+    assert_eq!(fetch(&mut fetcher, INITIAL_BACKOFF_US).max_wait_ms, 500);
 }
 
 #[test]
@@ -309,7 +312,7 @@ fn a_new_position_cancels_the_wait_for_a_time() {
     fetcher.set(id(0), &"t".into(), at(12));
     assert_eq!(summary(&fetch(&mut fetcher, 6)).2, [(0, 12)]);
     fetcher.on_failed(7);
-    // By this time, the pause of `retry_later` would have ended, if `set` had not cancelled it.
+    // By this time, the backoff of `retry_later` would have ended, if `set` had not cancelled it.
     assert_eq!(summary(&fetch(&mut fetcher, 3_000_000)).2, [(0, 12)]);
 }
 

@@ -74,13 +74,13 @@ impl AuditFile {
         let length = self.follow_path()?.len();
         // A link, such as /dev/stdout, a pipe or a device belongs to someone else, so it is never renamed.
         let is_rotated = fs::symlink_metadata(&self.path)?.is_file();
-        let room = if is_rotated { self.rotation.bytes_max.saturating_sub(length) } else { u64::MAX };
-        if length > 0 && lines.front().is_some_and(|line| line.len() as u64 >= room) {
+        let free_space = if is_rotated { self.rotation.bytes_max.saturating_sub(length) } else { u64::MAX };
+        if length > 0 && lines.front().is_some_and(|line| line.len() as u64 >= free_space) {
             return self.rotate();
         }
         let (mut text, mut count) = (String::new(), 0);
         for line in lines.iter() {
-            if count > 0 && (text.len() + line.len()) as u64 >= room.min(WRITE_BYTES_MAX) {
+            if count > 0 && (text.len() + line.len()) as u64 >= free_space.min(WRITE_BYTES_MAX) {
                 break;
             }
             text.extend([line, "\n"]);

@@ -23,7 +23,7 @@ use crate::services::NodeHandle;
 const TOPIC: &str = "barnabas.audit.topic";
 const SERVERS: &str = "barnabas.audit.topic.bootstrap.servers";
 /// How long one attempt waits for a cluster that is starting or electing.
-const PATIENCE: Duration = Duration::from_secs(30);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub fn name(config: &StaticConfig) -> Option<&str> {
     config.str(TOPIC).filter(|name| !name.is_empty())
@@ -101,7 +101,7 @@ impl Target {
     /// Creates the topic if it is missing, and returns a producer for it.
     async fn connect(&self) -> Result<Producer, Error> {
         let cluster = self.cluster()?;
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + ATTEMPT_TIMEOUT;
         let mut tries = 0;
         while let Err(error) = self.find_or_create(&cluster).await {
             let lacks_brokers = error.code() == Some(ErrorCode::InvalidReplicationFactor);

@@ -7,14 +7,16 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{io, thread};
 
+use backoff::Backoff;
+
 use super::line;
 use super::queue::{Batch, Queue};
 
 /// The rest between two batches. It limits the rate of syncs and of Produce requests.
 const REST: Duration = Duration::from_millis(100);
-/// The rest doubles after each failure, up to this. Only this timer starts a retry, so the refusals and failed logins
-/// that a retry causes never cause more retries.
-const REST_MAX: Duration = Duration::from_secs(30);
+/// The backoff doubles after each failure, up to this. Only this timer starts a retry, so the refusals and failed
+/// logins that a retry causes never cause more retries.
+const BACKOFF_MAX: Duration = Duration::from_secs(30);
 
 /// A file or a topic. It displays as its name in a warning.
 pub trait Destination: Display + Send + 'static {
@@ -52,7 +54,8 @@ impl<D: Destination> Writer<D> {
         if lost > 0 {
             lines.push_back(line::of_loss(super::now_ms(), self.node_id, lost));
         }
-        let (mut rest, mut last_reason) = (REST, String::new());
+        let mut backoff = Backoff::new(2 * REST, BACKOFF_MAX);
+        let mut last_reason = String::new();
         while let Err(error) = self.destination.write(&mut lines) {
             self.queue.on_failure();
             let reason = format!("{error:#}");
@@ -62,8 +65,8 @@ impl<D: Destination> Writer<D> {
                     self.destination
                 );
             }
-            (rest, last_reason) = (REST_MAX.min(rest * 2), reason);
-            self.queue.rest(rest);
+            last_reason = reason;
+            self.queue.rest(backoff.next_delay());
         }
         if !last_reason.is_empty() {
             tracing::warn!("the audit log is written to {} again", self.destination);
@@ -125,7 +128,7 @@ mod tests {
 
     #[test]
     fn a_stalled_destination_loses_entries_and_tells_how_many() {
-        // The queue has room for three entries of any kind, and for one more change.
+        // The queue has capacity for three entries of any kind, and for one more change.
         let (queue, writes, verdicts) = scripted(4 * 260);
         push(&queue, AuditKind::Login, "a");
         assert_eq!(summary(writes.recv().unwrap()), ["a"]);

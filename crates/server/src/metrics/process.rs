@@ -31,12 +31,10 @@ fn boot_time() -> u64 {
     line.and_then(|seconds| seconds.trim().parse().ok()).unwrap_or(0)
 }
 
-#[allow(clippy::disallowed_methods)]
 fn open_files() -> usize {
     std::fs::read_dir("/proc/self/fd").map_or(0, |entries| entries.count().saturating_sub(1))
 }
 
-#[allow(clippy::disallowed_methods)]
 fn read(path: &str) -> String {
     std::fs::read_to_string(path).unwrap_or_default()
 }

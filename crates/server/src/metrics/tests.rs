@@ -107,7 +107,6 @@ fn text(scrape: &Scrape) -> String {
 /// Compares a scrape with `testdata/metrics.txt`. To regenerate that file, run `REWRITE=1 cargo test -p server
 /// metrics`.
 #[test]
-#[allow(clippy::disallowed_methods)]
 fn the_text_of_a_scrape_is_unchanged() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/testdata/metrics.txt");
     let text = text(&scrape());

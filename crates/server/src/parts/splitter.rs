@@ -23,7 +23,7 @@ const TOPIC_IDS_FROM: i16 = 13;
 pub struct Sizes {
     /// A frame that is larger than this may be split.
     pub frame_min: usize,
-    /// The buffer size for one part of a split request. It fits in a CPU core's private cache with room to spare.
+    /// The buffer size for one part of a split request. It fits in a CPU core's private cache with space to spare.
     pub part: usize,
     /// A part counts as full when fewer than this many bytes of its buffer are free.
     pub margin: usize,
@@ -208,8 +208,8 @@ impl Splitter {
         let rest = buffer.get(boundary.at..).unwrap_or_default();
         let start_length = self.prefix.len() + topic.len();
         let wanted = self.needed.saturating_sub(boundary.at) + start_length;
-        let room = self.sizes.part.max(wanted.min(2 * self.sizes.part) + self.sizes.margin);
-        let mut next = BytesMut::with_capacity(room.min(start_length + rest.len() + missing));
+        let capacity = self.sizes.part.max(wanted.min(2 * self.sizes.part) + self.sizes.margin);
+        let mut next = BytesMut::with_capacity(capacity.min(start_length + rest.len() + missing));
         next.extend_from_slice(&self.prefix);
         next.extend_from_slice(topic);
         next.extend_from_slice(rest);

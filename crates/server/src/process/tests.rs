@@ -123,7 +123,7 @@ fn a_listener_is_opened_and_closed_with_its_connections() {
     let (ready, address) = mpsc::channel();
     thread::spawn(move || run(node(2), |addresses| ready.send(addresses[0]).unwrap()).unwrap());
     let mut first = TcpStream::connect(address.recv().unwrap()).unwrap();
-    let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+    let port = testkit::free_port();
     echo(&mut first, format!("listeners={OLD},NEW://127.0.0.1:{port}").as_bytes());
     // Open one connection for each shard's thread.
     let mut others = Vec::new();
@@ -150,7 +150,7 @@ fn no_connection_outlives_its_listener() {
     let address = address.recv().unwrap();
     let [mut first_shard, mut second_shard] = [0, 1].map(|_| TcpStream::connect(address).unwrap());
     echo(&mut first_shard, b"hello");
-    let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+    let port = testkit::free_port();
     echo(&mut second_shard, format!("listeners={OLD},NEW://127.0.0.1:{port}").as_bytes());
     let mut early = None;
     wait_until(|| {

@@ -24,7 +24,7 @@ pub struct Arrival {
 }
 
 /// How long to stop accepting after `accept` fails. The usual cause, too many open files, does not go away immediately.
-const ACCEPT_PAUSE_US: u64 = 200_000;
+const ACCEPT_BACKOFF_US: u64 = 200_000;
 
 /// Formats the error message for a listener that cannot be registered with epoll.
 fn accepts_no_more(acceptor: &Acceptor, error: Errno) -> String {
@@ -80,7 +80,7 @@ impl<A: Actor> Reactor<A> {
                     continue;
                 }
                 Accepted::Failed(error) => {
-                    self.pause_accepting(now, index, ACCEPT_PAUSE_US);
+                    self.pause_accepting(now, index, ACCEPT_BACKOFF_US);
                     return self.warn_about_client(
                         now,
                         &format!("cannot accept connections at the moment: {error}"),
@@ -97,7 +97,7 @@ impl<A: Actor> Reactor<A> {
             }
             let (listener, security) = (acceptor.listener(), Arc::clone(&acceptor.security));
             let arrival = Arrival { peer, listener, security, slot };
-            let pause_us = acceptor.pause_us(now.monotonic_us);
+            let throttle_us = acceptor.throttle_us(now.monotonic_us);
             let owner = acceptor.next_owner(self.mailboxes.shard_count());
             if arrival.security.protocol.has_tls() {
                 self.begin_handshake(now, socket, arrival, owner);
@@ -106,17 +106,17 @@ impl<A: Actor> Reactor<A> {
             } else {
                 self.mailboxes.post(owner, Mail::Accepted(socket, arrival));
             }
-            if let Some(pause_us) = pause_us {
-                return self.pause_accepting(now, index, pause_us);
+            if let Some(throttle_us) = throttle_us {
+                return self.pause_accepting(now, index, throttle_us);
             }
         }
     }
 
-    fn pause_accepting(&mut self, now: Time, index: usize, pause_us: u64) {
+    fn pause_accepting(&mut self, now: Time, index: usize, delay_us: u64) {
         let Some(Some(acceptor)) = self.acceptors.get_mut(index) else { return };
         let _ = epoll::delete(&self.epoll, acceptor.socket());
         acceptor.is_paused = true;
-        self.resume_accepting_us = Some(now.monotonic_us + pause_us);
+        self.resume_accepting_us = Some(now.monotonic_us + delay_us);
     }
 
     pub(super) fn resume_accepting(&mut self) {

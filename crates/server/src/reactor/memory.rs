@@ -9,7 +9,7 @@ use platform::Time;
 
 use super::{Actor, Reactor, mark_dirty};
 use crate::connection::TcpConnection;
-use crate::request_memory::{HeldBytes, Permit, RequestKind, Room, take_produce_bytes_change};
+use crate::request_memory::{FreeMemory, HeldBytes, Permit, RequestKind, take_produce_bytes_change};
 
 /// How often a thread checks whether other threads have freed request memory, while some of its connections are waiting
 /// for it.
@@ -57,12 +57,12 @@ pub fn update_held(connection: &mut TcpConnection, held: &mut HeldBytes) {
 impl<A: Actor> Reactor<A> {
     /// The free request memory as this thread sees it, taking into account the requests that it has read or written to
     /// the log in this turn.
-    pub(super) fn room(&mut self) -> Room {
+    pub(super) fn free_memory(&mut self) -> FreeMemory {
         self.held.unwritten += take_produce_bytes_change();
-        self.settings.request_memory.room(self.reported_held, self.held)
+        self.settings.request_memory.free_memory(self.reported_held, self.held)
     }
 
-    /// Counts what has arrived from a client that has not logged in. Returns false if the thread has no room for it.
+    /// Counts what has arrived from a client that has not logged in. Returns false if the thread has no memory for it.
     pub(super) fn count_login_bytes(&mut self, id: ConnectionId) -> bool {
         let Some(connection) = self.connections.get_mut(id) else { return true };
         let arrived = connection.arrived_before_login();
@@ -81,7 +81,7 @@ impl<A: Actor> Reactor<A> {
     /// Whether the connection may be read now. If there is no memory left for its kind of request, the connection is
     /// marked as starved and waits until memory is freed or it gets the `Permit`.
     pub(super) fn may_read(&mut self, id: ConnectionId, now: Time) -> bool {
-        let room = self.room();
+        let free_memory = self.free_memory();
         let Some(connection) = self.connections.get_mut(id) else { return false };
         let (unanswered_max, held_max) =
             (self.settings.unanswered_max, self.settings.held_max_of(connection));
@@ -93,7 +93,7 @@ impl<A: Actor> Reactor<A> {
         if !wants {
             return false;
         }
-        let Some(kind) = connection.blocked_kind(room) else { return true };
+        let Some(kind) = connection.blocked_kind(free_memory) else { return true };
         if !std::mem::replace(&mut connection.starved, true) {
             let queue = self.starved.of(kind);
             queue.push_back(id);
@@ -110,13 +110,13 @@ impl<A: Actor> Reactor<A> {
         if self.starved.next_recheck(now.monotonic_us).is_none() {
             return;
         }
-        let room = self.room();
+        let free_memory = self.free_memory();
         let is_time = self.starved.recheck_at_us <= now.monotonic_us;
         if is_time {
             self.starved.recheck_at_us = now.monotonic_us + RECHECK_US;
         }
         for kind in [RequestKind::Produce, RequestKind::Other] {
-            if room.is_for(kind) {
+            if free_memory.is_for(kind) {
                 let queue = self.starved.of(kind);
                 let woken: Vec<_> = queue.drain(..queue.len().min(RESUMED_PER_TURN)).collect();
                 woken.into_iter().for_each(|id| self.resume(now, id, None));
@@ -147,13 +147,13 @@ impl<A: Actor> Reactor<A> {
     /// While request memory is exhausted, closes connections that have stalled in the middle of a request, to free
     /// their memory for waiting connections.
     pub(super) fn close_stalled(&mut self, now: Time) {
-        let room = self.room();
-        if room.produce && room.others {
+        let free_memory = self.free_memory();
+        if free_memory.produce && free_memory.others {
             return;
         }
         let stalled_after_us = self.settings.stalled_after_us;
         let stalled = |one: &TcpConnection| {
-            one.holds_scarce_memory(room) && one.is_stalled(stalled_after_us, now.monotonic_us)
+            one.holds_scarce_memory(free_memory) && one.is_stalled(stalled_after_us, now.monotonic_us)
         };
         for id in self.connections.ids(stalled) {
             self.warn_closed(

@@ -97,7 +97,7 @@ fn other_requests_are_read_while_the_produce_memory_is_full() {
         [mixed, frame(PRODUCE, ANSWERED, 2, 50_000), frame(HEARTBEAT, ANSWERED, 4, 5)].concat(),
     );
     assert_eq!(seen(&reactor, 2), [3, 3]);
-    assert!(reactor.seen.recv_timeout(QUIET).is_err(), "there is no room for more");
+    assert!(reactor.seen.recv_timeout(QUIET).is_err(), "there is no memory for more");
     reactor.mail.send(Mail::Event(Event::Leave));
     assert_eq!(seen(&reactor, 4), [2, 2, 2, 4]);
     drop((full, waiting, mixed));

@@ -9,7 +9,7 @@ use super::{Actor, Reactor, mark_dirty};
 use crate::connection::{ReadEnd, ReadLimits, TcpConnection};
 use crate::frames::FrameError;
 use crate::parts::{Frame, ends_request};
-use crate::request_memory::{HeldBytes, Room};
+use crate::request_memory::{FreeMemory, HeldBytes};
 
 /// The maximum size of a response from another node.
 const RESPONSE_MAX: usize = 256 << 20;
@@ -61,12 +61,12 @@ impl<A: Actor> Reactor<A> {
         // A connection that has hung up or failed is read even if memory is scarce. Otherwise epoll would keep
         // reporting the same event.
         let is_over = flags.intersects(EventFlags::HUP | EventFlags::ERR);
-        let room = if is_over { Room::ALL } else { self.room() };
+        let free_memory = if is_over { FreeMemory::ALL } else { self.free_memory() };
         let Some(connection) = self.connections.get_mut(id) else { return };
         let awaits_login = connection.awaits_login();
         let frame_max =
             if connection.is_dialed() { RESPONSE_MAX } else { self.settings.frame_max_of(connection) };
-        let limits = ReadLimits { frame_max, held_max: self.settings.held_max_of(connection), room };
+        let limits = ReadLimits { frame_max, held_max: self.settings.held_max_of(connection), free_memory };
         let end = connection.read(&mut self.scratch, limits);
         if awaits_login && !self.count_login_bytes(id) {
             self.warn_closed(now, id, "too many clients are sending large requests before their login");

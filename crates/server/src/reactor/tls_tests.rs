@@ -17,7 +17,7 @@ use super::{Mail, Settings};
 use crate::request_memory::RequestMemory;
 use crate::transport::{Handshakes, Transport};
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Opens a TLS connection to the reactor. The handshake runs with the client's first write.
 fn connect(reactor: &TestReactor) -> StreamOwned<ClientConnection, TcpStream> {
@@ -27,13 +27,13 @@ fn connect(reactor: &TestReactor) -> StreamOwned<ClientConnection, TcpStream> {
     let (client, socket, arrival) = arrive(SecurityProtocol::Ssl);
     let mail = reactor.mail.clone();
     let done = move |handshake| mail.send(Mail::AcceptSecured(arrival, Box::new(handshake)));
-    Handshakes::default().accept(socket, keys, true, PATIENCE, done);
+    Handshakes::default().accept(socket, keys, true, TIMEOUT, done);
     let config = ClientTls::load(&authority.properties()).unwrap().config;
     StreamOwned::new(ClientConnection::new(config, tls::server_name("localhost").unwrap()).unwrap(), client)
 }
 
 fn next(reactor: &TestReactor) -> Seen {
-    reactor.seen.recv_timeout(PATIENCE).unwrap()
+    reactor.seen.recv_timeout(TIMEOUT).unwrap()
 }
 
 #[test]
@@ -84,7 +84,7 @@ fn a_damaged_record_closes_the_connection() {
 }
 
 #[test]
-fn a_client_that_has_not_logged_in_gets_little_room_and_time() {
+fn a_client_that_has_not_logged_in_gets_little_memory_and_time() {
     for (setting, bytes) in [
         (("sasl.server.max.receive.size", "1000"), &frame(HEARTBEAT, ANSWERED, 2, 1001)[..4]),
         (("barnabas.login.timeout.ms", "1000"), &[][..]),

@@ -52,17 +52,17 @@ impl TlsSession {
         if self.has_input { 0 } else { missing.saturating_sub(RECORD_MAX) }
     }
 
-    /// Passes at most `room` plain bytes to `sink`, with at most one read of the socket. Returns true if more input may
-    /// be available at once.
+    /// Passes at most `bytes_max` plain bytes to `sink`, with at most one read of the socket. Returns true if more
+    /// input may be available at once.
     pub fn read(
         &mut self,
         mut socket: &TcpStream,
-        room: usize,
+        bytes_max: usize,
         sink: impl FnMut(&[u8]) -> Result<(), ReadEnd>,
     ) -> Result<bool, ReadEnd> {
         if self.has_input {
             let mut encrypted = std::mem::take(&mut self.encrypted);
-            let left = self.decrypt(&encrypted, room, sink)?;
+            let left = self.decrypt(&encrypted, bytes_max, sink)?;
             if left > 0 {
                 encrypted.advance(encrypted.len() - left);
                 self.encrypted = encrypted;
@@ -70,7 +70,7 @@ impl TlsSession {
             return Ok(true);
         }
         with_buffer(|buffer| {
-            let buffer = &mut buffer[..room.clamp(READ_MIN, BUFFER)];
+            let buffer = &mut buffer[..bytes_max.clamp(READ_MIN, BUFFER)];
             let count = match socket.read(buffer) {
                 Ok(0) => return Err(ReadEnd::Closed),
                 Ok(count) => count,
@@ -78,7 +78,7 @@ impl TlsSession {
                 Err(error) if error.kind() == ErrorKind::Interrupted => return Ok(true),
                 Err(error) => return Err(ReadEnd::Failed(error)),
             };
-            let left = self.decrypt(&buffer[..count], room, sink)?;
+            let left = self.decrypt(&buffer[..count], bytes_max, sink)?;
             if left > 0 {
                 self.encrypted = Bytes::copy_from_slice(&buffer[count - left..count]);
             }
@@ -86,25 +86,25 @@ impl TlsSession {
         })
     }
 
-    /// Decrypts `input` until `room` bytes have gone to `sink`. Returns how many bytes of `input` are left.
+    /// Decrypts `input` until `bytes_max` bytes have gone to `sink`. Returns how many bytes of `input` are left.
     fn decrypt(
         &mut self,
         mut input: &[u8],
-        mut room: usize,
+        mut bytes_max: usize,
         mut sink: impl FnMut(&[u8]) -> Result<(), ReadEnd>,
     ) -> Result<usize, ReadEnd> {
         loop {
             match self.tls.reader().into_first_chunk() {
                 Ok([]) => return Err(ReadEnd::Closed),
-                Ok(_) if room == 0 => {
+                Ok(_) if bytes_max == 0 => {
                     self.has_input = true;
                     return Ok(input.len());
                 }
                 Ok(plain) => {
-                    let count = plain.len().min(room);
+                    let count = plain.len().min(bytes_max);
                     sink(&plain[..count])?;
                     self.tls.reader().consume(count);
-                    room -= count;
+                    bytes_max -= count;
                 }
                 Err(error) if error.kind() != ErrorKind::WouldBlock => return Err(ReadEnd::Failed(error)),
                 Err(_) if input.is_empty() => {

@@ -14,7 +14,7 @@ const MEMBERS: [&str; 3] = ["a", "b", "c"];
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Record {
-    deliveries: i16,
+    delivery_count: i16,
     /// The member that holds the record, and the end of its lock.
     lock: Option<(&'static str, u64)>,
     not_before_us: u64,
@@ -102,8 +102,8 @@ impl Run {
                 !record.is_finished && record.lock.is_none() && record.not_before_us <= now_us,
                 "{record:?}"
             );
-            assert!(count == record.deliveries + 1 && count <= self.settings.delivery_limit);
-            (record.deliveries, record.lock) = (count, Some((member, now_us + 20_000)));
+            assert!(count == record.delivery_count + 1 && count <= self.settings.delivery_limit);
+            (record.delivery_count, record.lock) = (count, Some((member, now_us + 20_000)));
         }
     }
 
@@ -174,10 +174,14 @@ impl Run {
         for (offset, record) in &mut self.records {
             let is_hidden = self.log.batches.iter().any(|one| one.is_hidden && one.offsets.contains(offset));
             assert!(record.is_finished || !is_final(*offset), "offset {offset} is skipped");
-            let deliveries = states.get(offset).map_or(0, |(count, _)| *count);
-            let not_before_us = self.settings.retry_at_us(deliveries, self.log.now_us).unwrap_or(0);
-            *record =
-                Record { deliveries, lock: None, not_before_us, is_finished: is_final(*offset) || is_hidden };
+            let delivery_count = states.get(offset).map_or(0, |(count, _)| *count);
+            let not_before_us = self.settings.retry_at_us(delivery_count, self.log.now_us).unwrap_or(0);
+            *record = Record {
+                delivery_count,
+                lock: None,
+                not_before_us,
+                is_finished: is_final(*offset) || is_hidden,
+            };
         }
         let batch = |(&offset, &(delivery_count, delivery_state)): (&i64, &(i16, i8))| StateBatch {
             first_offset: offset,
@@ -193,8 +197,8 @@ impl Run {
 
 fn release(record: &mut Record, settings: &Settings, now_us: u64) {
     record.lock = None;
-    record.is_finished = record.deliveries >= settings.delivery_limit;
-    record.not_before_us = now_us + ((settings.retry_delay_ms as u64 * 1000) << (record.deliveries - 1));
+    record.is_finished = record.delivery_count >= settings.delivery_limit;
+    record.not_before_us = now_us + ((settings.retry_delay_ms as u64 * 1000) << (record.delivery_count - 1));
 }
 
 #[test]

@@ -432,8 +432,8 @@ impl Program for Admin {
         let Some(pending) = self.exchange.answered(api, &reply, NAME) else { return };
         self.on_answer(api, pending, &reply);
         let hurries = api.model.topics.len() < LASTING_TOPICS || self.deleted_just_now;
-        let pause = if hurries { 1000 } else { 150_000 };
-        api.wake_in_about(pause);
+        let delay = if hurries { 1000 } else { 150_000 };
+        api.wake_in_about(delay);
     }
 
     fn on_closed(&mut self, api: &mut ClientContext<'_>) {

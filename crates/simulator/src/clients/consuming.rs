@@ -122,7 +122,7 @@ impl Consuming {
                     ErrorCode::None => {
                         let next = fetch_checks::check(api, id, context, data);
                         let place = (group.to_owned(), of.0.clone(), of.1);
-                        let found = api.model.deliveries.delivered(&place, context.offset, next);
+                        let found = api.model.delivered_offsets.delivered(&place, context.offset, next);
                         api.model.violations.extend(found);
                         let power_losses = api.model.power_losses;
                         self.positions.insert(of.clone(), Position { offset: next, power_losses });

@@ -82,7 +82,7 @@ fn configure_cleaner(api: &mut ClientContext<'_>) -> IncrementalAlterConfigsRequ
         ("log.cleaner.threads", one_of(api, &["1", "2"])),
         ("log.cleaner.io.buffer.size", one_of(api, &["100", "524288"])),
         ("log.cleaner.io.max.bytes.per.second", one_of(api, &["50000", "1e9", "1e9"])),
-        // With the small load factor, the cleaner's key map has room for only 8 or 16 keys.
+        // With the small load factor, the cleaner's key map has capacity for only 8 or 16 keys.
         ("log.cleaner.io.buffer.load.factor", one_of(api, &["0.000003", "0.9"])),
     ];
     let of_topics = [("segment.ms", one_of(api, &["700", "3000"]))];

@@ -99,9 +99,9 @@ pub struct Member {
     /// The offsets of a commit that was still in flight when the connection closed. The member commits them again if it
     /// keeps its partitions.
     unanswered_commit: Option<Vec<(NamedPartition, i64)>>,
-    /// True if the member has given up waiting for the response to its commit. At its next wake-up it closes the
+    /// True if the member waits for the response to its commit only until its next wake-up. Then it closes the
     /// connection and opens a new one.
-    is_impatient: bool,
+    has_commit_timeout: bool,
     commits_after_faults: u64,
     faults_ended: bool,
 }
@@ -127,7 +127,7 @@ impl Member {
             last_sign_of_life_at: 0,
             sign: None,
             unanswered_commit: None,
-            is_impatient: false,
+            has_commit_timeout: false,
             commits_after_faults: 0,
             faults_ended: false,
         }
@@ -137,10 +137,11 @@ impl Member {
     /// as before. It can carry on even with a new coordinator, which may have loaded the membership from the group's
     /// records.
     fn on_coordinator_found(&mut self, api: &mut ClientContext<'_>) {
-        let is_impatient = std::mem::take(&mut self.is_impatient);
-        let continues = self.has_assignment && (is_impatient || api.model.is_cluster && api.random.one_in(2));
+        let has_commit_timeout = std::mem::take(&mut self.has_commit_timeout);
+        let continues =
+            self.has_assignment && (has_commit_timeout || api.model.is_cluster && api.random.one_in(2));
         self.state = if continues { State::Stable } else { State::Joining };
-        if continues && !is_impatient {
+        if continues && !has_commit_timeout {
             api.coverage.count("transition", "member continues with another coordinator");
         }
     }
@@ -259,7 +260,7 @@ impl Member {
                     *known = offset.max(*known);
                 }
                 Work::Consuming(consuming) => {
-                    let found = api.model.deliveries.committed(&place, offset);
+                    let found = api.model.delivered_offsets.committed(&place, offset);
                     api.model.violations.extend(found);
                     consuming.continue_from(of, offset);
                 }
@@ -365,7 +366,7 @@ impl Program for Member {
         if self.exchange.is_waiting() {
             // If the client is not connected, there is nothing to give up, since it will soon learn that the node has
             // refused the connection.
-            if self.is_impatient && api.machine.is_some() {
+            if self.has_commit_timeout && api.machine.is_some() {
                 self.give_up_connection(api);
             }
             return;
@@ -400,7 +401,7 @@ impl Program for Member {
 
     fn on_reply(&mut self, api: &mut ClientContext<'_>, reply: Reply) {
         let Some(pending) = self.exchange.answered(api, &reply, "a member") else { return };
-        self.is_impatient = false;
+        self.has_commit_timeout = false;
         match (&reply.response, pending) {
             (Response::FindCoordinator(response), AwaitedReply::Coordinator) => {
                 match self.coordinator.on_found(api, response) {
@@ -445,12 +446,12 @@ impl Program for Member {
             }
             _ => api.model.violation("a member got a response to a request that it did not send"),
         }
-        let pause = if self.state == State::Stable { 80_000 } else { 15_000 };
-        api.wake_in_about(pause);
+        let delay = if self.state == State::Stable { 80_000 } else { 15_000 };
+        api.wake_in_about(delay);
     }
 
     fn on_closed(&mut self, api: &mut ClientContext<'_>) {
-        self.is_impatient = false;
+        self.has_commit_timeout = false;
         self.on_connection_ended();
         api.wake_in_about(20_000);
     }

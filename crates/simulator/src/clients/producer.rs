@@ -470,8 +470,8 @@ impl Program for Producer {
         if self.maybe_close(api) {
             return;
         }
-        let pause = if api.random.one_in(8) { 200_000 } else { 15_000 };
-        api.wake_in_about(pause);
+        let delay = if api.random.one_in(8) { 200_000 } else { 15_000 };
+        api.wake_in_about(delay);
     }
 
     fn on_reply(&mut self, api: &mut ClientContext<'_>, reply: Reply) {

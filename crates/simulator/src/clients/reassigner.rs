@@ -171,8 +171,8 @@ impl Program for Reassigner {
             }
             _ => api.model.violation(format!("{NAME} got a response to a request that it did not send")),
         }
-        let pause = if api.model.faults_ended { 800_000 } else { 250_000 };
-        api.wake_in_about(pause);
+        let delay = if api.model.faults_ended { 800_000 } else { 250_000 };
+        api.wake_in_about(delay);
     }
 
     fn on_closed(&mut self, api: &mut ClientContext<'_>) {

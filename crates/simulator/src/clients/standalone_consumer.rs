@@ -149,7 +149,7 @@ impl StandaloneConsumer {
             }
             let place = (self.group.clone(), of.0.clone(), of.1);
             commits::check(api.model, &place, offset, (asked_at, api.now), is_current);
-            let found = api.model.deliveries.committed(&place, offset);
+            let found = api.model.delivered_offsets.committed(&place, offset);
             api.model.violations.extend(found);
             self.consuming.continue_from(of, offset);
         }

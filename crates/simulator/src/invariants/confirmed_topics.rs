@@ -12,7 +12,7 @@ use crate::world::{MachineIndex, SECOND};
 
 /// A response that took longer than this guarantees nothing. A node that is not receiving the metadata log responds
 /// anyway after 2 s, as measured by its own clock, and that clock may run up to 4.4 times too fast.
-const PATIENCE: u64 = 9 * SECOND / 20;
+const RESPONSE_TIME_MAX: u64 = 9 * SECOND / 20;
 
 /// For each node and topic, the partition counts that the node has reported to clients, and when it did so.
 #[derive(Default)]
@@ -20,9 +20,9 @@ pub struct ConfirmedTopics(BTreeMap<(MachineIndex, Uuid), Vec<(u64, i32)>>);
 
 impl ConfirmedTopics {
     /// Records that the node on `machine` has just confirmed the topic and its partition count, in response to a
-    /// request sent at `sent_at`. Responses that took `PATIENCE` or longer are ignored.
+    /// request sent at `sent_at`. Responses that took `RESPONSE_TIME_MAX` or longer are ignored.
     pub fn confirm(&mut self, machine: Option<MachineIndex>, topic: &Topic, sent_at: u64, now: u64) {
-        if let Some(machine) = machine.filter(|_| now < sent_at + PATIENCE) {
+        if let Some(machine) = machine.filter(|_| now < sent_at + RESPONSE_TIME_MAX) {
             self.0.entry((machine, topic.id)).or_default().push((now, topic.partitions));
         }
     }

@@ -1,6 +1,6 @@
 //! Invariant: in the absence of other faults, clients hardly notice a rolling restart. While a node restarts, every
 //! partition that has another in-sync replica must keep a leader in the metadata. The time during which no node
-//! actually acts as its leader must not exceed `PAUSE_MAX_US`. If the stopping node was the active controller, that
+//! actually acts as its leader must not exceed `GAP_MAX_US`. If the stopping node was the active controller, that
 //! limit leaves enough time to elect a new controller and hear from it.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,7 +11,7 @@ use crate::replicas::PartitionState;
 use crate::world::MachineIndex;
 
 /// The longest time for which a partition may be without an acting leader.
-const PAUSE_MAX_US: u64 = 1_000_000;
+const GAP_MAX_US: u64 = 1_000_000;
 
 /// The last leader of a partition.
 #[derive(Clone, Copy, Debug)]
@@ -116,19 +116,19 @@ impl LeadershipGaps {
         let without = self.leads.iter().filter(|(id, _)| partitions.contains_key(id));
         let without = without.filter_map(|(id, lead)| Some((*id, now.saturating_sub(lead.over_since?))));
         let without: Vec<_> = without.collect();
-        let found = without.into_iter().try_for_each(|(id, pause)| self.check_gap(&id, pause));
+        let found = without.into_iter().try_for_each(|(id, gap_us)| self.check_gap(&id, gap_us));
         self.is_watching = false;
         found
     }
 
     /// Checks how long a partition was without a leader.
-    fn check_gap(&mut self, id: &TopicIdPartition, pause: u64) -> Result<(), String> {
+    fn check_gap(&mut self, id: &TopicIdPartition, gap_us: u64) -> Result<(), String> {
         if !self.is_watching || self.alone.contains(id) {
             return Ok(());
         }
-        self.longest = self.longest.max((pause, Some(*id)));
-        match pause > PAUSE_MAX_US {
-            true => Err(format!("no node led {id} for {} ms during a rolling restart", pause / 1000)),
+        self.longest = self.longest.max((gap_us, Some(*id)));
+        match gap_us > GAP_MAX_US {
+            true => Err(format!("no node led {id} for {} ms during a rolling restart", gap_us / 1000)),
             false => Ok(()),
         }
     }

@@ -7,7 +7,7 @@ pub mod confirmed_topics;
 pub mod contents;
 pub mod coordinator_timeouts;
 pub mod counts;
-pub mod deliveries;
+pub mod delivered_offsets;
 pub mod disk_promises;
 pub mod durability;
 pub mod exactly_once;

@@ -8,7 +8,7 @@ use types::{Offset, TopicPartition, Uuid};
 
 use super::LogDirectory;
 use crate::config::LogConfig;
-use crate::error::{AtPath, Error, Result, had_room};
+use crate::error::{AtPath, Error, Result, had_resources};
 use crate::log::{FlushPlan, Log, LogOptions, Opened, mark_uncertain};
 use crate::names::{DirectoryKind, LOG, parse_partition_directory, partition_directory};
 use crate::partition_metadata;
@@ -51,11 +51,11 @@ impl LogDirectory {
     /// and remove the good records after them. If the disk is full, the checkpoint is not written.
     pub fn reset_recovery_points(&self, partitions: &[PartitionDirectory]) -> Result<()> {
         let marked = partitions.iter().try_for_each(|found| mark_uncertain(&*self.file_system, &found.path));
-        if had_room(marked)? {
+        if had_resources(marked)? {
             if !partitions.is_empty() {
                 self.sync_everything()?;
             }
-            had_room(self.write_recovery_points(&[]))?;
+            had_resources(self.write_recovery_points(&[]))?;
         }
         Ok(())
     }

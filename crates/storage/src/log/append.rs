@@ -14,7 +14,7 @@ use records::{
 use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 
 use super::Log;
-use crate::error::{AppendError, Result, had_room};
+use crate::error::{AppendError, Result, had_resources};
 use crate::producer::{BatchMetadata, Checked, CompletedTransaction};
 use crate::segment::AbortedTransaction;
 
@@ -225,12 +225,12 @@ impl Log {
         let mut batches = Batches::new(bytes).flatten();
         let Some(first) = batches.next() else { return Ok(bytes.len()) };
         *rolled |= self.roll_for(&first.header(), now_ms)?;
-        let room = self.config.segment_bytes.saturating_sub(self.active().size) as usize;
+        let free_space = self.config.segment_bytes.saturating_sub(self.active().size) as usize;
         let base = self.active_segment_base();
         let mut run = first.size();
         for batch in batches {
             let span = batch.last_offset().0.saturating_sub(base.0);
-            if run + batch.size() > room || span > i64::from(i32::MAX) {
+            if run + batch.size() > free_space || span > i64::from(i32::MAX) {
                 break;
             }
             run += batch.size();
@@ -405,7 +405,7 @@ impl Log {
         let active = self.segments.back_mut().expect("a log has a segment");
         active.transaction_index.add(aborted);
         // A full disk is not an error here: the transaction index entry stays in memory, and the next flush writes it.
-        had_room(active.transaction_index.write(folder, active.base)).map(drop)
+        had_resources(active.transaction_index.write(folder, active.base)).map(drop)
     }
 }
 

@@ -13,7 +13,7 @@ use types::Offset;
 
 use super::Log;
 use crate::checkpoint::{self, LEADER_EPOCH};
-use crate::error::{AtPath, Error, Result, had_room};
+use crate::error::{AtPath, Error, Result, had_resources};
 use crate::names::SNAPSHOT;
 use crate::partition_metadata;
 use crate::segment::{CloseResult, Segment, rewrite};
@@ -90,7 +90,7 @@ impl Log {
     /// recovery then reads only the records that were appended later. This is for flushes in the background, which move
     /// the recovery point forward.
     pub fn checkpoint_plan(&mut self, now_ms: i64) -> Result<FlushPlan> {
-        let with_snapshot = had_room(self.take_snapshot())?;
+        let with_snapshot = had_resources(self.take_snapshot())?;
         self.plan_flush(now_ms, with_snapshot, WRITE_BACK_MAX)
     }
 
@@ -149,9 +149,9 @@ impl Log {
             let mut indexes = with_active_indexes || index < active;
             let (segment, folder) = self.segment(index)?;
             let base = segment.base;
-            if indexes && !had_room(segment.write_indexes(folder))? {
-                // The disk has no room for the indexes. The records of this segment are synced anyway, but the recovery
-                // point stays before them, so that recovery reads them and rebuilds the indexes.
+            if indexes && !had_resources(segment.write_indexes(folder))? {
+                // The disk has no space for the indexes. The records of this segment are synced anyway, but the
+                // recovery point stays before them, so that recovery reads them and rebuilds the indexes.
                 recovery_point = recovery_point.min(base);
                 indexes = false;
             }
@@ -162,7 +162,7 @@ impl Log {
         // Keep the recovery point at or below the first uncertain offset (from which a crash may have lost records),
         // because the next start has to examine that part of the log again.
         recovery_point = recovery_point.min(self.first_uncertain_offset.unwrap_or(recovery_point));
-        if !had_room(self.write_epochs())? {
+        if !had_resources(self.write_epochs())? {
             recovery_point = self.recovery_point;
         }
         if std::mem::take(&mut self.previous_files_unsynced) {

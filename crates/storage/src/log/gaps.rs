@@ -13,7 +13,7 @@ use types::Offset;
 
 use super::Log;
 use super::open::DirectoryListing;
-use crate::error::{AtPath, Result, had_room};
+use crate::error::{AtPath, Result, had_resources};
 use crate::names::LOG;
 use crate::segment::{Scan, Scanned, Window};
 
@@ -130,7 +130,7 @@ impl Log {
             }
             None => return Ok(()),
         };
-        had_room(done).map(drop)
+        had_resources(done).map(drop)
     }
 
     fn write_uncertain_offset(&self, from: Offset) -> Result<()> {

@@ -12,7 +12,7 @@ use types::Offset;
 
 use super::Log;
 use super::open::{DirectoryListing, LogOptions, Opened};
-use crate::error::{AtPath, Error, Result, had_room};
+use crate::error::{AtPath, Error, Result, had_resources};
 use crate::names::LOG;
 use crate::producer::CompletedTransaction;
 use crate::segment::{Folder, OLD_FORMAT, Scan, Scanned, Segment, Window};
@@ -182,7 +182,7 @@ impl Log {
     /// snapshot is the only way for the next startup to learn about producers that have sent nothing since.
     fn write_recovery_snapshot(&mut self) -> Result<()> {
         if !self.producers.is_empty() {
-            had_room(self.take_snapshot())?;
+            had_resources(self.take_snapshot())?;
             // Do not keep the snapshot file open for syncing, because the first flush opens all of the log's small
             // auxiliary files anyway.
             self.unsynced_files.clear();
@@ -237,7 +237,7 @@ impl Log {
             segment.truncate(folder, found)?;
         }
         if !is_last {
-            had_room(segment.write_indexes(folder))?;
+            had_resources(segment.write_indexes(folder))?;
         }
         Ok(segment.size)
     }
@@ -328,8 +328,8 @@ impl Log {
             let (segment, folder) = self.segment(index)?;
             segment.add_batch(&header, interval);
             // If the disk is full, the index entries stay in memory and the next flush writes them.
-            had_room(segment.offset_index.0.write_full_blocks(folder))?;
-            had_room(segment.time_index.entries.write_full_blocks(folder))?;
+            had_resources(segment.offset_index.0.write_full_blocks(folder))?;
+            had_resources(segment.time_index.entries.write_full_blocks(folder))?;
             self.end_offset = header.next_offset();
             let header = PatchedHeader::new(header);
             let header = header.header();

@@ -4,7 +4,7 @@ use platform::{Planted, is_planted};
 use types::Offset;
 
 use super::Log;
-use crate::error::{ReadError, Result, had_room};
+use crate::error::{ReadError, Result, had_resources};
 use crate::names::SEGMENT_FILES;
 use crate::segment::Segment;
 
@@ -58,9 +58,9 @@ impl Log {
     /// Removes all records. The log is then empty and starts at `offset`.
     pub fn truncate_fully_and_start_at(&mut self, offset: Offset, now_ms: i64) -> Result<()> {
         let jitter = self.jitter();
-        // Create the new segment before removing the old ones, so that the log is unchanged if the disk has no room for
-        // it. The exception is an old segment with the same base offset. It has to be removed first, but removing it
-        // also frees space.
+        // Create the new segment before removing the old ones, so that the log is unchanged if the disk has no space
+        // for it. The exception is an old segment with the same base offset. It has to be removed first, but removing
+        // it also frees space.
         let is_new = self.segments.iter().all(|segment| segment.base != offset);
         let made = is_new.then(|| Segment::create(&self.folder, offset, now_ms, jitter)).transpose()?;
         self.truncation_count = self.truncation_count.wrapping_add(1);
@@ -88,7 +88,7 @@ impl Log {
     pub fn reset_as_copy(&mut self, original: &Log, offset: Offset, now_ms: i64) -> Result<()> {
         self.truncate_fully_and_start_at(offset, now_ms)?;
         self.producers = original.producers.as_of(offset);
-        if self.producers.is_empty() { Ok(()) } else { had_room(self.take_snapshot()).map(drop) }
+        if self.producers.is_empty() { Ok(()) } else { had_resources(self.take_snapshot()).map(drop) }
     }
 
     pub(super) fn remove_last_segment(&mut self) -> Result<()> {

@@ -12,7 +12,7 @@ use types::Offset;
 use super::folder::Folder;
 use super::scan::{OLD_FORMAT, Scan, Scanned, Window};
 use super::{OffsetIndex, TimeIndex, TransactionIndex};
-use crate::error::{AtPath, Error, ReadError, Result, had_room};
+use crate::error::{AtPath, Error, ReadError, Result, had_resources};
 use crate::names::LOG;
 
 /// How many of the newest batches have their positions cached in memory. The cache lets readers at the end of the log
@@ -298,8 +298,8 @@ impl Segment {
         self.size = u32::try_from(end).unwrap_or(u32::MAX);
         self.recent.clear();
         self.index_max_timestamp();
-        had_room(self.offset_index.0.write_all(folder))?;
-        had_room(self.time_index.entries.write_all(folder))?;
+        had_resources(self.offset_index.0.write_all(folder))?;
+        had_resources(self.time_index.entries.write_all(folder))?;
         Ok(())
     }
 

@@ -41,7 +41,7 @@ impl Pass {
 }
 
 impl Cleaner {
-    pub(super) fn end_pause(&mut self) {
+    pub(super) fn end_step_delay(&mut self) {
         if let State::Cleaning(pass) = &mut self.state {
             pass.step_us = 0;
         }
@@ -188,7 +188,7 @@ impl Shard {
         let (name, directory) = (partition.name(), partition.directory);
         match error {
             storage::Error::DirectoryFailed { .. } => self.fail_directory(turn, directory, error.to_string()),
-            _ if error.is_out_of_files() => drop(self.make_room_for_files(turn)),
+            _ if error.is_out_of_files() => drop(self.free_file_descriptors(turn)),
             storage::Error::OutOfResources { .. } => {
                 self.log_resource_error(turn, format!("{name} cannot be cleaned now, trying again: {error}"));
             }

@@ -63,7 +63,7 @@ impl Shard {
         }
         self.cleaner.settings = settings;
         self.cleaner.next_search_us = 0;
-        self.cleaner.end_pause();
+        self.cleaner.end_step_delay();
         self.grant_permits(turn);
     }
 }

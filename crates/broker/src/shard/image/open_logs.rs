@@ -52,7 +52,7 @@ impl Shard {
                 .map(|log| (log, Opened::default())),
         };
         let mut opened = open();
-        if matches!(&opened, Err(error) if error.is_out_of_files()) && self.make_room_for_files(turn) {
+        if matches!(&opened, Err(error) if error.is_out_of_files()) && self.free_file_descriptors(turn) {
             opened = open();
         }
         match opened {

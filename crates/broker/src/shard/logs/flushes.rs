@@ -128,7 +128,7 @@ impl Shard {
         if !without_files.is_empty() {
             // These partitions could not be flushed for lack of file descriptors. Free some and request the flush
             // again. It is retried in the next turn, or when the timer fires.
-            self.make_room_for_files(turn);
+            self.free_file_descriptors(turn);
             without_files.into_iter().for_each(|slot| self.logs.disk.request_flush(directory, slot));
             self.timers.flush_by(turn.after_ms(FLUSH_RETRY_MS));
         }
@@ -169,7 +169,7 @@ impl Shard {
 
     /// Takes a log directory offline after a failed operation on it.
     pub(crate) fn fail_directory(&mut self, turn: &mut Turn, directory: DirectoryIndex, reason: String) {
-        self.on_directory_failed(turn, &DiskFailure { directory, reason, is_out_of_room: false });
+        self.on_directory_failed(turn, &DiskFailure { directory, reason, is_out_of_resources: false });
     }
 
     pub(crate) fn on_disk_done(
@@ -179,7 +179,7 @@ impl Shard {
         result: Result<(), DiskFailure>,
     ) {
         match (self.logs.disk.jobs.remove(&token), result) {
-            (Some(Job::File { waiting, .. }), Err(failure)) if failure.is_out_of_room => {
+            (Some(Job::File { waiting, .. }), Err(failure)) if failure.is_out_of_resources => {
                 self.retry_awaited_checkpoints(turn, waiting);
                 let reason = self.node.describe_failure(&failure);
                 self.log_resource_error(

@@ -20,8 +20,8 @@ use crate::shard::{Shard, Turn};
 
 /// How many bytes a move between log directories copies at a time. Kept small because the shard also serves clients.
 const CHUNK_BYTES: u64 = 512 << 10;
-/// How long a move pauses after copying each chunk.
-const PAUSE_US: u64 = 1000;
+/// How long a move waits after copying each chunk.
+const CHUNK_INTERVAL_US: u64 = 1000;
 /// Delay until a move is tried again if the directory name that it needs is still in use.
 const NAME_RETRY_US: u64 = 200_000;
 /// The longest name of a directory, in bytes.
@@ -256,7 +256,7 @@ impl Shard {
     /// may have new records.
     pub(crate) fn wake_move(&mut self, turn: &Turn, id: &TopicIdPartition) {
         if self.logs.moves.ids.contains(id) {
-            self.logs.moves.wake(turn.now.monotonic_us.saturating_add(PAUSE_US));
+            self.logs.moves.wake(turn.now.monotonic_us.saturating_add(CHUNK_INTERVAL_US));
         }
     }
 
@@ -280,7 +280,7 @@ impl Shard {
             }
         }
         if has_progress {
-            self.logs.moves.wake(now_us.saturating_add(PAUSE_US));
+            self.logs.moves.wake(now_us.saturating_add(CHUNK_INTERVAL_US));
         }
     }
 

@@ -59,13 +59,13 @@ impl Shard {
     ) -> Option<Result<T, E>> {
         let partition = self.partitions.at_mut(slot)?;
         let result = work(partition);
-        if result.is_ok() || !partition.take_out_of_files() || !self.make_room_for_files(turn) {
+        if result.is_ok() || !partition.take_out_of_files() || !self.free_file_descriptors(turn) {
             return Some(result);
         }
         Some(work(self.partitions.at_mut(slot)?))
     }
 
-    pub(crate) fn make_room_for_files(&mut self, turn: &mut Turn) -> bool {
+    pub(crate) fn free_file_descriptors(&mut self, turn: &mut Turn) -> bool {
         let text = "the limit of open files is reached, idle files are closed. Raise the limit with `ulimit -n` in \
                     the shell that starts the node, or with LimitNOFILE= in its systemd unit";
         self.log_resource_error(turn, text.to_owned());

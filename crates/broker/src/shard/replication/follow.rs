@@ -67,7 +67,7 @@ impl Following {
             // instead.
             self.peers.address(fetcher.leader)?;
             let wanted = fetcher.next_deadline_us()?;
-            Some(wanted.max(self.peers.paused_until(now, fetcher.leader).unwrap_or(0)))
+            Some(wanted.max(self.peers.backoff_until(now, fetcher.leader).unwrap_or(0)))
         };
         let fetchers = self.fetchers.values().filter_map(of);
         let next_restart = |leader: &NodeId| self.next_restart_us.get(leader).copied().unwrap_or(0);

@@ -128,7 +128,7 @@ impl Shard {
         let Some(gather) = self.requests.gathers.get_mut(id) else {
             // No `Gather` has this id, so the reply is not for a client request. It answers a part that this shard sent
             // while validating schemas, for a share group, or while handling a transaction.
-            if let Some(reply) = self.shares.errands.on_part_reply(id, reply)
+            if let Some(reply) = self.shares.rpcs.on_part_reply(id, reply)
                 && let Some(reply) = self.join_validated(turn, id, reply)
             {
                 self.transactions.on_part_reply(id, reply);

@@ -27,8 +27,8 @@ pub(crate) fn refused(member_id: &str, error: ErrorCode) -> JoinGroupResponse {
 impl ClassicGroup {
     pub fn join(&mut self, caller: &Caller, request: &JoinGroupRequest, turn: &mut GroupTurn) {
         let member_id = &request.member_id;
-        let refusal = if !self.has_room_for(member_id, turn) {
-            self.remove_for_lack_of_room(member_id, turn);
+        let refusal = if !self.has_capacity_for(member_id, turn) {
+            self.remove_over_capacity(member_id, turn);
             Some((Str::default(), ErrorCode::GroupMaxSizeReached))
         } else if !self.accepts_protocols(request) {
             Some((member_id.clone(), ErrorCode::InconsistentGroupProtocol))
@@ -43,9 +43,10 @@ impl ClassicGroup {
         }
     }
 
-    /// Whether the group has room for this member. During the join phase, only members that have already rejoined are
-    /// counted, so an oversized group drops the members that join last. In all other states, every member is counted.
-    fn has_room_for(&self, member_id: &str, turn: &GroupTurn) -> bool {
+    /// Whether the group has capacity for this member. During the join phase, only members that have already rejoined
+    /// are counted, so an oversized group drops the members that join last. In all other states, every member is
+    /// counted.
+    fn has_capacity_for(&self, member_id: &str, turn: &GroupTurn) -> bool {
         let limit = turn.config.max_size;
         match self.state {
             State::Empty => true,
@@ -60,7 +61,7 @@ impl ClassicGroup {
         }
     }
 
-    fn remove_for_lack_of_room(&mut self, member_id: &str, turn: &mut GroupTurn) {
+    fn remove_over_capacity(&mut self, member_id: &str, turn: &mut GroupTurn) {
         if let Some(member) = self.remove(member_id) {
             self.reply_to_removed_member(member, ErrorCode::GroupMaxSizeReached, turn);
             self.complete_join_if_all_joined(turn);

@@ -73,7 +73,7 @@ impl ConsumerGroup {
             return Err(ErrorCode::InconsistentGroupProtocol);
         }
         let instance_id = request.group_instance_id.as_ref();
-        self.validate_room(&request.member_id, instance_id, turn)?;
+        self.validate_capacity(&request.member_id, instance_id, turn)?;
         // The classic members need a protocol in common, because the group may become a classic group again.
         let mut common: BTreeSet<&Str> = request.protocols.iter().map(|protocol| &protocol.name).collect();
         for member in self.members.values().filter(|member| is_classic(member)) {

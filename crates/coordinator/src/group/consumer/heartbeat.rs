@@ -188,7 +188,7 @@ impl ConsumerGroup {
         turn: &mut GroupTurn,
     ) -> Result<Str, Refusal> {
         let instance_id = request.instance_id.as_ref();
-        self.validate_room(&request.member_id, instance_id, turn)?;
+        self.validate_capacity(&request.member_id, instance_id, turn)?;
         if request.member_epoch != JOIN_EPOCH {
             self.find_member(&request.member_id, instance_id)?;
             validate_epoch(self.current(&request.member_id), request.member_epoch, owned)?;

@@ -43,7 +43,7 @@ impl ConsumerGroup {
     }
 
     /// Rejects a new member if the group is full. A returning static member does not count as new.
-    pub(super) fn validate_room(
+    pub(super) fn validate_capacity(
         &self,
         id: &str,
         instance_id: Option<&Str>,

@@ -57,7 +57,8 @@ fn upgrade_members(group: &ClassicGroup, turn: &GroupTurn) -> Result<Vec<Update>
     // If the classic group was rebalancing or has unassigned partitions, force a new assignment by storing a metadata
     // hash that does not match the topics.
     let counts = names.iter().filter_map(|name| turn.topics.partition_count(name));
-    let is_settled = group.state == State::Stable && taken.len() == counts.map(|count| count as usize).sum();
+    let partition_count: usize = counts.map(|count| count as usize).sum();
+    let is_settled = group.state == State::Stable && taken.len() == partition_count;
     let metadata_hash = if is_settled { metadata_hash(names.iter(), turn.topics) } else { 0 };
     let target =
         ConsumerGroupTargetAssignmentMetadataValue { assignment_epoch: epoch, assignment_timestamp: 0 };

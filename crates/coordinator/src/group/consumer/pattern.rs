@@ -38,10 +38,7 @@ pub fn compile_subscription(text: &str) -> Result<Regex, String> {
         };
         with(false).or_else(|error| if is_short { with(true) } else { Err(error) })
     };
-    let rewritten = rewrite(text);
-    // Compile the expression on its own before wrapping it in a group, which would make an invalid one such as `a)(b`
-    // valid.
-    build(&rewritten).and_then(|_| build(&format!(r"\A(?:{rewritten})\z"))).map_err(|error| {
+    text::pattern::whole_with(&rewrite(text), build).map_err(|error| {
         let error = error.to_string();
         let reason =
             error.lines().last().unwrap_or_default().trim_start_matches("error: ").trim_end_matches('.');

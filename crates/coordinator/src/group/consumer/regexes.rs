@@ -11,7 +11,7 @@ use crate::runtime::Caller;
 
 /// The minimum time before a regular expression is matched against the topics again, so that a burst of new topics
 /// causes only one rebalance.
-const SEARCH_PAUSE_MS: u64 = 10_000;
+const SEARCH_INTERVAL_MS: u64 = 10_000;
 /// The most searches in one heartbeat, because they block the shard. Later heartbeats do the rest.
 const SEARCHES_MAX: usize = 4;
 
@@ -54,5 +54,5 @@ impl ConsumerGroup {
 fn is_outdated(matches: &Matches, turn: &GroupTurn) -> bool {
     let age_ms = turn.now.wall_ms.abs_diff(matches.timestamp);
     age_ms > turn.config.regex_refresh_interval_ms
-        || (age_ms > SEARCH_PAUSE_MS && matches.version < turn.topics.last_creation_version())
+        || (age_ms > SEARCH_INTERVAL_MS && matches.version < turn.topics.last_creation_version())
 }

@@ -30,7 +30,7 @@ impl CommittedOffset {
 }
 
 /// A group's offsets, kept in sorted vectors to save memory: most groups have only a few, and even the smallest
-/// `BTreeMap` allocates room for eleven entries.
+/// `BTreeMap` allocates space for eleven entries.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Offsets {
     topics: Vec<(Str, Vec<(i32, CommittedOffset)>)>,

@@ -101,9 +101,9 @@ impl ModernGroup for StreamsGroup {
         let due = self.deadlines_by_time.iter().take_while(|(at, _)| turn.is_due(*at));
         let mut id_bytes = 0;
         let fitting = due.map(|(_, (id, _))| id.clone()).take_while(|id| {
-            let has_room = id_bytes < REMOVED_ID_BYTES_MAX;
+            let has_capacity = id_bytes < REMOVED_ID_BYTES_MAX;
             id_bytes += self.id.len() + id.len();
-            has_room
+            has_capacity
         });
         let expired: Vec<Str> = fitting.collect();
         self.remove_members(&expired, edit);

@@ -99,12 +99,12 @@ impl<'a> Placement<'a> {
             tasks.retain(|task| {
                 let Some(member) = self.idlest_previous_holder(task, previous_role) else { return true };
                 let count = self.assignments[member].len();
-                let has_room = count < share + usize::from(extras > 0);
-                if has_room {
+                let has_capacity = count < share + usize::from(extras > 0);
+                if has_capacity {
                     extras -= usize::from(count == share);
                     self.give(member, task, role);
                 }
-                !has_room
+                !has_capacity
             });
         }
         // Sort by subtopology, so that each subtopology's tasks are spread over all members.
@@ -176,7 +176,7 @@ mod tests {
                 );
             }
         }
-        assert_eq!(copies.len() as i32, layout.values().map(|tasks| tasks.count).sum());
+        assert_eq!(copies.len() as i32, layout.values().map(|tasks| tasks.count).sum::<i32>());
         for (task, roles) in copies {
             let wanted = if layout[&task.subtopology].is_stateful { processes.min(standbys + 1) } else { 1 };
             assert_eq!(

@@ -94,7 +94,7 @@ pub(super) fn check_tasks(group: &StreamsGroup, request: &Request, layout: &Layo
     Ok(())
 }
 
-/// Checks that a new member has room in the group, and that any other member is known and has the right epoch.
+/// Checks that the group has capacity for a new member, and that any other member is known and has the right epoch.
 pub(super) fn check_member(group: &StreamsGroup, request: &Request, max_size: usize) -> Result<(), Refusal> {
     let (id, received) = (&request.member_id, request.member_epoch);
     if !group.members.contains_key(id) {

@@ -129,8 +129,8 @@ impl Program for Operator {
             api.close();
             self.exchange.on_closed();
         }
-        let pause = if api.random.one_in(2) { 30_000 } else { 300_000 };
-        api.wake_in_about(pause);
+        let delay = if api.random.one_in(2) { 30_000 } else { 300_000 };
+        api.wake_in_about(delay);
     }
 
     fn on_closed(&mut self, api: &mut ClientContext<'_>) {

@@ -141,10 +141,10 @@ impl Member {
         };
         self.commit(api, &offsets);
         if !api.model.faults_ended && api.random.one_in(8) {
-            self.is_impatient = true;
+            self.has_commit_timeout = true;
             let longest = [1000, 500_000][api.random.below(2) as usize];
-            let patience = api.random.below(longest);
-            api.wake_in(patience);
+            let timeout = api.random.below(longest);
+            api.wake_in(timeout);
         }
     }
 

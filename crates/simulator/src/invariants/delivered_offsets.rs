@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use super::commits::OffsetKey;
 
 #[derive(Default)]
-pub struct Deliveries {
+pub struct DeliveredOffsets {
     /// For each group and partition, the offset below which every record has been delivered to some member.
     delivered: BTreeMap<OffsetKey, i64>,
 }
 
-impl Deliveries {
+impl DeliveredOffsets {
     /// Notes that a group member has received all records from `from` to `to`. Returns a violation if any record before
     /// `from` has not been delivered to a member.
     pub fn delivered(&mut self, place: &OffsetKey, from: i64, to: i64) -> Option<String> {
@@ -41,12 +41,12 @@ mod tests {
     #[test]
     fn no_record_is_skipped() {
         let place: OffsetKey = ("g".into(), "t".into(), 0);
-        let mut deliveries = Deliveries::default();
-        assert_eq!(deliveries.delivered(&place, 0, 10), None);
-        assert_eq!(deliveries.delivered(&place, 4, 8), None, "a second delivery is allowed");
-        assert_eq!(deliveries.delivered(&place, 10, 12), None);
-        assert!(deliveries.delivered(&place, 13, 14).is_some());
-        assert_eq!(deliveries.committed(&place, 12), None);
-        assert!(deliveries.committed(&place, 13).is_some());
+        let mut offsets = DeliveredOffsets::default();
+        assert_eq!(offsets.delivered(&place, 0, 10), None);
+        assert_eq!(offsets.delivered(&place, 4, 8), None, "a second delivery is allowed");
+        assert_eq!(offsets.delivered(&place, 10, 12), None);
+        assert!(offsets.delivered(&place, 13, 14).is_some());
+        assert_eq!(offsets.committed(&place, 12), None);
+        assert!(offsets.committed(&place, 13).is_some());
     }
 }

@@ -1,6 +1,6 @@
-//! Errands are the requests that a shard sends for share groups: to a share coordinator, or to the leader of a
-//! partition. The receiver may be a shard of this node or another broker. An errand is repeated while its receiver
-//! is unavailable, until its deadline.
+//! The RPCs that a shard sends for share groups: to a share coordinator, or to the leader of a partition. The receiver
+//! may be a shard of this node or another broker. An RPC is retried while its receiver is unavailable, until its
+//! deadline.
 
 use std::collections::BTreeMap;
 
@@ -9,6 +9,7 @@ use actor::message::{
     RequestContext, WorkId,
 };
 use actor::served_apis::served_versions;
+use backoff::Backoff;
 use bytes::Bytes;
 use coordinator::share::{Command, Operation, Outcome, Reply, key_of};
 use protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -28,26 +29,29 @@ use crate::purgatory::Purgatory;
 use crate::routing::shard_of;
 use crate::shard::{Shard, Turn};
 
-/// How long an errand is repeated, unless its purpose sets another deadline.
-const PATIENCE_MS: i64 = 10_000;
+/// How long an RPC is retried, unless its purpose sets another deadline.
+const TIMEOUT_MS: i64 = 10_000;
+/// The backoff before the first retry, and the limit up to which it doubles.
+const BACKOFF_MS_MIN: i64 = 10;
+const BACKOFF_MS_MAX: i64 = 640;
 /// How long the leader of a dead letter's partition may wait for its followers.
 const PRODUCE_TIMEOUT_MS: i32 = 5_000;
 /// A request names one group, and a connection has one request at a time. So groups are spread over several
-/// connections, which have the lanes from `FIRST_LANE` on. Dead letters have as many further lanes: a request has only one
-/// letter for a partition, and acknowledgements must not wait behind it.
+/// connections, which have the lanes from `FIRST_LANE` on. Dead letters have as many further lanes: a request has only
+/// one letter for a partition, and acknowledgements must not wait behind it.
 const FIRST_LANE: u8 = 8;
 const LANES: u8 = 8;
 const LATEST: i64 = -1;
 
 pub(super) enum Ask {
     State(Operation),
-    /// The high watermark of a partition of this topic. It is returned in `Errand::end_offset`.
+    /// The high watermark of a partition of this topic. It is returned in `Rpc::end_offset`.
     EndOffset(Str),
     /// Appends a batch to a partition of this topic.
     Produce(Str, Bytes),
 }
 
-/// What waits for an errand.
+/// What waits for an RPC.
 #[derive(Clone, Copy)]
 pub(super) enum Purpose {
     Load(QueueId),
@@ -58,36 +62,37 @@ pub(super) enum Purpose {
     Describe(WorkId, Place),
 }
 
-pub(super) struct Errand {
+pub(super) struct Rpc {
     pub group: Str,
     pub partition: TopicIdPartition,
     pub ask: Ask,
     pub purpose: Purpose,
     /// In monotonic microseconds.
     pub deadline_us: u64,
-    attempts: u32,
+    backoff_ms: Backoff<i64>,
     pub outcome: Outcome,
     pub end_offset: i64,
 }
 
 #[derive(Default)]
-pub(crate) struct Errands {
-    unsent: Vec<Errand>,
-    /// The errands that shards of this node are running.
-    local: BTreeMap<WorkId, Errand>,
-    /// By lane. A channel is created for its first errand.
-    channels: BTreeMap<u8, Channel<Errand>>,
-    answered: Vec<Errand>,
-    /// The errands that wait for their next attempt.
-    paused: Purgatory<Errand>,
-    pause_count: u64,
+pub(crate) struct Rpcs {
+    unsent: Vec<Rpc>,
+    /// The RPCs that shards of this node are running.
+    local: BTreeMap<WorkId, Rpc>,
+    /// By lane. A channel is created for its first RPC.
+    channels: BTreeMap<u8, Channel<Rpc>>,
+    answered: Vec<Rpc>,
+    /// The RPCs that wait for their next attempt.
+    retries: Purgatory<Rpc>,
+    retry_count: u64,
     is_closed: bool,
 }
 
-impl Errand {
-    pub fn new(turn: &Turn, group: Str, partition: TopicIdPartition, ask: Ask, purpose: Purpose) -> Errand {
-        let (deadline_us, outcome) = (turn.after_ms(PATIENCE_MS), ErrorCode::None.into());
-        Errand { group, partition, ask, purpose, deadline_us, attempts: 0, outcome, end_offset: -1 }
+impl Rpc {
+    pub fn new(turn: &Turn, group: Str, partition: TopicIdPartition, ask: Ask, purpose: Purpose) -> Rpc {
+        let (deadline_us, outcome) = (turn.after_ms(TIMEOUT_MS), ErrorCode::None.into());
+        let backoff_ms = Backoff::new(BACKOFF_MS_MIN, BACKOFF_MS_MAX);
+        Rpc { group, partition, ask, purpose, deadline_us, backoff_ms, outcome, end_offset: -1 }
     }
 
     fn api_key(&self) -> ApiKey {
@@ -111,7 +116,7 @@ impl Errand {
         }
     }
 
-    /// Finds the error of this errand in the response of a partition's leader.
+    /// Finds the error of this RPC in the response of a partition's leader.
     fn read_leader_response(&mut self, response: Option<&Response>) -> Option<i16> {
         let TopicIdPartition { topic_id, partition } = self.partition;
         match (&self.ask, response?) {
@@ -140,23 +145,23 @@ impl Errand {
     }
 }
 
-impl Item for Errand {
+impl Item for Rpc {
     type Key = TopicIdPartition;
 
     fn key(&self) -> TopicIdPartition {
         self.partition
     }
 
-    fn joins(&self, first: &Errand) -> bool {
+    fn joins(&self, first: &Rpc) -> bool {
         self.group == first.group && self.api_key() == first.api_key()
     }
 
-    fn request(items: &[Errand]) -> Request {
+    fn request(items: &[Rpc]) -> Request {
         let mut command =
             Command { api_key: items[0].api_key(), group: items[0].group.clone(), operations: Vec::new() };
         let mut offsets = ListOffsetsRequest { replica_id: -1, ..Default::default() };
         let mut produce = ProduceRequest { acks: -1, timeout_ms: PRODUCE_TIMEOUT_MS, ..Default::default() };
-        for Errand { partition: id, ask, .. } in items {
+        for Rpc { partition: id, ask, .. } in items {
             match ask {
                 Ask::State(operation) => command.operations.push((*id, operation.clone())),
                 Ask::EndOffset(name) => {
@@ -186,13 +191,13 @@ impl Item for Errand {
     }
 }
 
-impl Errands {
-    /// Queues an errand, to be sent at the end of the turn.
-    pub(super) fn push(&mut self, errand: Errand) {
-        self.unsent.push(errand);
+impl Rpcs {
+    /// Queues an RPC, to be sent at the end of the turn.
+    pub(super) fn push(&mut self, rpc: Rpc) {
+        self.unsent.push(rpc);
     }
 
-    pub(super) fn channels(&mut self) -> impl Iterator<Item = &mut Channel<Errand>> {
+    pub(super) fn channels(&mut self) -> impl Iterator<Item = &mut Channel<Rpc>> {
         self.channels.values_mut()
     }
 
@@ -206,94 +211,88 @@ impl Errands {
     }
 
     pub(super) fn next_deadline(&self) -> Option<u64> {
-        self.channels.values().filter_map(Channel::deadline).chain(self.paused.next_deadline()).min()
+        self.channels.values().filter_map(Channel::deadline).chain(self.retries.next_deadline()).min()
     }
 
     pub(super) fn on_tick(&mut self, turn: &mut Turn) {
         self.channels().for_each(|channel| channel.on_tick(turn));
-        while let Some((_, errand)) = self.paused.take_expired(turn.now.monotonic_us) {
-            self.unsent.push(errand);
+        while let Some((_, rpc)) = self.retries.take_expired(turn.now.monotonic_us) {
+            self.unsent.push(rpc);
         }
     }
 
-    /// Handles the reply of a shard of this node. Returns it if it does not belong to an errand.
+    /// Handles the reply of a shard of this node. Returns it if it does not belong to an RPC.
     pub fn on_part_reply(&mut self, id: WorkId, reply: PartReply) -> Option<PartReply> {
-        let Some(mut errand) = self.local.remove(&id) else { return Some(reply) };
+        let Some(mut rpc) = self.local.remove(&id) else { return Some(reply) };
         let code = match &reply {
             PartReply::Response(response) => {
-                self.on_response(vec![errand], Some(response));
+                self.on_response(vec![rpc], Some(response));
                 return None;
             }
             PartReply::Produce(results) => results.first().map(|(_, result)| result.error_code),
             PartReply::Partitions(outcomes)
                 if let Some((_, PartitionOutcome::ListOffset(one))) = outcomes.first() =>
             {
-                errand.end_offset = one.offset;
+                rpc.end_offset = one.offset;
                 Some(one.error_code)
             }
             _ => None,
         };
-        self.finish(errand, code.map_or(ErrorCode::NetworkException, ErrorCode::from));
+        self.finish(rpc, code.map_or(ErrorCode::NetworkException, ErrorCode::from));
         None
     }
 
-    fn on_response(&mut self, errands: Vec<Errand>, response: Option<&Response>) {
+    fn on_response(&mut self, rpcs: Vec<Rpc>, response: Option<&Response>) {
         let reply = response.and_then(Reply::from_response);
         let mut outcomes: BTreeMap<_, _> = reply.into_iter().flat_map(|reply| reply.outcomes).collect();
-        for mut errand in errands {
-            errand.outcome = outcomes.remove(&errand.partition).unwrap_or_else(|| {
-                errand
-                    .read_leader_response(response)
-                    .map_or(ErrorCode::NetworkException, ErrorCode::from)
-                    .into()
+        for mut rpc in rpcs {
+            rpc.outcome = outcomes.remove(&rpc.partition).unwrap_or_else(|| {
+                rpc.read_leader_response(response).map_or(ErrorCode::NetworkException, ErrorCode::from).into()
             });
-            self.answered.push(errand);
+            self.answered.push(rpc);
         }
     }
 
-    fn finish(&mut self, errand: Errand, error: ErrorCode) {
-        self.answered.push(Errand { outcome: error.into(), ..errand });
+    fn finish(&mut self, rpc: Rpc, error: ErrorCode) {
+        self.answered.push(Rpc { outcome: error.into(), ..rpc });
     }
 
-    /// The errands that have succeeded, or that are not repeated again.
-    pub(super) fn take_finished(&mut self, turn: &mut Turn, cluster: &Cluster) -> Vec<Errand> {
+    /// The RPCs that have succeeded, or that are not retried again.
+    pub(super) fn take_finished(&mut self, turn: &mut Turn, cluster: &Cluster) -> Vec<Rpc> {
         let ended: Vec<_> = self.channels().flat_map(|channel| channel.poll(turn, cluster)).collect();
-        ended.into_iter().for_each(|(errands, response)| self.on_response(errands, response.as_ref()));
+        ended.into_iter().for_each(|(rpcs, response)| self.on_response(rpcs, response.as_ref()));
         let mut finished = Vec::new();
-        for mut errand in std::mem::take(&mut self.answered) {
-            let is_retriable = errand.is_retriable(cluster);
-            if is_retriable && turn.now.monotonic_us < errand.deadline_us {
-                (errand.attempts, self.pause_count) = (errand.attempts + 1, self.pause_count + 1);
-                self.paused.insert(
-                    WorkId(self.pause_count),
-                    turn.after_ms(5 << errand.attempts.min(7)),
-                    errand,
-                );
+        for mut rpc in std::mem::take(&mut self.answered) {
+            let is_retriable = rpc.is_retriable(cluster);
+            if is_retriable && turn.now.monotonic_us < rpc.deadline_us {
+                let backoff_ms = rpc.backoff_ms.next_delay();
+                self.retry_count += 1;
+                self.retries.insert(WorkId(self.retry_count), turn.after_ms(backoff_ms), rpc);
                 continue;
             }
-            if is_retriable && matches!(errand.ask, Ask::State(_)) {
-                errand.outcome = ErrorCode::CoordinatorNotAvailable.into();
+            if is_retriable && matches!(rpc.ask, Ask::State(_)) {
+                rpc.outcome = ErrorCode::CoordinatorNotAvailable.into();
             }
-            finished.push(errand);
+            finished.push(rpc);
         }
         finished
     }
 }
 
 impl Shard {
-    /// Sends the new errands. Returns true if there were any.
-    pub(super) fn send_errands(&mut self, turn: &mut Turn) -> bool {
-        let unsent = std::mem::take(&mut self.shares.errands.unsent);
-        let sends = !unsent.is_empty() && !self.shares.errands.is_closed;
-        unsent.into_iter().filter(|_| sends).for_each(|errand| self.send_errand(turn, errand));
+    /// Sends the new RPCs. Returns true if there were any.
+    pub(super) fn send_rpcs(&mut self, turn: &mut Turn) -> bool {
+        let unsent = std::mem::take(&mut self.shares.rpcs.unsent);
+        let sends = !unsent.is_empty() && !self.shares.rpcs.is_closed;
+        unsent.into_iter().filter(|_| sends).for_each(|rpc| self.send_rpc(turn, rpc));
         sends
     }
 
-    fn send_errand(&mut self, turn: &mut Turn, errand: Errand) {
+    fn send_rpc(&mut self, turn: &mut Turn, rpc: Rpc) {
         let topic = InternalTopic::ShareGroupState;
-        let target = match errand.ask {
-            Ask::State(_) => topic.partition_of(&self.cluster, &key_of(&errand.group, &errand.partition)),
-            _ => Some(errand.partition),
+        let target = match rpc.ask {
+            Ask::State(_) => topic.partition_of(&self.cluster, &key_of(&rpc.group, &rpc.partition)),
+            _ => Some(rpc.partition),
         };
         let Some(target) = target else {
             topic_creation::create_as(
@@ -302,33 +301,33 @@ impl Shard {
                 RequestContext::for_own_request(0),
                 &[Str::from_static(topic.name())],
             );
-            return self.shares.errands.finish(errand, ErrorCode::CoordinatorNotAvailable);
+            return self.shares.rpcs.finish(rpc, ErrorCode::CoordinatorNotAvailable);
         };
         match self.cluster.leader_of(&target) {
-            None => self.shares.errands.finish(errand, ErrorCode::UnknownTopicOrPartition),
+            None => self.shares.rpcs.finish(rpc, ErrorCode::UnknownTopicOrPartition),
             Some((leader, _)) if leader == self.node.node_id => {
-                let (id, part) = (self.new_work(), local_part(&errand, target));
-                self.shares.errands.local.insert(id, errand);
+                let (id, part) = (self.new_work(), local_part(&rpc, target));
+                self.shares.rpcs.local.insert(id, rpc);
                 self.send_part(turn, shard_of(&target, self.node.shards), id, part);
             }
             Some((leader, _)) => {
-                let lane = match errand.purpose {
+                let lane = match rpc.purpose {
                     Purpose::DeadLetter(_, letter) => FIRST_LANE + LANES + letter.offset() as u8 % LANES,
-                    _ => FIRST_LANE + coordinator::group::string_hash(&errand.group) as u8 % LANES,
+                    _ => FIRST_LANE + coordinator::group::string_hash(&rpc.group) as u8 % LANES,
                 };
                 let new = || Channel::new(&self.node, "share-groups", lane, self.random.clone());
-                self.shares.errands.channels.entry(lane).or_insert_with(new).push(leader, errand);
+                self.shares.rpcs.channels.entry(lane).or_insert_with(new).push(leader, rpc);
             }
         }
     }
 }
 
-/// The part with which a shard of this node runs the errand on partition `target`.
-fn local_part(errand: &Errand, target: TopicIdPartition) -> Part {
-    let api_version = served_versions(errand.api_key()).max;
-    match &errand.ask {
+/// The part with which a shard of this node runs the RPC on partition `target`.
+fn local_part(rpc: &Rpc, target: TopicIdPartition) -> Part {
+    let api_version = served_versions(rpc.api_key()).max;
+    match &rpc.ask {
         Ask::State(_) => {
-            let request = Box::new(Errand::request(std::slice::from_ref(errand)));
+            let request = Box::new(Rpc::request(std::slice::from_ref(rpc)));
             Part::ShareState {
                 partition: target,
                 context: RequestContext::for_own_request(api_version),
