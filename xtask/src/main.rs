@@ -1,56 +1,39 @@
-//! The project's development tool: `cargo xtask <command>`. Each command has its own file.
+//! The project's development tool: `cargo xtask <command>`. Each command has its own module, and `support` has what they
+//! share. Cargo builds this tool first and alone, so it must not depend on a crate that takes long to build.
 
-use anyhow::Result;
-use clap::{Parser, Subcommand};
-
-mod acl_referee;
+mod api;
 mod bench;
 mod chaos;
 mod ci;
 mod codegen;
-mod compat;
-mod connect_bench;
-mod connect_cluster;
-mod connect_referee;
-mod connect_rest;
-mod connectors;
-mod console;
-mod console_bench;
-mod console_referee;
-mod dsl_referee;
-mod exactly_once;
 mod full;
 mod fuzz;
-mod group_referee;
-mod install;
-mod kerberos;
-mod library;
-mod metadata_referee;
-mod mirror_referee;
-mod model;
-mod monitoring;
-mod node_log;
+mod interop;
+mod old_names;
 mod package;
-mod process;
-mod queues;
-mod quorum_nodes;
-mod quorum_referee;
-mod quotas;
-mod schema_registry;
-mod services_bench;
-mod shell;
 mod sim;
-mod storage_referee;
-mod streams_bench;
-mod subject;
+mod support;
 mod tidy;
-mod tls_referee;
-mod topic;
-mod torture;
-mod upgrade;
+
+use anyhow::Result;
+use clap::{Parser, Subcommand};
 
 #[derive(Parser)]
-#[command(name = "xtask", about = "Development tasks of Barnabas")]
+#[command(
+    name = "xtask",
+    bin_name = "cargo xtask",
+    about = "Development tasks of Barnabas",
+    after_help = "Examples:
+  cargo xtask check                        before a commit
+  cargo xtask test                         all Rust tests and a batch of simulator seeds
+  cargo xtask sim --nodes 3 --seeds 1000   more seeds
+  cargo xtask interop clients              real clients against the release binary
+  cargo xtask bench --help                 the options and subcommands of a command
+
+Environment:
+  BARNABAS_BINARY   a binary to test, measure or pack, instead of building one
+  BARNABAS_CACHE    the folder for downloads and installed tools [default: ~/.cache/barnabas]"
+)]
 struct Arguments {
     #[command(subcommand)]
     command: Command,
@@ -58,130 +41,118 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Compare the speed of Barnabas, Apache Kafka and the machine's floor: docs/BENCHMARKS.md
-    Bench(bench::BenchArguments),
-    /// Run a cluster of real processes under kills, pauses, network cuts, slow links, full disks and clock jumps
-    Chaos(chaos::Chaos),
-    /// Run all checks of CI: formatting, lints, layers, tests, simulator seeds
-    Ci,
-    /// Generate the protocol messages from their schemas
-    Codegen(codegen::Codegen),
-    /// Compare Connect with Kafka's own: records, processor time, memory and start: docs/CONNECT-TASKS.md
-    ConnectBench(connect_bench::ConnectBench),
-    /// Kill brokers and Connect's workers, and check that sources and sinks lose nothing
-    ConnectChaos(exactly_once::ConnectChaos),
-    /// Check the console's pages, and drive them with Chromium against three nodes: docs/CONSOLE.md
-    Console(console::Console),
-    /// Kill brokers and programs that use transactions: a copier, Kafka Streams, Connect, MirrorMaker 2, Flink
-    ExactlyOnce(exactly_once::ExactlyOnce),
-    /// Compare Streams for Rust with Kafka Streams on the JVM: processor time, memory, restoring, first output
-    StreamsBench(streams_bench::StreamsBench),
+    /// Before a commit: format, tidy, clippy and the tests of the changed crates
+    Check(ci::Check),
+    /// Run all Rust tests and a batch of simulator seeds
+    Test(ci::Test),
+    /// Run the stages of CI, or some of them
+    Ci(ci::Ci),
     /// Run the checks that take too long for CI; skips those that have passed for the same files
     Full(full::Full),
-    /// Feed random and mutated bytes to every decoder
-    Fuzz(fuzz::Fuzz),
-    /// Test real clients against the release binary, or against Apache Kafka as the control
-    Compat(compat::Compat),
-    /// Measure the console's lists and memory with 10,000 topics, 100,000 partitions and 1,000 groups
-    ConsoleBench(console_bench::ConsoleBench),
-    /// Measure the console's search, live view and history, and the REST API
-    ServicesBench(services_bench::ServicesBench),
-    /// Replace Kafka Connect's workers one by one, and kill a worker among 500 connectors
-    ConnectCluster(connect_cluster::ConnectCluster),
-    /// Compare the REST API of Connect with Apache Kafka's, and drive it with a third party's client: docs/CONNECT.md
-    ConnectReferee(connect_referee::ConnectReferee),
-    /// Test the connectors against real databases, stores and brokers: compat/connectors
-    #[command(subcommand)]
-    Connectors(connectors::Connectors),
-    /// Run the tests of the console's API against Apache Kafka
-    ConsoleReferee,
-    /// Test GSSAPI with a real KDC: clients of Kafka and Barnabas log in, and nodes log in to each other
-    Kerberos,
-    /// Build the examples of barnabas-client in a separate project, by path and by git, and run them
-    Library(library::Library),
-    /// Check Barnabas' logs with Apache Kafka's own tool
-    StorageReferee(storage_referee::StorageReferee),
-    /// Check that Apache Kafka and Barnabas read each other's metadata logs
-    MetadataReferee(metadata_referee::MetadataReferee),
-    /// Check that Apache Kafka and Barnabas continue each other's consumer groups
-    GroupReferee,
-    /// Let Java's MirrorMaker and ours continue each other's work: docs/MIRRORING.md
-    MirrorReferee,
-    /// Record which requests Apache Kafka authorizes, and compare Barnabas with it: docs/ACLS.md
-    AclReferee,
-    /// Record what Kafka Streams does with the programs of compat/streams-dsl, and compare the DSL with it
-    DslReferee,
-    /// Compare certificate checks and principals with Apache Kafka's, and read the stores of keytool
-    TlsReferee,
-    /// Check the alert rules, the dashboard and docs/MONITORING.md with Prometheus and three nodes
-    Monitoring,
-    /// Check small quorums under every order of events: docs/ARCHITECTURE.md
-    Model(model::Model),
-    /// Make the tarball, the .deb, the .rpm, the container image and the Helm chart: docs/INSTALL.md
-    Package(package::Package),
-    /// Compare share groups with Apache Kafka's, with an ordinary consumer and with RabbitMQ: docs/QUEUES.md
-    QueueBench(queues::QueueBench),
-    /// Work through a queue with Rust and Java workers, while brokers and workers are killed: docs/QUEUES.md
-    QueueChaos(queues::QueueChaos),
-    /// Run controllers of Apache Kafka and Barnabas in one quorum, and kill leaders of both
-    QuorumReferee(quorum_referee::QuorumReferee),
-    /// Measure the rates of real clients under quotas, and check their telemetry: docs/QUOTAS.md
-    Quotas(quotas::Quotas),
-    /// Test the schema registry with Confluent's clients and with paused nodes, or measure it: docs/SCHEMA-REGISTRY.md
-    SchemaRegistry(schema_registry::SchemaRegistry),
     /// Run seeds of the simulator: whole nodes with their clients, network and disks, under faults
     Sim(sim::Sim),
-    /// Install the programs that the tests need, and run all tests
-    Test,
+    /// Test Barnabas with other programs: Apache Kafka, its clients and tests, a browser, databases
+    Interop(interop::Interop),
+    /// Run a cluster of real processes under kills, pauses, network cuts, slow links, full disks and clock jumps
+    Chaos(chaos::Chaos),
+    /// Compare the speed of Barnabas, Apache Kafka and the machine's floor: docs/BENCHMARKS.md
+    Bench(bench::Bench),
+    /// Feed random and mutated bytes to every decoder
+    Fuzz(fuzz::Fuzz),
+    /// Make the tarball, the .deb, the .rpm, the container image and the Helm chart: docs/INSTALL.md
+    Package(package::Package),
+    /// Generate the protocol messages from their schemas
+    Codegen(codegen::Codegen),
+    /// Compare the API of the public libraries with the last release
+    #[command(hide = true)]
+    Api(api::Api),
+    /// Run the linter and the type checker on the Python programs
+    #[command(hide = true)]
+    LintPython,
     /// Check the layers of the crates, and the headers and sizes of files
+    #[command(hide = true)]
     Tidy,
-    /// Kill a broker again and again, send it random frames, fill its disk, and check that its clients lose nothing
-    Torture(torture::Torture),
-    /// Upgrade a cluster of the last release, or of Apache Kafka, node by node under load, and go back
-    Upgrade(upgrade::Upgrade),
 }
 
 fn main() -> Result<()> {
-    match Arguments::parse().command {
-        Command::Bench(bench) => bench.run(),
-        Command::Chaos(chaos) => chaos.run(),
-        Command::Ci => ci::run(),
-        Command::Codegen(codegen) => codegen.run(),
-        Command::ConnectBench(bench) => bench.run(),
-        Command::ConnectChaos(chaos) => chaos.run(),
-        Command::Console(console) => console.run(),
-        Command::ExactlyOnce(exactly_once) => exactly_once.run(),
-        Command::StreamsBench(bench) => bench.run(),
+    match Arguments::parse_from(old_names::translate(std::env::args_os().collect())).command {
+        Command::Check(check) => check.run(),
+        Command::Test(test) => test.run(),
+        Command::Ci(ci) => ci.run(),
         Command::Full(full) => full.run(),
-        Command::Fuzz(fuzz) => fuzz.run(),
-        Command::Compat(compat) => compat.run(),
-        Command::ConsoleBench(bench) => bench.run(),
-        Command::ServicesBench(bench) => bench.run(),
-        Command::ConnectCluster(proof) => proof.run(),
-        Command::ConnectReferee(referee) => referee.run(),
-        Command::Connectors(connectors) => connectors.run(),
-        Command::ConsoleReferee => console_referee::run(),
-        Command::Kerberos => kerberos::run(),
-        Command::Library(library) => library.run(),
-        Command::StorageReferee(referee) => referee.run(),
-        Command::MetadataReferee(referee) => referee.run(),
-        Command::GroupReferee => group_referee::run(),
-        Command::MirrorReferee => mirror_referee::run(),
-        Command::AclReferee => acl_referee::run(),
-        Command::DslReferee => dsl_referee::run(),
-        Command::TlsReferee => tls_referee::run(),
-        Command::Monitoring => monitoring::run(),
-        Command::Model(model) => model.run(),
-        Command::Package(package) => package.run(),
-        Command::QueueBench(bench) => bench.run(),
-        Command::QueueChaos(chaos) => chaos.run(),
-        Command::QuorumReferee(referee) => referee.run(),
-        Command::Quotas(quotas) => quotas.run(),
-        Command::SchemaRegistry(registry) => registry.run(),
         Command::Sim(sim) => sim.run(),
-        Command::Test => ci::test(),
+        Command::Interop(interop) => interop.run(),
+        Command::Chaos(chaos) => chaos.run(),
+        Command::Bench(bench) => bench.run(),
+        Command::Fuzz(fuzz) => fuzz.run(),
+        Command::Package(package) => package.run(),
+        Command::Codegen(codegen) => codegen.run(),
+        Command::Api(api) => api.run(),
+        Command::LintPython => tidy::python::run(),
         Command::Tidy => tidy::run(),
-        Command::Torture(torture) => torture.run(),
-        Command::Upgrade(upgrade) => upgrade.run(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ffi::{OsStr, OsString};
+
+    use clap::CommandFactory;
+
+    use super::*;
+
+    /// The commands of release 0.2.0 that need no argument.
+    const OLD_COMMANDS: &str = "bench chaos ci codegen connect-bench connect-chaos console exactly-once streams-bench \
+        full fuzz compat console-bench services-bench connect-cluster connect-referee \
+        console-referee kerberos library storage-referee metadata-referee group-referee \
+        mirror-referee acl-referee dsl-referee tls-referee monitoring model package queue-bench \
+        queue-chaos quorum-referee quotas schema-registry sim test tidy torture upgrade";
+
+    fn translate(line: &str) -> Vec<OsString> {
+        old_names::translate(["xtask"].into_iter().chain(line.split(' ')).map(OsString::from).collect())
+    }
+
+    fn check_parses(line: &str) {
+        if let Err(error) = Arguments::try_parse_from(translate(line)) {
+            panic!("cargo xtask {line}: {error}");
+        }
+    }
+
+    #[test]
+    fn the_definitions_of_all_commands_are_consistent() {
+        Arguments::command().debug_assert();
+    }
+
+    #[test]
+    fn all_old_names_parse() {
+        for command in OLD_COMMANDS.split(' ') {
+            check_parses(command);
+        }
+    }
+
+    #[test]
+    fn old_command_lines_keep_their_arguments() {
+        for (old, current) in [
+            ("compat --nodes 3 --only confluent", "interop clients --nodes 3 --only confluent"),
+            ("console --kafka topics", "interop pages --kafka topics"),
+            ("connectors test --quick -- -k mqtt", "interop connectors test --quick -- -k mqtt"),
+            ("connectors chaos -- --minutes 1", "chaos connectors -- --minutes 1"),
+            ("connectors bench database_sink", "bench connectors database_sink"),
+            ("exactly-once connect --minutes 1", "chaos exactly-once connect --minutes 1"),
+            ("schema-registry referee bench", "interop schema-registry referee bench"),
+            ("model --depth 2", "sim model --depth 2"),
+            ("chaos --seed 2 --faults kill,cut", "chaos --seed 2 --faults kill,cut"),
+            ("bench --only connect --quick", "bench --only connect --quick"),
+        ] {
+            assert_eq!(translate(old)[1..].join(OsStr::new(" ")), current);
+            check_parses(old);
+        }
+    }
+
+    #[test]
+    fn all_steps_of_full_parse() {
+        for step in full::STEPS {
+            check_parses(step);
+        }
     }
 }

@@ -5,7 +5,7 @@ use std::process::Command;
 use anyhow::Result;
 
 use super::{Build, VERSION, files};
-use crate::install::{self, quietly};
+use crate::support::install::{self, quietly};
 
 pub fn make(build: &Build) -> Result<()> {
     let (helm, chart) = (install::helm()?, files::source("helm/barnabas"));

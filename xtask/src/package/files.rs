@@ -6,8 +6,8 @@ use std::process::Command;
 
 use anyhow::{Context, Result};
 
-use crate::install::quietly;
-use crate::shell::root;
+use crate::support::install::quietly;
+use crate::support::shell::root;
 
 /// The path of a file in `packaging/`.
 pub fn source(name: &str) -> PathBuf {

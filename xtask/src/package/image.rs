@@ -11,7 +11,7 @@ use anyhow::Result;
 use serde_json::{Value, json};
 
 use super::{Build, VERSION, files};
-use crate::install::quietly;
+use crate::support::install::quietly;
 
 const USER: u32 = 1000;
 /// The user may write to these folders. So may root's group, in which OpenShift runs containers.
@@ -122,7 +122,7 @@ fn configuration(layer_sha256: &str) -> Value {
 fn write_archive(build: &Build, layer: &Path) -> Result<()> {
     let layout = build.work.join("image");
     let config = Blob::from_json(&layout, &configuration(&files::sha256(layer)?), "config.v1+json")?;
-    quietly(Command::new("gzip").arg(format!("-n{}", build.gzip_level)).arg(layer))?;
+    quietly(Command::new(build.gzip()).args(["-n", &format!("-{}", build.gzip_level)]).arg(layer))?;
     let layer = Blob::from_file(&layout, &layer.with_extension("tar.gz"), "layer.v1.tar+gzip")?;
     let manifest = json!({
         "schemaVersion": 2,

@@ -8,7 +8,7 @@ use std::process::Command;
 use anyhow::{Context, Result};
 
 use super::{VERSION, files};
-use crate::install::quietly;
+use crate::support::install::quietly;
 
 const FILES: &str = "
 Files:

@@ -7,7 +7,7 @@ use std::path::{Component, Path, PathBuf};
 use anyhow::Result;
 
 use super::files;
-use crate::shell::root;
+use crate::support::shell::root;
 
 /// Files of the repository, and their places in the tarball.
 type Copies<'a> = &'a [(&'a str, &'a str)];

@@ -17,8 +17,8 @@ use anyhow::{Result, ensure};
 use clap::{Args, ValueEnum};
 use rustix::fs::Mode;
 
-use crate::shell::{cargo, root};
-use crate::{install, subject};
+use crate::support::shell::{cargo, root};
+use crate::support::{install, subject};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
@@ -29,7 +29,7 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 BARNABAS_BINARY names a binary to pack instead of building one.")]
 pub struct Package {
-    /// Pack the ordinary release binary instead of linking a static one, and compress less
+    /// Pack the ordinary release binary instead of linking a static one, and do not compress
     #[arg(long)]
     quick: bool,
     /// Then install and use the packages in namespaces, as root [default: all tests]
@@ -44,6 +44,7 @@ struct Build {
     output: PathBuf,
     /// The folder in which the packages are put together.
     work: PathBuf,
+    /// Level 0 only stores the data, in the format of gzip.
     gzip_level: u8,
 }
 
@@ -51,6 +52,11 @@ impl Build {
     /// The unpacked tarball. The other packages take their files from it.
     fn tree(&self) -> PathBuf {
         self.work.join(format!("barnabas-{VERSION}"))
+    }
+
+    /// The program that compresses. `gzip` itself has no level 0.
+    fn gzip(&self) -> &str {
+        if self.gzip_level == 0 { "pigz" } else { "gzip" }
     }
 }
 
@@ -72,6 +78,9 @@ impl Package {
             chosen => chosen.unwrap_or_default(),
         };
         let mut programs = vec![("rpmbuild", "rpm"), ("ip", "iproute2"), image::AUTHORITIES_PACKAGE];
+        if self.quick {
+            programs.push(("pigz", "pigz"));
+        }
         programs.extend(image::PROGRAMS);
         programs.extend(tests.iter().flat_map(|test| test.programs()).copied());
         install::packages(&programs)?;
@@ -81,7 +90,7 @@ impl Package {
             binary: self.binary()?,
             output: files::empty_folder(root().join("target/package"))?,
             work: files::empty_folder(root().join("target/package-work"))?,
-            gzip_level: if self.quick { 1 } else { 9 },
+            gzip_level: if self.quick { 0 } else { 9 },
         };
         for (name, make) in STEPS {
             println!("==> making the {name}");
@@ -101,15 +110,17 @@ impl Package {
         if self.quick || std::env::var_os("BARNABAS_BINARY").is_some() {
             subject::build(subject::Kind::Barnabas)?;
         } else {
-            // Only the last crate gets the flag, so the other crates of the release build are reused.
-            let line =
-                "rustc --release --locked --package barnabas --bin barnabas -- -Ctarget-feature=+crt-static";
-            // Merging equal functions needs LLD, which Rust uses on x86-64. Packed relocations need glibc 2.36.
-            let smaller =
-                cfg!(target_arch = "x86_64").then_some("-Clink-arg=-Wl,--icf=all,-z,pack-relative-relocs");
-            cargo(&line.split(' ').chain(smaller).collect::<Vec<_>>())?;
-            let mebibytes = fs::metadata(subject::binary()?)?.len() >> 20;
-            anyhow::ensure!(mebibytes < 60, "the binary has {mebibytes} MiB, and must stay under 60");
+            subject::use_dist_profile();
+            // Only the last crate gets the flag, so the benchmarks share the other crates.
+            cargo(&[
+                "rustc",
+                "--profile=dist",
+                "--locked",
+                "--package=barnabas",
+                "--bin=barnabas",
+                "--",
+                "-Ctarget-feature=+crt-static",
+            ])?;
         }
         subject::binary()
     }

@@ -7,7 +7,7 @@ use std::process::Command;
 use anyhow::Result;
 
 use super::{Build, VERSION, files};
-use crate::install::quietly;
+use crate::support::install::quietly;
 
 pub fn make_deb(build: &Build) -> Result<()> {
     let root = system_root(build, "deb")?;

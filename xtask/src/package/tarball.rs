@@ -7,8 +7,8 @@ use std::process::Command;
 use anyhow::Result;
 
 use super::{Build, VERSION, files, man_pages, manual};
-use crate::install::quietly;
-use crate::shell::root;
+use crate::support::install::quietly;
+use crate::support::shell::root;
 
 /// Files of the repository, and their places in the tarball.
 const COPIES: [(&str, &str); 11] = [
@@ -37,7 +37,7 @@ pub fn make(build: &Build) -> Result<()> {
     write_completions(&tree)?;
     man_pages::write(&tree.join("bin"), &tree.join("share/man/man1"))?;
     let archive = build.output.join(format!("barnabas-{VERSION}-linux-x86_64.tar.gz"));
-    let compression = format!("--use-compress-program=gzip -{}", build.gzip_level);
+    let compression = format!("--use-compress-program={} -{}", build.gzip(), build.gzip_level);
     let folder = tree.strip_prefix(&build.work)?;
     quietly(files::tar(&archive, &build.work, 0).args(["--create", &compression]).arg(folder))?;
     Ok(())

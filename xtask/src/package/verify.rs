@@ -9,9 +9,9 @@ use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
 
 use super::{Build, VERSION, files};
-use crate::install;
-use crate::process::Process;
-use crate::shell::{cargo, root};
+use crate::support::install;
+use crate::support::process::Process;
+use crate::support::shell::{cargo, root};
 
 const TIME_LIMIT: Duration = Duration::from_secs(900);
 

@@ -1,0 +1,133 @@
+//! The cluster under test, and the program that measures it.
+
+use std::io::Write;
+use std::process::{ChildStdin, Command, Stdio};
+use std::sync::mpsc::Receiver;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use anyhow::{Context, Result, bail};
+
+use crate::bench::broker::run::{Bench, Figure};
+use crate::support::node_log;
+use crate::support::process::Process;
+use crate::support::quorum_nodes::{Nodes, Voters};
+use crate::support::subject::{JAVA_AS_SHIPPED, Kind, Subject};
+
+const NODES: usize = 3;
+/// Longest time to wait for an answer: Kafka's nodes take minutes to create 10,000 partitions.
+const TIMEOUT: Duration = Duration::from_secs(600);
+
+pub struct Cluster {
+    pub nodes: Nodes,
+}
+
+impl Cluster {
+    /// Starts combined nodes, and waits until their quorum has a leader.
+    pub fn start(bench: &Bench, kind: Kind, properties: &[(&str, &str)]) -> Result<Cluster> {
+        bench.clear();
+        let shards = bench.shards.to_string();
+        let mut all =
+            vec![("offsets.topic.replication.factor", "3"), ("group.initial.rebalance.delay.ms", "0")];
+        if kind == Kind::Barnabas {
+            all.push(("barnabas.shards", &shards));
+        }
+        all.extend(properties);
+        let folder = bench.folder.join("broker");
+        let mut nodes = Nodes::format(&folder, &[kind; NODES], Voters::Static, &all)?;
+        for node in &mut nodes.0 {
+            node.settings.logs_info = true;
+            node.settings.java = JAVA_AS_SHIPPED.iter().map(|&option| option.to_owned()).collect();
+            node.start()?;
+        }
+        nodes.leader(None)?;
+        Ok(Cluster { nodes })
+    }
+
+    pub fn bootstrap(&self) -> String {
+        self.nodes.bootstrap(None)
+    }
+
+    pub fn subjects(&self) -> impl Iterator<Item = &Subject> {
+        self.nodes.0.iter().filter_map(|node| node.subject())
+    }
+
+    /// CPU seconds that all nodes have used so far.
+    pub fn cpu_seconds(&self) -> Result<f64> {
+        self.subjects().map(Subject::cpu_seconds).sum()
+    }
+
+    /// Creates the topics for the benchmarks. Returns how long that took, in seconds.
+    pub fn create(&self, bench: &Bench, topics: u64, partitions: u64) -> Result<f64> {
+        let options = [("count", topics.to_string()), ("partitions", partitions.to_string())];
+        bench.load_anywhere(&self.bootstrap(), "replicated", &options)?.number("seconds")
+    }
+
+    /// Prints the log lines of all nodes between two times, in milliseconds since 1970.
+    pub fn print_logs(&self, from_ms: i64, to_ms: i64) {
+        for node in &self.nodes.0 {
+            for line in node_log::between(&node.settings.log(), from_ms, to_ms) {
+                println!("    node {}: {line}", node.id);
+            }
+        }
+    }
+
+    pub fn stop(mut self) -> Result<()> {
+        // Shut down only one node cleanly and kill the others. With Kafka, the last nodes to shut down would wait for a
+        // quorum that no longer exists.
+        self.nodes.0.first_mut().map_or(Ok(()), |node| node.stop())
+    }
+}
+
+/// A measuring program. It reads one command per line, and answers each command with one line of numbers.
+pub struct Probe {
+    process: Process,
+    input: ChildStdin,
+    answers: Receiver<String>,
+}
+
+impl Probe {
+    pub fn start(mut command: Command) -> Result<Probe> {
+        command.stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut process = Process::spawn("probe", &mut command)?;
+        let input = process.take_stdin().context("no standard input")?;
+        let answers = process.lines()?;
+        Ok(Probe { process, input, answers })
+    }
+
+    pub fn send(&mut self, line: &str) -> Result<()> {
+        Ok(writeln!(self.input, "{line}")?)
+    }
+
+    /// Reads the probe's next line of output and returns its numbers. The line's first word must be `name`.
+    pub fn receive(&mut self, name: &str) -> Result<Vec<i64>> {
+        let Ok(line) = self.answers.recv_timeout(TIMEOUT) else {
+            bail!("the probe ({}) gave no answer within {} s", self.process.id(), TIMEOUT.as_secs());
+        };
+        let mut words = line.split_whitespace();
+        if words.next() != Some(name) {
+            bail!("the probe answered {line:?} instead of {name}");
+        }
+        Ok(words.map(str::parse).collect::<Result<_, _>>()?)
+    }
+
+    pub fn request(&mut self, line: &str, name: &str) -> Result<Vec<i64>> {
+        self.send(line)?;
+        self.receive(name)
+    }
+}
+
+/// The current time in nanoseconds since 1970, which is the unit that the probe programs use.
+pub fn now_nanos() -> Result<i64> {
+    Ok(i64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_nanos())?)
+}
+
+/// The median and the 99th percentile, converted from microseconds to milliseconds.
+pub fn percentiles(middle: &'static str, high: &'static str, micros: &mut [i64]) -> Vec<Figure> {
+    micros.sort_unstable();
+    let at =
+        |share: f64| micros.get(((micros.len() as f64 * share) as usize).min(micros.len().saturating_sub(1)));
+    let figure = |metric, value: Option<&i64>| {
+        value.map(|&value| Figure { metric, value: value as f64 / 1000.0, unit: "ms", more_is_better: false })
+    };
+    figure(middle, at(0.5)).into_iter().chain(figure(high, at(0.99))).collect()
+}

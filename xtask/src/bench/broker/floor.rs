@@ -1,0 +1,71 @@
+//! The floor: a program that does only the minimum work that a benchmark requires. It gives a lower bound for any
+//! broker on this machine.
+
+use std::net::TcpStream;
+use std::process::{Command, Stdio};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, bail};
+use testkit::free_port;
+
+use super::run::{Bench, processors};
+use crate::support::process::Process;
+use crate::support::subject::cpu_seconds;
+
+pub struct Floor {
+    process: Process,
+    pub address: String,
+}
+
+impl Floor {
+    /// Starts the floor program in the mode `what` (`sink`, `echo`, `sendfile` or `copy`), pinned to one processor.
+    pub fn start(bench: &Bench, what: &str) -> Result<Floor> {
+        Floor::start_with(bench, what, &[])
+    }
+
+    /// Starts a sink that writes pieces of `piece` bytes to each of `files` files in turn, as a broker does with
+    /// batches.
+    pub fn start_sink(bench: &Bench, files: u64, piece: u64) -> Result<Floor> {
+        Floor::start_with(bench, "sink", &[files.to_string(), piece.to_string()])
+    }
+
+    fn start_with(bench: &Bench, what: &str, more: &[String]) -> Result<Floor> {
+        let address = format!("127.0.0.1:{}", free_port());
+        let mut command = Command::new("taskset");
+        command
+            .args(["-c", &processors(1)])
+            .arg(&bench.floor)
+            .args([what, &address])
+            .arg(bench.floor_file()?)
+            .args(more);
+        command.stdin(Stdio::null()).stdout(Stdio::null());
+        let process = Process::spawn("floor", &mut command)?;
+        let floor = Floor { process, address };
+        let deadline = Instant::now() + Duration::from_secs(10);
+        // Wait until the program is listening, without connecting to it. The sink would mistake a test connection for a
+        // client that sends an empty stream.
+        while !listens(&floor.address)? {
+            if Instant::now() > deadline {
+                bail!("the floor program does not listen at {} after 10 s", floor.address);
+            }
+            thread::sleep(Duration::from_millis(5));
+        }
+        Ok(floor)
+    }
+
+    /// Runs `action`. Returns its result, and the CPU seconds that the floor program used meanwhile.
+    pub fn measured<T>(&self, action: impl FnOnce() -> Result<T>) -> Result<(T, f64)> {
+        let before = cpu_seconds(self.process.id())?;
+        let result = action()?;
+        Ok((result, cpu_seconds(self.process.id())? - before))
+    }
+}
+
+/// Whether something listens on the address's port, according to the kernel's socket table. In that table, ports are
+/// hexadecimal and state 0A means listening.
+fn listens(address: &str) -> Result<bool> {
+    let Some((_, port)) = address.rsplit_once(':') else { return Ok(TcpStream::connect(address).is_ok()) };
+    let wanted = format!(":{:04X} 00000000:0000 0A", port.parse::<u16>()?);
+    Ok(std::fs::read_to_string("/proc/net/tcp")?.contains(&wanted))
+}

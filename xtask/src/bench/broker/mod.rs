@@ -1,0 +1,201 @@
+//! `cargo xtask bench`: runs the benchmarks against Barnabas, Apache Kafka and a lower-bound program (see `floor`), one
+//! after another on the same machine. Writes the table and the plot in `docs/BENCHMARKS.md`.
+
+mod cleaning;
+mod cluster;
+mod floor;
+mod groups;
+mod loads;
+mod memory;
+mod report;
+mod run;
+mod secure;
+mod transactions;
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Result, bail};
+use clap::Args;
+
+use crate::support::install;
+use crate::support::shell::root;
+use crate::support::subject::{self, Kind};
+use loads::LOADS;
+use memory::Filler;
+use report::Sample;
+use run::{Bench, Sizes};
+
+/// The system on which a figure was measured.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum MeasuredSystem {
+    Barnabas,
+    Kafka,
+    Floor,
+}
+
+impl MeasuredSystem {
+    fn kind(self) -> Option<Kind> {
+        match self {
+            MeasuredSystem::Barnabas => Some(Kind::Barnabas),
+            MeasuredSystem::Kafka => Some(Kind::Kafka),
+            MeasuredSystem::Floor => None,
+        }
+    }
+}
+
+#[derive(Args)]
+pub struct BrokerBench {
+    /// Only run loads whose names begin with one of these
+    #[arg(long, value_delimiter = ',')]
+    only: Vec<String>,
+    /// Number of runs of each load against each broker
+    #[arg(long, default_value_t = 3)]
+    rounds: usize,
+    /// Run small loads, to check that the harness works; their figures mean nothing
+    #[arg(long)]
+    quick: bool,
+    /// Size of the data, in GiB, with which a killed broker starts again
+    #[arg(long, default_value_t = 10)]
+    recovery_gib: u64,
+    /// Size of the values, in GiB, in the log that is cleaned
+    #[arg(long, default_value_t = 10)]
+    cleaning_gib: u64,
+    /// Fill the page cache with this many GiB first, so that no broker pays for the first use of memory [default: all
+    /// free memory]
+    #[arg(long)]
+    fill_gib: Option<u64>,
+    /// Leave out these brokers
+    #[arg(long, value_enum, value_delimiter = ',')]
+    without: Vec<Kind>,
+    /// Number of nodes: 1, or 3 for the loads of a cluster (docs/BENCHMARKS-CLUSTER.md)
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=3))]
+    nodes: u8,
+    /// Number of shards of Barnabas, and of processors for either broker
+    #[arg(long, default_value_t = 1)]
+    shards: usize,
+    /// Folder for the data of the brokers [default: target/bench]
+    #[arg(long)]
+    folder: Option<PathBuf>,
+    /// List the loads
+    #[arg(long)]
+    list: bool,
+}
+
+impl BrokerBench {
+    pub fn run(&self) -> Result<()> {
+        let all = match self.nodes {
+            1 => LOADS,
+            _ => cluster::LOADS,
+        };
+        if self.list {
+            for load in all {
+                println!("{:<24} {}", load.name, load.about);
+            }
+            return Ok(());
+        }
+        let wanted = |name: &str| {
+            self.only.is_empty() || self.only.iter().any(|start| name.starts_with(start.as_str()))
+        };
+        let loads: Vec<_> = all.iter().filter(|load| wanted(load.name)).collect();
+        if loads.is_empty() {
+            bail!("no load begins with {}; --list shows all loads", self.only.join(" or "));
+        }
+        let folder = self.folder.clone().unwrap_or_else(|| root().join("target/bench"));
+        fs::create_dir_all(&folder)?;
+        if !self.without.contains(&Kind::Barnabas) {
+            subject::build(Kind::Barnabas)?;
+        }
+        let bench = Bench {
+            load_client: install::go("bench/load", "load")?,
+            floor: install::rust("bench/floor", "bench-floor")?,
+            sizes: Sizes::new(self.quick, self.recovery_gib, self.cleaning_gib),
+            shards: self.shards,
+            folder: folder.clone(),
+        };
+        let mut filler = self.filler(&folder)?;
+        let mut samples: Vec<Sample> = Vec::new();
+        for round in 0..self.rounds.max(1) {
+            for load in &loads {
+                for party in self.parties(round) {
+                    filler.top_up()?;
+                    println!("==> round {} of {}: {} {party:?}", round + 1, self.rounds.max(1), load.name);
+                    match (load.run)(&bench, party) {
+                        Ok(figures) => samples.extend(figures.into_iter().map(|figure| {
+                            println!("    {} {:.4} {}", figure.metric, figure.value, figure.unit);
+                            Sample { load: load.name, party, figure }
+                        })),
+                        Err(error) => println!("    failed: {error:#}"),
+                    }
+                    bench.clear();
+                }
+            }
+        }
+        self.write(all, &samples)
+    }
+
+    /// The systems in the order in which they are measured in this round. Each round starts with a different system.
+    fn parties(&self, round: usize) -> Vec<MeasuredSystem> {
+        let mut parties = vec![MeasuredSystem::Floor, MeasuredSystem::Barnabas, MeasuredSystem::Kafka];
+        parties.retain(|party| party.kind().is_none_or(|kind| !self.without.contains(&kind)));
+        let first = round % parties.len();
+        parties.rotate_left(first);
+        parties
+    }
+
+    fn filler(&self, folder: &Path) -> Result<Filler> {
+        let gib = match self.fill_gib {
+            Some(gib) => gib,
+            None if self.quick => 0,
+            None => memory::available_gib()?,
+        };
+        if gib > 0 {
+            println!("==> filling the page cache");
+        }
+        Filler::new(folder.join("fill"), gib)
+    }
+
+    fn write(&self, loads: &[loads::Load], samples: &[Sample]) -> Result<()> {
+        let quick = if self.quick { "; quick, so its figures mean nothing" } else { "" };
+        let rounds = self.rounds.max(1);
+        let (name, about) = if self.nodes == 1 {
+            let run = format!(
+                "`cargo xtask bench`: {rounds} round(s), {} processor(s) for the broker, the client on another{quick}",
+                self.shards
+            );
+            ("", ("Benchmarks", run, "benchmarks.svg"))
+        } else {
+            let run = format!(
+                "`cargo xtask bench --nodes 3`: {rounds} round(s), three nodes and the client on all processors{quick}"
+            );
+            ("-CLUSTER", ("Benchmarks of three nodes", run, "benchmarks-cluster.svg"))
+        };
+        let (title, run, plot) = about;
+        let run = format!("{run}.\n{}", version_and_hardware()?);
+        let table = report::document(loads, samples, &report::About { title, run: &run, plot });
+        println!("\n{table}");
+        let profile = fs::read_to_string(root().join(format!("bench/PROFILE{name}.md")))?;
+        // The results of a quick or partial run go to a different folder, so that they do not overwrite the project's
+        // published figures.
+        let folder = if self.quick || !self.only.is_empty() {
+            root().join("target/bench")
+        } else {
+            root().join("docs")
+        };
+        fs::create_dir_all(&folder)?;
+        fs::write(folder.join(format!("BENCHMARKS{name}.md")), format!("{table}\n{profile}"))?;
+        fs::write(folder.join(plot), report::plot(loads, samples))?;
+        println!("written to {}", folder.display());
+        Ok(())
+    }
+}
+
+/// Describes the version under test and the machine's hardware, because figures from different machines cannot be
+/// compared.
+fn version_and_hardware() -> Result<String> {
+    let processors = fs::read_to_string("/proc/cpuinfo")?;
+    let model = processors.lines().find_map(|line| line.strip_prefix("model name")?.split_once(": "));
+    let model = model.map_or("unknown model", |(_, model)| model);
+    let count = std::thread::available_parallelism()?;
+    Ok(format!("Barnabas {} ran on a machine with {count} processors ({model})", env!("CARGO_PKG_VERSION")))
+}

@@ -1,0 +1,188 @@
+//! Code that all benchmarks share. It starts a fresh broker on dedicated processors, runs the load generator on a
+//! separate processor, and reads CPU times from `/proc`.
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::Command;
+
+use anyhow::{Context, Result};
+use serde_json::Value;
+
+use super::MeasuredSystem;
+use crate::support::install::quietly;
+use crate::support::subject::{JAVA_AS_SHIPPED, Kind, Settings, Subject};
+
+/// The size of each benchmark workload.
+pub struct Sizes {
+    pub bytes: u64,
+    pub seconds: u64,
+    pub many_partitions: u64,
+    pub members: u64,
+    pub groups: u64,
+    pub transactional_ids: u64,
+    pub commits: u64,
+    pub reloaded_commits: u64,
+    pub recovery_bytes: u64,
+    pub cleaning_bytes: u64,
+    /// How many times a Barnabas node is killed or suspended. Kafka gets fewer faults, because it takes seconds to
+    /// recover from each.
+    pub faults: usize,
+    pub kafka_faults: usize,
+    /// How many times the active controller is killed in the benchmark with many partitions.
+    pub controllers: usize,
+    /// Number of topics with 1,000 partitions each.
+    pub large_topics: u64,
+}
+
+impl Sizes {
+    pub fn new(quick: bool, recovery_gib: u64, cleaning_gib: u64) -> Sizes {
+        if quick {
+            return Sizes {
+                bytes: 64 << 20,
+                seconds: 3,
+                many_partitions: 100,
+                members: 20,
+                groups: 1000,
+                transactional_ids: 1000,
+                commits: 10_000,
+                reloaded_commits: 100_000,
+                recovery_bytes: 64 << 20,
+                cleaning_bytes: 64 << 20,
+                faults: 5,
+                kafka_faults: 1,
+                controllers: 3,
+                large_topics: 1,
+            };
+        }
+        Sizes {
+            bytes: 2 << 30,
+            seconds: 20,
+            many_partitions: 1000,
+            members: 1000,
+            groups: 100_000,
+            transactional_ids: 100_000,
+            commits: 1_000_000,
+            reloaded_commits: 10_000_000,
+            recovery_bytes: recovery_gib << 30,
+            cleaning_bytes: cleaning_gib << 30,
+            faults: 200,
+            kafka_faults: 3,
+            controllers: 50,
+            large_topics: 10,
+        }
+    }
+}
+
+/// One measured result of a benchmark workload.
+#[derive(Clone, Debug)]
+pub struct Figure {
+    pub metric: &'static str,
+    pub value: f64,
+    pub unit: &'static str,
+    pub more_is_better: bool,
+}
+
+pub fn less(metric: &'static str, value: f64, unit: &'static str) -> Figure {
+    Figure { metric, value, unit, more_is_better: false }
+}
+
+pub fn more(metric: &'static str, value: f64, unit: &'static str) -> Figure {
+    Figure { metric, value, unit, more_is_better: true }
+}
+
+/// The JSON output of the load generator.
+pub struct Seen(Value);
+
+impl Seen {
+    pub fn number(&self, name: &str) -> Result<f64> {
+        let figure = self.0.get(name).and_then(Value::as_f64);
+        figure.with_context(|| format!("the load client printed no figure {name}"))
+    }
+}
+
+pub struct Bench {
+    pub load_client: PathBuf,
+    pub floor: PathBuf,
+    pub sizes: Sizes,
+    pub shards: usize,
+    pub folder: PathBuf,
+}
+
+impl Bench {
+    /// The settings for a broker with an empty data folder. `None` for the floor, which is a minimal baseline program
+    /// and not a broker.
+    pub fn settings(&self, party: MeasuredSystem) -> Result<Option<Settings>> {
+        let Some(kind) = party.kind() else { return Ok(None) };
+        let mut settings = Settings::new(kind, self.folder.join("broker"))?
+            .property("group.initial.rebalance.delay.ms", 3000)
+            .property("group.max.size", 100_000);
+        if kind == Kind::Barnabas {
+            settings = settings.property("barnabas.shards", self.shards);
+        }
+        settings.java = JAVA_AS_SHIPPED.iter().map(|&option| option.to_owned()).collect();
+        settings.processors = Some(processors(self.shards));
+        self.clear();
+        Ok(Some(settings))
+    }
+
+    /// Removes the files written by the brokers and by the floor (the baseline program).
+    pub fn clear(&self) {
+        // the folders may already be gone
+        let _ = fs::remove_dir_all(self.folder.join("broker"));
+        let _ = fs::remove_dir_all(self.folder.join("floor"));
+    }
+
+    /// The path of the data file of the floor (the baseline program). If it writes several files, their names begin
+    /// with this path.
+    pub fn floor_file(&self) -> Result<PathBuf> {
+        let folder = self.folder.join("floor");
+        fs::create_dir_all(&folder)?;
+        Ok(folder.join("data"))
+    }
+
+    /// Runs the load generator with the workload `load`, pinned to the processor that no broker uses.
+    pub fn load(&self, address: &str, load: &str, options: &[(&str, String)]) -> Result<Seen> {
+        let mut command = Command::new("taskset");
+        command.args(["-c", &client_processor()]).arg(&self.load_client);
+        Bench::run_load(command, address, load, options)
+    }
+
+    /// Like `load`, but only in the time that another load generator leaves on the client's processor.
+    pub fn load_when_idle(&self, address: &str, load: &str, options: &[(&str, String)]) -> Result<Seen> {
+        let mut command = Command::new("chrt");
+        command.args(["--idle", "0", "taskset", "-c", &client_processor()]).arg(&self.load_client);
+        Bench::run_load(command, address, load, options)
+    }
+
+    /// Runs the load generator with the workload `load`, without pinning it to a processor.
+    pub fn load_anywhere(&self, address: &str, load: &str, options: &[(&str, String)]) -> Result<Seen> {
+        Bench::run_load(Command::new(&self.load_client), address, load, options)
+    }
+
+    fn run_load(mut command: Command, address: &str, load: &str, options: &[(&str, String)]) -> Result<Seen> {
+        command.arg(load);
+        command.args(["--bootstrap", address]);
+        for (name, value) in options {
+            command.arg(format!("--{name}={value}"));
+        }
+        Ok(Seen(serde_json::from_str(quietly(&mut command)?.trim())?))
+    }
+}
+
+/// Runs `action`. Returns its result, and the CPU seconds that the broker used meanwhile.
+pub fn measured<T>(subject: &Subject, action: impl FnOnce() -> Result<T>) -> Result<(T, f64)> {
+    let before = subject.cpu_seconds()?;
+    let result = action().with_context(|| format!("end of the broker's log:\n{}", subject.log_tail()))?;
+    Ok((result, subject.cpu_seconds()? - before))
+}
+
+/// The processors that the broker is pinned to: the first `count`.
+pub fn processors(count: usize) -> String {
+    format!("0-{}", count.max(1) - 1)
+}
+
+/// The processor that the load generator is pinned to: the last one.
+fn client_processor() -> String {
+    let count = std::thread::available_parallelism().map_or(1, usize::from);
+    (count - 1).to_string()
+}

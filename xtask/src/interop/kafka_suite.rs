@@ -1,0 +1,113 @@
+//! `cargo xtask interop kafka-suite`: runs Apache Kafka's own cluster tests against Barnabas, with the harness in
+//! `compat/kafka-suite`. Each test that passes on Kafka must pass here too, unless `known-differences.txt` lists it.
+
+use std::fs;
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+use clap::Args;
+
+use crate::support::install;
+use crate::support::shell::root;
+use crate::support::subject::{self, Kind};
+
+/// The slowest class takes Apache Kafka half an hour.
+const CLASS_SECONDS_MAX: &str = "3600";
+
+#[derive(Args)]
+pub struct KafkaSuite {
+    /// The test classes. Those of classes.txt need no package [default: all of classes.txt]
+    #[arg(value_name = "CLASS")]
+    classes: Vec<String>,
+}
+
+impl KafkaSuite {
+    pub fn run(self) -> Result<()> {
+        let harness = root().join("compat/kafka-suite");
+        let classes = select(&fs::read_to_string(harness.join("classes.txt"))?, &self.classes)?;
+        let home = install::cache()?.join("compat/kafka-suite");
+        finish(install::package_manager(harness.join("build.sh")).env("SUITE_HOME", &home))?;
+        subject::build(Kind::Barnabas)?;
+        let folder = root().join("target/kafka-suite");
+        if folder.exists() {
+            fs::remove_dir_all(&folder)?;
+        }
+        let results = folder.join("results");
+        let mut run = Command::new(harness.join("run.sh"));
+        run.arg(&results).args(classes).env("SUITE_HOME", &home).env("SUITE_WORK", folder.join("nodes"));
+        finish(with_barnabas(&mut run)?)?;
+
+        let ours = folder.join("ours.json");
+        finish(Command::new(harness.join("score.py")).arg(&results).arg("--out").arg(&ours))?;
+        let mut compare = Command::new(harness.join("score.py"));
+        compare.arg(harness.join("control.json")).arg(&ours);
+        finish(compare.arg("--known").arg(harness.join("known-differences.txt"))).with_context(|| {
+            format!("tests that pass on Apache Kafka fail on Barnabas; the logs are in {}", folder.display())
+        })
+    }
+}
+
+/// Tells the harness how to run a node of Barnabas.
+fn with_barnabas(run: &mut Command) -> Result<&mut Command> {
+    // The harness gives the commands to a shell, which expands the variable.
+    run.env("SUITE_BINARY", std::path::absolute(subject::binary()?)?);
+    run.env(
+        "SUITE_FORMAT",
+        r#""$SUITE_BINARY" storage format -t {cluster_id} -c {config} {features} {quorum}"#,
+    );
+    run.env("SUITE_START", r#""$SUITE_BINARY" server {config} --override barnabas.metrics.listener="#);
+    // The control ran with this choice, which is part of the names of the tests.
+    run.env("SUITE_ONE_TYPE", "combined");
+    // A test of ConfigCommandIntegrationTest expects the root logger at this level.
+    run.env("BARNABAS_LOG", "error");
+    Ok(run.env("SUITE_CLASS_SECONDS", CLASS_SECONDS_MAX))
+}
+
+/// The full names of the `wanted` classes, or of all classes in `list`.
+fn select(list: &str, wanted: &[String]) -> Result<Vec<String>> {
+    let rows = list.lines().filter(|line| !line.starts_with('#'));
+    let listed: Vec<&str> = rows.filter_map(|line| line.split_whitespace().next()).collect();
+    if wanted.is_empty() {
+        return Ok(listed.into_iter().map(str::to_owned).collect());
+    }
+    let full_name = |name: &String| {
+        ensure!(
+            !name.contains('#'),
+            "only whole classes are scored: use compat/kafka-suite/run.sh for {name}"
+        );
+        if name.contains('.') {
+            return Ok(name.clone());
+        }
+        let class = listed.iter().find(|class| class.ends_with(&format!(".{name}")));
+        Ok(class
+            .with_context(|| format!("classes.txt does not list {name}: give its package too"))?
+            .to_string())
+    };
+    wanted.iter().map(full_name).collect()
+}
+
+fn finish(command: &mut Command) -> Result<()> {
+    let program = command.get_program().to_string_lossy().into_owned();
+    let status = command.status().with_context(|| format!("{program} could not be started"))?;
+    ensure!(status.success(), "{program}: {status}");
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn classes_are_selected_by_short_or_full_name() {
+        let check = |wanted: &[&str]| {
+            let wanted: Vec<String> = wanted.iter().map(|name| name.to_string()).collect();
+            select("# a comment\na.SaslApiTest 3 3\nb.ApiTest 7 7\n", &wanted)
+                .ok()
+                .map(|found| found.join(" "))
+        };
+        assert_eq!(check(&[]).as_deref(), Some("a.SaslApiTest b.ApiTest"));
+        assert_eq!(check(&["ApiTest", "c.OtherTest"]).as_deref(), Some("b.ApiTest c.OtherTest"));
+        assert_eq!(check(&["OtherTest"]), None);
+        assert_eq!(check(&["b.ApiTest#testOne"]), None);
+    }
+}

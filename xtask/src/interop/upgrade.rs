@@ -1,0 +1,267 @@
+//! `cargo xtask interop upgrade`: does a rolling upgrade from the last release while a producer writes, uses the new features,
+//! and then does a rolling downgrade. A group reads after each step, and must get every record once and in order. With
+//! `--from-kafka` the old nodes are Apache Kafka, so the run follows the steps of `docs/MIGRATION.md`.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::Write;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use clap::Args;
+
+use crate::support::install::quietly;
+use crate::support::process::Process;
+use crate::support::quorum_nodes::{Node, Nodes, Voters, call, tool};
+use crate::support::shell::{cargo, root};
+use crate::support::subject::{self, Kind, binary};
+
+/// The commit of the last release.
+const RELEASE: &str = "6e75d88";
+const PROPERTIES: &[(&str, &str)] = &[
+    ("default.replication.factor", "3"),
+    ("min.insync.replicas", "2"),
+    ("offsets.topic.replication.factor", "3"),
+    ("transaction.state.log.replication.factor", "3"),
+    ("group.initial.rebalance.delay.ms", "0"),
+    ("log.cleaner.backoff.ms", "500"),
+];
+/// The number of distinct keys in the compacted topic. Record `n` has the key `n % KEYS`.
+const KEYS: u64 = 20;
+const GROUP: &str = "--group upgrade";
+const NEW_PROTOCOL: &str = "--command-property group.protocol=consumer";
+const READ_PER_STEP: u64 = 50;
+const TRANSACTIONAL_RECORDS: usize = 300;
+
+#[derive(Args)]
+pub struct Upgrade {
+    /// The binary of the last release [default: built from its commit]
+    #[arg(long)]
+    old: Option<PathBuf>,
+    /// Begin and end with Apache Kafka instead of the last release: docs/MIGRATION.md
+    #[arg(long, conflicts_with = "old")]
+    from_kafka: bool,
+}
+
+/// The program that a node runs.
+#[derive(Debug)]
+enum Program {
+    Kafka,
+    Barnabas(PathBuf),
+}
+
+impl Program {
+    fn kind(&self) -> Kind {
+        match self {
+            Program::Kafka => Kind::Kafka,
+            Program::Barnabas(_) => Kind::Barnabas,
+        }
+    }
+
+    /// Starts the node with the properties and the log directories that it had before.
+    fn start(&self, node: &mut Node) -> Result<()> {
+        println!("==> node {} runs {self:?}", node.id);
+        node.settings.kind = self.kind();
+        if let Program::Barnabas(path) = self {
+            node.settings.program = Some(path.clone());
+        }
+        node.start()
+    }
+}
+
+impl Upgrade {
+    pub fn run(self) -> Result<()> {
+        subject::build(Kind::Barnabas)?;
+        let old = if self.from_kafka {
+            Program::Kafka
+        } else {
+            Program::Barnabas(self.old.map_or_else(build_release, Ok)?)
+        };
+        let folder = root().join("target/upgrade");
+        if folder.exists() {
+            fs::remove_dir_all(&folder)?;
+        }
+        let mut nodes = Nodes::format(&folder, &[old.kind(); 3], Voters::Initial, PROPERTIES)?;
+        for node in &mut nodes.0 {
+            tool(&["check-config", &node.settings.prepare()?.to_string_lossy()])?;
+            old.start(node)?;
+        }
+        let servers = nodes.bootstrap(None);
+        nodes.until("three brokers", |nodes| Ok((nodes.brokers(&servers)? == 3).then_some(())))?;
+        for topic in ["numbers", "committed", "table --config cleanup.policy=compact --config segment.ms=500"]
+        {
+            call(&servers, &format!("kafka-topics --create --topic {topic}"))?;
+        }
+        // With `--from-kafka`, also commit transactions with the same transactional id on Kafka, before and after
+        // Barnabas runs. Otherwise skip that, because the last Barnabas release has no transactions.
+        let commit_with_old = || if self.from_kafka { commit_transactions(&servers) } else { Ok(0) };
+        let committed_before = commit_with_old()?;
+        let is_done = AtomicBool::new(false);
+        let (read, written) = thread::scope(|scope| {
+            let producer = scope.spawn(|| produce(&servers, &is_done));
+            let read = there_and_back(&mut nodes, &old);
+            is_done.store(true, Ordering::Relaxed);
+            anyhow::Ok((read?, producer.join().expect("the producer does not panic")?))
+        })?;
+        read_numbers(&servers, GROUP, read, written - read)?;
+        check_topics(&servers, written, committed_before + TRANSACTIONAL_RECORDS + commit_with_old()?)?;
+        println!(
+            "upgrade: {written} records, groups, transactions and a cleaned log survived the upgrade and the way back"
+        );
+        Ok(())
+    }
+}
+
+fn build_release() -> Result<PathBuf> {
+    let folder = root().join("target").join(format!("release-{RELEASE}"));
+    fs::create_dir_all(&folder)?;
+    let archive = folder.join("source.tar");
+    quietly(Command::new("git").args(["archive", RELEASE, "--output"]).arg(&archive).current_dir(root()))?;
+    quietly(Command::new("tar").arg("xf").arg(&archive).current_dir(&folder))?;
+    let (manifest, target) = (folder.join("Cargo.toml"), folder.join("target"));
+    cargo(&[
+        "build",
+        "--quiet",
+        "--manifest-path",
+        &manifest.to_string_lossy(),
+        "--target-dir",
+        &target.to_string_lossy(),
+    ])?;
+    Ok(target.join("debug/barnabas"))
+}
+
+/// Writes transactions to the topic `committed`, always with the same transactional id. Returns the number of records.
+fn commit_transactions(servers: &str) -> Result<usize> {
+    let line = format!(
+        "kafka-producer-perf-test --topic committed --num-records {TRANSACTIONAL_RECORDS} --record-size 10 --throughput 200 \
+         --transactional-id upgrade --transaction-duration-ms 100"
+    );
+    call(servers, &line)?;
+    Ok(TRANSACTIONAL_RECORDS)
+}
+
+/// Upgrades the cluster and downgrades it again. Returns how many numbers the consumer group has read.
+fn there_and_back(nodes: &mut Nodes, old: &Program) -> Result<u64> {
+    let (servers, mut read) = (nodes.bootstrap(None), 0);
+    let before = finalized_levels(nodes)?;
+    roll(nodes, &Program::Barnabas(binary()?), &mut read)?;
+    let after = finalized_levels(nodes)?;
+    ensure!(before == after, "the upgrade has changed the feature levels from {before:?} to {after:?}");
+    // The group becomes a consumer group. A second group stays one, so that the old release must convert it.
+    read_numbers(&servers, &format!("{GROUP} {NEW_PROTOCOL}"), read, READ_PER_STEP)?;
+    read += READ_PER_STEP;
+    read_numbers(&servers, &format!("--group converted {NEW_PROTOCOL}"), 0, READ_PER_STEP)?;
+    let listed = call(&servers, "kafka-consumer-groups --list --type consumer")?;
+    ensure!(listed.contains("converted"), "the group does not use the consumer protocol:\n{listed}");
+    commit_transactions(&servers)?;
+    nodes.until("a cleaned log", |_| {
+        let first = call(&servers, "kafka-console-consumer --topic table --from-beginning --max-messages 1")?;
+        Ok((first.trim() != "0").then_some(()))
+    })?;
+    roll(nodes, old, &mut read)?;
+    read_numbers(&servers, "--group converted", READ_PER_STEP, READ_PER_STEP)?;
+    Ok(read)
+}
+
+/// Each feature with its level. A controller is asked, because brokers list only the features that they serve.
+fn finalized_levels(nodes: &Nodes) -> Result<Vec<String>> {
+    let controller = format!("127.0.0.1:{}", nodes.0[0].controller_port);
+    let described = tool(&["kafka-features", "--bootstrap-controller", &controller, "describe"])?;
+    let words: Vec<&str> = described.split_whitespace().collect();
+    let wanted = words.windows(2).filter(|pair| ["Feature:", "FinalizedVersionLevel:"].contains(&pair[0]));
+    let levels: Vec<String> = wanted.map(|pair| pair[1].to_owned()).collect();
+    ensure!(levels.iter().any(|word| word == "group.version"), "group.version is missing in:\n{described}");
+    Ok(levels)
+}
+
+/// Restarts each node with the binary `program`. One node is killed instead of shut down, so that `program` has to
+/// recover that node's logs.
+fn roll(nodes: &mut Nodes, program: &Program, read: &mut u64) -> Result<()> {
+    let servers = nodes.bootstrap(None);
+    for id in 1..=3 {
+        read_numbers(&servers, GROUP, *read, READ_PER_STEP)?;
+        *read += READ_PER_STEP;
+        let node = nodes.node(id)?;
+        if id == 2 {
+            node.kill()
+        } else {
+            node.stop()?
+        }
+        program.start(node)?;
+        let own = node.settings.bootstrap();
+        nodes.until("all replicas in sync", |_| {
+            Ok(call(&own, "kafka-topics --describe --under-replicated-partitions")?
+                .trim()
+                .is_empty()
+                .then_some(()))
+        })?;
+        nodes.until("a quorum without lag", |nodes| {
+            Ok(nodes.describe(None)?.iter().all(|replica| replica.lag == 0).then_some(()))
+        })?;
+    }
+    Ok(())
+}
+
+/// Writes increasing numbers to the topics `numbers` and `table` until `is_done` is set. Returns how many numbers were
+/// written.
+fn produce(servers: &str, is_done: &AtomicBool) -> Result<u64> {
+    let start = |topic| {
+        let mut command = Command::new(binary()?);
+        command.args(["kafka-console-producer", "--bootstrap-server", servers, "--topic", topic]);
+        command.args([
+            "--reader-property",
+            "parse.key=true",
+            "--timeout",
+            "5",
+            "--message-send-max-retries",
+            "1000",
+        ]);
+        let mut process = Process::spawn(topic, command.stdin(Stdio::piped()).stdout(Stdio::null()))?;
+        anyhow::Ok((process.take_stdin().context("the producer has no input")?, process))
+    };
+    let (mut producers, mut count) = ([start("numbers")?, start("table")?], 0);
+    while !is_done.load(Ordering::Relaxed) {
+        producers.iter_mut().try_for_each(|(input, _)| writeln!(input, "{}\t{count}", count % KEYS))?;
+        count += 1;
+        thread::sleep(Duration::from_millis(2));
+    }
+    for (input, mut process) in producers {
+        drop(input);
+        ensure!(process.wait(Duration::from_secs(60))?.success(), "the producer of {} failed", process.name);
+    }
+    Ok(count)
+}
+
+/// Reads `count` records as the group `upgrade`, and checks that they are the consecutive numbers from `first` on.
+fn read_numbers(servers: &str, group_options: &str, first: u64, count: u64) -> Result<()> {
+    let line = format!(
+        "kafka-console-consumer --topic numbers {group_options} --from-beginning --max-messages {count}"
+    );
+    let numbers: Vec<u64> = call(servers, &line)?.lines().map(str::parse).collect::<Result<_, _>>()?;
+    ensure!(
+        numbers.iter().copied().eq(first..first + count),
+        "expected {count} numbers from {first} on, read {numbers:?}"
+    );
+    Ok(())
+}
+
+/// Checks that, after the downgrade, the old brokers serve the data that the new version committed and compacted.
+fn check_topics(servers: &str, written: u64, transactional: usize) -> Result<()> {
+    let options = "--from-beginning --isolation-level read_committed --timeout-ms 15000";
+    let read = |topic: &str| call(servers, &format!("kafka-console-consumer --topic {topic} {options}"));
+    let committed = read("committed")?.lines().count();
+    ensure!(committed == transactional, "read {committed} of {transactional} committed records");
+    let newest = |numbers: Vec<u64>| {
+        numbers.into_iter().map(|number| (number % KEYS, number)).collect::<BTreeMap<_, _>>()
+    };
+    let table = newest(read("table")?.lines().map(str::parse).collect::<Result<_, _>>()?);
+    ensure!(
+        table == newest((0..written).collect()),
+        "after {written} records the compacted topic has {table:?}"
+    );
+    Ok(())
+}

@@ -1,0 +1,36 @@
+//! Runs the Python programs of `compat/connectors`.
+
+use std::process::Command;
+
+use anyhow::{Result, ensure};
+
+use super::install;
+use super::shell::root;
+use super::subject::{self, Kind};
+
+const PROGRAMS: &str = "compat/connectors";
+
+/// Runs a module that needs no binary of Barnabas, such as a linter.
+pub fn run(name: &str, options: &[&str]) -> Result<()> {
+    finish(&mut module(name, options)?)
+}
+
+/// Builds Barnabas, and runs a module against it. The user's `arguments` follow the `options`.
+pub fn run_with_binary(name: &str, options: &[&str], arguments: &[String]) -> Result<()> {
+    subject::build(Kind::Barnabas)?;
+    let binary = std::path::absolute(subject::binary()?)?;
+    finish(module(name, options)?.args(arguments).env("BARNABAS_BINARY", binary))
+}
+
+fn module(name: &str, options: &[&str]) -> Result<Command> {
+    // The programs install the servers that they need.
+    let mut command = install::package_manager(install::python_in(PROGRAMS)?);
+    command.args(["-m", name]).args(options).current_dir(root().join(PROGRAMS));
+    Ok(command)
+}
+
+fn finish(command: &mut Command) -> Result<()> {
+    let status = command.status()?;
+    ensure!(status.success(), "{command:?}: {status}");
+    Ok(())
+}

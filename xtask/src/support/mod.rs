@@ -1,0 +1,13 @@
+//! What several commands share: running and installing programs, and starting nodes of Barnabas and Apache Kafka.
+
+pub mod connect_rest;
+pub mod connector_programs;
+pub mod install;
+pub mod launch;
+pub mod node_log;
+pub mod process;
+pub mod program;
+pub mod quorum_nodes;
+pub mod shell;
+pub mod subject;
+pub mod topic;

@@ -1,0 +1,209 @@
+//! The rules for a crate as a whole: its layer, how it declares the workspace's other crates, the lints of the core, and
+//! its integration tests. Manifests are read line by line, so each dependency must be on one line.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+
+use anyhow::Result;
+
+use super::layers::{CORE, LAYERS};
+
+const TABLES: &str = "xtask/src/tidy/layers.rs";
+const CORE_LINTS: &str = "#![warn(clippy::disallowed_methods, clippy::disallowed_types)]";
+
+pub fn check(root: &Path, faults: &mut Vec<String>) -> Result<()> {
+    let workspace = fs::read_to_string(root.join("Cargo.toml"))?;
+    let internal = internal_crates(&workspace);
+    for name in names(&root.join("crates"))? {
+        let folder = root.join("crates").join(&name);
+        let Ok(manifest) = fs::read_to_string(folder.join("Cargo.toml")) else { continue };
+        let mut found = layer_faults(&name, &manifest, &internal);
+        found.extend(path_faults(&manifest));
+        found.extend(test_faults(&manifest, discovered_tests(&folder.join("tests"))?));
+        let library = fs::read_to_string(folder.join("src/lib.rs")).unwrap_or_default();
+        found.extend(core_fault(&name, &library));
+        faults.extend(found.iter().map(|fault| format!("crates/{name} {fault}")));
+    }
+    let xtask = fs::read_to_string(root.join("xtask/Cargo.toml"))?;
+    faults.extend(path_faults(&xtask).iter().map(|fault| format!("xtask {fault}")));
+    Ok(())
+}
+
+/// A `key = value` line of a manifest.
+struct Entry<'a> {
+    /// The header above the line, without brackets.
+    section: &'a str,
+    key: &'a str,
+    value: &'a str,
+}
+
+/// A dependency in any of Cargo's notations.
+struct Dependency<'a> {
+    /// `dependencies`, `dev-dependencies` or `build-dependencies`.
+    kind: &'a str,
+    name: &'a str,
+    has_path: bool,
+}
+
+fn entries(manifest: &str) -> Vec<Entry<'_>> {
+    let mut section = "";
+    let mut found = Vec::new();
+    for line in manifest.lines().map(str::trim).filter(|line| !line.starts_with('#')) {
+        if line.starts_with('[') {
+            section = line.trim_matches(['[', ']']);
+        } else if let Some((key, value)) = line.split_once('=') {
+            found.push(Entry { section, key: key.trim(), value: value.trim() });
+        }
+    }
+    found
+}
+
+fn dependencies(manifest: &str) -> impl Iterator<Item = Dependency<'_>> {
+    entries(manifest).into_iter().filter_map(|entry| {
+        // `[dependencies.name]` with `path = ..` is the same as `[dependencies]` with `name.path = ..`.
+        let mut keys = entry.section.split('.').chain(entry.key.split('.'));
+        let kind = keys.find(|key| key.ends_with("dependencies"))?;
+        let name = keys.next()?;
+        let value = entry.value.replace(' ', "");
+        // A crate may depend on itself, to turn a feature on for its tests.
+        let is_itself = value.contains(r#"path=".""#);
+        let has_path = !is_itself && (keys.next() == Some("path") || value.contains("path="));
+        Some(Dependency { kind, name, has_path })
+    })
+}
+
+fn internal_crates(workspace: &str) -> BTreeSet<&str> {
+    dependencies(workspace)
+        .filter(|dependency| dependency.has_path)
+        .map(|dependency| dependency.name)
+        .collect()
+}
+
+fn layer_faults(name: &str, manifest: &str, internal: &BTreeSet<&str>) -> Vec<String> {
+    let Some((_, allowed)) = LAYERS.iter().find(|(of, _)| *of == name) else {
+        return vec![format!("is missing in the table of layers: add a row in {TABLES}")];
+    };
+    // Tests may use more crates.
+    dependencies(manifest)
+        .filter(|dependency| dependency.kind != "dev-dependencies")
+        .filter(|dependency| internal.contains(dependency.name) && !allowed.contains(&dependency.name))
+        .map(|dependency| format!("may not depend on {}: see LAYERS in {TABLES}", dependency.name))
+        .collect()
+}
+
+fn path_faults(manifest: &str) -> Vec<String> {
+    let by_path = dependencies(manifest).filter(|dependency| dependency.has_path);
+    by_path
+        .map(|Dependency { name, .. }| format!("declares {name} by path: write `{name}.workspace = true`"))
+        .collect()
+}
+
+fn core_fault(name: &str, library: &str) -> Option<String> {
+    match (CORE.contains(&name), library.lines().any(|line| line == CORE_LINTS)) {
+        (true, false) => Some(format!("is in the core, so its lib.rs needs the line {CORE_LINTS}")),
+        (false, true) => Some(format!("has the lints of the core: add it to CORE in {TABLES}")),
+        _ => None,
+    }
+}
+
+/// The integration tests that Cargo finds by itself: `tests/NAME.rs` and `tests/NAME/main.rs`.
+fn discovered_tests(folder: &Path) -> Result<BTreeSet<String>> {
+    let mut found = BTreeSet::new();
+    if !folder.exists() {
+        return Ok(found);
+    }
+    for name in names(folder)? {
+        if let Some(stem) = name.strip_suffix(".rs") {
+            found.insert(stem.to_owned());
+        } else if folder.join(&name).join("main.rs").exists() {
+            found.insert(name);
+        }
+    }
+    Ok(found)
+}
+
+/// Each test binary links the whole crate again, so `cargo test` may build only one.
+fn test_faults(manifest: &str, mut tests: BTreeSet<String>) -> Option<String> {
+    for table in manifest.split("[[test]]").skip(1) {
+        let settings = entries(table);
+        let value = |key| settings.iter().find(|entry| entry.section.is_empty() && entry.key == key);
+        let Some(name) = value("name").map(|entry| entry.value.trim_matches('"')) else { continue };
+        if value("test").is_some_and(|entry| entry.value == "false") {
+            tests.remove(name);
+        } else {
+            tests.insert(name.to_owned());
+        }
+    }
+    (tests.len() > 1)
+        .then(|| format!("has the integration test binaries {tests:?}: make them modules of one"))
+}
+
+fn names(folder: &Path) -> Result<BTreeSet<String>> {
+    fs::read_dir(folder)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const WORKSPACE: &str = r#"
+        [workspace.dependencies]
+        broker = { path = "crates/broker" }
+        types = { path = "crates/types" }
+        bytes = "1"
+    "#;
+
+    #[test]
+    fn a_dependency_on_a_higher_layer_is_found_in_every_notation() {
+        for (manifest, count) in [
+            ("[dependencies]\ntypes.workspace = true\nbytes.workspace = true", 0),
+            ("[dev-dependencies]\nbroker.workspace = true", 0),
+            ("[dependencies]\n# broker.workspace = true", 0),
+            ("[dependencies]\nbroker.workspace = true", 1),
+            ("[dependencies]\nbroker = { workspace = true, optional = true }", 1),
+            ("[dependencies.broker]\nworkspace = true", 1),
+            ("[build-dependencies]\nbroker.workspace = true", 1),
+            ("[target.'cfg(unix)'.dependencies]\nbroker.workspace = true", 1),
+        ] {
+            assert_eq!(
+                layer_faults("records", manifest, &internal_crates(WORKSPACE)).len(),
+                count,
+                "{manifest}"
+            );
+        }
+        assert_eq!(layer_faults("new-crate", "", &internal_crates(WORKSPACE)).len(), 1);
+    }
+
+    #[test]
+    fn no_crate_of_the_product_may_depend_on_testkit() {
+        assert!(LAYERS.iter().all(|(_, allowed)| !allowed.contains(&"testkit")));
+    }
+
+    #[test]
+    fn a_dependency_by_path_is_found() {
+        for (manifest, count) in [
+            ("[dev-dependencies]\ntypes = { path = \"../types\" }", 1),
+            ("[dev-dependencies]\nown = { path = \".\", features = [\"http\"] }", 0),
+            ("[dependencies]\ntypes.path = \"../types\"", 1),
+            ("[dependencies]\ntypes.workspace = true\n[lib]\npath = \"src/lib.rs\"", 0),
+        ] {
+            assert_eq!(path_faults(manifest).len(), count, "{manifest}");
+        }
+    }
+
+    #[test]
+    fn exactly_the_core_has_its_lints() {
+        assert!(core_fault("raft", CORE_LINTS).is_none());
+        assert!(core_fault("raft", "").is_some());
+        assert!(core_fault("server", CORE_LINTS).is_some());
+    }
+
+    #[test]
+    fn only_default_test_binaries_count() {
+        let tests = || BTreeSet::from(["integration", "java"].map(str::to_owned));
+        assert!(test_faults("", tests()).is_some());
+        assert!(test_faults("[[test]]\nname = \"java\"\ntest = false", tests()).is_none());
+        assert!(test_faults("[[test]]\nname = \"java\"\n[lib]\ntest = false", tests()).is_some());
+    }
+}

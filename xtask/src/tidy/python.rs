@@ -1,0 +1,16 @@
+//! `cargo xtask lint-python`: runs the linter and the type checker on the Python programs that have type annotations.
+
+use anyhow::Result;
+
+use crate::support::{connector_programs, install, shell};
+
+const SCRIPTS: [&str; 2] = ["bench/services/services.py", "compat/kafka-suite/score.py"];
+
+pub fn run() -> Result<()> {
+    let python = install::python_in("bench/services")?.display().to_string();
+    let check = |options: &[&str]| shell::run(&python, &[options, &SCRIPTS].concat());
+    check(&["-m", "ruff", "check", "--no-cache", "--line-length=120"])?;
+    check(&["-m", "mypy", "--strict", "--cache-dir=target/mypy"])?;
+    connector_programs::run("ruff", &["check"])?;
+    connector_programs::run("mypy", &[])
+}
