@@ -1,5 +1,5 @@
 //! Code as users wrote it for the first release, with the crates `client`, `protocol`, `records` and `types`.
-//! `cargo xtask library` checks that it still compiles.
+//! `cargo xtask interop library` checks that it still compiles.
 
 pub use client::{
     Acks, Admin, Assignor, Broker, ClientConfig, Cluster, Committed, Completion, Connection, Consumer,
