@@ -84,7 +84,7 @@ async function playAll(names, browser, cluster) {
 
 const all = readdirSync(join(root, "tests/scenarios")).sort();
 const chosen = all.filter((name) => words.length === 0 || words.some((word) => name.includes(word)));
-assert.ok(process.env.BARNABAS_BINARY, "set BARNABAS_BINARY, or run `cargo xtask console`");
+assert.ok(process.env.BARNABAS_BINARY, "set BARNABAS_BINARY, or run `cargo xtask interop pages`");
 assert.ok(chosen.length > 0, `no scenario matches; there are ${all.join(", ")}`);
 rmSync(folder, { recursive: true, force: true });
 mkdirSync(screenshots || folder, { recursive: true });

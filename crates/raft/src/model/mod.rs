@@ -1,6 +1,6 @@
 //! Model checking of `Raft`: explores every order of events in a small quorum, within bounds. Messages arrive late or
 //! are lost, timeouts expire, nodes restart, records are appended, and voters change. The nodes run this crate's real
-//! code, while the network, log, clock and disk are simulated. `cargo xtask model` explores more states than the tests
+//! code, while the network, log, clock and disk are simulated. `cargo xtask sim model` explores more states than the tests
 //! do.
 
 mod invariants;

@@ -79,7 +79,7 @@ fn small_worlds_are_sound() {
     }
 }
 
-/// Does nothing unless `BARNABAS_MODEL_DEPTH` is set, as it is by `cargo xtask model`.
+/// Does nothing unless `BARNABAS_MODEL_DEPTH` is set, as it is by `cargo xtask sim model`.
 #[test]
 fn large_worlds_are_sound() {
     let number = |name| env::var(name).ok().and_then(|text| text.parse().ok());

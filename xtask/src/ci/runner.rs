@@ -1,0 +1,122 @@
+//! Runs the command lines of a check: in the terminal, or at the lowest priority with their output in a file.
+
+use std::ffi::OsString;
+use std::fs::{self, File};
+use std::io::Write;
+use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+use std::time::Instant;
+
+use anyhow::{Context, Result, ensure};
+use rustix::process::{Signal, set_parent_process_death_signal, setpriority_process};
+
+use crate::support::shell::{cargo_program, root};
+
+const LOWEST_PRIORITY: i32 = 19;
+
+#[derive(Default)]
+pub struct Runner {
+    /// Where the output goes if the commands run in the background.
+    log: Option<PathBuf>,
+    variables: Vec<(&'static str, OsString)>,
+}
+
+impl Runner {
+    /// A runner whose commands get only the processor time that other programs leave.
+    pub fn in_background(name: &str) -> Result<Runner> {
+        let log = directory()?.join(format!("{name}.log"));
+        File::create(&log)?;
+        println!("==> {name} runs in the background, with its output in {}", log.display());
+        Ok(Runner { log: Some(log), variables: Vec::new() })
+    }
+
+    pub fn set_variable(&mut self, name: &'static str, value: impl Into<OsString>) {
+        self.variables.push((name, value.into()));
+    }
+
+    /// Runs a line of words that are separated by spaces. Its program is `cargo`, `xtask`, or a path.
+    pub fn run(&self, line: &str) -> Result<()> {
+        let mut words = line.split_whitespace();
+        let program = match words.next().context("empty command line")? {
+            "cargo" => cargo_program().into(),
+            // Not `cargo xtask`, which would wait for the lock of a build in the background.
+            "xtask" => std::env::current_exe()?,
+            path => path.into(),
+        };
+        self.run_command(line, Command::new(program).args(words))
+    }
+
+    /// Runs a command, which messages call `name`.
+    pub fn run_command(&self, name: &str, command: &mut Command) -> Result<()> {
+        command.current_dir(root()).stdin(Stdio::null()).envs(self.variables.iter().cloned());
+        remove_package_variables(command);
+        if let Some(log) = &self.log {
+            let output = File::options().append(true).open(log)?;
+            command.stdout(output.try_clone()?).stderr(output);
+            lower_priority(command);
+        }
+        self.print(&format!("==> {name}"))?;
+        let start = Instant::now();
+        let status = command.status().with_context(|| format!("{name} could not be started"))?;
+        ensure!(status.success(), "{name}: {status}");
+        self.print(&format!("    {name}: {:.1} s", start.elapsed().as_secs_f64()))
+    }
+
+    /// Prints what the commands wrote in the background.
+    pub fn print_log(&self) -> Result<()> {
+        if let Some(log) = &self.log {
+            std::io::stdout().write_all(&fs::read(log)?)?;
+        }
+        Ok(())
+    }
+
+    fn print(&self, line: &str) -> Result<()> {
+        match &self.log {
+            Some(log) => writeln!(File::options().append(true).open(log)?, "{line}")?,
+            None => println!("{line}"),
+        }
+        Ok(())
+    }
+}
+
+/// The directory for the logs and programs of a run.
+pub fn directory() -> Result<PathBuf> {
+    let directory = root().join("target/ci");
+    fs::create_dir_all(&directory)?;
+    Ok(directory)
+}
+
+/// `cargo run` describes xtask's package in variables. Some build scripts watch these, and would run again whenever a
+/// developer changes between `cargo test` and `cargo xtask test`.
+fn remove_package_variables(command: &mut Command) {
+    for (name, _) in std::env::vars_os() {
+        let text = name.to_string_lossy();
+        if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {
+            command.env_remove(&name);
+        }
+    }
+}
+
+fn lower_priority(command: &mut Command) {
+    // SAFETY: between fork and exec, the closure makes only two system calls and allocates nothing.
+    unsafe {
+        command.pre_exec(|| {
+            set_parent_process_death_signal(Some(Signal::KILL))?;
+            Ok(setpriority_process(None, LOWEST_PRIORITY)?)
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_command_is_an_error_that_names_it() {
+        let runner = Runner::default();
+        runner.run("cargo --version").unwrap();
+        let error = runner.run("cargo --no-such-flag").unwrap_err().to_string();
+        assert_eq!(error, "cargo --no-such-flag: exit status: 1");
+    }
+}

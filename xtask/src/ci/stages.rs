@@ -1,0 +1,233 @@
+//! The stages of CI: what each one installs and runs.
+
+use std::fs;
+
+use anyhow::Result;
+
+use super::runner::{self, Runner};
+use crate::support::install;
+use crate::support::shell::root;
+
+/// How a stage shares the machine when several stages run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Phase {
+    /// Builds with Cargo, before the background takes Cargo's lock.
+    First,
+    /// Only computes, so it runs in the background of `Waits`.
+    Computes,
+    /// Mostly waits for other programs.
+    Waits,
+    /// Has timeouts that need an idle machine.
+    Last,
+}
+
+pub struct Stage {
+    pub name: &'static str,
+    pub about: &'static str,
+    pub phase: Phase,
+    pub needs: &'static [Need],
+    pub commands: &'static [&'static str],
+}
+
+/// The programs that xtask's commands do not install themselves, and the conditions of a stage.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Need {
+    Root,
+    X86_64,
+    /// `barnabas` as the tests have built it, with a clock that `chaos` can shift.
+    Binary,
+    CargoDeny,
+    Go,
+    Java,
+    Node,
+    Python,
+}
+
+use Need::{Binary, CargoDeny, Go, Java, Node, Python, Root, X86_64};
+
+pub const STAGES: &[Stage] = &[
+    Stage {
+        name: "test",
+        about: "the README's test command",
+        phase: Phase::First,
+        needs: &[],
+        commands: &["xtask test"],
+    },
+    Stage {
+        name: "interop",
+        about: "Apache Kafka reads our logs and metadata, and we read Kafka's",
+        phase: Phase::First,
+        needs: &[Java, Binary],
+        commands: &["xtask interop storage", "xtask interop metadata"],
+    },
+    Stage {
+        name: "library",
+        about: "the examples of the Rust client, in a project of their own",
+        phase: Phase::First,
+        needs: &[Binary],
+        commands: &["xtask interop library --quick"],
+    },
+    Stage {
+        name: "lint",
+        about: "format, tidy, generated code, clippy, ruff and mypy",
+        phase: Phase::Computes,
+        needs: &[Python],
+        commands: &[
+            "cargo fmt --all --check",
+            "xtask tidy",
+            "xtask codegen --check",
+            "xtask lint-python",
+            "cargo clippy --workspace --all-targets -- -D warnings",
+        ],
+    },
+    Stage {
+        name: "docs",
+        about: "rustdoc of the public libraries, without warnings",
+        phase: Phase::Computes,
+        needs: &[],
+        commands: &[DOCS],
+    },
+    Stage {
+        name: "features",
+        about: "the binary and the libraries without their default features",
+        phase: Phase::Computes,
+        needs: &[],
+        commands: &[FEATURES],
+    },
+    Stage {
+        name: "api",
+        about: "the public libraries still have the API of the last release",
+        phase: Phase::Computes,
+        needs: &[],
+        commands: &["xtask api"],
+    },
+    Stage {
+        name: "deny",
+        about: "the licences, sources and duplicate versions of dependencies",
+        phase: Phase::Computes,
+        needs: &[CargoDeny],
+        commands: &["cargo deny check licenses bans sources"],
+    },
+    Stage {
+        name: "seeds",
+        about: "more simulator seeds, with up to nine nodes",
+        phase: Phase::Computes,
+        needs: &[],
+        commands: &[
+            "xtask sim --nodes 1 --first 101 --seeds 600",
+            "xtask sim --nodes 3 --first 101 --seeds 650",
+            "xtask sim --nodes 5 --seeds 50",
+            "xtask sim --nodes 7 --seeds 10",
+            "xtask sim --nodes 9 --seeds 3",
+        ],
+    },
+    Stage {
+        name: "connectors",
+        about: "the connectors against real databases and brokers",
+        phase: Phase::Waits,
+        needs: &[Python, Binary],
+        commands: &["xtask interop connectors test --quick"],
+    },
+    Stage {
+        name: "clients",
+        about: "real clients: plain, with TLS and SASL, and on three nodes that are killed in turn",
+        phase: Phase::Waits,
+        needs: &[Java, Python, Go, Node, Binary],
+        commands: &[
+            "xtask interop clients",
+            "xtask interop clients --secure",
+            "xtask interop clients --nodes 3 --only confluent --records 2000",
+        ],
+    },
+    Stage {
+        name: "packages",
+        about: "the tarball, the services of the .deb and .rpm, the image and the chart",
+        phase: Phase::Waits,
+        needs: &[Root, X86_64, Python, Binary],
+        commands: &["xtask package --quick --test tarball service image chart"],
+    },
+    Stage {
+        name: "console",
+        about: "the console's pages in Chromium",
+        phase: Phase::Last,
+        needs: &[Node, Binary],
+        commands: &["xtask interop pages"],
+    },
+    Stage {
+        name: "chaos",
+        about: "real processes under faults, for a minute",
+        phase: Phase::Last,
+        needs: &[Root, Java, Python, Go, Binary],
+        commands: &["xtask chaos --seed 2 --minutes 1.2 --longest 5 \
+                     --faults kill,pause,cut,disk,clock,saturate,rolling,move"],
+    },
+];
+
+const DOCS: &str = "cargo doc --no-deps --config build.rustdocflags=['-Dwarnings'] -p barnabas";
+const FEATURES: &str = "cargo check --package barnabas --no-default-features";
+/// The example makes Cargo choose the features of `cargo test --workspace`, so it builds no dependency again.
+const BUILD: &str =
+    "cargo build --workspace --bin barnabas --example metadata_node --features barnabas/test-clock";
+
+impl Need {
+    /// Why this machine cannot meet the need.
+    pub fn obstacle(self) -> Option<&'static str> {
+        match self {
+            Root if !rustix::process::geteuid().is_root() => Some("needs root"),
+            X86_64 if !cfg!(target_arch = "x86_64") => Some("needs x86-64"),
+            _ => None,
+        }
+    }
+
+    /// Installs or builds what is missing.
+    pub fn provide(self) -> Result<()> {
+        match self {
+            Root | X86_64 => Ok(()),
+            Binary => build_binary(),
+            CargoDeny => install_cargo_deny(),
+            Go => install::package("go", "golang-go"),
+            Java => install::packages(&[("javac", "default-jdk-headless"), ("mvn", "maven")]),
+            Node => install::packages(&[("node", "nodejs"), ("npm", "npm")]),
+            Python => install::package("python3", "python3-venv"),
+        }
+    }
+
+    /// Tells a stage's commands where `provide` has put things.
+    pub fn announce(self, runner: &mut Runner) -> Result<()> {
+        match self {
+            Binary => runner.set_variable("BARNABAS_BINARY", runner::directory()?.join("barnabas")),
+            CargoDeny => runner.set_variable("PATH", path_with_cargo_deny()?),
+            _ => {}
+        }
+        Ok(())
+    }
+}
+
+fn build_binary() -> Result<()> {
+    Runner::default().run(BUILD)?;
+    // A copy, because later builds with other features replace Cargo's file.
+    fs::copy(root().join("target/debug/barnabas"), runner::directory()?.join("barnabas"))?;
+    Ok(())
+}
+
+fn path_with_cargo_deny() -> Result<std::ffi::OsString> {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let installed = install::cache()?.join("cargo-deny/bin");
+    Ok(std::env::join_paths(std::env::split_paths(&path).chain([installed]))?)
+}
+
+/// Takes conda-forge's build if possible, because Cargo needs ten minutes to build it.
+fn install_cargo_deny() -> Result<()> {
+    let path = path_with_cargo_deny()?;
+    let is_found = |program| std::env::split_paths(&path).any(|directory| directory.join(program).is_file());
+    if is_found("cargo-deny") {
+        return Ok(());
+    }
+    let (program, arguments) = match is_found("micromamba") {
+        true => ("micromamba", ["create", "--yes", "--channel=conda-forge", "cargo-deny=0.19", "--prefix"]),
+        false => ("cargo", ["install", "--locked", "--debug", "cargo-deny@0.19.0", "--root"]),
+    };
+    println!("==> installing cargo-deny with {program}");
+    let directory = install::cache()?.join("cargo-deny");
+    install::quietly(std::process::Command::new(program).args(arguments).arg(directory)).map(drop)
+}
