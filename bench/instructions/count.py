@@ -86,6 +86,7 @@ class Run:
             process.roles=broker,controller node.id=1 barnabas.shards=1 log.dirs={self.directory}/data
             controller.quorum.bootstrap.servers={controller} controller.listener.names=CONTROLLER
             listeners=PLAINTEXT://{self.bootstrap},SSL://127.0.0.1:{self.tls_port},CONTROLLER://{controller}
+            listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT
             ssl.keystore.type=PEM ssl.keystore.location={self.directory}/keys.pem
             offsets.topic.replication.factor=1 offsets.topic.num.partitions=1 group.initial.rebalance.delay.ms=0
             transaction.state.log.replication.factor=1 transaction.state.log.min.isr=1

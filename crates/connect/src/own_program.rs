@@ -17,13 +17,6 @@ Arguments: WORKER.properties [CONNECTOR.properties or .json]...";
 /// As in a node's log, these log only if a directive names them. They can quote secrets.
 const SILENT_LIBRARIES: &str = "rustls=off,ureq=off,rumqttc=off,amqprs=off,tokio_postgres=off";
 
-/// The former and the current tracing targets of renamed crates. As in a node's log, a directive may name either.
-const RENAMED_TARGETS: [(&str, &str); 3] = [
-    ("connectors", "connect_local"),
-    ("connect_changes", "connect_cdc"),
-    ("connect_databases", "connect_db_connections"),
-];
-
 type Reload = Box<dyn Fn(&str) + Send + Sync>;
 
 /// Adds directives to the log's first ones. Unset if the program has started a log of its own.
@@ -68,12 +61,7 @@ fn start_logging() {
 }
 
 fn env_filter(directives: &str) -> EnvFilter {
-    let with_current_target = |directive: &str| {
-        let (name, rest) = directive.split_at(directive.find([':', '[', '=']).unwrap_or(directive.len()));
-        let renamed = RENAMED_TARGETS.iter().find(|(former, _)| *former == name.trim());
-        format!("{}{rest}", renamed.map_or(name, |(_, current)| current))
-    };
-    EnvFilter::new(directives.split(',').map(with_current_target).collect::<Vec<_>>().join(","))
+    EnvFilter::new(text::log_filter::with_current_targets(directives))
 }
 
 #[cfg(test)]

@@ -26,13 +26,6 @@ const TARGETS: &[(&str, &str)] = &[
     ),
 ];
 
-/// The former and the current tracing targets of renamed crates. A filter may name either.
-const RENAMED_TARGETS: &[(&str, &str)] = &[
-    ("connectors", "connect_local"),
-    ("connect_changes", "connect_cdc"),
-    ("connect_databases", "connect_db_connections"),
-];
-
 /// The function that replaces the current filter. `start` sets it.
 static RELOAD: OnceLock<Box<dyn Fn(EnvFilter) + Send + Sync>> = OnceLock::new();
 
@@ -84,18 +77,8 @@ fn reload(change: impl FnOnce(&mut (Option<String>, String))) {
 }
 
 fn env_filter(directives: &str) -> EnvFilter {
-    let directives: Vec<_> = directives.split(',').map(with_current_target).collect();
-    EnvFilter::new(format!("{SILENT_LIBRARIES},{}", directives.join(",")).trim_end_matches(','))
-}
-
-/// Replaces a former crate name at the start of a directive, which has the form `crate::module[span]=level`.
-fn with_current_target(directive: &str) -> String {
-    let trimmed = directive.trim();
-    let (name, rest) = trimmed.split_at(trimmed.find([':', '[', '=']).unwrap_or(trimmed.len()));
-    match RENAMED_TARGETS.iter().find(|(former, _)| *former == name) {
-        Some((_, current)) => format!("{current}{rest}"),
-        None => directive.to_owned(),
-    }
+    let directives = text::log_filter::with_current_targets(directives);
+    EnvFilter::new(format!("{SILENT_LIBRARIES},{directives}").trim_end_matches(','))
 }
 
 fn initial_directives() -> String {

@@ -6,6 +6,7 @@
 mod encoding;
 mod fault;
 pub mod json;
+pub mod log_filter;
 pub mod pattern;
 pub mod properties;
 pub mod variables;

@@ -23,12 +23,22 @@ pub struct Runner {
 }
 
 impl Runner {
+    /// A runner for builds of the whole workspace. Unless the environment asks for them, these have neither debug info
+    /// nor incremental caches, which would take minutes and many GiB.
+    pub fn for_workspace() -> Runner {
+        let mut runner = Runner::default();
+        for name in ["CARGO_INCREMENTAL", "CARGO_PROFILE_DEV_DEBUG"] {
+            runner.set_variable(name, std::env::var_os(name).unwrap_or("0".into()));
+        }
+        runner
+    }
+
     /// A runner whose commands get only the processor time that other programs leave.
     pub fn in_background(name: &str) -> Result<Runner> {
         let log = directory()?.join(format!("{name}.log"));
         File::create(&log)?;
         println!("==> {name} runs in the background, with its output in {}", log.display());
-        Ok(Runner { log: Some(log), variables: Vec::new() })
+        Ok(Runner { log: Some(log), ..Runner::for_workspace() })
     }
 
     pub fn set_variable(&mut self, name: &'static str, value: impl Into<OsString>) {
@@ -39,10 +49,10 @@ impl Runner {
     pub fn run(&self, line: &str) -> Result<()> {
         let mut words = line.split_whitespace();
         let program = match words.next().context("empty command line")? {
-            "cargo" => cargo_program().into(),
+            "cargo" => cargo_program(),
             // Not `cargo xtask`, which would wait for the lock of a build in the background.
-            "xtask" => std::env::current_exe()?,
-            path => path.into(),
+            "xtask" => "/proc/self/exe".to_owned(),
+            path => path.to_owned(),
         };
         self.run_command(line, Command::new(program).args(words))
     }

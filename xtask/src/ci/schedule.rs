@@ -90,7 +90,8 @@ impl Provided {
     }
 
     fn runner(&mut self, stage: &Stage, in_background: bool) -> Result<Runner> {
-        let mut runner = if in_background { Runner::in_background(stage.name)? } else { Runner::default() };
+        let mut runner =
+            if in_background { Runner::in_background(stage.name)? } else { Runner::for_workspace() };
         for &need in stage.needs {
             if !self.0.contains(&need) {
                 need.provide()?;

@@ -115,7 +115,7 @@ pub const STAGES: &[Stage] = &[
         needs: &[],
         commands: &[
             "xtask sim --nodes 1 --first 101 --seeds 600",
-            "xtask sim --nodes 3 --first 101 --seeds 650",
+            "xtask sim --nodes 3 --first 51 --seeds 700",
             "xtask sim --nodes 5 --seeds 50",
             "xtask sim --nodes 7 --seeds 10",
             "xtask sim --nodes 9 --seeds 3",
@@ -163,8 +163,22 @@ pub const STAGES: &[Stage] = &[
     },
 ];
 
-const DOCS: &str = "cargo doc --no-deps --config build.rustdocflags=['-Dwarnings'] -p barnabas";
-const FEATURES: &str = "cargo check --package barnabas --no-default-features";
+/// The binary, the public libraries, and the crates that these re-export. Two stages select the same packages, so that
+/// their dependencies are checked only once.
+macro_rules! public_packages {
+    () => {
+        "--no-default-features -p barnabas -p barnabas-client -p barnabas-http -p barnabas-schema-client \
+         -p barnabas-serdes -p barnabas-streams -p client -p connect -p connect-api -p protocol -p records -p schemas \
+         -p streams-dsl -p streams-state -p streams-topology -p types"
+    };
+}
+
+const FEATURES: &str = concat!("cargo check ", public_packages!());
+const DOCS: &str = concat!(
+    "cargo doc --lib --no-deps --keep-going --config build.rustdocflags=['-Dwarnings'] \
+     --features barnabas-serdes/streams,barnabas-streams/http ",
+    public_packages!()
+);
 /// The example makes Cargo choose the features of `cargo test --workspace`, so it builds no dependency again.
 const BUILD: &str =
     "cargo build --workspace --bin barnabas --example metadata_node --features barnabas/test-clock";
@@ -204,7 +218,7 @@ impl Need {
 }
 
 fn build_binary() -> Result<()> {
-    Runner::default().run(BUILD)?;
+    Runner::for_workspace().run(BUILD)?;
     // A copy, because later builds with other features replace Cargo's file.
     fs::copy(root().join("target/debug/barnabas"), runner::directory()?.join("barnabas"))?;
     Ok(())

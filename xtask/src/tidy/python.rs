@@ -4,7 +4,8 @@ use anyhow::Result;
 
 use crate::support::{connector_programs, install, shell};
 
-const SCRIPTS: [&str; 2] = ["bench/services/services.py", "compat/kafka-suite/score.py"];
+const SCRIPTS: [&str; 3] =
+    ["bench/instructions", "bench/services/services.py", "compat/kafka-suite/score.py"];
 
 pub fn run() -> Result<()> {
     let python = install::python_in("bench/services")?.display().to_string();

@@ -8,7 +8,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
 
 /** How long any one step may take. Only a failure waits that long. */
-export const PATIENCE_MS = Number(process.env.PATIENCE_SECONDS ?? 120) * 1000;
+export const TIMEOUT_MS = Number(process.env.TIMEOUT_SECONDS ?? 120) * 1000;
 
 // A node would take these variables for settings, and a tool for its login.
 const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(BARNABAS|KAFKA)_/.test(name)));
@@ -60,14 +60,14 @@ export function stopAll() {
 
 /** Runs a program to its end, and gives its output. */
 export async function run([program, ...rest], input) {
-  const result = promisify(execFile)(program, rest, { env, timeout: PATIENCE_MS, maxBuffer: 1 << 26 });
+  const result = promisify(execFile)(program, rest, { env, timeout: TIMEOUT_MS, maxBuffer: 1 << 26 });
   result.child.stdin.end(input);
   return (await result).stdout;
 }
 
 /** Asks until the answer is true. An error counts as false. */
 export async function until(what, ask) {
-  const deadline = Date.now() + PATIENCE_MS;
+  const deadline = Date.now() + TIMEOUT_MS;
   let cause;
   while (Date.now() < deadline) {
     try {
@@ -78,5 +78,5 @@ export async function until(what, ask) {
     }
     await pause(100);
   }
-  throw new Error(`waited ${PATIENCE_MS / 1000} s for ${what}`, { cause });
+  throw new Error(`waited ${TIMEOUT_MS / 1000} s for ${what}`, { cause });
 }

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { PATIENCE_MS } from "./processes.js";
+import { TIMEOUT_MS } from "./processes.js";
 
 const WIDE = { width: 1280, height: 800 };
 const NARROW = { width: 390, height: 800 };
@@ -16,7 +16,7 @@ export class Visitor {
   /** `screenshots` is a folder, and `assets` replace the files that the binary embeds. Both may be missing. */
   static async open(browser, { url, locale = "en-US", screenshots, assets }) {
     const context = await browser.newContext({ baseURL: url, locale, viewport: WIDE, reducedMotion: "reduce" });
-    context.setDefaultTimeout(PATIENCE_MS);
+    context.setDefaultTimeout(TIMEOUT_MS);
     await context.addInitScript(() => {
       addEventListener("securitypolicyviolation", (event) => console.error(`violation of ${event.violatedDirective}`));
       window.toasts = new Set();
