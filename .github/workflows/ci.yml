@@ -45,6 +45,17 @@ jobs:
 
       - run: rustup component add clippy rustfmt
 
+      # Debian 12's Go and Node are too old.
+      - if: contains(fromJSON('["clients", "packages", "chaos"]'), matrix.stage)
+        uses: actions/setup-go@v5
+        with:
+          go-version-file: compat/go/go.mod
+          cache: false
+      - if: contains(fromJSON('["clients", "console"]'), matrix.stage)
+        uses: actions/setup-node@v4
+        with:
+          node-version: 22
+
       - uses: actions/cache@v4
         with:
           path: |
@@ -55,3 +66,18 @@ jobs:
           restore-keys: downloads-${{ matrix.stage }}-
 
       - run: .ci/run --stage "$STAGE"
+
+  # The stages test a debug build. This job runs the README's install command, and real clients against its binary.
+  install:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: compat/go/go.mod
+          cache: false
+      - run: sudo apt-get update && sudo apt-get install --yes kcat
+      - run: rustup update stable && cargo xtask interop installed

@@ -15,12 +15,6 @@ pub struct Row {
     pub time: Duration,
 }
 
-impl Row {
-    pub fn has_failed(&self) -> bool {
-        matches!(self.outcome, Outcome::Failed(_))
-    }
-}
-
 /// `total` is less than the sum of the rows if stages ran at the same time.
 pub fn table(rows: &[Row], total: Duration) -> String {
     let mut lines = vec![line("stage", "result", "time", "")];

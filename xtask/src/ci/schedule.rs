@@ -1,7 +1,7 @@
 //! `cargo xtask ci`: runs the stages, also after one has failed, and ends with a table of their results.
 
 use std::thread;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow, ensure};
 use clap::Args;
@@ -43,10 +43,16 @@ impl Ci {
             rows.push(provided.prepare(stage, false).run());
         }
         println!("\n{}", report::table(&rows, start.elapsed()));
-        let failed: Vec<&str> = rows.iter().filter(|row| row.has_failed()).map(|row| row.stage).collect();
+        // A stage that was asked for by name has to run.
+        let is_failure = |row: &&Row| match row.outcome {
+            Outcome::Passed => false,
+            Outcome::Failed(_) => true,
+            Outcome::Skipped(_) => !self.stages.is_empty(),
+        };
+        let failed: Vec<&str> = rows.iter().filter(is_failure).map(|row| row.stage).collect();
         ensure!(
             failed.is_empty(),
-            "to repeat what failed: cargo xtask ci --stage {}",
+            "not all stages have passed; repeat them with: cargo xtask ci --stage {}",
             failed.join(" --stage ")
         );
         Ok(())
@@ -107,7 +113,7 @@ impl Provided {
 struct Job {
     stage: &'static Stage,
     runner: Result<Runner, Outcome>,
-    preparation: std::time::Duration,
+    preparation: Duration,
 }
 
 impl Job {

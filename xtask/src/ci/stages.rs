@@ -1,6 +1,8 @@
 //! The stages of CI: what each one installs and runs.
 
+use std::ffi::OsString;
 use std::fs;
+use std::process::Command;
 
 use anyhow::Result;
 
@@ -143,7 +145,7 @@ pub const STAGES: &[Stage] = &[
         name: "packages",
         about: "the tarball, the services of the .deb and .rpm, the image and the chart",
         phase: Phase::Waits,
-        needs: &[Root, X86_64, Python, Binary],
+        needs: &[Root, X86_64, Go, Python, Binary],
         commands: &["xtask package --quick --test tarball service image chart"],
     },
     Stage {
@@ -202,7 +204,7 @@ impl Need {
             Go => install::package("go", "golang-go"),
             Java => install::packages(&[("javac", "default-jdk-headless"), ("mvn", "maven")]),
             Node => install::packages(&[("node", "nodejs"), ("npm", "npm")]),
-            Python => install::package("python3", "python3-venv"),
+            Python => install_python(),
         }
     }
 
@@ -224,7 +226,15 @@ fn build_binary() -> Result<()> {
     Ok(())
 }
 
-fn path_with_cargo_deny() -> Result<std::ffi::OsString> {
+/// Debian's Python can make virtual environments only with a second package.
+fn install_python() -> Result<()> {
+    match install::quietly(Command::new("python3").args(["-c", "import ensurepip"])) {
+        Ok(_) => Ok(()),
+        Err(_) => install::with_apt(&["python3-venv"]),
+    }
+}
+
+fn path_with_cargo_deny() -> Result<OsString> {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let installed = install::cache()?.join("cargo-deny/bin");
     Ok(std::env::join_paths(std::env::split_paths(&path).chain([installed]))?)
@@ -243,5 +253,5 @@ fn install_cargo_deny() -> Result<()> {
     };
     println!("==> installing cargo-deny with {program}");
     let directory = install::cache()?.join("cargo-deny");
-    install::quietly(std::process::Command::new(program).args(arguments).arg(directory)).map(drop)
+    install::quietly(Command::new(program).args(arguments).arg(directory)).map(drop)
 }

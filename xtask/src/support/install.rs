@@ -212,8 +212,15 @@ pub fn packages(pairs: &[(&str, &str)]) -> Result<()> {
     if missing.is_empty() {
         return Ok(());
     }
-    quietly(Command::new("apt-get").args(["update", "-q"]))?;
-    quietly(Command::new("apt-get").args(["install", "-y", "-q", "--no-install-recommends"]).args(missing))?;
+    with_apt(&missing)
+}
+
+/// Installs Debian packages.
+pub fn with_apt(packages: &[&str]) -> Result<()> {
+    let install = ["install", "-y", "-q", "--no-install-recommends"];
+    quietly(Command::new("apt-get").args(["update", "-q"]))
+        .and_then(|_| quietly(Command::new("apt-get").args(install).args(packages)))
+        .with_context(|| format!("install these packages, or run this as root: {}", packages.join(" ")))?;
     Ok(())
 }
 

@@ -32,7 +32,7 @@ pub fn check(run: &mut Run, binary: &Path, protocol: Protocol) -> Result<String>
     fs::write(&file, format!("bootstrap.servers={}\nprocessing.guarantee=exactly_once_v2\n", run.bootstrap))?;
     let mut command = java("streams-smoke", DRIVER, &run.folder)?;
     command.arg(file).arg("run");
-    wait_for_room_in_the_day()?;
+    wait_if_midnight_is_near()?;
 
     let own = format!(
         "{}topic.{FUTURE_TIMES}\nstatestore.cache.max.bytes=10485760\n",
@@ -63,7 +63,7 @@ pub fn check(run: &mut Run, binary: &Path, protocol: Protocol) -> Result<String>
 }
 
 /// The driver expects all its records in the window of one day.
-fn wait_for_room_in_the_day() -> Result<()> {
+fn wait_if_midnight_is_near() -> Result<()> {
     let left = DAY_SECONDS - SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs() % DAY_SECONDS;
     if left < RUN_SECONDS_MAX {
         thread::sleep(Duration::from_secs(left + 1));
