@@ -111,6 +111,7 @@ impl ClientConnection {
         self.frames.len() + self.calls.len()
     }
 
+    #[inline]
     pub fn push_frame(&mut self, frame: Bytes) {
         if !self.closing {
             self.frames.push_back(frame);
@@ -165,6 +166,7 @@ impl ClientConnection {
 
     /// Dequeues the next frame if it can be handled now: either no call is in progress, or both the frame and the
     /// oldest call allow pipelining.
+    #[inline]
     pub(crate) fn next_frame(&mut self) -> Option<Bytes> {
         let frame = self.frames.front().filter(|_| !self.closing)?;
         let may_start = match self.calls.front() {

@@ -296,6 +296,7 @@ pub struct Metrics {
 }
 
 impl Metrics {
+    #[inline]
     pub fn count_error(&mut self, api_key: ApiKey, response: &Response) {
         let error = first_error(response);
         if error != ErrorCode::None {

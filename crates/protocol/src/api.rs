@@ -82,6 +82,7 @@ impl ApiKey {
 
     /// The stable versions of this API in Kafka 4.3, the release before the newest supported one. Empty if Kafka 4.3
     /// does not have the API.
+    #[inline]
     pub const fn previous_stable_versions(self) -> Versions {
         self.row().before
     }

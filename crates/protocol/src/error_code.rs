@@ -36,6 +36,7 @@ macro_rules! error_codes {
 
         /// An unknown code becomes `UnknownServerError`, as in Kafka's clients.
         impl From<i16> for ErrorCode {
+            #[inline]
             fn from(code: i16) -> ErrorCode {
                 match code {
                     $($code => ErrorCode::$variant,)*
@@ -65,6 +66,7 @@ impl Default for ErrorCode {
 }
 
 impl From<ErrorCode> for i16 {
+    #[inline]
     fn from(code: ErrorCode) -> i16 {
         code.code()
     }

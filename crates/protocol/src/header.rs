@@ -49,6 +49,7 @@ impl RequestHeader {
     }
 
     /// Decodes the request header of a frame. Also returns a reader positioned at the start of the body.
+    #[inline]
     pub fn from_frame(frame: Bytes) -> Result<(RequestHeader, Reader), DecodeError> {
         let mut reader = Reader::new(frame);
         RequestHeader::decode(&mut reader).map(|header| (header, reader))

@@ -59,12 +59,14 @@ impl RecordsPart {
 }
 
 impl From<Bytes> for Records {
+    #[inline]
     fn from(bytes: Bytes) -> Records {
         if bytes.is_empty() { Records::Empty } else { Records::Bytes(bytes) }
     }
 }
 
 impl From<FileSlice> for Records {
+    #[inline]
     fn from(slice: FileSlice) -> Records {
         if slice.size == 0 { Records::Empty } else { Records::File(slice) }
     }

@@ -27,6 +27,7 @@ impl Str {
 
     /// The text. The bytes are checked for UTF-8 again, which avoids `unsafe` and takes only a few nanoseconds for a
     /// name. Comparing two `Str` needs no check.
+    #[inline]
     pub fn as_str(&self) -> &str {
         std::str::from_utf8(&self.0).unwrap_or_default()
     }

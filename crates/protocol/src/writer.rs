@@ -26,6 +26,7 @@ pub enum Chunk {
 }
 
 impl Chunk {
+    #[inline]
     pub fn size(&self) -> u64 {
         match self {
             Chunk::Bytes(bytes) => bytes.len() as u64,
@@ -50,6 +51,7 @@ impl Writer {
         Writer::default()
     }
 
+    #[inline]
     pub fn with_capacity(bytes: usize) -> Writer {
         Writer { buffer: BytesMut::with_capacity(bytes), ..Writer::default() }
     }
@@ -81,6 +83,7 @@ impl Writer {
     }
 
     /// How many bytes were written so far, including file ranges.
+    #[inline]
     pub fn size(&self) -> u64 {
         let head = self.head.as_ref().map_or(0, BytesMut::len) as u64;
         head + self.chunks.iter().map(Chunk::size).sum::<u64>() + self.buffer.len() as u64
@@ -153,10 +156,12 @@ impl Writer {
         self.buffer.put_u8(u8::from(value));
     }
 
+    #[inline]
     pub fn i8(&mut self, value: i8) {
         self.raw(&value.to_be_bytes());
     }
 
+    #[inline]
     pub fn i16(&mut self, value: i16) {
         self.raw(&value.to_be_bytes());
     }
@@ -165,6 +170,7 @@ impl Writer {
         self.raw(&value.to_be_bytes());
     }
 
+    #[inline]
     pub fn i32(&mut self, value: i32) {
         self.raw(&value.to_be_bytes());
     }
@@ -173,6 +179,7 @@ impl Writer {
         self.raw(&value.to_be_bytes());
     }
 
+    #[inline]
     pub fn i64(&mut self, value: i64) {
         self.raw(&value.to_be_bytes());
     }

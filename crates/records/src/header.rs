@@ -101,6 +101,7 @@ impl<'a> Header<'a> {
         self.bytes
     }
 
+    #[inline]
     pub fn base_offset(&self) -> Offset {
         Offset(self.i64(at::BASE_OFFSET))
     }
@@ -111,10 +112,12 @@ impl<'a> Header<'a> {
     }
 
     /// The size of the whole batch in bytes. It is never less than `HEADER_SIZE`.
+    #[inline]
     pub fn size(&self) -> usize {
         self.batch_length() as usize + LOG_OVERHEAD
     }
 
+    #[inline]
     pub fn leader_epoch(&self) -> LeaderEpoch {
         LeaderEpoch(self.i32(at::LEADER_EPOCH))
     }
@@ -128,6 +131,7 @@ impl<'a> Header<'a> {
         self.i32(at::CRC) as u32
     }
 
+    #[inline]
     pub fn attributes(&self) -> i16 {
         self.i16(at::ATTRIBUTES)
     }
@@ -145,6 +149,7 @@ impl<'a> Header<'a> {
         self.codec_id() != 0
     }
 
+    #[inline]
     pub fn timestamp_type(&self) -> TimestampType {
         match self.attributes() & bit::LOG_APPEND_TIME {
             0 => TimestampType::CreateTime,
@@ -152,22 +157,27 @@ impl<'a> Header<'a> {
         }
     }
 
+    #[inline]
     pub fn is_transactional(&self) -> bool {
         self.attributes() & bit::TRANSACTIONAL != 0
     }
 
+    #[inline]
     pub fn is_control(&self) -> bool {
         self.attributes() & bit::CONTROL != 0
     }
 
+    #[inline]
     pub fn last_offset_delta(&self) -> i32 {
         self.i32(at::LAST_OFFSET_DELTA)
     }
 
+    #[inline]
     pub fn last_offset(&self) -> Offset {
         Offset(self.base_offset().0.wrapping_add(self.last_offset_delta().into()))
     }
 
+    #[inline]
     pub fn next_offset(&self) -> Offset {
         Offset(self.last_offset().0.wrapping_add(1))
     }
@@ -178,6 +188,7 @@ impl<'a> Header<'a> {
         self.i64(at::BASE_TIMESTAMP)
     }
 
+    #[inline]
     pub fn max_timestamp(&self) -> i64 {
         self.i64(at::MAX_TIMESTAMP)
     }
@@ -187,10 +198,12 @@ impl<'a> Header<'a> {
         (self.attributes() & bit::DELETE_HORIZON != 0).then(|| self.base_timestamp())
     }
 
+    #[inline]
     pub fn producer_id(&self) -> ProducerId {
         ProducerId(self.i64(at::PRODUCER_ID))
     }
 
+    #[inline]
     pub fn has_producer_id(&self) -> bool {
         self.producer_id().0 > ProducerId::NONE.0
     }

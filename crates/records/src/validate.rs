@@ -84,6 +84,7 @@ pub struct Validated<'a> {
 
 impl Validated<'_> {
     /// Returns the patched header to write in front of the unchanged payload. Do not use it if `rebuild` is set.
+    #[inline]
     pub fn header(&self, base_offset: Offset, leader_epoch: LeaderEpoch) -> PatchedHeader {
         let mut header = PatchedHeader::new(self.batch.header());
         header.set_base_offset(base_offset);

@@ -185,12 +185,14 @@ impl ReplicaState {
 
     /// True if the committed in-sync set has at least `min.insync.replicas` members, not counting replicas that are
     /// about to join. While this is false, writes with acks=all are refused and the high watermark does not advance.
+    #[inline]
     pub fn has_enough_in_sync(&self) -> bool {
         self.in_sync_replicas.len() >= self.effective_min()
     }
 
     /// True if the in-sync set is large enough to acknowledge committed records to producers with acks=all. Replicas
     /// that are about to join the set count too, because the high watermark already waits for them.
+    #[inline]
     pub fn has_enough_to_acknowledge(&self) -> bool {
         let added = self.alteration.iter().flat_map(|change| &change.in_sync_replicas);
         let joining = added.filter(|node| !self.in_sync_replicas.contains(node)).count();

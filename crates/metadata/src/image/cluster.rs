@@ -148,6 +148,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
+    #[inline]
     pub fn broker(&self, id: i32) -> Option<&Broker> {
         self.brokers.get(&id).map(Arc::as_ref)
     }

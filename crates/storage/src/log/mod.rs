@@ -156,6 +156,7 @@ impl Log {
         self.segments.front().map_or(self.start_offset, |segment| segment.base)
     }
 
+    #[inline]
     pub fn active_segment_base(&self) -> Offset {
         self.segments.back().map_or(self.start_offset, |segment| segment.base)
     }

@@ -21,6 +21,7 @@ impl Log {
     }
 
     /// Records below this offset are neither part of an open transaction nor above the high watermark.
+    #[inline]
     pub fn last_stable_offset(&self, high_watermark: Offset) -> Offset {
         self.first_unstable_offset().map_or(high_watermark, |first| first.min(high_watermark))
     }
