@@ -148,6 +148,7 @@ impl Writer {
         }
     }
 
+    #[inline]
     pub fn raw(&mut self, bytes: &[u8]) {
         self.buffer.extend_from_slice(bytes);
     }

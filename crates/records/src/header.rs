@@ -79,20 +79,24 @@ impl<'a> Header<'a> {
         Ok(buffer.first_chunk().map(|bytes| Header { bytes }))
     }
 
+    #[inline]
     fn array<const N: usize>(&self, at: usize) -> [u8; N] {
         // `at` is always one of this module's constants, so the field is always within the header. The fallback to a
         // default value is only there to avoid a panic path.
         self.bytes.get(at..).and_then(|rest| rest.first_chunk()).copied().unwrap_or([0; N])
     }
 
+    #[inline]
     fn i16(&self, at: usize) -> i16 {
         i16::from_be_bytes(self.array(at))
     }
 
+    #[inline]
     fn i32(&self, at: usize) -> i32 {
         i32::from_be_bytes(self.array(at))
     }
 
+    #[inline]
     fn i64(&self, at: usize) -> i64 {
         i64::from_be_bytes(self.array(at))
     }
@@ -107,6 +111,7 @@ impl<'a> Header<'a> {
     }
 
     /// The length field: the number of bytes after it.
+    #[inline]
     pub fn batch_length(&self) -> i32 {
         self.i32(at::LENGTH)
     }
@@ -184,6 +189,7 @@ impl<'a> Header<'a> {
 
     /// The timestamp that the records' timestamp deltas are relative to. If the batch has a delete horizon, this field
     /// holds the delete horizon.
+    #[inline]
     pub fn base_timestamp(&self) -> i64 {
         self.i64(at::BASE_TIMESTAMP)
     }
@@ -208,10 +214,12 @@ impl<'a> Header<'a> {
         self.producer_id().0 > ProducerId::NONE.0
     }
 
+    #[inline]
     pub fn producer_epoch(&self) -> ProducerEpoch {
         ProducerEpoch(self.i16(at::PRODUCER_EPOCH))
     }
 
+    #[inline]
     pub fn base_sequence(&self) -> i32 {
         self.i32(at::BASE_SEQUENCE)
     }

@@ -24,11 +24,13 @@ impl PatchedHeader {
     }
 
     /// Sets the base offset. The checksum stays the same, because it does not cover this field.
+    #[inline]
     pub fn set_base_offset(&mut self, offset: Offset) {
         self.put(at::BASE_OFFSET, offset.0.to_be_bytes());
     }
 
     /// Sets the leader epoch. The checksum stays the same, because it does not cover this field.
+    #[inline]
     pub fn set_leader_epoch(&mut self, epoch: LeaderEpoch) {
         self.put(at::LEADER_EPOCH, epoch.0.to_be_bytes());
     }

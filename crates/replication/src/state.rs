@@ -179,6 +179,7 @@ impl ReplicaState {
     }
 
     /// `min.insync.replicas`, capped at the number of replicas.
+    #[inline]
     fn effective_min(&self) -> usize {
         self.min_in_sync_replicas.min(self.replicas.len().max(1))
     }
