@@ -90,6 +90,15 @@ impl Runner {
     }
 }
 
+/// Runs `first` on another thread and `second` on this one, and waits for both.
+pub fn in_parallel<A: Send, B>(first: impl FnOnce() -> A + Send, second: impl FnOnce() -> B) -> (A, B) {
+    std::thread::scope(|scope| {
+        let thread = scope.spawn(first);
+        let second = second();
+        (thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)), second)
+    })
+}
+
 /// The directory for the logs and programs of a run.
 pub fn directory() -> Result<PathBuf> {
     let directory = root().join("target/ci");

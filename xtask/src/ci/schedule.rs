@@ -1,14 +1,13 @@
 //! `cargo xtask ci`: runs the stages, also after one has failed, and ends with a table of their results.
 
-use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, anyhow, ensure};
+use anyhow::{Result, ensure};
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser};
 
 use super::report::{self, Outcome, Row};
-use super::runner::Runner;
+use super::runner::{Runner, in_parallel};
 use super::stages::{Need, Phase, STAGES, Stage};
 
 #[derive(Args)]
@@ -65,18 +64,20 @@ impl Ci {
 }
 
 fn run_together(background: &[Job], foreground: &[Job]) -> Result<Vec<Row>> {
-    let (computed, waited) = thread::scope(|scope| {
-        let computing = scope.spawn(|| Vec::from_iter(background.iter().map(Job::run)));
-        let waited = Vec::from_iter(foreground.iter().map(Job::run));
-        if !foreground.is_empty() && !computing.is_finished() {
-            println!("==> waiting for the stages in the background");
-        }
-        (computing.join(), waited)
-    });
+    let run_all = |jobs: &[Job]| Vec::from_iter(jobs.iter().map(Job::run));
+    let (mut rows, waited) = in_parallel(
+        || run_all(background),
+        || {
+            let rows = run_all(foreground);
+            if !foreground.is_empty() && !background.is_empty() {
+                println!("==> waiting for the stages in the background");
+            }
+            rows
+        },
+    );
     for runner in background.iter().filter_map(|job| job.runner.as_ref().ok()) {
         runner.print_log()?;
     }
-    let mut rows = computed.map_err(|_| anyhow!("the thread of the background stages panicked"))?;
     rows.extend(waited);
     Ok(rows)
 }

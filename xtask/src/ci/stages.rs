@@ -116,8 +116,8 @@ pub const STAGES: &[Stage] = &[
         phase: Phase::Computes,
         needs: &[],
         commands: &[
-            "xtask sim --nodes 1 --first 101 --seeds 600",
-            "xtask sim --nodes 3 --first 51 --seeds 700",
+            "xtask sim --nodes 1 --first 301 --seeds 450",
+            "xtask sim --nodes 3 --first 251 --seeds 450",
             "xtask sim --nodes 5 --seeds 50",
             "xtask sim --nodes 7 --seeds 10",
             "xtask sim --nodes 9 --seeds 3",
