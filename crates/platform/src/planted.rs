@@ -228,11 +228,11 @@ pub enum Planted {
 
 impl Planted {
     /// The planted bugs that apply to a Streams application.
-    pub const IN_STREAMS: [Planted; 3] =
-        [Planted::RestoreEndsEarly, Planted::LaggingInputNotAwaited, Planted::StoreSavedBeforeCommit];
+    pub const IN_STREAMS: &[Planted] =
+        &[Planted::RestoreEndsEarly, Planted::LaggingInputNotAwaited, Planted::StoreSavedBeforeCommit];
 
     /// The planted bugs that apply to a single node.
-    pub const ALONE: [Planted; 49] = [
+    pub const ALONE: &[Planted] = &[
         Planted::AckBeforeFlush,
         Planted::TornBatchKept,
         Planted::RecoveredUnwritten,
@@ -285,7 +285,7 @@ impl Planted {
     ];
 
     /// The planted bugs that apply to a cluster of several nodes.
-    pub const AMONG_NODES: [Planted; 82] = [
+    pub const AMONG_NODES: &[Planted] = &[
         Planted::WakeLost,
         Planted::AckBeforeInSync,
         Planted::HighWatermarkAlone,

@@ -12,9 +12,9 @@ const SEEDS_MAX: u64 = 1000;
 
 pub fn find(arguments: &Arguments) -> ExitCode {
     let all: &[Planted] = match arguments.nodes.unwrap_or(1) {
-        _ if arguments.streams => &Planted::IN_STREAMS,
-        1 => &Planted::ALONE,
-        _ => &Planted::AMONG_NODES,
+        _ if arguments.streams => Planted::IN_STREAMS,
+        1 => Planted::ALONE,
+        _ => Planted::AMONG_NODES,
     };
     let is_wanted = |bug: &&Planted| arguments.plant.as_ref().is_none_or(|name| format!("{bug:?}") == *name);
     let wanted: Vec<Planted> = all.iter().filter(is_wanted).copied().collect();
