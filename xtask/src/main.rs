@@ -15,6 +15,8 @@ mod sim;
 mod support;
 mod tidy;
 
+use std::process::ExitCode;
+
 use anyhow::Result;
 use clap::{Parser, Subcommand};
 
@@ -74,7 +76,18 @@ enum Command {
     Tidy,
 }
 
-fn main() -> Result<()> {
+fn main() -> ExitCode {
+    match run() {
+        Ok(()) => ExitCode::SUCCESS,
+        // With `RUST_BACKTRACE`, returning the error would push its cause off the screen.
+        Err(error) => {
+            eprintln!("Error: {error:#}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn run() -> Result<()> {
     match Arguments::parse_from(old_names::translate(std::env::args_os().collect())).command {
         Command::Check(check) => check.run(),
         Command::Test(test) => test.run(),

@@ -1,4 +1,4 @@
-//! The table at the end of a CI run.
+//! The end of a CI run: the output of the failed stages, and a table of all.
 
 use std::time::Duration;
 
@@ -13,6 +13,25 @@ pub struct Row {
     pub stage: &'static str,
     pub outcome: Outcome,
     pub time: Duration,
+    pub output: Option<String>,
+}
+
+const FAILURE_LINES: usize = 30;
+const FAILURE_LINE_CHARACTERS: usize = 240;
+
+/// The last lines of each failed stage. In a long run, they are thousands of lines above the table.
+pub fn failures(rows: &[Row]) -> String {
+    let mut text = String::new();
+    for row in rows {
+        let Outcome::Failed(reason) = &row.outcome else { continue };
+        text += &format!("\n==> the end of the failed stage {}\n", row.stage);
+        let lines: Vec<&str> = row.output.as_ref().unwrap_or(reason).lines().collect();
+        for line in lines.iter().skip(lines.len().saturating_sub(FAILURE_LINES)) {
+            text.extend(line.chars().take(FAILURE_LINE_CHARACTERS));
+            text.push('\n');
+        }
+    }
+    text
 }
 
 /// `total` is less than the sum of the rows if stages ran at the same time.
@@ -42,9 +61,29 @@ fn minutes(time: Duration) -> String {
 mod tests {
     use super::*;
 
+    fn row(stage: &'static str, outcome: Outcome, seconds: u64) -> Row {
+        Row { stage, outcome, time: Duration::from_secs(seconds), output: None }
+    }
+
+    #[test]
+    fn only_the_last_lines_of_failed_stages_are_repeated() {
+        let output = Some((1..=100).map(|number| format!("line {number}\n")).collect::<String>());
+        let rows = [
+            Row { output: output.clone(), ..row("test", Outcome::Passed, 1) },
+            Row { output, ..row("lint", Outcome::Failed("exit status: 1".into()), 1) },
+            row("clients", Outcome::Failed("Go could not be installed".into()), 1),
+        ];
+        let text = failures(&rows);
+        assert!(text.starts_with("\n==> the end of the failed stage lint\nline 71\n"), "{text}");
+        assert!(
+            text.ends_with(
+                "line 100\n\n==> the end of the failed stage clients\nGo could not be installed\n"
+            )
+        );
+    }
+
     #[test]
     fn the_table_has_each_result_with_its_reason() {
-        let row = |stage, outcome, seconds| Row { stage, outcome, time: Duration::from_secs(seconds) };
         let rows = [
             row("test", Outcome::Passed, 725),
             row("lint", Outcome::Failed("clippy: exit status: 1\nmore".into()), 9),

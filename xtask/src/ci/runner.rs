@@ -2,11 +2,11 @@
 
 use std::ffi::OsString;
 use std::fs::{self, File};
-use std::io::Write;
+use std::io::{IsTerminal, Seek, SeekFrom, Write};
 use std::os::unix::process::CommandExt;
-use std::path::PathBuf;
-use std::process::{Command, Stdio};
-use std::time::Instant;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitStatus, Stdio};
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use rustix::process::{Signal, set_parent_process_death_signal, setpriority_process};
@@ -17,8 +17,9 @@ const LOWEST_PRIORITY: i32 = 19;
 
 #[derive(Default)]
 pub struct Runner {
-    /// Where the output goes if the commands run in the background.
+    /// The file for the commands' output. Without one, they write to the terminal.
     log: Option<PathBuf>,
+    is_in_background: bool,
     variables: Vec<(&'static str, OsString)>,
 }
 
@@ -35,10 +36,17 @@ impl Runner {
 
     /// A runner whose commands get only the processor time that other programs leave.
     pub fn in_background(name: &str) -> Result<Runner> {
-        let log = directory()?.join(format!("{name}.log"));
-        File::create(&log)?;
+        let log = create_log(name)?;
         println!("==> {name} runs in the background, with its output in {}", log.display());
-        Ok(Runner { log: Some(log), ..Runner::for_workspace() })
+        Ok(Runner { log: Some(log), is_in_background: true, ..Runner::for_workspace() })
+    }
+
+    /// A runner that prints its commands' output, and also keeps it unless they need the terminal for their progress.
+    pub fn in_foreground(name: &str) -> Result<Runner> {
+        if std::io::stdout().is_terminal() {
+            return Ok(Runner::for_workspace());
+        }
+        Ok(Runner { log: Some(create_log(name)?), ..Runner::for_workspace() })
     }
 
     pub fn set_variable(&mut self, name: &'static str, value: impl Into<OsString>) {
@@ -64,11 +72,17 @@ impl Runner {
         if let Some(log) = &self.log {
             let output = File::options().append(true).open(log)?;
             command.stdout(output.try_clone()?).stderr(output);
+        }
+        if self.is_in_background {
             lower_priority(command);
         }
         self.print(&format!("==> {name}"))?;
         let start = Instant::now();
-        let status = command.status().with_context(|| format!("{name} could not be started"))?;
+        let status = match &self.log {
+            Some(log) if !self.is_in_background => run_and_follow(command, log),
+            _ => command.status(),
+        };
+        let status = status.with_context(|| format!("{name} could not be started"))?;
         ensure!(status.success(), "{name}: {status}");
         self.print(&format!("    {name}: {:.1} s", start.elapsed().as_secs_f64()))
     }
@@ -81,12 +95,41 @@ impl Runner {
         Ok(())
     }
 
+    /// What the commands wrote, if it was kept.
+    pub fn output(&self) -> Option<String> {
+        let bytes = fs::read(self.log.as_ref()?).ok()?;
+        Some(String::from_utf8_lossy(&bytes).into_owned())
+    }
+
     fn print(&self, line: &str) -> Result<()> {
-        match &self.log {
-            Some(log) => writeln!(File::options().append(true).open(log)?, "{line}")?,
-            None => println!("{line}"),
+        if let Some(log) = &self.log {
+            writeln!(File::options().append(true).open(log)?, "{line}")?;
+        }
+        if !self.is_in_background {
+            println!("{line}");
         }
         Ok(())
+    }
+}
+
+fn create_log(name: &str) -> Result<PathBuf> {
+    let log = directory()?.join(format!("{name}.log"));
+    File::create(&log)?;
+    Ok(log)
+}
+
+/// Prints what the command appends to `log`. A pipe would stay open as long as any server that the command leaves behind.
+fn run_and_follow(command: &mut Command, log: &Path) -> std::io::Result<ExitStatus> {
+    let mut output = File::open(log)?;
+    output.seek(SeekFrom::End(0))?;
+    let mut child = command.spawn()?;
+    loop {
+        let status = child.try_wait()?;
+        std::io::copy(&mut output, &mut std::io::stdout())?;
+        match status {
+            Some(status) => return Ok(status),
+            None => std::thread::sleep(Duration::from_millis(100)),
+        }
     }
 }
 

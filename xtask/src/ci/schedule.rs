@@ -41,6 +41,7 @@ impl Ci {
         for stage in self.stages_of(Phase::Last) {
             rows.push(provided.prepare(stage, false).run());
         }
+        print!("{}", report::failures(&rows));
         println!("\n{}", report::table(&rows, start.elapsed()));
         // A stage that was asked for by name has to run.
         let is_failure = |row: &&Row| match row.outcome {
@@ -97,8 +98,11 @@ impl Provided {
     }
 
     fn runner(&mut self, stage: &Stage, in_background: bool) -> Result<Runner> {
-        let mut runner =
-            if in_background { Runner::in_background(stage.name)? } else { Runner::for_workspace() };
+        let mut runner = if in_background {
+            Runner::in_background(stage.name)?
+        } else {
+            Runner::in_foreground(stage.name)?
+        };
         for &need in stage.needs {
             if !self.0.contains(&need) {
                 need.provide()?;
@@ -127,7 +131,8 @@ impl Job {
             },
             Err(outcome) => outcome.clone(),
         };
-        Row { stage: self.stage.name, outcome, time: self.preparation + start.elapsed() }
+        let output = self.runner.as_ref().ok().and_then(Runner::output);
+        Row { stage: self.stage.name, outcome, time: self.preparation + start.elapsed(), output }
     }
 }
 

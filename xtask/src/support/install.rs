@@ -2,7 +2,7 @@
 //! each language's own package manager. Packages are reinstalled only when the file that lists their versions changes.
 
 use std::ffi::OsStr;
-use std::fs;
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -45,6 +45,8 @@ pub fn package_manager(program: impl AsRef<OsStr>) -> Command {
 fn once(folder: &Path, list: &Path, install: impl FnOnce() -> Result<()>) -> Result<()> {
     let wanted = fs::read_to_string(list).with_context(|| list.display().to_string())?;
     let stamp = folder.join(".installed");
+    // Stages of CI run at the same time, and some need the same packages.
+    let _lock = lock(folder)?;
     if fs::read_to_string(&stamp).is_ok_and(|installed| installed == wanted) {
         return Ok(());
     }
@@ -53,6 +55,15 @@ fn once(folder: &Path, list: &Path, install: impl FnOnce() -> Result<()>) -> Res
     install()?;
     fs::write(stamp, wanted)?;
     Ok(())
+}
+
+/// Waits until no other process installs into `folder`. The lock is on its parent, because installers delete the folder.
+fn lock(folder: &Path) -> Result<File> {
+    let parent = folder.parent().context("no parent directory")?;
+    fs::create_dir_all(parent)?;
+    let directory = File::open(parent)?;
+    directory.lock().with_context(|| format!("{} could not be locked", parent.display()))?;
+    Ok(directory)
 }
 
 /// Runs a command and returns its standard output. If the command fails, the error includes the last part of its
@@ -282,4 +293,31 @@ fn files(folder: &Path, extension: &str) -> Result<Vec<PathBuf>> {
         .collect();
     found.sort();
     Ok(found)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn two_callers_at_the_same_time_install_once() {
+        let directory = tempfile::tempdir().unwrap();
+        let list = directory.path().join("requirements.txt");
+        fs::write(&list, "ruff").unwrap();
+        let installations = AtomicUsize::new(0);
+        let install = || {
+            installations.fetch_add(1, Ordering::Relaxed);
+            std::thread::sleep(Duration::from_millis(200));
+            Ok(())
+        };
+        std::thread::scope(|scope| {
+            for _ in 0..2 {
+                scope.spawn(|| once(&directory.path().join("python"), &list, install).unwrap());
+            }
+        });
+        assert_eq!(installations.into_inner(), 1);
+    }
 }
