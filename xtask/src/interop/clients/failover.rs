@@ -174,10 +174,10 @@ impl<'a> Part<'a> {
         let sent = self.scenario.sent(&self.flow)?;
         let total = usize::try_from(sent)?;
         self.scenario.until(&mut self.members, "all records", |seen, _| seen.numbers.len() >= total)?;
+        self.scenario.until_all_committed(self.reader)?;
         for member in std::mem::take(&mut self.members) {
             self.scenario.leave(member)?;
         }
-        self.scenario.all_committed(self.reader)?;
         if let Some((partition, offset)) = self.scenario.seen.gone_back {
             bail!("{partition}@{offset} was delivered again although a later offset was committed");
         }

@@ -12,8 +12,7 @@ use crate::support::{install, subject};
 
 /// Runs the scenario. `reader` reads the committed offsets at the end. Returns a summary.
 pub fn run(mut scenario: Scenario, reader: &Program, protocol: &str) -> Result<String> {
-    let sent = play(&mut scenario)?;
-    scenario.all_committed(reader)?;
+    let sent = play(&mut scenario, reader)?;
     // Verify the group's type, because some clients silently fall back to the classic protocol if the broker refuses
     // the consumer protocol.
     let list = ["kafka-groups", "--bootstrap-server", scenario.bootstrap, "--list", "--group-type", protocol];
@@ -23,7 +22,7 @@ pub fn run(mut scenario: Scenario, reader: &Program, protocol: &str) -> Result<S
     Ok(format!("{sent} records, 2 to 8 members, 2 killed, 4 left"))
 }
 
-fn play(scenario: &mut Scenario) -> Result<u64> {
+fn play(scenario: &mut Scenario, reader: &Program) -> Result<u64> {
     let mut flow = scenario.flow()?;
     let mut stayers = vec![scenario.members(2)?];
     scenario.until_each_partition_moves(&mut stayers, "two members")?;
@@ -49,6 +48,7 @@ fn play(scenario: &mut Scenario) -> Result<u64> {
     let sent = scenario.sent(&flow)?;
     let total = usize::try_from(sent)?;
     scenario.until(&mut stayers, "all records", |seen, _| seen.numbers.len() >= total)?;
+    scenario.until_all_committed(reader)?;
     for running in stayers {
         scenario.leave(running)?;
     }

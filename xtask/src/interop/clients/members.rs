@@ -198,8 +198,21 @@ impl<'a> Scenario<'a> {
         Ok(found)
     }
 
-    /// Checks, after all members have left, that the group has committed the end offset of each partition.
-    pub fn all_committed(&self, reader: &Program) -> Result<()> {
+    /// Waits for `all_committed` while the members still run. A commit can fail in a rebalance, and then a member has
+    /// to read those records again.
+    pub fn until_all_committed(&self, reader: &Program) -> Result<()> {
+        let deadline = Instant::now() + STEP;
+        loop {
+            let result = self.all_committed(reader);
+            if result.is_ok() || Instant::now() > deadline {
+                return result;
+            }
+            std::thread::sleep(Duration::from_millis(500));
+        }
+    }
+
+    /// Checks that the group has committed the end offset of each partition.
+    fn all_committed(&self, reader: &Program) -> Result<()> {
         let found = self.committed(reader)?;
         for (partition, highest) in &self.seen.highest {
             let committed = found.get(partition).copied().unwrap_or(-1);
