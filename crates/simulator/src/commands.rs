@@ -193,7 +193,7 @@ impl ClientContext<'_> {
             panic!("{api_key:?} version {version} cannot be encoded: {error}");
         }
         let bytes = writer.into_bytes().expect("no files in a request");
-        self.coverage.count("request", format!("{api_key:?}"));
+        self.coverage.count_message("request", api_key);
         self.commands.push(Command::Send { bytes, correlation, api_key, version, has_no_response });
         correlation
     }
@@ -201,7 +201,7 @@ impl ClientContext<'_> {
     /// Records a response's error code in the coverage counters, unless it is 0.
     pub fn count_error(&mut self, api_key: ApiKey, code: i16) {
         if code != 0 {
-            self.coverage.count("error", format!("{api_key:?}:{}", protocol::ErrorCode::from(code)));
+            self.coverage.count_error(api_key, code);
         }
     }
 }

@@ -3,10 +3,14 @@
 
 use std::collections::BTreeMap;
 
+use protocol::{ApiKey, ErrorCode};
+
 #[derive(Clone, Debug, Default)]
 pub struct Coverage {
-    /// Event counts, keyed by category and name. For example, killing a node is counted under (`fault`, `Kill`).
-    counts: BTreeMap<(&'static str, String), u64>,
+    /// Event counts by category and name. For example, killing a node is counted under `fault` and `Kill`.
+    counts: BTreeMap<&'static str, BTreeMap<String, u64>>,
+    /// Counts of the most frequent events, by API, error code and category. They get their names only for the report.
+    messages: BTreeMap<(ApiKey, i16, &'static str), u64>,
     pub acknowledged_records: u64,
     pub crashes: u64,
     /// The number of partition leader changes.
@@ -16,22 +20,43 @@ pub struct Coverage {
 }
 
 impl Coverage {
-    pub fn count(&mut self, group: &'static str, name: impl Into<String>) {
-        *self.counts.entry((group, name.into())).or_default() += 1;
+    pub fn count(&mut self, group: &'static str, name: impl AsRef<str>) {
+        self.add_count(group, name.as_ref(), 1);
+    }
+
+    pub fn count_message(&mut self, group: &'static str, api_key: ApiKey) {
+        *self.messages.entry((api_key, 0, group)).or_default() += 1;
+    }
+
+    pub fn count_error(&mut self, api_key: ApiKey, code: i16) {
+        *self.messages.entry((api_key, code, "error")).or_default() += 1;
+    }
+
+    fn add_count(&mut self, group: &'static str, name: &str, more: u64) {
+        let counts = self.counts.entry(group).or_default();
+        match counts.get_mut(name) {
+            Some(count) => *count += more,
+            None => _ = counts.insert(name.to_owned(), more),
+        }
     }
 
     pub fn add(&mut self, other: &Coverage) {
-        for (key, count) in &other.counts {
-            *self.counts.entry(key.clone()).or_default() += count;
+        for (group, counts) in &other.counts {
+            for (name, count) in counts {
+                self.add_count(group, name, *count);
+            }
+        }
+        for (key, count) in &other.messages {
+            *self.messages.entry(*key).or_default() += count;
         }
         self.acknowledged_records += other.acknowledged_records;
         self.crashes += other.crashes;
         self.leader_changes += other.leader_changes;
     }
 
-    /// The number of distinct events counted in the category `group`.
+    /// The number of distinct names that `count` has got for the category `group`.
     pub fn kinds(&self, group: &str) -> usize {
-        self.counts.keys().filter(|(of, _)| *of == group).count()
+        self.counts.get(group).map_or(0, BTreeMap::len)
     }
 
     /// Whether the run had enough coverage. A single-node run needs some acknowledged records, a crash and two kinds of
@@ -45,10 +70,18 @@ impl Coverage {
 
     /// Formats the counters as one line per category, listing each event's name and count.
     pub fn lines(&self) -> Vec<String> {
-        let mut groups: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-        for ((group, name), count) in &self.counts {
-            groups.entry(group).or_default().push(format!("{name} {count}"));
+        let mut named = self.clone();
+        for (&(api_key, code, group), &count) in &self.messages {
+            let name = match code {
+                0 => format!("{api_key:?}"),
+                _ => format!("{api_key:?}:{}", ErrorCode::from(code)),
+            };
+            named.add_count(group, &name, count);
         }
-        groups.into_iter().map(|(group, names)| format!("{group}: {}", names.join(", "))).collect()
+        let line = |(group, counts): (&str, BTreeMap<String, u64>)| {
+            let names: Vec<String> = counts.iter().map(|(name, count)| format!("{name} {count}")).collect();
+            format!("{group}: {}", names.join(", "))
+        };
+        named.counts.into_iter().map(line).collect()
     }
 }

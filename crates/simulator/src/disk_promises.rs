@@ -53,13 +53,12 @@ impl World {
         self.machines[machine].directories.iter().map(of_directory).collect()
     }
 
-    /// Checks the logs of a shard after each of its turns.
-    pub fn check_logs(&mut self, machine: MachineIndex, actor: usize) {
+    /// Checks the logs that have changed in a turn.
+    pub fn check_logs(&mut self, machine: MachineIndex) {
         let (now, Model { log_starts, flush_times, committed_ends, replica_with_gap, violations, .. }) =
             (self.now, &mut self.model);
         let Some(node) = &self.machines[machine].node else { return };
-        let Some(shard) = actor.checked_sub(1).and_then(|shard| node.shards.get(shard)) else { return };
-        for status in shard.replica_statuses() {
+        for status in self.replica_changes.changed() {
             violations.extend(log_starts.check(machine, &status).err());
             if !self.machines[machine].files.is_halted() {
                 violations.extend(log_starts::check_high_watermark(machine, &status).err());

@@ -299,7 +299,7 @@ impl World {
         self.trace.add_bytes(&frame);
         match decode(&frame, &request) {
             Ok(response) => {
-                self.coverage.count("answer", format!("{:?}", request.api_key));
+                self.coverage.count_message("answer", request.api_key);
                 confirmed_topics::check(&mut self.model, machine, &response, request.sent_at);
                 let reply = Reply {
                     correlation: request.correlation,

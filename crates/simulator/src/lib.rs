@@ -35,6 +35,7 @@ mod network;
 mod node;
 mod peers;
 mod power_cuts;
+mod replica_changes;
 mod replicas;
 mod restart;
 mod rolling_restart;

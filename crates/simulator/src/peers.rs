@@ -100,7 +100,7 @@ impl World {
                 header.api_key
             ));
         };
-        self.coverage.count("between nodes", format!("{api_key:?}"));
+        self.coverage.count_message("between nodes", api_key);
         self.record_claims(id, api_key, bytes.clone());
         let request = PendingRequest {
             correlation: header.correlation_id,

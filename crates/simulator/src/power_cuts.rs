@@ -46,14 +46,13 @@ impl PowerCuts {
 
 impl World {
     /// Looks for logs that were truncated or have begun a new segment in the last turn of a shard.
-    pub fn watch_logs(&mut self, machine: MachineIndex, actor: usize) {
+    pub fn watch_logs(&mut self, machine: MachineIndex) {
         if self.power_cuts.left == 0 && !self.power_cuts.leaves_gap || self.model.faults_ended {
             return;
         }
         let Some(node) = &self.machines[machine].node else { return };
-        let Some(shard) = actor.checked_sub(1).and_then(|shard| node.shards.get(shard)) else { return };
         let (mut truncated, mut rolled) = (false, None);
-        for status in shard.replica_statuses() {
+        for status in self.replica_changes.changed() {
             let now = Seen {
                 life: node.life,
                 end: status.log_end_offset.0,

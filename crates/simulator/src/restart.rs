@@ -93,6 +93,7 @@ impl World {
         self.model.fault_periods.add(machine, self.now);
         self.model.leadership_gaps.died(machine, self.now);
         self.model.sessions.went_down(machine, self.now);
+        self.replica_changes.reset();
         if death != Death::Stop {
             self.model.survival.crashed(machine, &self.model.partitions);
         }

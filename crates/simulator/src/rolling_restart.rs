@@ -56,6 +56,7 @@ impl World {
         self.log_line(|| kind.into());
         if is_without_faults {
             self.model.leadership_gaps.watch();
+            self.replica_changes.reset();
         }
         self.check_rolling_restart();
     }

@@ -1,70 +1,65 @@
 //! The event queue. Events are ordered by time, and ties are broken randomly, based on the seed. Events that must stay
 //! in order therefore need different times.
 
-use std::cmp::{Ordering, Reverse};
+use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use platform::Random;
 
-struct Planned<T> {
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Planned {
     at: u64,
     tie: u64,
-    what: T,
-}
-
-impl<T> Planned<T> {
-    fn key(&self) -> (u64, u64) {
-        (self.at, self.tie)
-    }
-}
-
-impl<T> PartialEq for Planned<T> {
-    fn eq(&self, other: &Self) -> bool {
-        self.key() == other.key()
-    }
-}
-
-impl<T> Eq for Planned<T> {}
-
-impl<T> PartialOrd for Planned<T> {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl<T> Ord for Planned<T> {
-    fn cmp(&self, other: &Self) -> Ordering {
-        self.key().cmp(&other.key())
-    }
+    /// Index into `Scheduler::events`.
+    slot: usize,
 }
 
 /// The queue of future events, ordered by simulated time in microseconds.
 pub struct Scheduler<T> {
-    planned: BinaryHeap<Reverse<Planned<T>>>,
+    planned: BinaryHeap<Reverse<Planned>>,
+    /// Events are large, so they stay here while the heap moves their keys.
+    events: Vec<Option<T>>,
+    free_slots: Vec<usize>,
     random: Random,
 }
 
 impl<T> Scheduler<T> {
     pub fn new(random: Random) -> Scheduler<T> {
-        Scheduler { planned: BinaryHeap::new(), random }
+        Scheduler { planned: BinaryHeap::new(), events: Vec::new(), free_slots: Vec::new(), random }
     }
 
     pub fn at(&mut self, at: u64, what: T) {
+        let slot = self.free_slots.pop().unwrap_or(self.events.len());
+        match self.events.get_mut(slot) {
+            Some(event) => *event = Some(what),
+            None => self.events.push(Some(what)),
+        }
         let tie = self.random.next_u64();
-        self.planned.push(Reverse(Planned { at, tie, what }));
+        self.planned.push(Reverse(Planned { at, tie, slot }));
     }
 
     pub fn next(&mut self) -> Option<(u64, T)> {
-        self.planned.pop().map(|Reverse(planned)| (planned.at, planned.what))
+        let Reverse(planned) = self.planned.pop()?;
+        Some((planned.at, self.remove(planned)))
     }
 
     /// Removes the events for which `wanted` is true. Returns them in order.
     pub fn take(&mut self, wanted: impl Fn(&T) -> bool) -> Vec<T> {
-        let all = std::mem::take(&mut self.planned).into_vec();
-        let (mut taken, kept): (Vec<_>, Vec<_>) = all.into_iter().partition(|Reverse(one)| wanted(&one.what));
-        self.planned = kept.into();
-        taken.sort_by(|Reverse(a), Reverse(b)| a.cmp(b));
-        taken.into_iter().map(|Reverse(planned)| planned.what).collect()
+        let mut taken = Vec::new();
+        self.planned.retain(|&Reverse(planned)| {
+            let is_wanted = self.events[planned.slot].as_ref().is_some_and(&wanted);
+            if is_wanted {
+                taken.push(planned);
+            }
+            !is_wanted
+        });
+        taken.sort();
+        taken.into_iter().map(|planned| self.remove(planned)).collect()
+    }
+
+    fn remove(&mut self, planned: Planned) -> T {
+        self.free_slots.push(planned.slot);
+        self.events[planned.slot].take().expect("each key has its event")
     }
 }
 

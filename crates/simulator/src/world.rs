@@ -19,6 +19,7 @@ use crate::model::Model;
 use crate::network::{Dialer, Direction, Network, PeerState, Written};
 use crate::node::Machine;
 use crate::power_cuts::PowerCuts;
+use crate::replica_changes::ReplicaChanges;
 use crate::rolling_restart::RollingRestart;
 use crate::scheduler::Scheduler;
 use crate::trace::Trace;
@@ -173,6 +174,7 @@ pub struct World {
     /// File system calls on paths that contain this text are logged too.
     pub log_path: Option<String>,
     pub power_cuts: PowerCuts,
+    pub replica_changes: ReplicaChanges,
     /// The rolling restart in progress.
     pub rolling: Option<RollingRestart>,
     pub in_sync_faults: InSyncFaults,
@@ -209,6 +211,7 @@ impl World {
             log: None,
             log_path: None,
             power_cuts: PowerCuts::new(Random::new(0), true, false),
+            replica_changes: ReplicaChanges::default(),
             rolling: None,
             in_sync_faults: InSyncFaults::default(),
             undisturbed: 0..0,
@@ -346,6 +349,7 @@ impl World {
                     }
                     if self.model.is_cluster && self.model.images.is_newest(offset) {
                         self.update_partitions(image);
+                        self.replica_changes.reset();
                         self.model.violations.extend(Images::check_in_sync(image));
                     }
                     let found = self.model.images.check((machine, actor), offset, image);
@@ -431,21 +435,24 @@ impl World {
         let writes = files.writes();
         let mut effects = std::mem::take(&mut self.effects);
         node.end_of_turn(actor, now, &mut effects);
-        self.check_replicas(machine, actor);
-        self.check_logs(machine, actor);
-        self.watch_logs(machine, actor);
+        if let Some(shard) = actor.checked_sub(1).and_then(|shard| node.shards.get(shard)) {
+            self.replica_changes.update(machine, actor - 1, shard.replica_statuses());
+            if self.replica_changes.changed().next().is_some() {
+                self.check_replicas(machine);
+                self.check_logs(machine);
+                self.watch_logs(machine);
+            }
+        }
         self.apply_effects_after_writes(machine, actor, writes, effects);
     }
 
-    /// Checks the replicas of a shard after each of its turns, before the effects of that turn can leave
-    /// the node.
-    fn check_replicas(&mut self, machine: MachineIndex, actor: usize) {
+    /// Checks the replicas that have changed in a turn, before the effects of that turn can leave the node.
+    fn check_replicas(&mut self, machine: MachineIndex) {
         let Machine { node: Some(node), files, .. } = &self.machines[machine] else { return };
         if !self.model.is_cluster || files.is_halted() {
             return;
         }
-        let Some(shard) = actor.checked_sub(1).and_then(|shard| node.shards.get(shard)) else { return };
-        for status in shard.replica_statuses() {
+        for status in self.replica_changes.changed() {
             let found =
                 self.model.replica_progress.check(machine, node.life, &status, self.model.is_lossless);
             self.model.violations.extend(found.err());

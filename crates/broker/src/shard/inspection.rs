@@ -6,7 +6,7 @@ use super::Shard;
 use crate::partition::Partition;
 
 /// The state of one replica.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReplicaStatus<'a> {
     pub id: TopicIdPartition,
     pub is_leader: bool,
@@ -44,6 +44,7 @@ impl Shard {
 }
 
 impl Partition {
+    #[inline]
     fn status(&self) -> ReplicaStatus<'_> {
         ReplicaStatus {
             id: self.id,
