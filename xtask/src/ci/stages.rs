@@ -112,15 +112,20 @@ pub const STAGES: &[Stage] = &[
     },
     Stage {
         name: "seeds",
-        about: "more simulator seeds, with up to nine nodes",
+        about: "more simulator seeds: with up to nine nodes, with Streams, and with a schema registry",
         phase: Phase::Computes,
         needs: &[],
         commands: &[
             "xtask sim --nodes 1 --first 301 --seeds 450",
             "xtask sim --nodes 3 --first 251 --seeds 450",
+            "xtask sim --nodes 4 --seeds 10",
             "xtask sim --nodes 5 --seeds 50",
             "xtask sim --nodes 7 --seeds 10",
             "xtask sim --nodes 9 --seeds 3",
+            "xtask sim --nodes 1 --streams --seeds 50",
+            "xtask sim --nodes 3 --streams --seeds 50",
+            "xtask sim --nodes 1 --first 1000000 --seeds 20",
+            "xtask sim --nodes 3 --first 1000000 --seeds 20",
         ],
     },
     Stage {
