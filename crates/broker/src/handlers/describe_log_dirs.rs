@@ -108,6 +108,7 @@ fn text(path: &Path) -> Str {
 
 /// Merges one shard's partitions into the combined response, topic by topic.
 pub(crate) fn merge(all: &mut DescribeLogDirsResponse, part: DescribeLogDirsResponse) {
+    remove_namesakes(all, &part);
     for result in part.results {
         let Some(known) = all.results.iter_mut().find(|known| known.log_dir == result.log_dir) else {
             all.results.push(result);
@@ -115,6 +116,10 @@ pub(crate) fn merge(all: &mut DescribeLogDirsResponse, part: DescribeLogDirsResp
         };
         if result.error_code != 0 {
             *known = result;
+            continue;
+        }
+        // This shard has not heard of the failure yet.
+        if known.error_code != 0 {
             continue;
         }
         // Both lists are sorted, so this sort only merges them.
@@ -127,5 +132,73 @@ pub(crate) fn merge(all: &mut DescribeLogDirsResponse, part: DescribeLogDirsResp
             }
             is_same
         });
+    }
+}
+
+/// Removes the logs that have the same topic name and partition index as a log of `part`.
+///
+/// Shards answer at different times. If a topic is deleted and created again in between, one shard describes a partition
+/// of the old topic and another shard its successor. The response has no topic ids, so it can list only one of them.
+fn remove_namesakes(all: &mut DescribeLogDirsResponse, part: &DescribeLogDirsResponse) {
+    let mut listed: BTreeMap<&str, BTreeSet<i32>> = BTreeMap::new();
+    for topic in part.results.iter().flat_map(|result| &result.topics) {
+        let indexes = topic.partitions.iter().map(|partition| partition.partition_index);
+        listed.entry(&topic.name).or_default().extend(indexes);
+    }
+    for result in &mut all.results {
+        result.topics.retain_mut(|topic| {
+            if let Some(indexes) = listed.get(&*topic.name) {
+                topic.partitions.retain(|partition| !indexes.contains(&partition.partition_index));
+            }
+            !topic.partitions.is_empty()
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A response with two log directories, each with the given partitions of one topic.
+    fn response(directories: [&[i32]; 2]) -> DescribeLogDirsResponse {
+        let mut results = Vec::new();
+        for (path, indexes) in ["/a", "/b"].into_iter().zip(directories) {
+            let partition =
+                |index: &i32| DescribeLogDirsPartition { partition_index: *index, ..Default::default() };
+            let partitions = indexes.iter().map(partition).collect();
+            let mut topics = vec![DescribeLogDirsTopic { name: "t".into(), partitions }];
+            topics.retain(|topic| !topic.partitions.is_empty());
+            results.push(DescribeLogDirsResult { log_dir: path.into(), topics, ..Default::default() });
+        }
+        DescribeLogDirsResponse { results, ..Default::default() }
+    }
+
+    #[test]
+    fn a_replica_is_listed_by_one_shard_only() {
+        let check = |first: [&[i32]; 2], second: [&[i32]; 2], expected: [&[i32]; 2]| {
+            let mut all = DescribeLogDirsResponse::default();
+            merge(&mut all, response(first));
+            merge(&mut all, response(second));
+            assert_eq!(all, response(expected));
+        };
+        check([&[0], &[2]], [&[1], &[]], [&[0, 1], &[2]]);
+        check([&[0, 2], &[]], [&[0], &[]], [&[2, 0], &[]]);
+        check([&[0], &[]], [&[], &[0]], [&[], &[0]]);
+        // A replica that moves has a log in both directories.
+        check([&[0], &[0]], [&[], &[0]], [&[], &[0]]);
+        check([&[1], &[]], [&[0], &[0]], [&[1, 0], &[0]]);
+    }
+
+    #[test]
+    fn a_failed_directory_lists_no_replica() {
+        let with_failure =
+            || DescribeLogDirsResponse { results: vec![failed(Path::new("/a"))], ..Default::default() };
+        for parts in [[with_failure(), response([&[0], &[]])], [response([&[0], &[]]), with_failure()]] {
+            let mut all = DescribeLogDirsResponse::default();
+            for part in parts {
+                merge(&mut all, part);
+            }
+            assert_eq!(all.results[0], failed(Path::new("/a")));
+        }
     }
 }

@@ -65,6 +65,28 @@ fn with_records(shards: u16) -> (Node, Uuid) {
 }
 
 #[test]
+fn a_topic_that_is_recreated_during_describe_log_dirs_has_each_replica_listed_once() {
+    let mut node = Node::new(3);
+    let mut topic_id = node.create_topic("t", PARTITIONS, &[]);
+    let connection = node.connect(0);
+    // The topic id decides which shard has a partition, so the rounds move the partitions between the shards.
+    for _ in 0..4 {
+        // Shard 0 describes the old topic at once, and the other shards will describe the new one.
+        node.send(connection, 4, DescribeLogDirsRequest { topics: None });
+        node.overtake_messages(|node| {
+            node.delete_topic(topic_id);
+            topic_id = node.create_topic("t", PARTITIONS, &[]);
+        });
+        let Some(Response::DescribeLogDirs(response)) = node.take_reply(connection) else { panic!() };
+        let partitions = response.results[0].topics.iter().flat_map(|topic| &topic.partitions);
+        let mut indexes: Vec<i32> = partitions.map(|partition| partition.partition_index).collect();
+        indexes.sort();
+        assert!(!indexes.is_empty());
+        assert!(indexes.windows(2).all(|pair| pair[0] != pair[1]), "{indexes:?}");
+    }
+}
+
+#[test]
 fn acknowledged_deletion_survives_a_power_failure() {
     for shards in [1, 3] {
         let mut told_after = Vec::new();

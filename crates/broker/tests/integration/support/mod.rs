@@ -408,6 +408,14 @@ impl Node {
         }
     }
 
+    /// Holds back the messages that are on their way between the actors until `meanwhile` is done.
+    pub fn overtake_messages(&mut self, meanwhile: impl FnOnce(&mut Node)) {
+        let held = std::mem::take(&mut self.mail);
+        meanwhile(self);
+        self.mail.extend(held);
+        self.run();
+    }
+
     pub fn pass(&mut self, ms: u64) {
         self.now.monotonic_us += ms * 1000;
         self.now.wall_ms += ms as i64;
