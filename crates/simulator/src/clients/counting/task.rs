@@ -13,6 +13,8 @@ use crate::invariants::counts::{self, Count, INPUTS, row_of, time_of};
 
 /// `max.task.idle.ms`.
 const IDLE_MS: i64 = 50;
+/// Stands for the producer's `batch.size`. A batch must fit into a segment, and the smallest have 8,000 bytes.
+const BATCH_RECORDS_MAX: usize = 100;
 
 #[derive(Clone, Debug, Default)]
 pub struct Store {
@@ -110,9 +112,9 @@ impl Task {
         self.heads[input].lag = Some(*end - *fetched);
     }
 
-    /// Counts records until the task must wait.
+    /// Counts records until the task must wait, or its batch is full.
     pub fn process(&mut self, api: &mut ClientContext<'_>) {
-        loop {
+        while self.unsent.len() < BATCH_RECORDS_MAX {
             for (input, Input { next, fetched, .. }) in self.inputs.into_iter().enumerate() {
                 self.heads[input].time = (next < fetched).then(|| time_of(input, next));
             }
