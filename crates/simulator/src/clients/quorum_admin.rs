@@ -24,6 +24,8 @@ const KRAFT_VERSION: &str = "kraft.version";
 /// The `metadata.version` levels that this client switches between. Changing from one to the other rewrites no
 /// metadata.
 const METADATA_LEVELS: [i16; 2] = [30, 31];
+/// The `upgrade_type` that raises a level.
+const UPGRADE: i8 = 1;
 
 /// Node id and directory id.
 type Replica = (i32, Uuid);
@@ -127,6 +129,20 @@ impl QuorumAdmin {
         self.send(api, version, request);
     }
 
+    /// Switches streams groups on again after the faults, because the Streams application must then catch up. The
+    /// request is repeated, since an earlier one that lowers the level may still be on its way.
+    fn restore_streams_groups(&mut self, api: &mut ClientContext<'_>) {
+        let update = FeatureUpdateKey {
+            feature: Str::from_static(STREAMS_VERSION),
+            max_version_level: 1,
+            upgrade_type: UPGRADE,
+            ..Default::default()
+        };
+        let request =
+            UpdateFeaturesRequest { timeout_ms: 10_000, feature_updates: vec![update], validate_only: false };
+        self.send(api, 1, request);
+    }
+
     fn on_described(&mut self, api: &mut ClientContext<'_>, response: &DescribeQuorumResponse) -> i16 {
         let partition = response.topics.first().and_then(|topic| topic.partitions.first());
         let code = partition.map_or(response.error_code, |one| one.error_code.max(response.error_code));
@@ -167,7 +183,13 @@ impl Program for QuorumAdmin {
             api.close();
             return self.on_closed(api);
         }
+        let may_block_application =
+            api.model.handovers.may_be_disabled && api.model.counts.needs_streams_groups;
+        let is_recovering = api.model.faults_ended && !api.model.producing_ended;
         match api.random.below(5) {
+            _ if is_recovering && may_block_application && !self.voters.is_empty() => {
+                self.restore_streams_groups(api)
+            }
             _ if api.model.faults_ended || self.voters.is_empty() => self.describe(api),
             0 => self.describe(api),
             1 | 2 => self.change_voters(api),

@@ -66,6 +66,8 @@ impl Ends {
 
 #[derive(Default)]
 pub struct Counts {
+    /// Whether the application stands still while `streams.version` is 0.
+    pub needs_streams_groups: bool,
     /// The records that the brokers have acknowledged.
     pub fed: Ends,
     /// The records that a store on a disk has counted.

@@ -80,7 +80,9 @@ impl Instance {
 
     /// No fault of a run may end a thread, unless an operator has switched streams groups off.
     pub fn fail(&mut self, api: &mut ClientContext<'_>, error: &streams_rules::Error) {
-        if self.is_classic || !api.model.handovers.may_be_disabled {
+        let is_unsupported =
+            matches!(error, streams_rules::Error::Group(text) if text.contains("no streams groups"));
+        if self.is_classic || !is_unsupported || !api.model.handovers.may_be_disabled {
             exactly_once::violation(api.model, format!("instance {} has failed: {error:?}", self.job));
         }
         self.handover.ending = Some(Ending::Leave);

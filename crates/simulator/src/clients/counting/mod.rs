@@ -33,6 +33,7 @@ pub fn add_clients(world: &mut World, seed: u64) {
     world.model.exactly_once.is_used = true;
     // An old metadata version has only classic groups.
     let is_classic = random.one_in(2) || !world.model.records_directories;
+    world.model.counts.needs_streams_groups = !is_classic;
     let mut programs: Vec<Box<dyn Program>> =
         vec![Box::new(feeder::Feeder::default()), Box::new(reader::OutputReader::default())];
     for job in 1..=2 + random.below(2) as i64 {
