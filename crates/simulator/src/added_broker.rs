@@ -154,24 +154,29 @@ impl World {
         }
     }
 
-    /// Stops the broker permanently. The request is repeated until the broker is down, because a broker that is still
-    /// starting up ignores it.
+    /// Stops the broker permanently. The request is repeated until the broker is down, because the simulator stops
+    /// only nodes that are ready. A broker that is unregistered while it starts never becomes ready, so it is killed.
     pub fn stop_added_broker(&mut self) {
-        let Some(AddedBroker { stage, machine, .. }) = self.model.added_broker else { return };
+        let Some(AddedBroker { stage, machine, is_fenced, .. }) = self.model.added_broker else { return };
         match stage {
             Stage::Draining => self.enter(Stage::Stopping),
             Stage::Stopping => None,
             _ => return,
         };
-        if self.machines[machine].node.is_none() {
+        let Some(node) = &self.machines[machine].node else {
             self.coverage.count("node added", "stopped for good");
-            let is_registered =
-                self.model.added_broker.as_ref().is_some_and(|broker| broker.is_fenced.is_some());
-            self.enter(if is_registered { Stage::Stopped } else { Stage::Unregistered });
+            if let Some(added_broker) = &mut self.model.added_broker {
+                added_broker.may_register_late = is_fenced.is_none();
+            }
+            self.enter(if is_fenced.is_some() { Stage::Stopped } else { Stage::Unregistered });
             return;
+        };
+        if !node.is_ready && is_fenced.is_none() {
+            self.take_down(machine, Death::Kill);
+        } else {
+            let is_orderly = !self.draws.extra.one_in(4);
+            self.begin_orderly_stop(machine, is_orderly);
         }
-        let is_orderly = !self.draws.extra.one_in(4);
-        self.begin_orderly_stop(machine, is_orderly);
         self.schedule(CHECK_INTERVAL, WorldEvent::AddedBroker(BrokerAction::Stop));
     }
 

@@ -44,6 +44,8 @@ pub struct AddedBroker {
     /// The broker was unregistered although the operator wants to keep it in the cluster. It has to restart in order to
     /// register again.
     pub must_reregister: bool,
+    /// The broker was not registered when it stopped, so a registration that it has sent may still take effect.
+    pub may_register_late: bool,
     /// Whether the broker is to start again, with a new empty disk, after it has been unregistered.
     pub starts_again: bool,
     /// Whether the broker has held any replicas since fault injection ended.
@@ -60,6 +62,7 @@ impl AddedBroker {
             is_eligible: false,
             unregister_requested: false,
             must_reregister: false,
+            may_register_late: false,
             starts_again: false,
             had_replicas: false,
         }
@@ -108,6 +111,10 @@ impl AddedBroker {
         self.must_reregister =
             self.is_fenced.is_none() && (self.must_reregister || (before.is_some() && is_wanted));
         match (self.stage, before, self.is_fenced) {
+            (Stage::Unregistered, _, Some(_)) if self.may_register_late => {
+                self.stage = Stage::Stopped;
+                Ok(())
+            }
             (Stage::Off | Stage::Unregistered, _, Some(_)) => {
                 Err(format!("broker {node} is registered although it is {:?}", self.stage))
             }
