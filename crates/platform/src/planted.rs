@@ -186,6 +186,18 @@ pub enum Planted {
     /// The controller adds a replica to the ISR even though its broker has restarted since the change was proposed
     /// (KIP-903).
     RestartedMemberAccepted,
+    /// The controller accepts an ISR change that carries a stale leader epoch.
+    OldLeaderEpochAccepted,
+    /// A process may register with the id of a broker whose session is alive.
+    LiveBrokerReplaced,
+    /// A preferred election keeps the current leader.
+    PreferredLeaderIgnored,
+    /// An unclean election considers only the replicas that are in sync or eligible.
+    UncleanElectionRefused,
+    /// A delegation token can be renewed after it has expired.
+    ExpiredTokenRenewed,
+    /// Expired delegation tokens are never removed.
+    ExpiredTokenKept,
     /// After a controller failover, a broker that sends no heartbeat never times out.
     InheritedSessionsEndless,
     /// A replica that moves to another log directory forgets that a crash may have left a gap in its log.
@@ -250,6 +262,8 @@ impl Planted {
         Planted::ReadBeforeFlush,
         Planted::DeletedDirectoryReused,
         Planted::MetadataBeforeFlush,
+        Planted::ExpiredTokenRenewed,
+        Planted::ExpiredTokenKept,
         Planted::DeletionForgotten,
         Planted::UnknownTransactionAppended,
         Planted::HangingTransactionKept,
@@ -351,6 +365,10 @@ impl Planted {
         Planted::OldPartitionEpochAccepted,
         Planted::UnknownOutcomeForgotten,
         Planted::RestartedMemberAccepted,
+        Planted::OldLeaderEpochAccepted,
+        Planted::LiveBrokerReplaced,
+        Planted::PreferredLeaderIgnored,
+        Planted::UncleanElectionRefused,
         Planted::InheritedSessionsEndless,
         Planted::GapForgottenInMove,
         Planted::JoiningNotAwaited,

@@ -2,8 +2,10 @@
 //! acknowledged or served. The invariants check the nodes' responses against this model.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use metadata::image::MetadataImage;
 use protocol::Str;
 use quorum::inspection::Inspection;
 use types::{TopicIdPartition, Uuid};
@@ -194,6 +196,8 @@ pub struct Model {
     /// True in a multi-node run where disks lose no data, so every acks=all record must survive. Always false in a
     /// single-node run, where `durability` defines what a crash may lose.
     pub is_lossless: bool,
+    /// The newest image of a cluster, with its offset.
+    pub newest_image: Option<(i64, Arc<MetadataImage>)>,
     /// The state of each partition in the newest image.
     pub partitions: BTreeMap<TopicIdPartition, PartitionState>,
     /// When the state of each partition last changed.
@@ -242,6 +246,13 @@ impl Model {
             self.placement.update(now, image);
             self.fencing.update(now, image);
         }
+    }
+
+    /// Whether the faults had settled by `since`, and nothing has disturbed a node from then on.
+    pub fn is_calm_since(&self, since: u64) -> bool {
+        self.faults_ended
+            && self.settled_at.max(self.disturbed_at) <= since
+            && (0..self.nodes).all(|machine| self.fault_periods.is_healthy(machine, since))
     }
 
     /// Suspends the checks of response times until `until`.

@@ -24,7 +24,7 @@ use crate::faults::Fault;
 use crate::invariants::durability::Death;
 use crate::world::MachineIndex;
 
-const CLUSTER: &str = "AAAAAAAAAAAAAAAAAAAAAw";
+pub const CLUSTER: &str = "AAAAAAAAAAAAAAAAAAAAAw";
 pub const CLIENT_PORT: u16 = 9092;
 pub const CONTROLLER_PORT: u16 = 9093;
 
@@ -390,6 +390,10 @@ fn properties(index: MachineIndex, paths: &[PathBuf], cluster: &Cluster) -> BTre
         // shorter than the defaults, since a run is short
         ("broker.session.timeout.ms", BROKER_SESSION_MS.to_string()),
         ("broker.heartbeat.interval.ms", "400".into()),
+        (
+            "delegation.token.expiry.check.interval.ms",
+            crate::clients::token_holder::CHECK_INTERVAL_MS.to_string(),
+        ),
     ];
     given.extend(crate::clients::application::broker_properties());
     given.extend(

@@ -154,6 +154,8 @@ pub fn run(options: Options) -> Report {
         1 => add_clients(&mut world, &mut random),
         _ => add_clients_of_cluster(&mut world, &mut random),
     }
+    crate::clients::stale_broker::add_client(&mut world, options.seed);
+    crate::clients::elector::add_client(&mut world, options.seed);
     crate::clients::over_quota::add_clients(&mut world, options.seed);
     if options.runs_streams {
         crate::clients::counting::add_clients(&mut world, options.seed);
@@ -162,6 +164,7 @@ pub fn run(options: Options) -> Report {
         crate::clients::application::add_clients(&mut world, options.seed);
     }
     crate::clients::acls::add_clients(&mut world, options.seed);
+    crate::clients::token_holder::add_client(&mut world, options.seed);
     crate::schema_registry::add_clients(&mut world, options.seed);
     crate::clients::queues::add_clients(&mut world, options.seed);
     world.run();
@@ -242,6 +245,7 @@ fn settings(random: &mut Random, nodes: usize) -> Settings {
         group_initial_rebalance_delay_ms: if random.one_in(2) { 0 } else { 300 },
         group_min_session_timeout_ms: 500,
         offsets_topic_replication_factor: nodes.min(3) as i16,
+        delegation_token_key: crate::clients::token_holder::key(),
         replica_lag_time_max_ms: if nodes > 1 { 2000 } else { 30_000 },
         offsets_topic_num_partitions: 1 + random.below(5) as i32,
         offsets_topic_segment_bytes: if random.one_in(2) { 1 << 20 } else { 100 << 20 },

@@ -348,6 +348,7 @@ impl World {
                         self.model.queues.update_topics(image, self.model.is_lossless);
                     }
                     if self.model.is_cluster && self.model.images.is_newest(offset) {
+                        self.model.newest_image = Some((offset, image.clone()));
                         self.update_partitions(image);
                         self.replica_changes.reset();
                         self.model.violations.extend(Images::check_in_sync(image));

@@ -85,7 +85,7 @@ impl Controller {
             // active one.
             return Err(ErrorCode::NotController);
         }
-        if data.leader_epoch < partition.leader_epoch {
+        if data.leader_epoch < partition.leader_epoch && !is_planted(Planted::OldLeaderEpochAccepted) {
             return Err(ErrorCode::FencedLeaderEpoch);
         }
         if proposal.leader != partition.leader {

@@ -197,6 +197,7 @@ impl<'a> PartitionChange<'a> {
     fn choose_leader(&self) -> Elected {
         let clean = |leader: i32| Elected { leader, unclean: false };
         let first = self.replicas.first().copied().filter(|_| self.election == Election::Preferred);
+        let first = if is_planted(Planted::PreferredLeaderIgnored) { None } else { first };
         let current_leader = Some(self.partition.leader);
         if let Some(leader) = [first, current_leader].into_iter().flatten().find(|id| self.is_electable(*id))
         {
@@ -209,6 +210,7 @@ impl<'a> PartitionChange<'a> {
             return Elected { leader, unclean: true };
         }
         if self.election == Election::Unclean
+            && !is_planted(Planted::UncleanElectionRefused)
             && let Some(leader) = self.replicas.iter().copied().find(|id| self.is_available(*id))
         {
             return Elected { leader, unclean: true };

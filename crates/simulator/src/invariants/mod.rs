@@ -10,6 +10,7 @@ pub mod counts;
 pub mod delivered_offsets;
 pub mod disk_promises;
 pub mod durability;
+pub mod elections;
 pub mod exactly_once;
 pub mod failover;
 pub mod fencing;

@@ -10,7 +10,7 @@
 //! it survives only as long as no replica is unsure. At level 0 of `eligible.leader.replicas.version`, there must also
 //! be at least one in-sync replica that is not unsure, because the last in-sync replica is re-elected no matter what it
 //! has lost. Without `flush.messages=1`, a record is not checked if it was at risk at any time after its request was
-//! sent.
+//! sent, or if an operator has asked for an unclean election.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -42,6 +42,8 @@ struct Promises {
     /// The partition was reassigned, so it is unknown how many replicas hold the records that were acknowledged before
     /// the reassignment.
     is_moved: bool,
+    /// An operator has asked for an unclean election. The request may take effect at any later time.
+    is_given_up: bool,
     /// The batches that must survive, as indexes into `Model::sent`, by base offset.
     batches: BTreeMap<i64, u32>,
     /// The batches that were acknowledged as duplicates, as indexes into `Model::sent`. Their offsets are unknown.
@@ -113,6 +115,13 @@ impl Survival {
             promises.is_unprotected = true;
             promises.forget_risky(self.now);
         }
+    }
+
+    /// Stops checking the records of a partition without `flush.messages=1`, because of an unclean election.
+    pub fn give_up(&mut self, id: TopicIdPartition) {
+        let promises = self.partitions.entry(id).or_default();
+        promises.is_given_up = true;
+        promises.forget_risky(self.now);
     }
 
     /// Marks all replicas of a crashed machine as unsure: they may have lost records.
@@ -203,7 +212,7 @@ impl Promises {
         let enough = if self.is_moved { 1 } else { self.min_in_sync.min(self.replicas).max(1) };
         let is_unsure = |machine: &MachineIndex| self.unsure.contains_key(machine);
         let all_unsure = !self.in_sync.is_empty() && self.in_sync.iter().all(is_unsure);
-        let is_risky = self.unsure.len() >= enough || self.is_unprotected && all_unsure;
+        let is_risky = self.is_given_up || self.unsure.len() >= enough || self.is_unprotected && all_unsure;
         if is_risky {
             self.risky_at = Some(now);
         }
