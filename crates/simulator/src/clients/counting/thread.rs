@@ -248,6 +248,11 @@ impl Work {
             (Step::FetchOffsets(_, saved), Response::OffsetFetch(response)) if is_current => {
                 let found =
                     |name| response.topics.iter().find(|topic| topic.name == name).expect("it was asked for");
+                // UNSTABLE_OFFSET_COMMIT is an error of a partition. The next round asks again.
+                if INPUTS.iter().any(|name| found(*name).partitions[0].error_code != 0) {
+                    api.coverage.count("streams", "offsets not stable yet");
+                    return;
+                }
                 let offsets = INPUTS.map(|name| found(name).partitions[0].committed_offset.max(0));
                 (0..INPUTS.len()).for_each(|input| {
                     counts::check_offset(api.model, (input, id.partition), offsets[input], saved[input])
