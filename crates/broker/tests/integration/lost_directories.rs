@@ -11,6 +11,7 @@ use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData
 use protocol::messages::*;
 use protocol::records::metadata::{BrokerRegistrationChangeRecord, MetadataRecord, PartitionChangeRecord};
 use protocol::{ErrorCode, Response};
+use records::{BatchBuilder, Batches};
 use types::Uuid;
 
 use crate::cluster::{Cluster, DIRECTORIES, directory_ids};
@@ -301,6 +302,52 @@ fn incomplete_future_log_does_not_replace_its_replica_although_recorded() {
     assert_eq!((has_any(&cluster, "t-0"), has_any(&cluster, &name)), (vec![good], vec![]));
     let client = cluster.connect(1, 0);
     assert_eq!(produced(&mut cluster, client, "t"), (ErrorCode::None, 1));
+}
+
+/// The target directory of a move is away while the cleaner removes a key and then its tombstone.
+#[test]
+fn resumed_move_brings_no_deleted_key_back() {
+    let mut cluster = Cluster::with_two_directories(1, 1);
+    let configs =
+        [("cleanup.policy", "compact"), ("max.compaction.lag.ms", "1"), ("delete.retention.ms", "1")];
+    let topic = cluster.create_topic("t", &[1], &configs);
+    let client = cluster.connect(1, 0);
+    let write = |cluster: &mut Cluster, key: &[u8], value: Option<&[u8]>| {
+        let mut batch = BatchBuilder::new(Default::default());
+        batch.append(1, Some(key), value, &[]).unwrap();
+        let partition_data = vec![PartitionProduceData { index: 0, records: batch.build().ok() }];
+        let topic_data = vec![TopicProduceData { name: "t".into(), partition_data, ..Default::default() }];
+        cluster.call(
+            client,
+            10,
+            ProduceRequest { acks: -1, timeout_ms: 30_000, topic_data, ..Default::default() },
+        );
+    };
+    let count_records = |cluster: &Cluster| -> i32 {
+        let files = &cluster.nodes[&1].files;
+        let log = Path::new(DIRECTORIES[place_of(cluster)]).join("t-0");
+        let segments = files.names(&log).into_iter().filter(|name| name.ends_with(".log"));
+        let bytes: Vec<u8> = segments.flat_map(|name| files.read(&log.join(name)).unwrap()).collect();
+        Batches::new(&bytes).map(|batch| batch.unwrap().record_count()).sum()
+    };
+    write(&mut cluster, b"deleted", Some(b"old"));
+    let from = place_of(&cluster);
+    let files = cluster.nodes[&1].files.clone();
+    let segment = "00000000000000000000.log";
+    let copied = files.read(&Path::new(DIRECTORIES[from]).join("t-0").join(segment)).unwrap();
+    write(&mut cluster, b"deleted", None);
+    cluster.pass(20_000);
+    write(&mut cluster, b"kept", Some(b"new"));
+    cluster.pass(20_000);
+    assert_eq!(count_records(&cluster), 1);
+
+    cluster.kill(1, false);
+    let copy = Path::new(DIRECTORIES[1 - from]).join(copy_of(&cluster, from, 1 - from));
+    files.write_atomically(&copy.join(segment), &copied).unwrap();
+    cluster.start(1);
+    cluster.elect(topic, 1, &[1]);
+    cluster.pass(5000);
+    assert_eq!((place_of(&cluster), count_records(&cluster)), (1 - from, 1));
 }
 
 /// The replica was recreated while a future log existed. A power failure then leaves the replica's directory empty.

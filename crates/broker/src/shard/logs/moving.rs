@@ -566,15 +566,20 @@ impl Shard {
     /// again. The logs can differ for two reasons. If the target directory was offline, the replica may meanwhile have
     /// been truncated and received different records from another leader. And a power failure may have left a gap in
     /// the future log, by losing the end of one segment while keeping the next segment.
+    ///
+    /// The copy of a compacted log begins again if it ends before the replica's active segment. While the target
+    /// directory was offline, the cleaner may have removed tombstones and markers that the copy still needs.
     fn truncate_future_at_divergence(&mut self, turn: &mut Turn, id: &TopicIdPartition) {
         let Some(partition) = self.partitions.get_mut(id) else { return };
         let (log, Some(future)) = (&partition.log.stored, &mut partition.future) else { return };
         let from = log.start_offset().max(future.log.start_offset());
         let to = log.end_offset().min(future.log.end_offset());
         let difference = log.epochs().first_difference(future.log.epochs(), from, to);
-        let Some(at) = difference.into_iter().chain(future.log.first_uncertain_offset()).min() else {
-            return;
-        };
+        let mut at = difference.into_iter().chain(future.log.first_uncertain_offset()).min();
+        if log.config().compact && at.unwrap_or(to) < log.active_segment_base() {
+            at = Some(future.log.first_segment_base());
+        }
+        let Some(at) = at else { return };
         let directory = future.directory;
         match future.log.truncate_to(at, turn.now.wall_ms) {
             Ok(_) => {}

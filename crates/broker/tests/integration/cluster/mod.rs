@@ -562,6 +562,10 @@ impl Cluster {
                     self.nodes[&node].files.write_atomically(&path, &content).unwrap();
                     self.events.push_back((node, shard, Event::DiskDone { token, result: Ok(()) }));
                 }
+                Effect::Clean { mut cleaning, bytes } => {
+                    cleaning.run(bytes);
+                    self.events.push_back((node, shard, Event::Cleaned(cleaning)));
+                }
                 Effect::WakeAt { monotonic_us } => {
                     self.nodes.get_mut(&node).unwrap().wake_at[shard] = monotonic_us;
                 }
