@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use actor::fetch_part::{PartitionFetch, TopicKey};
-use platform::Time;
+use platform::{Planted, Time, is_planted};
 use protocol::ErrorCode;
 
 /// A session that has been idle for longer than this may be evicted in favour of any new session.
@@ -77,6 +77,7 @@ impl Session {
     }
 
     fn update(&mut self, wanted: Vec<PartitionFetch>, forgotten: &[(TopicKey, i32)]) {
+        let forgotten = if is_planted(Planted::ForgottenPartitionFetched) { &[] } else { forgotten };
         for (topic, partition) in forgotten {
             self.remove(topic, *partition);
         }
@@ -184,7 +185,7 @@ impl FetchSessions {
             return Ok((if epoch == 0 { full } else { FetchKind::Sessionless }, wanted));
         }
         let session = self.sessions.get_mut(&id).ok_or(ErrorCode::FetchSessionIdNotFound)?;
-        if session.epoch != epoch {
+        if session.epoch != epoch && !is_planted(Planted::SessionEpochIgnored) {
             return Err(ErrorCode::InvalidFetchSessionEpoch);
         }
         if session.uses_topic_ids != uses_topic_ids {

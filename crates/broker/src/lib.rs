@@ -33,4 +33,5 @@ pub use directories::{
 };
 pub use dispatch::served;
 pub use routing::shard_of;
+pub use shard::inspection::PassStatus;
 pub use shard::{Shard, ShardOptions};

@@ -22,8 +22,58 @@ pub enum Planted {
     SwapNotFinished,
     /// The cleaner removes tombstones before their delete horizon.
     HorizonIgnored,
+    /// The cleaner sets a delete horizon without `delete.retention.ms`.
+    HorizonTooEarly,
+    /// The cleaner keeps tombstones after their delete horizon.
+    HorizonNeverReached,
+    /// Tombstones expire while a replica is out of sync.
+    TombstoneExpiresOutOfSync,
+    /// Transaction markers expire while a replica is out of sync.
+    MarkerExpiresOutOfSync,
+    /// A marker gets its delete horizon while the log still has batches of its transaction.
+    MarkerExpiresBeforeBatches,
+    /// The cleaner keeps aborted records.
+    AbortedRecordsKept,
+    /// The cleaner works up to the high watermark instead of the last stable offset.
+    OpenTransactionCleaned,
+    /// The cleaner works on closed segments above the high watermark.
+    UncommittedCleaned,
+    /// The cleaner ignores `min.compaction.lag.ms`.
+    MinCompactionLagIgnored,
+    /// The active segment of an idle log stays open after `max.compaction.lag.ms`.
+    MaxCompactionLagIgnored,
+    /// A log is not cleaned when it exceeds `min.cleanable.dirty.ratio`.
+    DirtyRatioIgnored,
+    /// A log is cleaned while it moves to another log directory.
+    CleanedDuringMove,
+    /// The cleaner merges segments whatever their size is.
+    MergedPastSegmentBytes,
+    /// The cleaner removes the headers of a producer's last batches.
+    ProducerHeaderCleaned,
+    /// The cleaner removes the first header of a leader epoch.
+    EpochHeaderCleaned,
+    /// The cleaner removes the last header of a segment.
+    LastHeaderCleaned,
+    /// With `compact,delete`, retention deletes nothing.
+    CompactedLogNotRetained,
+    /// Retention deletes segments of a topic whose policy is only `compact`.
+    RetentionWithoutPolicy,
     /// Producer state is lost on restart.
     ProducersForgotten,
+    /// A truncation leaves the producer state as it was.
+    ProducersKeptAfterTruncation,
+    /// A batch whose records the cleaner has removed does not update the producer state.
+    EmptyBatchNotTracked,
+    /// A producer that is loaded from a snapshot has no open transaction.
+    OpenTransactionNotLoaded,
+    /// A producer expires although its transaction is open.
+    OpenTransactionExpired,
+    /// A producer is remembered after `producer.id.expiration.ms`.
+    ProducerNeverExpires,
+    /// A fetch session accepts a request with any epoch.
+    SessionEpochIgnored,
+    /// A fetch session keeps the partitions that a request has told it to forget.
+    ForgottenPartitionFetched,
     /// A shard does not tell the other shards how much of a quota its clients have used.
     QuotaUsageNotShared,
     /// A throttled connection is muted 1,000 times too long: its throttle time in milliseconds is treated as seconds.
@@ -253,7 +303,25 @@ impl Planted {
         Planted::CleanedSegmentUnsynced,
         Planted::SwapNotFinished,
         Planted::HorizonIgnored,
+        Planted::HorizonTooEarly,
+        Planted::HorizonNeverReached,
+        Planted::MarkerExpiresBeforeBatches,
+        Planted::AbortedRecordsKept,
+        Planted::OpenTransactionCleaned,
+        Planted::MinCompactionLagIgnored,
+        Planted::MaxCompactionLagIgnored,
+        Planted::DirtyRatioIgnored,
+        Planted::MergedPastSegmentBytes,
+        Planted::ProducerHeaderCleaned,
+        Planted::LastHeaderCleaned,
+        Planted::CompactedLogNotRetained,
+        Planted::RetentionWithoutPolicy,
         Planted::ProducersForgotten,
+        Planted::OpenTransactionNotLoaded,
+        Planted::OpenTransactionExpired,
+        Planted::ProducerNeverExpires,
+        Planted::SessionEpochIgnored,
+        Planted::ForgottenPartitionFetched,
         Planted::QuotaUsageNotShared,
         Planted::MutedTooLong,
         Planted::HighWatermarkPastEnd,
@@ -313,6 +381,13 @@ impl Planted {
         Planted::FetchPastHighWatermark,
         Planted::FollowerAheadOfDisk,
         Planted::FollowerForgetsProducers,
+        Planted::ProducersKeptAfterTruncation,
+        Planted::EmptyBatchNotTracked,
+        Planted::TombstoneExpiresOutOfSync,
+        Planted::MarkerExpiresOutOfSync,
+        Planted::UncommittedCleaned,
+        Planted::CleanedDuringMove,
+        Planted::EpochHeaderCleaned,
         Planted::FencedKeptInSync,
         Planted::ElectedOutsideInSync,
         Planted::EpochReused,

@@ -1,5 +1,6 @@
 //! The state of a shard's replicas, for observers outside the shard such as the simulator.
 
+use storage::Log;
 use types::{LeaderEpoch, NodeId, Offset, TopicIdPartition};
 
 use super::Shard;
@@ -35,7 +36,30 @@ pub struct ReplicaStatus<'a> {
     pub in_sync_replicas: &'a [NodeId],
 }
 
+/// The state of a replica at the moment when the cleaner began a pass over its log.
+#[derive(Clone, Copy, Debug)]
+pub struct PassStatus {
+    pub id: TopicIdPartition,
+    pub wall_ms: i64,
+    pub high_watermark: Offset,
+    pub partition_epoch: i32,
+    /// True if all replicas of the partition were in sync, as far as this node knew.
+    pub are_replicas_in_sync: bool,
+    pub is_moving: bool,
+}
+
 impl Shard {
+    /// The log of a replica that is not offline.
+    pub fn replica_log(&self, id: &TopicIdPartition) -> Option<&Log> {
+        let partition = self.partitions.get(id).filter(|partition| !partition.offline)?;
+        Some(&partition.log.stored)
+    }
+
+    /// The pass that this shard's cleaner is running.
+    pub fn running_pass(&self) -> Option<PassStatus> {
+        self.cleaner.running_pass()
+    }
+
     /// Returns the state of all replicas. Offline replicas are included, because other nodes may have learned their
     /// offsets just before the log directory failed.
     pub fn replica_statuses(&self) -> impl Iterator<Item = ReplicaStatus<'_>> {
@@ -44,6 +68,17 @@ impl Shard {
 }
 
 impl Partition {
+    pub(super) fn pass_status(&self, wall_ms: i64) -> PassStatus {
+        PassStatus {
+            id: self.id,
+            wall_ms,
+            high_watermark: self.replica.high_watermark(),
+            partition_epoch: self.replica.partition_epoch,
+            are_replicas_in_sync: self.replica.replicas.iter().all(|node| self.is_in_sync(*node)),
+            is_moving: self.future.is_some(),
+        }
+    }
+
     #[inline]
     fn status(&self) -> ReplicaStatus<'_> {
         ReplicaStatus {

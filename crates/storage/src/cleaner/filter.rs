@@ -28,6 +28,9 @@ pub(crate) struct ActiveProducer {
     /// The offset of the oldest batch that the producer may still retry. `None` if the producer has no batch in this
     /// epoch.
     pub(crate) recent_from: Option<Offset>,
+    /// True if none of the producer's remembered batches is committed. A truncation may remove them all, so the header
+    /// of its last batch before them has to stay. `recent_from` then follows the batches that the pass maps.
+    pub(crate) is_uncommitted: bool,
 }
 
 pub(crate) struct Filter {
@@ -36,8 +39,10 @@ pub(crate) struct Filter {
     pub(crate) producers: BTreeMap<ProducerId, ActiveProducer>,
     /// The delete horizon that this pass sets.
     pub(crate) delete_horizon_ms: i64,
-    /// Delete horizons up to this time count as expired. `None` if this pass keeps all tombstones and markers.
-    pub(crate) expired_until_ms: Option<i64>,
+    /// Delete horizons up to this time count as expired.
+    pub(crate) now_ms: i64,
+    /// False if this pass keeps all tombstones and markers.
+    pub(crate) removes_expired: bool,
     pub(crate) seen: Seen,
 }
 
@@ -56,6 +61,16 @@ pub(crate) struct Seen {
 }
 
 impl Filter {
+    /// Must be called for each dirty batch, in order, before the first call of `apply`.
+    pub(crate) fn on_mapped(&mut self, batch: &Batch<'_>) {
+        if let Some(producer) = self.producers.get_mut(&batch.producer_id())
+            && producer.is_uncommitted
+            && !batch.is_control()
+        {
+            producer.recent_from = Some(batch.base_offset());
+        }
+    }
+
     /// Decides what to keep of a batch. `is_last` is true for the last batch of the cleaned segment.
     pub(crate) fn apply(
         &mut self,
@@ -77,12 +92,17 @@ impl Filter {
         // reached. The last batch of a segment is needed because recovery would treat a gap at the end of the segment
         // as possible data loss.
         let begins_epoch = self.seen.leader_epoch.replace(batch.leader_epoch()) != Some(batch.leader_epoch());
-        let needs_header = is_last || begins_epoch || self.has_producer_state(batch);
+        let needs_header = is_last && !is_planted(Planted::LastHeaderCleaned)
+            || begins_epoch && !is_planted(Planted::EpochHeaderCleaned)
+            || self.has_producer_state(batch) && !is_planted(Planted::ProducerHeaderCleaned);
         if batch.is_control() {
             return self.filter_marker(batch, needs_header);
         }
         if batch.is_transactional() {
             self.seen.transactions.insert(batch.producer_id());
+        }
+        if is_aborted && is_planted(Planted::AbortedRecordsKept) {
+            return Ok(Kept::Everything);
         }
         let kept = if is_aborted { Kept::Nothing } else { self.filter_committed(batch, numbers, map)? };
         match kept {
@@ -104,6 +124,7 @@ impl Filter {
         // transaction.
         let is_empty = batch.record_count() == 0;
         let ends_batches = !is_empty && self.seen.transactions.remove(&batch.producer_id());
+        let ends_batches = ends_batches && !is_planted(Planted::MarkerExpiresBeforeBatches);
         if ends_batches || is_needed || !batch.is_transactional() {
             return Ok(Kept::Everything);
         }
@@ -176,9 +197,17 @@ impl Filter {
     }
 
     fn is_expired(&self, batch: &Batch<'_>) -> bool {
+        if is_planted(Planted::HorizonNeverReached) {
+            return false;
+        }
+        let ignores_replicas = is_planted(match batch.is_control() {
+            true => Planted::MarkerExpiresOutOfSync,
+            false => Planted::TombstoneExpiresOutOfSync,
+        });
+        let expired_until_ms = (self.removes_expired || ignores_replicas).then_some(self.now_ms);
         batch
             .delete_horizon_ms()
-            .zip(self.expired_until_ms)
+            .zip(expired_until_ms)
             .is_some_and(|(horizon, now)| horizon <= now || is_planted(Planted::HorizonIgnored))
     }
 

@@ -90,6 +90,11 @@ impl Cleaning {
         self.statistics
     }
 
+    /// The offset below which the pass has cleaned the log, unless it was abandoned. `None` before its last step.
+    pub fn cleaned_below(&self) -> Option<Offset> {
+        (self.stage == Stage::Closed).then_some(self.map.offsets.end)
+    }
+
     /// Ends the pass early. The next `run` frees its files and its memory.
     pub fn abandon(&mut self) {
         self.stage = Stage::Closing;
@@ -123,6 +128,7 @@ impl Cleaning {
             return Ok(());
         };
         self.statistics.read_bytes += batch.size() as u64;
+        self.filter.on_mapped(&batch);
         let is_aborted = source.aborted_transaction(&batch).is_some();
         if !self.map.is_numbered(&batch, is_aborted) {
             return Ok(());

@@ -383,7 +383,9 @@ impl Log {
         header: &Header<'_>,
         payload: &[u8],
     ) -> Option<CompletedTransaction> {
-        if !header.has_producer_id() {
+        if !header.has_producer_id()
+            || is_planted(Planted::EmptyBatchNotTracked) && header.record_count() == 0
+        {
             return None;
         }
         if !header.is_control() {

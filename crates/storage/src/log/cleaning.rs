@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use platform::OpenMode;
+use platform::{OpenMode, Planted, is_planted};
 use records::HEADER_SIZE;
 use types::Offset;
 
@@ -57,15 +57,24 @@ impl Log {
             output_base: None,
         }));
         let producers = self.producers.entries().map(|(id, entry)| {
-            let recent_from = entry.batches().first().map(|batch| batch.first_offset());
-            (id, ActiveProducer { epoch: entry.epoch, recent_from })
+            let oldest = entry.batches().first();
+            let is_uncommitted = oldest.is_some_and(|batch| batch.last_offset >= cleanable.high_watermark);
+            let recent_from = match is_uncommitted {
+                true => Some(Offset::ZERO),
+                false => oldest.map(|batch| batch.first_offset()),
+            };
+            (id, ActiveProducer { epoch: entry.epoch, recent_from, is_uncommitted })
         });
         let filter = Filter {
             config: Arc::clone(&self.config),
             start_offset: self.start_offset,
             producers: producers.collect(),
-            delete_horizon_ms: options.now_ms.saturating_add(options.delete_retention_ms),
-            expired_until_ms: options.removes_expired.then_some(options.now_ms),
+            delete_horizon_ms: match is_planted(Planted::HorizonTooEarly) {
+                true => options.now_ms,
+                false => options.now_ms.saturating_add(options.delete_retention_ms),
+            },
+            now_ms: options.now_ms,
+            removes_expired: options.removes_expired,
             seen: Default::default(),
         };
         let buffer_bytes = options.buffer_bytes.max(HEADER_SIZE);
@@ -186,7 +195,8 @@ impl Log {
         let (mut last, mut bytes) = (first, u64::from(self.segments[first].size));
         while last + 1 - first < MERGED_MAX && self.segment_end(last) < pass.map.offsets.end {
             bytes += u64::from(self.segments[last + 1].size);
-            if bytes > bytes_max || self.segment_end(last + 1).0 - base.0 > i64::from(i32::MAX) {
+            let is_full = bytes > bytes_max && !is_planted(Planted::MergedPastSegmentBytes);
+            if is_full || self.segment_end(last + 1).0 - base.0 > i64::from(i32::MAX) {
                 break;
             }
             last += 1;

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use platform::{Planted, is_planted};
 use types::Offset;
 
 use super::Log;
@@ -47,7 +48,11 @@ impl Log {
         min_lag_ms: i64,
         now_ms: i64,
     ) -> Result<Option<Cleanable>> {
-        let stable = self.last_stable_offset(high_watermark);
+        let stable = match is_planted(Planted::UncommittedCleaned) {
+            true => self.last_stable_offset(self.end_offset),
+            false if is_planted(Planted::OpenTransactionCleaned) => high_watermark,
+            false => self.last_stable_offset(high_watermark),
+        };
         let bound = stable.min(self.first_uncertain_offset.unwrap_or(stable));
         let start = self.first_dirty_offset();
         let first = self.segment_of(start);
@@ -55,6 +60,7 @@ impl Log {
         for index in first..self.segment_of(bound) {
             let (segment, folder) = self.segment(index)?;
             if min_lag_ms > 0
+                && !is_planted(Planted::MinCompactionLagIgnored)
                 && segment.max_timestamp_or_modified(folder)? > now_ms.saturating_sub(min_lag_ms)
             {
                 break;
@@ -72,6 +78,9 @@ impl Log {
     /// Rolls if the active segment is older than `max.compaction.lag.ms`, so that a log without appends is cleaned too.
     /// Returns true if it has rolled.
     pub fn roll_if_overdue(&mut self, now_ms: i64) -> Result<bool> {
+        if is_planted(Planted::MaxCompactionLagIgnored) {
+            return Ok(false);
+        }
         Ok(self.overdue_ms(self.segments.len() - 1, now_ms)? > 0 && self.roll(now_ms)?)
     }
 

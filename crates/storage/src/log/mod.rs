@@ -170,6 +170,11 @@ impl Log {
         self.segments.len()
     }
 
+    /// How often the log has been truncated since it was opened.
+    pub fn truncation_count(&self) -> u32 {
+        self.truncation_count
+    }
+
     pub fn producers(&self) -> &ProducerState {
         &self.producers
     }

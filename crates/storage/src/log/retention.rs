@@ -22,7 +22,10 @@ impl Log {
         let mut result = RetentionResult::default();
         let by_start = self.count_below_start();
         self.delete_oldest(by_start, high_watermark, now_ms, &mut result)?;
-        if self.config.delete {
+        if self.config.compact && is_planted(Planted::CompactedLogNotRetained) {
+            return Ok(result);
+        }
+        if self.config.delete || is_planted(Planted::RetentionWithoutPolicy) {
             let by_size = self.count_over_size();
             self.delete_oldest(by_size, high_watermark, now_ms, &mut result)?;
             let by_age = self.count_over_age(now_ms)?;

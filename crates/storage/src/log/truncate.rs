@@ -51,7 +51,9 @@ impl Log {
         self.start_offset = self.start_offset.min(self.end_offset);
         self.epochs.truncate_from_end(self.end_offset);
         self.drop_passed_uncertain_offset();
-        self.rebuild_producers(now_ms)?;
+        if !is_planted(Planted::ProducersKeptAfterTruncation) {
+            self.rebuild_producers(now_ms)?;
+        }
         Ok(true)
     }
 

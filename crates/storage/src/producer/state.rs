@@ -49,7 +49,10 @@ impl ProducerState {
     /// Builds the state from the entries of a snapshot, leaving out expired producers.
     pub fn new(entries: Vec<(ProducerId, ProducerEntry)>, now_ms: i64, expiration_ms: i64) -> ProducerState {
         let mut state = ProducerState::default();
-        for (id, entry) in entries {
+        for (id, mut entry) in entries {
+            if is_planted(Planted::OpenTransactionNotLoaded) {
+                entry.current_transaction_first_offset = None;
+            }
             if let Some(first) = entry.current_transaction_first_offset {
                 state.open_transactions.insert(first, id);
             }
@@ -85,7 +88,8 @@ impl ProducerState {
     /// Removes producers whose last batch is too old, except those with an open transaction.
     pub fn expire(&mut self, now_ms: i64, expiration_ms: i64) {
         self.producers.retain(|_, entry| {
-            entry.current_transaction_first_offset.is_some()
+            entry.current_transaction_first_offset.is_some() && !is_planted(Planted::OpenTransactionExpired)
+                || is_planted(Planted::ProducerNeverExpires)
                 || now_ms.saturating_sub(entry.last_timestamp) < expiration_ms
         });
     }

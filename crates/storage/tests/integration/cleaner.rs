@@ -229,6 +229,34 @@ fn a_new_replica_learns_where_each_leader_epoch_began() {
     assert_eq!(follower_of(&mut log).epochs().entries(), log.epochs().entries());
 }
 
+/// The log remembers only five batches of the producer, and a truncation removes them all after the pass.
+#[test]
+fn a_new_replica_learns_the_last_committed_batch_of_a_producer() {
+    let mut log = create(&system(), &config());
+    let send = |log: &mut Log, text: &str| {
+        let batch = keyed(text, 1, of_producer(log, 7, false));
+        append(log, &batch);
+    };
+    for text in ["b=1", "a=1", "a=2"] {
+        send(&mut log, text);
+    }
+    segment(&mut log, &["a=3"]);
+    for _ in 0..5 {
+        send(&mut log, "c=1");
+    }
+    log.flush(0).unwrap();
+    let cleanable = log.cleanable(Offset(4), 0, 0).unwrap().unwrap();
+    let mut pass = log.begin_cleaning(&cleanable, &cleaning_options(0)).unwrap();
+    while log.continue_cleaning(&mut pass).unwrap() == CleaningStep::Run {
+        pass.run(1000);
+    }
+    assert!(log.truncate_to(Offset(4), 0).unwrap());
+    assert_eq!(offsets(&mut log), [0, 3]);
+    let follower = follower_of(&mut log);
+    let batches = follower.producers().get(ProducerId(7)).unwrap().batches();
+    assert_eq!(Vec::from_iter(batches.iter().map(|batch| batch.last_sequence)), [0, 2]);
+}
+
 #[test]
 fn a_truncation_or_a_stop_abandons_the_pass() {
     for (steps, stops) in (0..9).flat_map(|steps| [(steps, false), (steps, true)]) {

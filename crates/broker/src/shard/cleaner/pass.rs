@@ -7,6 +7,7 @@ use storage::{Cleaning, CleaningOptions, CleaningStatistics, CleaningStep};
 use types::{Offset, TopicIdPartition};
 
 use super::{Cleaner, State};
+use crate::shard::inspection::PassStatus;
 use crate::shard::{Shard, Turn};
 
 /// The initial polling interval of a pass that is waiting for a flush. The interval doubles after each check.
@@ -20,6 +21,7 @@ const CHECKPOINT_DELAY_MS: i64 = 1000;
 
 pub(super) struct Pass {
     id: TopicIdPartition,
+    status: PassStatus,
     /// The state of the pass, or `None` while it has been handed to the worker.
     cleaning: Option<Box<Cleaning>>,
     /// The offset up to which this pass cleans, provided that all keys fit into its key map.
@@ -41,6 +43,11 @@ impl Pass {
 }
 
 impl Cleaner {
+    pub fn running_pass(&self) -> Option<PassStatus> {
+        let State::Cleaning(pass) = &self.state else { return None };
+        Some(pass.status)
+    }
+
     pub(super) fn end_step_delay(&mut self) {
         if let State::Cleaning(pass) = &mut self.state {
             pass.step_us = 0;
@@ -77,10 +84,11 @@ impl Shard {
     fn new_pass(&mut self, turn: &mut Turn, id: TopicIdPartition) -> Option<Pass> {
         let cleanable = self.cleanable(turn, &id)?;
         let (partition, settings) = (self.partitions.get_mut(&id)?, &self.cleaner.settings);
+        let status = partition.pass_status(turn.now.wall_ms);
         let options = CleaningOptions {
             now_ms: turn.now.wall_ms,
             delete_retention_ms: partition.config.delete_retention_ms,
-            removes_expired: partition.replica.replicas.iter().all(|node| partition.is_in_sync(*node)),
+            removes_expired: status.are_replicas_in_sync,
             map_bytes: settings.map_bytes,
             map_load_factor: settings.map_load_factor,
             buffer_bytes: settings.buffer_bytes,
@@ -89,6 +97,7 @@ impl Shard {
         let begun = partition.log.stored.begin_cleaning(&cleanable, &options);
         Some(Pass {
             id,
+            status,
             cleaning: Some(begun.inspect_err(|error| self.on_cleaning_failed(turn, &id, error)).ok()?),
             end: cleanable.offsets.end,
             is_abandoned: false,
