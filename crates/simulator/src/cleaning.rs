@@ -1,21 +1,41 @@
 //! Simulates the log cleaner's workers. Also checks each replica's files of the simulation's compacted topic.
 
 use actor::event::Event;
-use platform::{FileSystem, Random};
+use broker::PassStatus;
+use platform::Random;
 use records::Batches;
 use storage::Cleaning;
+use types::TopicIdPartition;
 
-use crate::clients::{KeyedConsumer, KeyedProducer, Program};
+use crate::clients::{KeyedConsumer, KeyedOperator, KeyedProducer, KeyedRetries, KeyedTransactions, Program};
 use crate::faults::Fault;
-use crate::invariants::compaction::{Scan, TOPIC};
+use crate::invariants::cleaner_passes::Pass;
+use crate::invariants::compaction::{Config, RETENTION_MS, Scan, TOPIC};
+use crate::invariants::compaction_delay::{self, QUIET_MS};
+use crate::invariants::retention::{self, FirstSegment};
+use crate::log_contents::LogContents;
+use crate::model::Model;
 use crate::world::{MachineIndex, NodeEvent, World};
 
-/// Creates a producer and a consumer for the simulation's compacted topic, in half of the runs.
-pub fn clients(random: &Random) -> Vec<Box<dyn Program>> {
-    match random.clone().one_in(2) {
-        true => vec![Box::<KeyedProducer>::default(), Box::<KeyedConsumer>::default()],
-        false => Vec::new(),
+/// Creates the clients of the simulation's compacted topic, in half of the runs.
+pub fn clients(model: &mut Model, random: &Random) -> Vec<Box<dyn Program>> {
+    if !random.clone().one_in(2) {
+        return Vec::new();
     }
+    let mut random = Random::new(random.clone().next_u64() ^ 0xc1ea_5eed_0000_0000);
+    model.compaction.config = Config::draw(&mut random);
+    let mut programs: Vec<Box<dyn Program>> = vec![
+        Box::<KeyedProducer>::default(),
+        Box::<KeyedRetries>::default(),
+        Box::<KeyedTransactions>::default(),
+    ];
+    if !model.compaction.config.deletes {
+        programs.push(Box::<KeyedConsumer>::default());
+    }
+    if model.is_cluster {
+        programs.push(Box::new(KeyedOperator::new(random.one_in(3))));
+    }
+    programs
 }
 
 impl World {
@@ -40,13 +60,19 @@ impl World {
         bytes: u64,
     ) {
         let before = cleaning.statistics();
-        if before.read_bytes == 0 {
+        let pass = self.running_pass(machine, actor);
+        if let Some(status) = pass
+            && before.read_bytes == 0
+        {
             self.coverage.count("cleaner", "pass");
-            self.check_compacted_log(machine);
+            self.on_pass_begun(machine, status);
         }
         cleaning.run(bytes);
         if self.files(machine).is_halted() {
             return self.on_halt(machine);
+        }
+        if let Some((status, end)) = pass.zip(cleaning.cleaned_below()) {
+            self.on_pass_ended(machine, &status.id, end.0);
         }
         // After the step that finishes a cleaned segment, the segment is swapped into the log. Sometimes inject a crash
         // here, because a crash at a random time would rarely hit the swap.
@@ -57,28 +83,133 @@ impl World {
         self.step(machine, actor, Event::Cleaned(cleaning));
     }
 
-    /// Checks the files of this machine's replica of the compacted topic, if it has one.
-    pub fn check_compacted_log(&mut self, machine: MachineIndex) {
-        let Some(id) = self.model.compaction.partition else { return };
-        let Some(node) = self.machines[machine].node.as_ref().filter(|node| !node.disk_failed) else {
-            return;
-        };
-        // Skip a log that is not open, because it may be in the middle of a segment swap. Also skip a log with an
-        // uncertain offset, because it still has to fetch the records that it lost.
-        let mut statuses = node.shards.iter().flat_map(|shard| shard.replica_statuses());
-        if !statuses.any(|status| status.id == id && !status.has_uncertain_offset) {
+    /// The pass of a shard, unless its log has abandoned it.
+    fn running_pass(&self, machine: MachineIndex, actor: usize) -> Option<PassStatus> {
+        let shard = self.machines[machine].node.as_ref()?.shards.get(actor.checked_sub(1)?)?;
+        shard
+            .running_pass()
+            .filter(|pass| shard.replica_log(&pass.id).is_some_and(|log| log.is_being_cleaned()))
+    }
+
+    fn on_pass_begun(&mut self, machine: MachineIndex, status: PassStatus) {
+        if self.model.compaction.partition != Some(status.id) {
             return;
         }
-        let segments = self.segments_of(machine, &id, &format!("{TOPIC}-0")).unwrap_or_default();
-        let read = segments.iter().map(|segment| self.files(machine).read(&segment.path));
-        let Ok(contents) = read.collect::<Result<Vec<_>, _>>() else { return };
-        let (history, mut scan) = (&self.model.compaction, Scan::default());
-        let mut batches = contents.iter().flat_map(|bytes| Batches::new(bytes).flatten());
-        let found = batches
+        let before = self.check_compacted_log(machine, &status.id);
+        self.model.compaction.on_pass(&status, before.as_ref(), self.model.partitions.get(&status.id));
+        self.model.compaction.passes.remove(&machine);
+        let Some(before) = before else { return };
+        let Some(log) = self.replica_log(machine, &status.id) else { return };
+        let pass = Pass {
+            status,
+            config: self.model.compaction.config,
+            first_dirty_offset: log.first_dirty_offset().0,
+            truncation_count: log.truncation_count(),
+            before,
+        };
+        self.model.compaction.passes.insert(machine, pass);
+    }
+
+    /// Checks a pass that has cleaned a log below the offset `end`.
+    fn on_pass_ended(&mut self, machine: MachineIndex, id: &TopicIdPartition, end: i64) {
+        if self.model.compaction.partition == Some(*id)
+            && let Some(pass) = self.model.compaction.passes.remove(&machine)
+            && let Some((log, files)) = self.log_with_files(machine, id)
+            && log.truncation_count() == pass.truncation_count
+        {
+            let found = LogContents::decode(&files).and_then(|after| {
+                let markers =
+                    |log: &LogContents| log.batches.iter().filter(|batch| batch.is_marker()).count();
+                pass.check(log, &after, end).map(|()| markers(&after) < markers(&pass.before))
+            });
+            if found == Ok(true) {
+                self.coverage.count("cleaner", "marker expired");
+            }
+            let replicas = if pass.status.are_replicas_in_sync { "in sync" } else { "out of sync" };
+            self.coverage.count("cleaner", format!("pass checked with replicas {replicas}"));
+            self.report_compacted(machine, found.map(drop));
+        }
+        self.check_producer_state(machine, id, "after a pass of the cleaner");
+    }
+
+    /// Checks the files of this machine's replica of the compacted topic against what was produced, and returns them.
+    fn check_compacted_log(&mut self, machine: MachineIndex, id: &TopicIdPartition) -> Option<LogContents> {
+        let (_, files) = self.log_with_files(machine, id)?;
+        let history = &self.model.compaction;
+        let mut scan = Scan::default();
+        let mut batches = files.iter().flat_map(|(_, bytes)| Batches::new(bytes).flatten());
+        let checked = batches
             .try_for_each(|batch| history.check_batch(&mut scan, &batch))
-            .and_then(|()| history.check_deleted_keys(&scan));
-        self.model.violations.extend(found.err().map(|text| format!("{TOPIC} on node {machine}: {text}")));
+            .and_then(|()| history.check_deleted_keys(&scan))
+            .and_then(|()| LogContents::decode(&files))
+            .and_then(|log| {
+                history.transactions.check_log(&log, history.expiry.unprotected.offset).map(|()| log)
+            });
         self.coverage
             .count("cleaner", if scan.removed > 0 { "cleaned log checked" } else { "whole log checked" });
+        checked.map_err(|text| self.report_compacted(machine, Err(text))).ok()
+    }
+
+    /// Checks this machine's replica of the compacted topic, if it has one, at the end of the run.
+    pub fn check_compaction_at_end(&mut self, machine: MachineIndex) {
+        let Some(id) = self.model.compaction.partition else { return };
+        let Some(contents) = self.check_compacted_log(machine, &id) else { return };
+        let is_in_sync = self.model.partitions.get(&id).is_none_or(|state| state.in_sync.contains(&machine));
+        let Some(log) = self.replica_log(machine, &id).filter(|_| is_in_sync) else { return };
+        let history = &self.model.compaction;
+        let log_start = log.start_offset().0;
+        let mut found =
+            history.transactions.check_end(&contents, log_start, history.expiry.unprotected.offset);
+        if log_start > 0 && !history.config.deletes {
+            found = Err(format!("it starts at offset {log_start}, although its policy is only compact"));
+        }
+        if !log.is_being_cleaned() && self.is_quiet(machine, &id, log.end_offset().0) {
+            let wall_ms = self.time(machine).wall_ms;
+            let delay =
+                compaction_delay::check(&contents, &history.config, log.first_dirty_offset().0, wall_ms);
+            if delay == Ok(true) {
+                self.coverage.count("cleaner", "idle log checked");
+            }
+            found = found.and(delay.map(drop)).and(self.check_compacted_retention(machine, &id, &contents));
+        }
+        self.report_compacted(machine, found);
+    }
+
+    /// Whether nothing has kept the cleaner from this replica, which ends at the offset `end`, for `QUIET_MS`.
+    fn is_quiet(&self, machine: MachineIndex, id: &TopicIdPartition, end: i64) -> bool {
+        let since = self.now - QUIET_MS as u64 * 1000;
+        self.model.compaction.unthrottled_since.is_some_and(|at| at <= since)
+            && self.model.compaction.written_at <= since
+            && self.model.partitions_changed_at.get(id).is_none_or(|at| *at <= since)
+            && self.model.fault_periods.is_healthy(machine, since)
+            && self.model.committed_ends.since(machine, *id, since) >= end
+    }
+
+    /// With `compact,delete`, checks that retention has deleted the first segment of a quiet log if that is too old.
+    fn check_compacted_retention(
+        &self,
+        machine: MachineIndex,
+        id: &TopicIdPartition,
+        log: &LogContents,
+    ) -> Result<(), String> {
+        let checked_ms = self.machines[machine].retention_check_ms();
+        let since = self.now - checked_ms as u64 * 1000;
+        let next_base = log.segments.get(1).map_or(i64::MAX, |segment| segment.base_offset);
+        let first = log.batches.iter().filter(|batch| batch.base_offset < next_base);
+        let end = first.clone().map(|batch| batch.next_offset).max().unwrap_or(0);
+        let is_due = self.model.compaction.config.deletes
+            && self.model.fault_periods.is_healthy(machine, since)
+            && self.model.committed_ends.since(machine, *id, since) >= end;
+        match first.map(|batch| batch.max_timestamp).max() {
+            Some(newest_ms) if is_due => {
+                let segment = FirstSegment { newest_ms, retention_ms: RETENTION_MS };
+                retention::check(&segment, self.time(machine).wall_ms, checked_ms)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn report_compacted(&mut self, machine: MachineIndex, found: Result<(), String>) {
+        self.model.violations.extend(found.err().map(|text| format!("{TOPIC} on node {machine}: {text}")));
     }
 }

@@ -116,6 +116,7 @@ impl World {
                 if before.replicas != partition.replicas {
                     self.model.survival.reassigned(*id, partitions.keys());
                     self.model.moves.reassigned(id, &partition.replicas);
+                    self.model.compaction.reassigned(id, before, partition);
                 }
                 if before.directories != partition.directories {
                     self.coverage.count("transition", "replica assigned to a directory");

@@ -311,6 +311,7 @@ impl World {
     pub fn on_ready(&mut self, machine: MachineIndex) {
         self.log_line(|| format!("node {machine} is ready"));
         self.coverage.count("transition", "ready");
+        self.check_producer_states(machine);
         self.machines[machine].lacks_recovery_points = false;
         // If this node becomes a leader right after its power loss, any group records that only the other replicas had
         // are lost.

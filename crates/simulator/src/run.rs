@@ -250,6 +250,7 @@ fn settings(random: &mut Random, nodes: usize) -> Settings {
         offsets_topic_num_partitions: 1 + random.below(5) as i32,
         offsets_topic_segment_bytes: if random.one_in(2) { 1 << 20 } else { 100 << 20 },
         max_incremental_fetch_session_cache_slots: 1 + random.below(8) as i32,
+        producer_id_expiration_check_interval_ms: 1500,
         log_retention_check_interval_ms: 700 + random.below(4000) as i64,
         log_flush_offset_checkpoint_interval_ms: 300 + random.below(4000) as i64,
         log_flush_start_offset_checkpoint_interval_ms: 300 + random.below(4000) as i64,
@@ -332,7 +333,8 @@ fn add_clients_of_cluster(world: &mut World, random: &mut Random) {
 }
 
 fn add_programs(world: &mut World, random: &mut Random, mut programs: Vec<Box<dyn Program>>) {
-    programs.extend(crate::cleaning::clients(random));
+    programs.extend(crate::cleaning::clients(&mut world.model, random));
+    programs.push(Box::<crate::clients::FetchSessionClient>::default());
     for (number, program) in programs.into_iter().enumerate() {
         world.clients.push(Client { program, link: None, random: random.fork(), token: 0 });
         let at = 300_000 + random.below(SECOND);
@@ -386,7 +388,8 @@ impl World {
             self.model.violation(text);
         }
         self.active_machines().into_iter().for_each(|machine| self.check_retention(machine));
-        self.active_machines().into_iter().for_each(|machine| self.check_compacted_log(machine));
+        self.active_machines().into_iter().for_each(|machine| self.check_compaction_at_end(machine));
+        self.active_machines().into_iter().for_each(|machine| self.check_producer_states(machine));
         self.active_machines().into_iter().for_each(|machine| self.check_validated_log(machine));
         if self.is_cluster() {
             return self.compare();

@@ -29,6 +29,10 @@ pub struct KeyedConsumer {
 impl KeyedConsumer {
     fn on_records(&mut self, api: &mut ClientContext<'_>, data: &PartitionData) {
         let bytes = data.records.bytes().unwrap_or_default();
+        let history = &api.model.compaction;
+        let aborted = data.aborted_transactions.as_deref().unwrap_or_default();
+        let found = history.transactions.check_fetched(&bytes, aborted, history.expiry.unprotected.offset);
+        api.model.violations.extend(found.err().map(|text| format!("a fetch of {TOPIC}: {text}")));
         for batch in Batches::new(&bytes).flatten() {
             let found = api.model.compaction.check_batch(&mut self.scan, &batch);
             api.model.violations.extend(found.err().map(|text| format!("a fetch of {TOPIC}: {text}")));

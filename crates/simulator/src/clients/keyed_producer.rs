@@ -11,25 +11,24 @@ use protocol::messages::{
 };
 use protocol::{ApiKey, ErrorCode, Response, Str};
 use records::{BatchBuilder, BatchOptions, Codec, Compression};
-use types::{ProducerEpoch, ProducerId, TopicIdPartition};
+use types::{ProducerEpoch, TopicIdPartition};
 
 use super::Program;
 use super::exchange::Exchange;
 use crate::commands::{ClientContext, Reply};
-use crate::invariants::compaction::{KEYS, TOPIC};
+use crate::invariants::compaction::{KEYS, PRODUCER, RETENTION_MS, TOPIC};
 use crate::invariants::liveness::Progress;
 use crate::model::Model;
 
 const NAME: &str = "the keyed producer";
-/// A producer id so high that no node ever assigns it during a run.
-const PRODUCER: ProducerId = ProducerId(1 << 40);
 /// The `resource_type` values for a topic and a broker in IncrementalAlterConfigs.
 const OF_TOPIC: i8 = 2;
 const OF_BROKER: i8 = 4;
 
 #[derive(Default)]
 pub struct KeyedProducer {
-    exchange: Exchange<()>,
+    /// The pending request, with whether the producer had sent its last batch by then.
+    exchange: Exchange<bool>,
     is_created: bool,
     is_configured: bool,
     unacknowledged: Option<Bytes>,
@@ -40,22 +39,20 @@ fn one_of(api: &mut ClientContext<'_>, values: &[&'static str]) -> &'static str 
 }
 
 fn create_topic(api: &mut ClientContext<'_>) -> CreateTopicsRequest {
-    // As in Kafka, a follower or a copy in another log directory may miss a tombstone if it lags for longer than
-    // `delete.retention.ms`. Tombstones therefore expire only in runs with a single node and a single log directory.
-    let expires = !api.model.is_cluster && api.model.directories == 1;
-    api.model.compaction.tombstones_expire = expires;
+    let drawn = api.model.compaction.config;
     let mut configs = vec![
-        ("cleanup.policy", "compact"),
-        ("internal.segment.bytes", one_of(api, &["600", "1500", "4000"])),
-        ("index.interval.bytes", one_of(api, &["100", "4096"])),
-        ("min.cleanable.dirty.ratio", one_of(api, &["0.1", "0.5"])),
-        ("min.compaction.lag.ms", one_of(api, &["0", "0", "500"])),
-        ("max.compaction.lag.ms", one_of(api, &["1500", "9223372036854775807"])),
-        ("delete.retention.ms", if expires { one_of(api, &["0", "1000"]) } else { "9223372036854775807" }),
+        ("cleanup.policy", if drawn.deletes { "compact,delete" } else { "compact" }.to_owned()),
+        ("retention.ms", RETENTION_MS.to_string()),
+        ("internal.segment.bytes", drawn.segment_bytes.to_string()),
+        ("index.interval.bytes", drawn.index_interval_bytes.to_string()),
+        ("min.cleanable.dirty.ratio", drawn.dirty_ratio.to_string()),
+        ("min.compaction.lag.ms", drawn.min_lag_ms.to_string()),
+        ("max.compaction.lag.ms", drawn.max_lag_ms.to_string()),
+        ("delete.retention.ms", drawn.delete_retention_ms.to_string()),
     ];
-    configs.extend((!api.model.is_lossless).then_some(("flush.messages", "1")));
+    configs.extend((!api.model.is_lossless).then(|| ("flush.messages", "1".to_owned())));
     let config =
-        |(name, value): (&str, &str)| CreatableTopicConfig { name: name.into(), value: Some(value.into()) };
+        |(name, value): (&str, String)| CreatableTopicConfig { name: name.into(), value: Some(value.into()) };
     let topic = CreatableTopic {
         name: Str::from_static(TOPIC),
         num_partitions: 1,
@@ -66,6 +63,8 @@ fn create_topic(api: &mut ClientContext<'_>) -> CreateTopicsRequest {
     CreateTopicsRequest { topics: vec![topic], timeout_ms: 5000, validate_only: false }
 }
 
+/// Draws the cleaner's settings. Once producing has ended they no longer slow it down, so that `compaction_delay` can
+/// expect it to finish.
 fn configure_cleaner(api: &mut ClientContext<'_>) -> IncrementalAlterConfigsRequest {
     let config = |&(name, value): &(&str, &str)| AlterableConfig {
         name: name.into(),
@@ -77,13 +76,15 @@ fn configure_cleaner(api: &mut ClientContext<'_>) -> IncrementalAlterConfigsRequ
         resource_name: name.into(),
         configs: configs.iter().map(config).collect(),
     };
+    let rates = if api.model.producing_ended { &["1e9"][..] } else { &["50000", "1e9", "1e9"] };
+    // With the small load factor, the cleaner's key map has capacity for only 8 or 16 keys.
+    let load_factors = if api.model.producing_ended { &["0.9"][..] } else { &["0.000003", "0.9"] };
     let of_cleaner = [
         ("log.cleaner.backoff.ms", one_of(api, &["100", "700"])),
         ("log.cleaner.threads", one_of(api, &["1", "2"])),
         ("log.cleaner.io.buffer.size", one_of(api, &["100", "524288"])),
-        ("log.cleaner.io.max.bytes.per.second", one_of(api, &["50000", "1e9", "1e9"])),
-        // With the small load factor, the cleaner's key map has capacity for only 8 or 16 keys.
-        ("log.cleaner.io.buffer.load.factor", one_of(api, &["0.000003", "0.9"])),
+        ("log.cleaner.io.max.bytes.per.second", one_of(api, rates)),
+        ("log.cleaner.io.buffer.load.factor", one_of(api, load_factors)),
     ];
     let of_topics = [("segment.ms", one_of(api, &["700", "3000"]))];
     let resources = vec![
@@ -115,7 +116,8 @@ fn next_batch(api: &mut ClientContext<'_>) -> Bytes {
 }
 
 /// A request that appends a batch to the compacted topic.
-fn produce(records: Bytes) -> ProduceRequest {
+pub(super) fn produce(api: &mut ClientContext<'_>, records: Bytes) -> ProduceRequest {
+    api.model.compaction.written_at = api.now;
     let partition_data = vec![PartitionProduceData { index: 0, records: Some(records) }];
     let topic = TopicProduceData { name: Str::from_static(TOPIC), partition_data, ..Default::default() };
     ProduceRequest { acks: -1, timeout_ms: 3000, topic_data: vec![topic], ..Default::default() }
@@ -144,25 +146,27 @@ impl Program for KeyedProducer {
         if self.exchange.begin_connection() {
             api.connect_to_leader(partition.as_slice());
         }
-        if self.exchange.is_waiting() || api.model.producing_ended && self.unacknowledged.is_none() {
+        let is_done = api.model.producing_ended && self.unacknowledged.is_none();
+        if self.exchange.is_waiting() || is_done && api.model.compaction.unthrottled_since.is_some() {
             return;
         }
         if !self.is_created {
             let request = create_topic(api);
-            self.exchange.send(api, 7, request, ());
+            self.exchange.send(api, 7, request, is_done);
         } else if partition.is_none() {
-            self.exchange.send(api, 12, MetadataRequest { topics: None, ..Default::default() }, ());
-        } else if !api.model.faults_ended && (!self.is_configured || api.random.one_in(50)) {
+            self.exchange.send(api, 12, MetadataRequest { topics: None, ..Default::default() }, is_done);
+        } else if is_done || !api.model.faults_ended && (!self.is_configured || api.random.one_in(50)) {
             let request = configure_cleaner(api);
-            self.exchange.send(api, 1, request, ());
+            self.exchange.send(api, 1, request, is_done);
         } else {
             let batch = self.unacknowledged.get_or_insert_with(|| next_batch(api));
-            self.exchange.send(api, 9, produce(batch.clone()), ());
+            let request = produce(api, batch.clone());
+            self.exchange.send(api, 9, request, is_done);
         }
     }
 
     fn on_reply(&mut self, api: &mut ClientContext<'_>, reply: Reply) {
-        self.exchange.answered(api, &reply, NAME);
+        let was_done = self.exchange.answered(api, &reply, NAME) == Some(true);
         match &reply.response {
             Response::CreateTopics(response) => {
                 let code = ErrorCode::from(response.topics[0].error_code);
@@ -174,10 +178,12 @@ impl Program for KeyedProducer {
                     topic.map(|topic| TopicIdPartition { topic_id: topic.topic_id, partition: 0 });
             }
             Response::IncrementalAlterConfigs(response) => {
-                self.is_configured |= response
-                    .responses
-                    .iter()
-                    .any(|one| one.resource_type == OF_BROKER && one.error_code == 0);
+                let mut results = response.responses.iter();
+                let is_accepted = results.any(|one| one.resource_type == OF_BROKER && one.error_code == 0);
+                self.is_configured |= is_accepted;
+                if is_accepted && was_done {
+                    api.model.compaction.unthrottled_since = Some(api.now);
+                }
             }
             Response::Produce(response) => self.on_produced(api, response),
             _ => {}

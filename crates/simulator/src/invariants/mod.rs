@@ -1,8 +1,11 @@
 //! The invariants of a run, one file each. The header of each file says what must hold.
 
 pub mod added_broker;
+pub mod cleaner_passes;
 pub mod commits;
+pub mod compacted_transactions;
 pub mod compaction;
+pub mod compaction_delay;
 pub mod confirmed_topics;
 pub mod contents;
 pub mod coordinator_timeouts;
@@ -29,6 +32,7 @@ pub mod moves;
 pub mod ownership;
 pub mod permissions;
 pub mod placement;
+pub mod producer_state;
 pub mod producers;
 pub mod queues;
 pub mod quotas;
