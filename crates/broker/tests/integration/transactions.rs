@@ -6,7 +6,7 @@ use protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use protocol::messages::*;
-use protocol::records::metadata::{MetadataRecord, RemoveTopicRecord};
+use protocol::records::metadata::{ConfigRecord, MetadataRecord, RemoveTopicRecord};
 use protocol::{ErrorCode, Response};
 use records::{BatchBuilder, BatchOptions};
 use types::{ProducerEpoch, ProducerId};
@@ -138,6 +138,35 @@ fn older_clients_must_add_their_partitions() {
     producer.end(4, true);
     assert_eq!(producer.produce(11, 1, "late"), ErrorCode::TransactionAbortable);
     assert_eq!(producer.read(), (2, "a".into(), vec![]));
+}
+
+#[test]
+fn verification_can_be_switched_off_while_the_node_runs() {
+    let mut producer = Producer::new(2, &[2]);
+    assert_eq!(producer.produce(11, 0, "a"), ErrorCode::TransactionAbortable);
+    producer.cluster.commit(vec![MetadataRecord::Config(ConfigRecord {
+        resource_type: 4,
+        resource_name: "".into(),
+        name: "transaction.partition.verification.enable".into(),
+        value: Some("false".into()),
+    })]);
+    assert_eq!(producer.produce(11, 0, "a"), ErrorCode::None);
+}
+
+#[test]
+fn offsets_join_a_transaction_only_when_their_topic_exists() {
+    let mut producer = Producer::new(2, &[2]);
+    let request = AddOffsetsToTxnRequest {
+        transactional_id: "id".into(),
+        producer_id: producer.id,
+        producer_epoch: producer.epoch,
+        group_id: "g".into(),
+    };
+    let refused = producer.cluster.call(producer.coordinator, 3, request.clone());
+    assert_eq!(first_error(&refused), ErrorCode::CoordinatorLoadInProgress);
+    producer.cluster.create_topic("__consumer_offsets", &[1], &[]);
+    let accepted = producer.cluster.call(producer.coordinator, 3, request);
+    assert_eq!(first_error(&accepted), ErrorCode::None);
 }
 
 #[test]
