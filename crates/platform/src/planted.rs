@@ -173,6 +173,50 @@ pub enum Planted {
     MarkersNotResent,
     /// A transaction marker that did not reach the partition's leader is not resent.
     UndeliveredMarkerDropped,
+    /// A marker of `transaction.version` 2 that arrives a second time ends the next transaction (KIP-1228).
+    LateMarkerAccepted,
+    /// A marker that arrives a second time ends the next transaction, but only in `__consumer_offsets`.
+    LateOffsetsMarkerAccepted,
+    /// A partition accepts the marker of a transaction coordinator that has been replaced.
+    OldCoordinatorMarkerAccepted,
+    /// A transaction never completes if a partition refuses its marker because of a later producer epoch.
+    RefusedMarkerStops,
+    /// A classic group accepts the offsets of a transaction with any generation.
+    OldGenerationInTransaction,
+    /// A consumer group accepts the offsets of a transaction with an old member epoch.
+    OldMemberEpochInTransaction,
+    /// A group accepts the offsets of a transaction from a member that it does not have.
+    UnknownMemberInTransaction,
+    /// A classic group accepts the offsets of a transaction from a static member that has been replaced.
+    FencedInstanceInTransaction,
+    /// The offsets of a transaction are written although their member is refused.
+    RefusedOffsetsWritten,
+    /// A fenced producer can add the partition of its offsets to the transaction of its successor.
+    FencedProducerAdds,
+    /// EndTxn of `transaction.version` 2 accepts any epoch.
+    FencedProducerEnds,
+    /// InitProducerId gives a fenced producer its successor's epoch.
+    FencedProducerRecovers,
+    /// The offsets of a fenced producer are written.
+    FencedProducerCommitsOffsets,
+    /// EndTxn confirms the abort of a committed transaction, and the commit of an aborted one.
+    OtherResultConfirmed,
+    /// A request does not wait for the end of its producer's previous transaction.
+    BusyIdNotAwaited,
+    /// A producer can have a longer timeout than `transaction.max.timeout.ms`.
+    LongTimeoutAccepted,
+    /// A transaction is aborted after half of its timeout.
+    TransactionTimesOutEarly,
+    /// When the clock is set back, the timeout of an open transaction is delayed by as much.
+    FutureStartKept,
+    /// An unused transactional id never expires.
+    UnusedIdKept,
+    /// A transactional id expires after half of `transactional.id.expiration.ms`.
+    IdExpiresEarly,
+    /// DescribeTransactions leaves out the partitions of a transaction.
+    TransactionPartitionsNotDescribed,
+    /// ListTransactions ignores the states that the request asks for.
+    StateFilterIgnored,
     /// A node tells the client that a topic was created before the node itself knows the topic.
     TopicReportedBeforeKnown,
     /// A shard answers another shard's request even though its own metadata image is older than the sender's.
@@ -335,6 +379,26 @@ impl Planted {
         Planted::DeletionForgotten,
         Planted::UnknownTransactionAppended,
         Planted::HangingTransactionKept,
+        Planted::OldCoordinatorMarkerAccepted,
+        Planted::RefusedMarkerStops,
+        Planted::OldGenerationInTransaction,
+        Planted::OldMemberEpochInTransaction,
+        Planted::UnknownMemberInTransaction,
+        Planted::FencedInstanceInTransaction,
+        Planted::RefusedOffsetsWritten,
+        Planted::FencedProducerAdds,
+        Planted::FencedProducerEnds,
+        Planted::FencedProducerRecovers,
+        Planted::FencedProducerCommitsOffsets,
+        Planted::OtherResultConfirmed,
+        Planted::BusyIdNotAwaited,
+        Planted::LongTimeoutAccepted,
+        Planted::TransactionTimesOutEarly,
+        Planted::FutureStartKept,
+        Planted::UnusedIdKept,
+        Planted::IdExpiresEarly,
+        Planted::TransactionPartitionsNotDescribed,
+        Planted::StateFilterIgnored,
         Planted::TopicReportedBeforeKnown,
         Planted::OlderImageUsed,
         Planted::TimeIndexIncomplete,
@@ -417,6 +481,8 @@ impl Planted {
         Planted::LoadedTransactionEndless,
         Planted::MarkersNotResent,
         Planted::UndeliveredMarkerDropped,
+        Planted::LateMarkerAccepted,
+        Planted::LateOffsetsMarkerAccepted,
         Planted::TimeIndexIncomplete,
         Planted::LargestTimestampForgotten,
         Planted::AppendTimeLost,

@@ -27,6 +27,8 @@ pub enum Command {
     WakeAt(u64),
     /// Injects a fault after the given number of microseconds, on the given machine or on a random one if `None`.
     FaultIn(u64, Fault, Option<usize>),
+    /// Lets the marker that was held back for this producer id arrive.
+    DeliverLateMarker(i64),
     /// An action on the broker that is added during the run.
     AddedBroker(BrokerAction),
 }

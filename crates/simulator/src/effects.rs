@@ -380,6 +380,7 @@ impl World {
                 let machine = machine.unwrap_or_else(any);
                 self.schedule(after, WorldEvent::Fault(machine, fault));
             }
+            Command::DeliverLateMarker(producer_id) => self.deliver_late_marker(producer_id),
             Command::AddedBroker(what) => self.change_added_broker(what),
             Command::Send { bytes, correlation, api_key, version, has_no_response } => {
                 let request =

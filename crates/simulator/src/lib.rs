@@ -28,6 +28,7 @@ mod in_sync_faults;
 mod invariants;
 mod late_fetches;
 mod log_contents;
+mod late_markers;
 mod log_damage;
 mod log_gaps;
 mod model;

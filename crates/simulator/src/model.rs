@@ -42,6 +42,7 @@ use crate::invariants::schema_ids::SchemaIds;
 use crate::invariants::sessions::Sessions;
 use crate::invariants::survival::Survival;
 use crate::invariants::votes::Votes;
+use crate::late_markers::LateMarkers;
 use crate::replicas::PartitionState;
 use crate::world::MachineIndex;
 
@@ -139,6 +140,7 @@ pub struct Model {
     pub counts: Counts,
     pub delivered_offsets: DeliveredOffsets,
     pub exactly_once: ExactlyOnce,
+    pub late_markers: LateMarkers,
     pub ownership: Ownership,
     pub handovers: Handovers,
     pub generations: Generations,

@@ -111,6 +111,7 @@ impl World {
         };
         match api_key {
             ApiKey::AlterPartition => return self.send_alteration(id, machine, bytes, request),
+            ApiKey::WriteTxnMarkers => return self.send_markers(id, bytes, request),
             ApiKey::Fetch => self.maybe_delay_fetch(id, machine),
             _ => {}
         }

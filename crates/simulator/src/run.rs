@@ -88,6 +88,9 @@ pub fn run(options: Options) -> Report {
     let mut settings = settings(&mut random, nodes);
     settings.offsets_commit_timeout_ms = write_timeout_ms(options.seed);
     settings.authorizer = crate::clients::acls::authorizer(options.seed);
+    if !options.runs_streams {
+        crate::clients::copying::configure(&mut settings, options.seed);
+    }
     let write_timeout_us = settings.offsets_commit_timeout_ms as u64 * 1000;
     let may_name = nodes > 1 && nodes <= VOTERS_MAX;
     let metadata_version = metadata_version(options.seed, nodes, directories);

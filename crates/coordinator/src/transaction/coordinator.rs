@@ -191,7 +191,9 @@ impl Coordinator for TransactionCoordinator {
             self.run_deferred(&id, context, effects);
         }
         if self.timeouts.begin_check(now_us) {
-            self.correct_start_times(context.now.wall_ms);
+            if !is_planted(Planted::FutureStartKept) {
+                self.correct_start_times(context.now.wall_ms);
+            }
             self.abort_expired(context, effects);
         }
         if self.expiry.next_at.is_some_and(|at| at <= now_us) {
@@ -260,7 +262,9 @@ impl TransactionCoordinator {
                 self.write_state(&id, next, Some((caller.token, response)), context, effects);
                 self.schedule_checks(context);
             }
-            Err(ErrorCode::ConcurrentTransactions) if context.now.monotonic_us < deadline_us => {
+            Err(ErrorCode::ConcurrentTransactions)
+                if context.now.monotonic_us < deadline_us && !is_planted(Planted::BusyIdNotAwaited) =>
+            {
                 let id = command.transactional_id().expect("only a command with an id finds it busy");
                 self.deferred.push(
                     id,
@@ -427,7 +431,9 @@ impl TransactionCoordinator {
 
     /// Removes transactional ids that have been unused for `transactional.id.expiration.ms`.
     fn remove_unused(&mut self, context: &Context<'_>, effects: &mut Effects) {
-        let used_until_ms = context.now.wall_ms.saturating_sub(i64::from(context.config.id_expiration_ms));
+        let expiration_ms =
+            context.config.id_expiration_ms / if is_planted(Planted::IdExpiresEarly) { 2 } else { 1 };
+        let used_until_ms = context.now.wall_ms.saturating_sub(i64::from(expiration_ms));
         let next_check_us = after_ms(context, context.config.expiry_check_interval_ms);
         let times = (context.now.monotonic_us, next_check_us);
         let unused = self.expiry.check(&self.ids, used_until_ms, times);

@@ -51,6 +51,9 @@ fn end(found: &TransactionalId, request: &EndTxnRequest, now_ms: i64) -> Result<
         (State::Ongoing, commit) => Ok(Decision::Write(current.prepared(commit, now_ms), reply)),
         // The transaction has already ended with the requested outcome, so this is a retry after a lost response.
         (State::CompleteCommit, true) | (State::CompleteAbort, false) => Ok(Decision::Reply(reply)),
+        (state, _) if is_planted(Planted::OtherResultConfirmed) && state.is_complete() => {
+            Ok(Decision::Reply(reply))
+        }
         _ => Err(ErrorCode::InvalidTxnState),
     }
 }
@@ -71,7 +74,7 @@ fn end_with_new_epoch(
     if current.producer_id.0 != request.producer_id && !is_repeated {
         return Err(ErrorCode::InvalidProducerIdMapping);
     }
-    if current.epoch.0 != request.producer_epoch && !is_repeated {
+    if current.epoch.0 != request.producer_epoch && !is_repeated && !is_planted(Planted::FencedProducerEnds) {
         return Err(ErrorCode::ProducerFenced);
     }
     match (current.state, request.committed) {

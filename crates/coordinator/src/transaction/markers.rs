@@ -82,7 +82,7 @@ impl MarkerOutcome {
                 // There are two possible causes. If another coordinator has taken over, continuing is harmless, because
                 // this coordinator can no longer commit records. Otherwise, this coordinator lost records in a power
                 // failure, and stopping, as Kafka does, would block the transactional id forever.
-                ErrorCode::InvalidProducerEpoch => NextStep::Done,
+                ErrorCode::InvalidProducerEpoch if !is_planted(Planted::RefusedMarkerStops) => NextStep::Done,
                 ErrorCode::TransactionCoordinatorFenced => NextStep::Stop,
                 // Retry after any other error, because its cause may be fixed later; for example, a missing permission
                 // can be granted. Kafka instead stops the broker on unexpected errors.

@@ -4,8 +4,8 @@
 //!
 //! A read_committed consumer must get each number once and in order, and only from transactions that the producer asked
 //! to commit. The group's stable offset must reflect every transaction whose commit was acknowledged or whose records
-//! were read. At the end of the run, the numbers that were read must be exactly the numbers below that offset, which
-//! proves that each transaction was atomic.
+//! were read, and must come from a transaction that the producer asked to commit. At the end of the run, the numbers
+//! that were read must be exactly the numbers below that offset, which proves that each transaction was atomic.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -55,6 +55,8 @@ pub struct ExactlyOnce {
     pub state_topic: Option<(Uuid, i32)>,
     pub last_transaction: i64,
     pub asked_to_commit: BTreeSet<i64>,
+    /// The job and the offset of each transaction in `asked_to_commit`.
+    pub asked_offsets: BTreeSet<(i64, i64)>,
     /// The copy jobs that have committed a transaction since fault injection ended.
     pub recovered_jobs: BTreeSet<i64>,
     /// For each job, the number below which all its numbers are known to be committed.
@@ -100,13 +102,15 @@ pub fn check_read(model: &mut Model, copy: CopiedNumber, expected: i64) {
 }
 
 /// Checks that the stable offset fetched for a job's group is at least `floor`, the job's `committed_end` when the
-/// request was sent.
+/// request was sent, and that the job has asked to commit it.
 pub fn check_offset(model: &mut Model, job: i64, offset: i64, floor: i64) {
     if offset < floor {
         violation(
             model,
             format!("job {job} has the stable offset {offset}, but it has committed up to {floor}"),
         );
+    } else if offset > 0 && !model.exactly_once.asked_offsets.contains(&(job, offset)) {
+        violation(model, format!("job {job} has the stable offset {offset}, but has not asked to commit it"));
     }
     model.exactly_once.on_committed(job, offset);
 }

@@ -129,11 +129,11 @@ impl ProducerState {
             && epoch == entry.epoch
             && epoch != ProducerEpoch(i16::MAX)
             && entry.current_transaction_first_offset.is_some();
-        if is_late {
+        if is_late && !is_planted(Planted::LateMarkerAccepted) {
             return Err(ProducerRefusal::Epoch { producer_id, offset, epoch, last: entry.epoch });
         }
         let (coordinator_epoch, last) = (marker.coordinator_epoch, entry.coordinator_epoch);
-        if last > coordinator_epoch {
+        if last > coordinator_epoch && !is_planted(Planted::OldCoordinatorMarkerAccepted) {
             return Err(ProducerRefusal::CoordinatorEpoch { producer_id, offset, coordinator_epoch, last });
         }
         Ok(())

@@ -207,6 +207,10 @@ pub(crate) fn commit_transactional(
         })
     });
     let verdict = match verdict {
+        Err(ErrorCode::IllegalGeneration) if is_planted(Planted::OldGenerationInTransaction) => Ok(()),
+        Err(ErrorCode::StaleMemberEpoch) if is_planted(Planted::OldMemberEpochInTransaction) => Ok(()),
+        Err(ErrorCode::UnknownMemberId) if is_planted(Planted::UnknownMemberInTransaction) => Ok(()),
+        Err(ErrorCode::FencedInstanceId) if is_planted(Planted::FencedInstanceInTransaction) => Ok(()),
         Err(ErrorCode::StaleMemberEpoch) if caller.version < TXN_STALE_EPOCH_SINCE => {
             Err(ErrorCode::IllegalGeneration)
         }
@@ -223,7 +227,9 @@ pub(crate) fn commit_transactional(
                 if !turn.topics.has_partition(&name, partition.partition_index) {
                     return Err(ErrorCode::UnknownTopicOrPartition);
                 }
-                verdict?;
+                if !is_planted(Planted::RefusedOffsetsWritten) {
+                    verdict?;
+                }
                 let offset = NewOffset {
                     offset: partition.committed_offset,
                     leader_epoch: partition.committed_leader_epoch,
@@ -233,7 +239,7 @@ pub(crate) fn commit_transactional(
                 };
                 let offset = offset.into_committed(turn)?;
                 records.push(offset_record(&request.group_id, &name, partition.partition_index, offset));
-                Ok(())
+                verdict
             });
             answers.push(TxnOffsetCommitResponsePartition {
                 partition_index: partition.partition_index,

@@ -8,12 +8,12 @@ use std::ops::Range;
 use actor::response_error::first_error;
 use protocol::{ErrorCode, Response};
 
-use super::requests::{Identity, OffsetQuestion};
+use super::requests::{Identity, Member, OFFSETS_TOPIC, OffsetQuestion};
 use super::router::{REQUEST_TIMEOUT, Router, Target};
 use crate::clients::Program;
-use crate::commands::{ClientContext, Reply};
+use crate::commands::{ClientContext, Command, Reply};
 use crate::faults::Fault;
-use crate::invariants::exactly_once::{self, CopiedNumber, PARTITIONS};
+use crate::invariants::exactly_once::{self, CopiedNumber, PARTITIONS, TOPIC};
 use crate::invariants::liveness::Progress;
 use crate::model::Model;
 use crate::world::SECOND;
@@ -118,9 +118,10 @@ impl Copier {
                 }
             }
             Step::AddOffsets => identity.add_offsets(api),
-            Step::CommitOffset => identity.commit_offset(api, self.numbers.end),
+            Step::CommitOffset => identity.commit_offset(api, self.numbers.end, Member::NONE),
             Step::Commit => {
                 api.model.exactly_once.asked_to_commit.insert(transaction);
+                api.model.exactly_once.asked_offsets.insert((identity.job, self.numbers.end));
                 identity.end(api, true);
             }
             Step::Abort => identity.end(api, false),
@@ -156,16 +157,36 @@ impl Copier {
             }
             _ => {}
         }
+        let meets_late_marker = self.deliver_late_marker(api);
         self.steps.pop_front();
         let oversleeps = !api.model.faults_ended && api.random.one_in(300);
         let rests = self.steps.is_empty() && !api.random.one_in(3);
         api.wake_in_about(if oversleeps {
             2 * SECOND
-        } else if rests {
+        } else if rests || meets_late_marker {
             200_000
         } else {
             100
         });
+    }
+
+    /// After a write, lets a marker of an earlier transaction arrive in the same partition, if one was held back.
+    fn deliver_late_marker(&mut self, api: &mut ClientContext<'_>) -> bool {
+        let (topic, partition) = match self.steps[0] {
+            Step::Produce(partition) => (TOPIC, Some(partition as i32)),
+            Step::CommitOffset => (OFFSETS_TOPIC, None),
+            _ => return false,
+        };
+        let Identity { producer_id, epoch, .. } = self.identity;
+        let Some(marker_commits) = api.model.late_markers.due(producer_id, epoch, topic, partition) else {
+            return false;
+        };
+        api.commands.push(Command::DeliverLateMarker(producer_id));
+        // The marker's effect is visible only if this transaction has the other result, and for the offset only until
+        // the next commit.
+        self.steps.retain(|step| !matches!(step, Step::Commit | Step::Abort | Step::FetchOffset));
+        self.steps.extend([if marker_commits { Step::Abort } else { Step::Commit }, Step::FetchOffset]);
+        true
     }
 
     fn begin_epoch(&mut self, producer_id: i64, epoch: i16) {

@@ -44,7 +44,8 @@ pub struct CommittedReader {
     offsets: [Option<i64>; JOBS as usize],
 }
 
-fn leadership(api: &ClientContext<'_>, target: Target) -> Option<(i32, u64)> {
+/// The leader epoch of the connected node for `target`, and `Model::restarts`. `None` if a newer leader exists.
+pub(super) fn leadership(api: &ClientContext<'_>, target: Target) -> Option<(i32, u64)> {
     let epoch =
         if api.model.is_cluster { fetch_checks::epoch_of(api, target.partition(api.model)?)? } else { 0 };
     Some((epoch, api.model.restarts))

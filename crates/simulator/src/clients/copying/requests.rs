@@ -7,6 +7,7 @@ use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData
 use protocol::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
+use protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use protocol::messages::*;
 use protocol::{ApiKey, ErrorCode, Str};
 use records::{BatchBuilder, BatchOptions};
@@ -15,10 +16,24 @@ use types::{ProducerEpoch, ProducerId};
 use super::job_name;
 use crate::clients::coordinator;
 use crate::commands::ClientContext;
-use crate::invariants::exactly_once::{self, CopiedNumber, PARTITIONS, TOPIC};
+use crate::invariants::exactly_once::{self, CopiedNumber, JOBS, PARTITIONS, TOPIC};
+use crate::model::Model;
 
-const OFFSETS_TOPIC: &str = "__consumer_offsets";
-const TRANSACTION_TIMEOUT_MS: i32 = 1500;
+pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
+pub const TRANSACTION_TIMEOUT_MS: i32 = 1500;
+
+/// The group member for which a producer commits offsets.
+#[derive(Clone)]
+pub struct Member {
+    pub id: Str,
+    pub instance_id: Option<Str>,
+    /// The generation of a classic group, or the member epoch.
+    pub generation: i32,
+}
+
+impl Member {
+    pub const NONE: Member = Member { id: Str::from_static(""), instance_id: None, generation: -1 };
+}
 
 /// The identity of a transactional producer. Each method sends one request as that producer.
 #[derive(Clone, Copy, Debug)]
@@ -31,7 +46,14 @@ pub struct Identity {
 }
 
 impl Identity {
-    fn name(&self) -> Str {
+    /// A producer whose transactional id and group nobody has used yet.
+    pub fn unused(model: &mut Model, raises_epochs: bool) -> Identity {
+        model.exactly_once.last_transaction += 1;
+        let job = JOBS + model.exactly_once.last_transaction;
+        Identity { job, producer_id: -1, epoch: -1, raises_epochs }
+    }
+
+    pub fn name(&self) -> Str {
         job_name(self.job).into()
     }
 
@@ -42,10 +64,14 @@ impl Identity {
     }
 
     pub fn init(&self, api: &mut ClientContext<'_>) {
+        self.init_with_timeout(api, TRANSACTION_TIMEOUT_MS);
+    }
+
+    pub fn init_with_timeout(&self, api: &mut ClientContext<'_>, transaction_timeout_ms: i32) {
         let version = api.version(ApiKey::InitProducerId, if self.producer_id < 0 { 0 } else { 3 }, 5);
         let request = InitProducerIdRequest {
             transactional_id: Some(self.name()),
-            transaction_timeout_ms: TRANSACTION_TIMEOUT_MS,
+            transaction_timeout_ms,
             producer_id: self.producer_id,
             producer_epoch: self.epoch,
             ..Default::default()
@@ -101,21 +127,25 @@ impl Identity {
         api.send(version, request);
     }
 
-    pub fn commit_offset(&self, api: &mut ClientContext<'_>, committed_offset: i64) {
+    pub fn commit_offset(&self, api: &mut ClientContext<'_>, committed_offset: i64, member: Member) {
+        // Version 3 is the first that can name a member.
+        let oldest = if member.id.is_empty() { 0 } else { 3 };
+        let version = if self.raises_epochs { 5 } else { api.version(ApiKey::TxnOffsetCommit, oldest, 4) };
         let partitions = vec![TxnOffsetCommitRequestPartition { committed_offset, ..Default::default() }];
         let request = TxnOffsetCommitRequest {
             transactional_id: self.name(),
             group_id: self.name(),
             producer_id: self.producer_id,
             producer_epoch: self.epoch,
+            generation_id_or_member_epoch: member.generation,
+            member_id: member.id,
+            group_instance_id: member.instance_id,
             topics: vec![TxnOffsetCommitRequestTopic {
                 name: TOPIC.into(),
                 partitions,
                 ..Default::default()
             }],
-            ..Default::default()
         };
-        let version = self.version(api, ApiKey::TxnOffsetCommit, 5);
         api.send(version, request);
     }
 
@@ -127,6 +157,31 @@ impl Identity {
             EndTxnRequest { transactional_id: self.name(), producer_id, producer_epoch, committed },
         );
     }
+
+    pub fn describe(&self, api: &mut ClientContext<'_>) {
+        api.send(0, DescribeTransactionsRequest { transactional_ids: vec![self.name()] });
+    }
+
+    /// Sends an abort marker straight to a partition's leader, as `kafka-transactions.sh abort` does.
+    pub fn abort_in_partition(&self, api: &mut ClientContext<'_>, partition: i64, coordinator_epoch: i32) {
+        let topic = WritableTxnMarkerTopic { name: TOPIC.into(), partition_indexes: vec![partition as i32] };
+        let marker = WritableTxnMarker {
+            producer_id: self.producer_id,
+            producer_epoch: self.epoch,
+            transaction_result: false,
+            topics: vec![topic],
+            coordinator_epoch,
+            transaction_version: 0,
+        };
+        api.send(1, WriteTxnMarkersRequest { markers: vec![marker] });
+    }
+}
+
+/// Asks for the offset of a job's group. The answer is an error while a transaction has a newer offset.
+pub fn fetch_stable_offset(api: &mut ClientContext<'_>, job: i64) {
+    let group_id = job_name(job).into();
+    let topics = Some(vec![OffsetFetchRequestTopic { name: TOPIC.into(), partition_indexes: vec![0] }]);
+    api.send(7, OffsetFetchRequest { group_id, topics, require_stable: true, ..Default::default() });
 }
 
 /// An OffsetFetch request for a copy job's stable offset, with the job's known committed offset (`floor`) and the
@@ -140,13 +195,8 @@ pub struct OffsetQuestion {
 
 impl OffsetQuestion {
     pub fn send(api: &mut ClientContext<'_>, job: i64) -> OffsetQuestion {
-        let group = job_name(job);
-        let coordinator_epoch = coordinator::epoch(api, &group);
-        let topics = Some(vec![OffsetFetchRequestTopic { name: TOPIC.into(), partition_indexes: vec![0] }]);
-        api.send(
-            7,
-            OffsetFetchRequest { group_id: group.into(), topics, require_stable: true, ..Default::default() },
-        );
+        let coordinator_epoch = coordinator::epoch(api, &job_name(job));
+        fetch_stable_offset(api, job);
         OffsetQuestion { job, floor: api.model.exactly_once.committed_end(job), coordinator_epoch }
     }
 
