@@ -302,6 +302,54 @@ pub enum Planted {
     HeldPartitionAssigned,
     /// A consumer group accepts a commit with an old member epoch for a partition that the member has lost.
     StaleEpochCommitted,
+    /// A classic group accepts an OffsetCommit with an old generation.
+    OldGenerationCommitted,
+    /// The commit of a fenced static member is refused, but its offsets are written.
+    FencedCommitWritten,
+    /// A classic group answers a SyncGroup of an old generation.
+    OldGenerationSynced,
+    /// A classic group accepts the old member id of a static member that was replaced.
+    ReplacedInstanceAccepted,
+    /// A consumer or streams group accepts an OffsetCommit of a member that it has removed.
+    RemovedMemberCommitted,
+    /// A consumer or streams group answers an OffsetFetch with an old member epoch.
+    StaleEpochFetched,
+    /// A consumer group accepts the previous epoch from a member that claims partitions which it has lost.
+    StaleHeartbeatAccepted,
+    /// A static member of a consumer group is replaced although it has not left.
+    LiveInstanceReplaced,
+    /// A static member of a consumer group loses its partitions while it restarts.
+    RestartingMemberRemoved,
+    /// A member of a consumer or streams group may keep partitions beyond its rebalance timeout.
+    RevocationEndless,
+    /// A classic member that never sends its SyncGroup stays after the rebalance timeout.
+    UnsyncedMemberKept,
+    /// A group takes one member more than its maximum size.
+    GroupSizeExceeded,
+    /// Offsets expire although a member reads their topic.
+    SubscribedOffsetsExpire,
+    /// An empty group stays after its last offset has expired.
+    EmptyGroupKept,
+    /// DeleteGroups deletes a group that has members.
+    NonEmptyGroupDeleted,
+    /// OffsetDelete deletes the offsets of a topic that a member reads.
+    SubscribedOffsetsDeleted,
+    /// The session timeout in a group's configs has no effect.
+    GroupSessionIgnored,
+    /// Consumer groups and streams groups are served at level 0 of their features.
+    FeatureLevelIgnored,
+    /// A classic group with members becomes a consumer group although the migration policy forbids it.
+    MigrationPolicyIgnored,
+    /// A consumer group uses the default assignor, whatever its members ask for.
+    AssignorVoteIgnored,
+    /// A consumer group runs its assignor within the assignment interval.
+    AssignmentIntervalIgnored,
+    /// A regular expression finds topics of whose names it matches only the end.
+    PatternMatchesSuffix,
+    /// The assignor of a streams group makes no standbys.
+    StandbysForgotten,
+    /// A streams group gives out tasks although one of its source topics is missing.
+    MissingSourceIgnored,
     /// A classic group that becomes a consumer group forgets which partitions its members hold.
     UpgradeLosesAssignment,
     /// A connection keeps what the authorizer has allowed it when the ACLs change.
@@ -413,6 +461,29 @@ impl Planted {
         Planted::DeletedTopicsLoaded,
         Planted::HeldPartitionAssigned,
         Planted::StaleEpochCommitted,
+        Planted::OldGenerationCommitted,
+        Planted::FencedCommitWritten,
+        Planted::OldGenerationSynced,
+        Planted::ReplacedInstanceAccepted,
+        Planted::RemovedMemberCommitted,
+        Planted::StaleEpochFetched,
+        Planted::StaleHeartbeatAccepted,
+        Planted::LiveInstanceReplaced,
+        Planted::RestartingMemberRemoved,
+        Planted::RevocationEndless,
+        Planted::UnsyncedMemberKept,
+        Planted::GroupSizeExceeded,
+        Planted::SubscribedOffsetsExpire,
+        Planted::EmptyGroupKept,
+        Planted::NonEmptyGroupDeleted,
+        Planted::SubscribedOffsetsDeleted,
+        Planted::GroupSessionIgnored,
+        Planted::MigrationPolicyIgnored,
+        Planted::AssignorVoteIgnored,
+        Planted::AssignmentIntervalIgnored,
+        Planted::PatternMatchesSuffix,
+        Planted::StandbysForgotten,
+        Planted::MissingSourceIgnored,
         Planted::UpgradeLosesAssignment,
         Planted::TaskWithTwoOwners,
         Planted::StaleTaskCommitAccepted,
@@ -515,6 +586,30 @@ impl Planted {
         Planted::JoiningNotAwaited,
         Planted::HeldPartitionAssigned,
         Planted::StaleEpochCommitted,
+        Planted::OldGenerationCommitted,
+        Planted::FencedCommitWritten,
+        Planted::OldGenerationSynced,
+        Planted::ReplacedInstanceAccepted,
+        Planted::RemovedMemberCommitted,
+        Planted::StaleEpochFetched,
+        Planted::StaleHeartbeatAccepted,
+        Planted::LiveInstanceReplaced,
+        Planted::RestartingMemberRemoved,
+        Planted::RevocationEndless,
+        Planted::UnsyncedMemberKept,
+        Planted::GroupSizeExceeded,
+        Planted::SubscribedOffsetsExpire,
+        Planted::EmptyGroupKept,
+        Planted::NonEmptyGroupDeleted,
+        Planted::SubscribedOffsetsDeleted,
+        Planted::GroupSessionIgnored,
+        Planted::FeatureLevelIgnored,
+        Planted::MigrationPolicyIgnored,
+        Planted::AssignorVoteIgnored,
+        Planted::AssignmentIntervalIgnored,
+        Planted::PatternMatchesSuffix,
+        Planted::StandbysForgotten,
+        Planted::MissingSourceIgnored,
         Planted::TaskWithTwoOwners,
         Planted::StaleTaskCommitAccepted,
         Planted::VerdictsKept,

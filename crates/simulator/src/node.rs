@@ -50,6 +50,7 @@ pub struct Cluster {
     pub eligible_leaders: i16,
     /// Whether the run has a queue, which needs the level of `share.version` with dead letters.
     pub has_queue: bool,
+    pub group_drills: Option<crate::clients::group_drills::Setup>,
     /// How many logs of a directory are synced individually at shutdown. Any further logs are covered by one sync of
     /// the whole directory.
     pub logs_synced_alone: usize,
@@ -396,6 +397,7 @@ fn properties(index: MachineIndex, paths: &[PathBuf], cluster: &Cluster) -> BTre
         ),
     ];
     given.extend(crate::clients::application::broker_properties());
+    given.extend(cluster.group_drills.into_iter().flat_map(|setup| setup.broker_properties()));
     given.extend(
         cluster.has_schema_registry.then(|| ("confluent.schema.registry.url", "http://registry".into())),
     );

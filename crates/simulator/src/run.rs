@@ -91,6 +91,10 @@ pub fn run(options: Options) -> Report {
     if !options.runs_streams {
         crate::clients::copying::configure(&mut settings, options.seed);
     }
+    let group_drills = crate::clients::group_drills::Setup::of(options.seed);
+    if let Some(setup) = group_drills {
+        setup.adjust(&mut settings);
+    }
     let write_timeout_us = settings.offsets_commit_timeout_ms as u64 * 1000;
     let may_name = nodes > 1 && nodes <= VOTERS_MAX;
     let metadata_version = metadata_version(options.seed, nodes, directories);
@@ -103,6 +107,7 @@ pub fn run(options: Options) -> Report {
         names_voters: may_name && random.one_in(2),
         eligible_leaders: if nodes > 1 && random.one_in(4) || !records_directories { 0 } else { 1 },
         has_queue: crate::clients::queues::is_used(options.seed),
+        group_drills,
         logs_synced_alone: [0, 1, 3, 16][random.below(4) as usize],
         open_files: open_files(options.seed),
         snapshot_bytes: (adds_broker && added_broker_random.one_in(2))
@@ -166,6 +171,7 @@ pub fn run(options: Options) -> Report {
         crate::clients::copying::add_clients(&mut world, options.seed);
         crate::clients::application::add_clients(&mut world, options.seed);
     }
+    crate::clients::group_drills::add_clients(&mut world, options.seed);
     crate::clients::acls::add_clients(&mut world, options.seed);
     crate::clients::token_holder::add_client(&mut world, options.seed);
     crate::schema_registry::add_clients(&mut world, options.seed);

@@ -224,6 +224,11 @@ impl Member {
         // Identify a static member by its instance id, because when it returns it gets a new member id but keeps its
         // partitions.
         let owner = self.instance.as_ref().unwrap_or(&self.id);
+        // A group that expires begins again with the first generation, and a deposed coordinator may not know of that.
+        let commits = &api.model.commits;
+        if commits.may_expire(&self.group) || (commits.empty_groups_expire && !is_current) {
+            return;
+        }
         if is_current || api.model.is_lossless {
             let found = api.model.ownership.check(&self.group, self.generation, owner, &self.assigned);
             api.model.violations.extend(found);

@@ -16,6 +16,7 @@ mod exchange;
 mod fetch_checks;
 mod fetch_sessions;
 mod fetcher;
+pub mod group_drills;
 mod group_monitor;
 mod keyed_consumer;
 mod keyed_operator;

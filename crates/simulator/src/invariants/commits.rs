@@ -40,9 +40,19 @@ pub struct Commits {
     made: BTreeMap<OffsetKey, Vec<Commit>>,
     /// Commits that have definitely been overwritten by a later commit. Only a power loss can bring them back.
     old: BTreeMap<OffsetKey, Vec<Commit>>,
+    /// Whether the coordinators look for expired offsets and groups within the time of a run.
+    pub empty_groups_expire: bool,
 }
 
 impl Commits {
+    /// Whether a coordinator may remove this group as soon as it is empty, because it may have no offsets. The group
+    /// must be one whose offsets are never deleted.
+    pub fn may_expire(&self, group: &str) -> bool {
+        let mut made =
+            self.made.iter().filter(|(place, _)| place.0 == group).flat_map(|(_, commits)| commits);
+        self.empty_groups_expire && !made.any(|commit| commit.acknowledged_at.is_some())
+    }
+
     pub fn sent(&mut self, place: &OffsetKey, value: i64, machine: Option<MachineIndex>, at: u64) {
         let commit = Commit { value, sent_at: at, machine, acknowledged_at: None, fixed_at: None };
         self.made.entry(place.clone()).or_default().push(commit);

@@ -1,5 +1,6 @@
 //! Heartbeats, and all timeouts of a group: sessions, joins and syncs.
 
+use platform::{Planted, is_planted};
 use protocol::messages::HeartbeatRequest;
 use protocol::{ErrorCode, Str};
 
@@ -55,7 +56,9 @@ impl ClassicGroup {
         }
         if self.sync_deadline.is_some_and(|deadline| turn.is_due(deadline)) {
             self.sync_deadline = None;
-            self.expire_pending_syncs(turn);
+            if !is_planted(Planted::UnsyncedMemberKept) {
+                self.expire_pending_syncs(turn);
+            }
         }
         self.timer_us = self.earliest_deadline();
     }

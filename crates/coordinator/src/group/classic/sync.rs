@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use platform::{Planted, is_planted};
 use protocol::messages::{SyncGroupRequest, SyncGroupResponse};
 use protocol::{ErrorCode, Str};
 
@@ -41,7 +42,7 @@ impl ClassicGroup {
             (Some(asked), Some(has)) => asked != has,
             _ => false,
         };
-        if request.generation_id != self.generation {
+        if request.generation_id != self.generation && !is_planted(Planted::OldGenerationSynced) {
             Err(ErrorCode::IllegalGeneration)
         } else if differs(&request.protocol_type, &self.protocol_type)
             || differs(&request.protocol_name, &self.protocol)

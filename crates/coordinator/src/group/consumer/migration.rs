@@ -26,7 +26,7 @@ const MALFORMED: &str = "the embedded consumer protocol is malformed";
 pub(super) fn upgrade(group: &ClassicGroup, turn: &GroupTurn) -> Result<Vec<Update>, Refusal> {
     let result = if group.members.is_empty() {
         Ok(Vec::new())
-    } else if !turn.config.may_upgrade {
+    } else if !turn.config.may_upgrade && !is_planted(Planted::MigrationPolicyIgnored) {
         Err("online upgrade is disabled")
     } else if !group.uses_consumer_protocol() {
         Err("the group does not use the consumer embedded protocol")

@@ -40,7 +40,9 @@ impl ConsumerGroup {
         }
         let has_new_assignment = new.assigned != old.assigned;
         let timeout = match new.progress {
-            Progress::Unrevoked => self.rebalance_timeout(id, turn),
+            Progress::Unrevoked if !is_planted(Planted::RevocationEndless) => {
+                self.rebalance_timeout(id, turn)
+            }
             _ => Update::RebalanceDeadline(id.clone(), None),
         };
         self.change(timeout, edit);

@@ -1,6 +1,7 @@
 //! Finds the topics that match the regular expressions of a group's members. This happens in a heartbeat, with the
 //! permissions of its sender, as in Kafka.
 
+use platform::{Planted, is_planted};
 use protocol::Str;
 
 use super::pattern;
@@ -36,6 +37,11 @@ impl ConsumerGroup {
         for regex in due {
             let old = self.matches.get(&regex).map_or(&[][..], |matches| &matches.topics);
             let topics = match pattern::compile(&regex) {
+                Ok(pattern) if is_planted(Planted::PatternMatchesSuffix) => {
+                    turn.topics.find(caller, &|name| {
+                        (0..name.len()).any(|start| pattern.is_match(&name.as_bytes()[start..]))
+                    })
+                }
                 Ok(pattern) => turn.topics.find(caller, &|name| pattern.is_match(name.as_bytes())),
                 // The expression does not compile here, but Kafka accepted it and wrote it to the log. Keep its
                 // previous matches.

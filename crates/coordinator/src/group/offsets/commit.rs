@@ -84,7 +84,8 @@ impl Committer<'_> {
         }
         if self.is_member() {
             classic.validate_member(self.member_id, self.instance_id)?;
-            if self.generation != classic.generation {
+            let is_checked = self.is_transactional || !is_planted(Planted::OldGenerationCommitted);
+            if self.generation != classic.generation && is_checked {
                 return Err(ErrorCode::IllegalGeneration);
             }
         } else if !self.is_transactional && classic.state != State::Empty {
@@ -131,7 +132,10 @@ pub(crate) fn commit(
                 if !turn.topics.has_partition(&name, partition.partition_index) {
                     return Err(ErrorCode::UnknownTopicOrPartition);
                 }
-                verdict?;
+                if !(is_planted(Planted::FencedCommitWritten) && verdict == Err(ErrorCode::FencedInstanceId))
+                {
+                    verdict?;
+                }
                 let offset = NewOffset {
                     offset: partition.committed_offset,
                     leader_epoch: partition.committed_leader_epoch,
@@ -141,7 +145,7 @@ pub(crate) fn commit(
                 };
                 let offset = offset.into_committed(turn)?;
                 records.push(offset_record(&request.group_id, &name, partition.partition_index, offset));
-                Ok(())
+                verdict
             });
             answers.push(OffsetCommitResponsePartition {
                 partition_index: partition.partition_index,

@@ -2,6 +2,7 @@
 //! subscribe to do not expire. A sweep goes through the groups in order of their ids, a limited number in each
 //! turn.
 
+use platform::{Planted, is_planted};
 use protocol::Str;
 
 use super::CommittedOffset;
@@ -36,7 +37,7 @@ impl Group {
         let Some(since) = self.retention_start() else { return false };
         let mut all_expired = true;
         for (topic, partition, committed) in self.offsets.iter() {
-            let expired = !self.is_subscribed_to(topic)
+            let expired = (!self.is_subscribed_to(topic) || is_planted(Planted::SubscribedOffsetsExpire))
                 && !self.has_pending_transactional_offset(topic, partition)
                 && is_expired(committed, since, turn);
             all_expired &= expired;
@@ -44,7 +45,10 @@ impl Group {
                 records.push(tombstone(id, topic, partition));
             }
         }
-        all_expired && self.pending_transactional_offsets.is_empty() && self.is_idle()
+        all_expired
+            && !is_planted(Planted::EmptyGroupKept)
+            && self.pending_transactional_offsets.is_empty()
+            && self.is_idle()
     }
 
     /// The point from which the retention time of this group's offsets is counted. `None` if no offset may expire now,

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use platform::{Planted, is_planted};
 use protocol::messages::create_topics_request::CreatableTopic;
 use protocol::messages::streams_group_heartbeat_response::{Status, TaskIds};
 use protocol::messages::{StreamsGroupHeartbeatRequest as Request, StreamsGroupHeartbeatResponse};
@@ -227,8 +228,9 @@ impl StreamsGroup {
             next.take_if(|next| is_unaware && next.state == MemberState::UnrevokedTasks).is_some();
         if let Some(next) = next {
             has_new_tasks |= self.assignments.get(id).is_none_or(|old| old.assigned != next.assigned);
-            let deadline =
-                (next.state == MemberState::UnrevokedTasks).then(|| self.revocation_deadline(id, turn));
+            let must_revoke =
+                next.state == MemberState::UnrevokedTasks && !is_planted(Planted::RevocationEndless);
+            let deadline = must_revoke.then(|| self.revocation_deadline(id, turn));
             self.change(Update::Deadline((id.clone(), Timeout::Revocation), deadline), edit);
             self.change(Update::Assignment(id.clone(), Some(next)), edit);
         }

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use platform::{Planted, is_planted};
 use protocol::Str;
 use protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use protocol::messages::streams_group_heartbeat_response::Status;
@@ -40,7 +41,7 @@ pub(super) struct NotReady {
 pub(super) fn lay_out(topology: &Topology, existing: Existing) -> Result<Layout, NotReady> {
     let sources = topology.subtopologies.iter().flat_map(|one| &one.source_topics);
     let missing: BTreeSet<&Str> = sources.filter(|topic| existing(topic).is_none()).collect();
-    if !missing.is_empty() {
+    if !missing.is_empty() && !is_planted(Planted::MissingSourceIgnored) {
         let detail = format!("Source topics {} are missing.", summary(missing.into_iter()));
         return Err(NotReady {
             status: StatusCode::MissingSourceTopics.with(detail),

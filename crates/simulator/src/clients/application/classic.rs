@@ -226,7 +226,7 @@ fn with_ids(model: &Model, topics: impl Iterator<Item = (Str, Vec<i32>)>) -> Par
     topics.filter_map(|(name, indexes)| Some(of_topic(id_of(name)?, indexes))).flatten().collect()
 }
 
-fn encode(message: &impl Message) -> Bytes {
+pub fn encode(message: &impl Message) -> Bytes {
     let mut writer = Writer::new();
     writer.i16(EMBEDDED_VERSION);
     message.encode(&mut writer, EMBEDDED_VERSION).expect("the names of the topics are short");

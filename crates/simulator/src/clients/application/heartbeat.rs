@@ -98,9 +98,12 @@ impl Instance {
     }
 
     /// Checks that no other member had these partitions in the same epoch. A migrating group is left out, because its
-    /// epochs start again when it changes its protocol while it is empty.
+    /// epochs start again when it changes its protocol while it is empty. So is a group that may still expire.
     fn check_owners_in_epoch(&self, api: &mut ClientContext<'_>, assigned: &Partitions) {
-        if self.kind == Kind::Migrating || !self.is_answer_reliable(api) {
+        if self.kind == Kind::Migrating
+            || !self.is_answer_reliable(api)
+            || api.model.commits.may_expire(GROUP)
+        {
             return;
         }
         let owner = self.instance_id.as_ref().unwrap_or(&self.member_id);

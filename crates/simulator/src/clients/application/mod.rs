@@ -16,9 +16,11 @@ use types::{TopicIdPartition, Uuid};
 use crate::invariants::handovers::Partitions;
 use crate::model::{Model, Topic};
 use crate::world::{Client, SECOND, World, WorldEvent};
+pub(super) use classic::encode;
 use instance::Instance;
+pub(super) use streams::COUNTING_TASKS;
 
-const GROUP: &str = "application";
+pub(super) const GROUP: &str = "application";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
@@ -28,13 +30,26 @@ enum Kind {
     Streams,
 }
 
-/// Adds an application to two thirds of the runs. A run with an old metadata version has only classic groups.
-pub fn add_clients(world: &mut World, seed: u64) {
+/// Two thirds of the seeds have an application. Returns its kind, and the generator for the rest of its choices.
+fn draw_kind(seed: u64) -> Option<(Kind, Random)> {
     let mut random = Random::new(seed ^ 0x0848_5eed_0000_0000);
-    if random.one_in(3) || !world.model.records_directories {
-        return;
+    if random.one_in(3) {
+        return None;
     }
-    let kind = [Kind::Consumer, Kind::Migrating, Kind::Streams][random.below(3) as usize];
+    Some(([Kind::Consumer, Kind::Migrating, Kind::Streams][random.below(3) as usize], random))
+}
+
+pub(super) fn migrates(seed: u64) -> bool {
+    matches!(draw_kind(seed), Some((Kind::Migrating, _)))
+}
+
+pub(super) fn is_streams_group(seed: u64) -> bool {
+    matches!(draw_kind(seed), Some((Kind::Streams, _)))
+}
+
+/// Adds the seed's application. A run with an old metadata version has only classic groups.
+pub fn add_clients(world: &mut World, seed: u64) {
+    let (Some((kind, mut random)), true) = (draw_kind(seed), world.model.records_directories) else { return };
     for _ in 0..2 + random.below(3) {
         let client = world.clients.len();
         let is_static = kind != Kind::Streams && random.one_in(3);
@@ -74,7 +89,7 @@ fn input_partitions(model: &Model) -> Partitions {
     inputs(model).flat_map(|topic| of_topic(topic.id, 0..topic.partitions)).collect()
 }
 
-fn of_topic(
+pub(super) fn of_topic(
     topic_id: Uuid,
     indexes: impl IntoIterator<Item = i32>,
 ) -> impl Iterator<Item = TopicIdPartition> {
@@ -82,6 +97,6 @@ fn of_topic(
 }
 
 /// The indexes of those partitions that belong to this topic.
-fn indexes(partitions: &Partitions, topic_id: Uuid) -> Vec<i32> {
+pub(super) fn indexes(partitions: &Partitions, topic_id: Uuid) -> Vec<i32> {
     partitions.iter().filter(|id| id.topic_id == topic_id).map(|id| id.partition).collect()
 }

@@ -18,7 +18,7 @@ use crate::invariants::handovers::Partitions;
 use crate::model::Model;
 
 const COUNTING: &str = "counting";
-const COUNTING_TASKS: i32 = 2;
+pub const COUNTING_TASKS: i32 = 2;
 const REPARTITION_TOPIC: &str = "application-repartition";
 /// This stands for the id of the repartition topic, which the members never learn.
 const REPARTITION_ID: Uuid = Uuid::ZERO;

@@ -1,0 +1,84 @@
+//! Drills: short scripts that each play all members and the administrator of a new group, and so know every answer in
+//! advance. They check fencing, limits, timeouts, deletion and expiry, which ordinary members meet only by chance.
+//!
+//! `scripts` has the rules, `drill` and the modules of requests are their vocabulary, and `runner` is the client.
+
+mod admin;
+mod drill;
+mod members;
+mod offsets;
+mod runner;
+mod scripts;
+
+use actor::config::Settings;
+use platform::Random;
+
+use super::application;
+use crate::world::{Client, SECOND, World, WorldEvent};
+use runner::Runner;
+
+/// The most members of a group. The other clients never come near it, even with members that have died.
+const GROUP_SIZE_MAX: usize = 16;
+/// `offsets.retention.check.interval.ms` in the runs in which offsets and groups expire.
+const SWEEP_MS: u64 = 500;
+
+/// What the drills know of their run, and the settings that they need of the brokers.
+#[derive(Clone, Copy, Debug)]
+pub struct Setup {
+    has_expiry: bool,
+    has_streams_application: bool,
+    /// `group.consumer.migration.policy`
+    migration_policy: &'static str,
+}
+
+impl Setup {
+    /// Half of the runs have drills.
+    pub fn of(seed: u64) -> Option<Setup> {
+        let mut random = Random::new(seed ^ 0x0d21_5eed_0000_0000);
+        if random.one_in(2) {
+            return None;
+        }
+        let has_expiry = random.one_in(2);
+        // An application that migrates needs both directions.
+        let migration_policy = match random.below(6) {
+            _ if application::migrates(seed) => "bidirectional",
+            0 => "upgrade",
+            1 => "downgrade",
+            2 => "disabled",
+            _ => "bidirectional",
+        };
+        Some(Setup {
+            has_expiry,
+            has_streams_application: application::is_streams_group(seed),
+            migration_policy,
+        })
+    }
+
+    pub fn adjust(self, settings: &mut Settings) {
+        settings.group_max_size = GROUP_SIZE_MAX as i32;
+        if self.has_expiry {
+            settings.offsets_retention_check_interval_ms = SWEEP_MS as i64;
+        }
+    }
+
+    pub fn broker_properties(self) -> [(&'static str, String); 3] {
+        [
+            ("group.consumer.max.size", GROUP_SIZE_MAX.to_string()),
+            ("group.streams.max.size", GROUP_SIZE_MAX.to_string()),
+            ("group.consumer.migration.policy", self.migration_policy.to_owned()),
+        ]
+    }
+}
+
+pub fn add_clients(world: &mut World, seed: u64) {
+    let Some(setup) = Setup::of(seed) else { return };
+    world.model.commits.empty_groups_expire = setup.has_expiry;
+    let mut random = Random::new(seed ^ 0x0d22_5eed_0000_0000);
+    // Timed drills mostly sleep, and need the few seconds without faults. So two clients run them.
+    for is_timed in [false, true, true] {
+        let client = world.clients.len();
+        let program = Box::new(Runner::new(setup, is_timed));
+        world.clients.push(Client { program, link: None, random: random.fork(), token: 0 });
+        world.schedule(SECOND + random.below(SECOND), WorldEvent::Wake { client, token: 0 });
+    }
+}
