@@ -1,6 +1,8 @@
 //! Invariants of a share group that has dead letters and delays.
 //!
 //! - A record whose acceptance or rejection was confirmed is never delivered again.
+//! - After a confirmed release, a record comes with a higher delivery count, whichever leader and share coordinator it
+//!   has by then. The count never exceeds the limit.
 //! - While one leader has the partition, a record is not delivered to a second consumer within its lock, which
 //!   a renewal starts again.
 //! - With `read_committed`, no record of a transaction is delivered unless its producer has asked for the commit.
@@ -21,8 +23,13 @@ use crate::clock::{Clock, NORMAL_PACE};
 pub const GROUP: &str = "workers";
 pub const TOPIC: &str = "jobs";
 pub const DEAD_LETTER_TOPIC: &str = "dlq.jobs";
+pub const DRILL_TOPIC: &str = "drills";
 pub const PARTITIONS: i32 = 2;
 pub const LOCK_MS: u64 = 1000;
+pub const LOCKS_MAX: usize = 100;
+/// The shortest session and heartbeat interval that a group may have.
+pub const SESSION_MS: u64 = 500;
+pub const HEARTBEAT_MS: u64 = 100;
 pub const DELIVERY_LIMIT: i16 = 3;
 
 pub const GAP: i8 = 0;
@@ -58,6 +65,8 @@ struct Job {
     settled: Option<(i8, u64)>,
     /// The delivery count of the last confirmed release, and when the release was sent.
     released: Option<(i16, u64)>,
+    /// The highest delivery count whose release was confirmed, and when the confirmation arrived.
+    counted: Option<(i16, u64)>,
     /// The offset of the dead letter.
     letter: Option<i64>,
 }
@@ -72,6 +81,9 @@ pub struct Queues {
     /// The numbers of the transactions that may be committed.
     pub asked_to_commit: BTreeSet<i64>,
     pub topic_id: Option<Uuid>,
+    pub drill_topic_id: Option<Uuid>,
+    /// Topic id and number of partitions of `__share_group_state`.
+    pub state_topic: Option<(Uuid, i32)>,
     pub dead_letter_partition: Option<TopicIdPartition>,
     jobs: BTreeMap<JobId, Job>,
     /// Deliveries within a lock, with their times. They are wrong if the holder's session turns out to be alive.
@@ -87,6 +99,9 @@ impl Queues {
     pub fn update_topics(&mut self, image: &MetadataImage, is_lossless: bool) {
         let id = |name| image.topics.by_name(name).map(|topic| topic.id);
         self.topic_id = id(TOPIC);
+        self.drill_topic_id = id(DRILL_TOPIC);
+        let states = image.topics.by_name("__share_group_state");
+        self.state_topic = states.map(|topic| (topic.id, topic.partitions.len() as i32));
         self.dead_letter_partition =
             id(DEAD_LETTER_TOPIC).map(|topic_id| TopicIdPartition { topic_id, partition: 0 });
         let offsets = image.properties(&ConfigResource::topic("__consumer_offsets"));
@@ -106,7 +121,7 @@ impl Queues {
     }
 
     /// The shortest time in which a node's clock can advance by so many milliseconds.
-    fn at_least_us(&self, ms: u64) -> u64 {
+    pub fn at_least_us(&self, ms: u64) -> u64 {
         ms * 990 * NORMAL_PACE / self.pace_max.max(NORMAL_PACE)
     }
 
@@ -132,6 +147,13 @@ impl Queues {
         }
         if let Some((kind, _)) = job.settled.filter(|(_, at)| *at < new.asked_at) {
             return Err(format!("job {id:?} was delivered again after an acknowledgement of type {kind}"));
+        }
+        if let Some((count, _)) = job.counted.filter(|(count, at)| new.count <= *count && *at < new.asked_at)
+        {
+            return Err(format!(
+                "job {id:?} has the delivery count {} after delivery {count} was released",
+                new.count
+            ));
         }
         if job.released.is_some_and(|(count, at)| new.count > count && now < at + delay_us) {
             return Err(format!("job {id:?} was delivered again within its retry delay"));
@@ -171,7 +193,10 @@ impl Queues {
     pub fn on_acknowledged(&mut self, (asked_at, now): (u64, u64), id: JobId, kind: i8, count: i16) {
         let job = self.jobs.entry(id).or_default();
         match kind {
-            RELEASE => job.released = Some((count, asked_at)),
+            RELEASE => {
+                job.released = Some((count, asked_at));
+                job.counted = job.counted.filter(|(highest, _)| *highest >= count).or(Some((count, now)));
+            }
             _ => job.settled = Some((kind, now)),
         }
     }

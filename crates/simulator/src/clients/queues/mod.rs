@@ -1,7 +1,8 @@
 //! A queue: the `owner` fills a topic with jobs and reads the dead letters, and the `worker`s of a share group accept,
 //! release, reject or ignore the jobs. `transactions` adds jobs in transactions, and `replay` resets a second group.
-//! `invariants/queues` has the promises.
+//! `invariants/queues` has the promises. The `drills` test further promises with groups of their own.
 
+mod drills;
 mod owner;
 mod replay;
 mod setup;
@@ -13,7 +14,7 @@ use types::TopicIdPartition;
 
 use super::Program;
 use crate::commands::ClientContext;
-use crate::invariants::queues::{DELIVERY_LIMIT, LOCK_MS, PARTITIONS};
+use crate::invariants::queues::{DELIVERY_LIMIT, HEARTBEAT_MS, LOCK_MS, LOCKS_MAX, PARTITIONS, SESSION_MS};
 use crate::world::{Client, MachineIndex, SECOND, World, WorldEvent};
 
 /// How long a client waits for an answer before it closes the connection.
@@ -39,6 +40,7 @@ pub fn add_clients(world: &mut World, seed: u64) {
         world.model.queues.has_transactions = true;
         others.push(Box::<transactions::Transactions>::default());
     }
+    others.push(Box::new(drills::Drills::new(&mut Random::new(seed ^ 0x0d71_5eed_0000_0000))));
     for program in workers.chain(others) {
         world.schedule(1, WorldEvent::Wake { client: world.clients.len(), token: 0 });
         world.clients.push(Client { program, link: None, random: random.fork(), token: 0 });
@@ -51,7 +53,9 @@ pub fn broker_properties() -> impl Iterator<Item = (&'static str, String)> {
         ("group.share.record.lock.duration.ms", LOCK_MS),
         ("group.share.min.record.lock.duration.ms", LOCK_MS),
         ("group.share.delivery.count.limit", DELIVERY_LIMIT as u64),
-        ("group.share.partition.max.record.locks", 100),
+        ("group.share.partition.max.record.locks", LOCKS_MAX as u64),
+        ("group.share.min.session.timeout.ms", SESSION_MS),
+        ("group.share.min.heartbeat.interval.ms", HEARTBEAT_MS),
         ("share.coordinator.snapshot.update.records.per.snapshot", 20),
         ("share.coordinator.cold.partition.snapshot.interval.ms", 2000),
         ("share.coordinator.state.topic.prune.interval.ms", 1500),
