@@ -180,7 +180,7 @@ impl World {
         let event = Event::ConnectionOpened {
             connection: ConnectionId(connection),
             listener: ListenerId(listener),
-            peer: ([127, 0, 0, 1], 50_000).into(),
+            peer: (acls::address_of(self.principal_of(connection)), 50_000).into(),
             local: ([127, 0, 0, 1], 9092).into(),
         };
         self.step(machine, actor, event);

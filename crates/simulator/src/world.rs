@@ -415,7 +415,9 @@ impl World {
         if actor == 0 && self.model.permissions.has_authorizer && !files.is_halted() {
             let status = node.quorum.inspect();
             if let Some(image) = status.controller {
-                self.model.permissions.on_controller(self.now, status.epoch.0, image);
+                self.model
+                    .violations
+                    .extend(self.model.permissions.on_controller(self.now, status.epoch.0, image).err());
             }
         }
         let needs_turn = actor > 0 && !std::mem::replace(&mut node.turn_pending[actor], true);

@@ -1,5 +1,6 @@
 //! The invariants of a run, one file each. The header of each file says what must hold.
 
+pub mod access_rules;
 pub mod added_broker;
 pub mod cleaner_passes;
 pub mod commits;

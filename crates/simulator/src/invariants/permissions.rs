@@ -5,10 +5,12 @@
 //! under way. That can also be a late copy of an earlier request, because a broker repeats what it has forwarded.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use metadata::image::MetadataImage;
+use metadata::image::{Acls, MetadataImage};
 
-use crate::clients::acls::GUEST;
+use super::access_rules::{AccessRules, Rule, Rules};
+use crate::clients::acls::{GUEST, TOPIC};
 use crate::world::MachineIndex;
 
 /// What is known about the permission of the guests.
@@ -24,21 +26,41 @@ pub struct Permissions {
     settled: Option<(bool, u64)>,
     /// For each machine, since when the controller has its broker unfenced.
     unfenced_since: BTreeMap<MachineIndex, u64>,
+    /// The ACLs of the newest active controller, so that they are read only when they have changed.
+    acls: Arc<Acls>,
+    /// What is known about the ACLs of the tenant.
+    pub rules: AccessRules,
 }
 
 impl Permissions {
     /// Follows the state of an active controller, which includes records that are not committed yet.
-    pub fn on_controller(&mut self, now: u64, epoch: i32, image: &MetadataImage) {
+    pub fn on_controller(&mut self, now: u64, epoch: i32, image: &MetadataImage) -> Result<(), String> {
         if epoch < self.newest.0 {
-            return;
+            return Ok(());
         }
-        let is_allowed = image.acls.iter().any(|acl| acl.principal == GUEST);
-        if std::mem::replace(&mut self.newest, (epoch, is_allowed)).1 != is_allowed {
-            (self.changes, self.settled) = (self.changes + 1, None);
-        }
+        self.newest.0 = epoch;
         let unfenced = image.cluster.brokers.values().filter(|broker| !broker.fenced);
         let since = |machine| (machine, self.unfenced_since.get(&machine).copied().unwrap_or(now));
         self.unfenced_since = unfenced.map(|broker| since(broker.id as usize - 1)).collect();
+        if Arc::ptr_eq(&self.acls, &image.acls) {
+            return Ok(());
+        }
+        self.acls = Arc::clone(&image.acls);
+        let is_allowed = image.acls.iter().any(|acl| acl.principal == GUEST);
+        if std::mem::replace(&mut self.newest.1, is_allowed) != is_allowed {
+            (self.changes, self.settled) = (self.changes + 1, None);
+        }
+        let of_tenant = image.acls.iter().filter(|acl| !TOPIC.starts_with(&*acl.resource_name));
+        let rules = of_tenant.map(|acl| Rule {
+            resource_type: acl.resource_type,
+            pattern_type: acl.pattern_type,
+            name: acl.resource_name.clone(),
+            principal: acl.principal.clone(),
+            host: acl.host.clone(),
+            operation: acl.operation,
+            permission: acl.permission_type,
+        });
+        self.rules.on_controller(rules.collect())
     }
 
     pub fn on_change_sent(&mut self) {
@@ -53,5 +75,11 @@ impl Permissions {
     pub fn promise(&self, machine: MachineIndex, began_at: u64) -> Option<bool> {
         let (allows, answered_at) = self.settled?;
         (began_at > answered_at.max(*self.unfenced_since.get(&machine)?)).then_some(allows)
+    }
+
+    /// The ACLs by which the broker has to decide what began at `began_at` and ends now. `None` if they are not settled.
+    pub fn promised_rules(&self, machine: MachineIndex, began_at: u64) -> Option<&Rules> {
+        let since = self.rules.settled_at?.max(*self.unfenced_since.get(&machine)?);
+        (began_at > since).then_some(&self.rules.current)
     }
 }

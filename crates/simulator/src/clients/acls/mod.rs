@@ -1,9 +1,14 @@
 //! Every fifth seed has an authorizer. The `operator` gives the `guest`s a permission on one topic and takes it away
 //! again, while their requests run. The nodes are super users. All other clients are `User:ANONYMOUS`, which an ACL
-//! allows that topic, and `allow.everyone.if.no.acl.found` everything else.
+//! allows that topic, and `allow.everyone.if.no.acl.found` everything else. The `rule_maker` draws random ACLs of every
+//! kind for the `tenant`, which tries most requests.
 
 mod guest;
 mod operator;
+mod probes;
+mod rule_maker;
+mod tenant;
+mod verdicts;
 
 use std::sync::Arc;
 
@@ -17,13 +22,14 @@ use types::Uuid;
 
 use super::Program;
 use crate::commands::ClientContext;
+use crate::invariants::access_rules::{TENANT, TENANT_ADDRESS};
 use crate::world::{Client, SECOND, World, WorldEvent};
 
 pub const GUEST: &str = "User:guest";
 /// The principal of nodes, and of all connections to the controllers' listener.
 pub const SUPER_USER: &str = "User:node";
 
-const TOPIC: &str = "guarded";
+pub const TOPIC: &str = "guarded";
 const PARTITIONS: i32 = 3;
 const GUESTS: usize = 3;
 
@@ -34,6 +40,11 @@ pub fn authorizer(seed: u64) -> Option<Arc<Authorizer>> {
     Authorizer::from_properties(&properties).filter(|_| seed % 5 == 3).map(Arc::new)
 }
 
+/// The address from which a principal connects.
+pub fn address_of(principal: Option<&str>) -> [u8; 4] {
+    if principal == Some(TENANT) { TENANT_ADDRESS } else { [127, 0, 0, 1] }
+}
+
 pub fn add_clients(world: &mut World, seed: u64) {
     if authorizer(seed).is_none() {
         return;
@@ -41,7 +52,12 @@ pub fn add_clients(world: &mut World, seed: u64) {
     world.model.permissions.has_authorizer = true;
     let mut random = Random::new(seed ^ 0x0ac1_5eed_0000_0000);
     let guests = (0..GUESTS).map(|_| Box::<guest::Guest>::default() as Box<dyn Program>);
-    for program in guests.chain([Box::<operator::Operator>::default() as Box<dyn Program>]) {
+    let others: [Box<dyn Program>; 3] = [
+        Box::<operator::Operator>::default(),
+        Box::<rule_maker::RuleMaker>::default(),
+        Box::<tenant::Tenant>::default(),
+    ];
+    for program in guests.chain(others) {
         let client = world.clients.len();
         world.clients.push(Client { program, link: None, random: random.fork(), token: 0 });
         world.schedule(300_000 + random.below(SECOND), WorldEvent::Wake { client, token: 0 });
