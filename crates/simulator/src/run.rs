@@ -176,6 +176,7 @@ pub fn run(options: Options) -> Report {
     crate::clients::token_holder::add_client(&mut world, options.seed);
     crate::schema_registry::add_clients(&mut world, options.seed);
     crate::clients::queues::add_clients(&mut world, options.seed);
+    crate::clients::metered_consumer::add_client(&mut world, options.seed);
     world.run();
     Report {
         events: world.events,

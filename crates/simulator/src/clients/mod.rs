@@ -26,6 +26,7 @@ mod keyed_transactions;
 mod log_dir_mover;
 mod log_inspector;
 mod member;
+pub mod metered_consumer;
 mod new_topic_client;
 mod observer;
 mod offsets;

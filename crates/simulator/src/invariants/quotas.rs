@@ -17,6 +17,8 @@ const REQUEST_BYTES_MAX: u64 = BATCH_BYTES_MAX as u64 + 100;
 pub struct Quotas {
     /// The clients that share the quota.
     pub clients: Range<usize>,
+    /// The client with a quota for its fetches. It checks its throttle times itself.
+    pub metered_consumer: Option<usize>,
     /// The traffic of the clients that share the quota, by machine and life (the start count of its node).
     traffic: BTreeMap<(MachineIndex, u32), Traffic>,
 }
@@ -70,6 +72,9 @@ impl Quotas {
     }
 
     pub fn check_mute(&mut self, link: &Link, lasts_us: u64) -> Option<String> {
+        if matches!(link.owner, Owner::Client(client) if Some(client) == self.metered_consumer) {
+            return None;
+        }
         let Some(traffic) = self.traffic(link) else {
             return Some(format!("a connection of {:?} is muted although it has no quota", link.owner));
         };
