@@ -78,6 +78,10 @@ pub enum Planted {
     QuotaUsageNotShared,
     /// A throttled connection is muted 1,000 times too long: its throttle time in milliseconds is treated as seconds.
     MutedTooLong,
+    /// The bytes of a fetch do not count toward the consumer's quota.
+    FetchNotCharged,
+    /// An open connection keeps a quota that was removed.
+    RemovedQuotaKept,
     /// A fetch response has a high watermark one past the log end offset.
     HighWatermarkPastEnd,
     /// An offset commit is acknowledged as soon as the coordinator accepts it, but its records are never written.
@@ -358,6 +362,40 @@ pub enum Planted {
     WaitingFetchStaysAllowed,
     /// A change of the ACLs is answered before the other brokers have applied it.
     AclChangeAnsweredEarly,
+    /// An ACL that allows wins over one that denies.
+    AllowWinsOverDeny,
+    /// Allowing Read, Write, Delete or Alter does not allow Describe.
+    DescribeNotImplied,
+    /// Denying Read, Write, Delete or Alter also denies Describe.
+    DenialImpliesDescribe,
+    /// An ACL applies to every host.
+    AclHostIgnored,
+    /// An ACL for `User:*` applies to no client.
+    EveryPrincipalIgnored,
+    /// An ACL on `*` applies to no resource.
+    WildcardResourceIgnored,
+    /// Only the longest prefixed pattern applies to a name.
+    ShorterPrefixesIgnored,
+    /// A forwarded request is authorized for the address of its broker.
+    ForwardedAddressLost,
+    /// The controller requires no permission on the cluster.
+    ClusterNotAuthorized,
+    /// The permission Describe on a group suffices to join it, to commit and to delete it.
+    DescribeSufficesForGroups,
+    /// A transaction's coordinator requires no permission on the transactional id.
+    TransactionalIdNotAuthorized,
+    /// A group gets a topic for dead letters that the client may not write to.
+    LetterTopicNotAuthorized,
+    /// A client without the permission Describe is told that a topic does not exist.
+    MissingTopicRevealed,
+    /// The list of all topics has those that the client may not describe.
+    HiddenTopicListed,
+    /// An offset in a forbidden topic is refused, but stored.
+    RefusedCommitStored,
+    /// A forbidden change of a config is refused, but applied.
+    RefusedConfigApplied,
+    /// A filter of ACLs matches every operation and host.
+    AclFilterTooWide,
     /// A task of Streams starts after the first fetch of its changelog.
     RestoreEndsEarly,
     /// A task of Streams does not wait for an empty input of which the broker has more records.
@@ -376,6 +414,48 @@ pub enum Planted {
     DeadLetterForgotten,
     /// A dead letter that is sent again has another producer.
     DeadLetterDoubled,
+    /// A release is confirmed, but the share coordinator does not get it.
+    ReleaseNotStored,
+    /// A share coordinator that loads its log skips the releases in updates.
+    ReleasesNotReplayed,
+    /// A record is given up one delivery after the limit.
+    GivenUpLate,
+    /// A renewal is confirmed, but the lock does not start again.
+    RenewalIgnored,
+    /// A share group with `read_committed` gets the records of aborted transactions.
+    AbortedRecordsShared,
+    /// A member can acknowledge a record that another member holds.
+    ForeignRecordAcknowledged,
+    /// A member can acknowledge a record that no member holds.
+    ReleasedRecordAcknowledged,
+    /// A share session accepts every epoch.
+    ShareSessionEpochIgnored,
+    /// Records stay locked when their consumer's connection closes.
+    ClosedConnectionKeepsRecords,
+    /// A share group with `share.auto.offset.reset=latest` starts at the earliest record.
+    LatestStartsEarliest,
+    /// Deliveries run ahead of the oldest unfinished record without a limit.
+    LockLimitIgnored,
+    /// A record is finished without a dead letter if the topic for letters is missing.
+    LetterWithoutTopicDropped,
+    /// A retry delay is the same after each delivery.
+    RetryDelayNotDoubled,
+    /// Records that wait for their time count toward the limit of locks.
+    WaitingRecordsHoldUp,
+    /// Records continue to wait when their kind of delay is switched off.
+    DelayOutlivesConfig,
+    /// A share group accepts a heartbeat with any member epoch.
+    ShareMemberEpochIgnored,
+    /// The session of a share group's member never ends.
+    SilentShareMemberStays,
+    /// The offsets of a share group with members can be changed.
+    ResetDespiteMembers,
+    /// A share coordinator accepts a write with an old state epoch.
+    OldStateEpochWrites,
+    /// A share coordinator accepts a write with an old leader epoch.
+    OldShareLeaderWrites,
+    /// A share coordinator confirms a deletion, but keeps the state.
+    ShareStateNotDeleted,
     /// A share partition that is loaded ignores the retry delays of its records.
     DelayForgotten,
 }
@@ -416,6 +496,8 @@ impl Planted {
         Planted::ForgottenPartitionFetched,
         Planted::QuotaUsageNotShared,
         Planted::MutedTooLong,
+        Planted::FetchNotCharged,
+        Planted::RemovedQuotaKept,
         Planted::HighWatermarkPastEnd,
         Planted::CommitNotAppended,
         Planted::WakeLost,
@@ -490,6 +572,22 @@ impl Planted {
         Planted::StartOffsetForgotten,
         Planted::RetentionTimeIgnored,
         Planted::ClosedSegmentUnsynced,
+        Planted::AllowWinsOverDeny,
+        Planted::DescribeNotImplied,
+        Planted::DenialImpliesDescribe,
+        Planted::AclHostIgnored,
+        Planted::EveryPrincipalIgnored,
+        Planted::WildcardResourceIgnored,
+        Planted::ShorterPrefixesIgnored,
+        Planted::ClusterNotAuthorized,
+        Planted::DescribeSufficesForGroups,
+        Planted::TransactionalIdNotAuthorized,
+        Planted::LetterTopicNotAuthorized,
+        Planted::MissingTopicRevealed,
+        Planted::HiddenTopicListed,
+        Planted::RefusedCommitStored,
+        Planted::RefusedConfigApplied,
+        Planted::AclFilterTooWide,
         Planted::VerdictsKept,
         Planted::WaitingFetchStaysAllowed,
         Planted::AcceptedRecordsForgotten,
@@ -498,6 +596,26 @@ impl Planted {
         Planted::LockEndsEarly,
         Planted::DeadLetterForgotten,
         Planted::DeadLetterDoubled,
+        Planted::ReleaseNotStored,
+        Planted::ReleasesNotReplayed,
+        Planted::GivenUpLate,
+        Planted::RenewalIgnored,
+        Planted::ForeignRecordAcknowledged,
+        Planted::ReleasedRecordAcknowledged,
+        Planted::ShareSessionEpochIgnored,
+        Planted::ClosedConnectionKeepsRecords,
+        Planted::LatestStartsEarliest,
+        Planted::LockLimitIgnored,
+        Planted::LetterWithoutTopicDropped,
+        Planted::RetryDelayNotDoubled,
+        Planted::WaitingRecordsHoldUp,
+        Planted::DelayOutlivesConfig,
+        Planted::ShareMemberEpochIgnored,
+        Planted::SilentShareMemberStays,
+        Planted::ResetDespiteMembers,
+        Planted::OldStateEpochWrites,
+        Planted::OldShareLeaderWrites,
+        Planted::ShareStateNotDeleted,
         Planted::DelayForgotten,
     ];
 
@@ -612,6 +730,7 @@ impl Planted {
         Planted::MissingSourceIgnored,
         Planted::TaskWithTwoOwners,
         Planted::StaleTaskCommitAccepted,
+        Planted::ForwardedAddressLost,
         Planted::VerdictsKept,
         Planted::WaitingFetchStaysAllowed,
         Planted::AclChangeAnsweredEarly,
@@ -621,6 +740,9 @@ impl Planted {
         Planted::LockEndsEarly,
         Planted::DeadLetterForgotten,
         Planted::DeadLetterDoubled,
+        Planted::ReleaseNotStored,
+        Planted::ReleasesNotReplayed,
+        Planted::AbortedRecordsShared,
         Planted::DelayForgotten,
     ];
 }

@@ -160,11 +160,13 @@ impl SharePartition {
     /// so only the locks count.
     fn lock_capacity_at(&self, offset: i64, chosen: i64) -> i64 {
         let (spans, is_new) = (&self.spans, offset >= self.spans.end());
-        match self.settings.has_delays() {
+        match self.settings.has_delays() && !is_planted(Planted::WaitingRecordsHoldUp) {
             _ if self.unwritten.len() > WRITE_BATCHES_MAX => 0,
             true if is_new && spans.len() >= SPANS_MAX => 0,
             true => self.settings.locks_max - spans.acquired_count - chosen,
-            false if is_new => self.settings.locks_max - (offset - spans.start()),
+            false if is_new && !is_planted(Planted::LockLimitIgnored) => {
+                self.settings.locks_max - (offset - spans.start())
+            }
             false => i64::MAX,
         }
     }

@@ -90,7 +90,7 @@ impl SharePartition {
             } else {
                 settings.retry_delay_ms > 0
             };
-            if !still_waits {
+            if !still_waits && !is_planted(Planted::DelayOutlivesConfig) {
                 self.spans.set(range, status.with(State::Available));
             }
         }
@@ -248,12 +248,14 @@ impl SharePartition {
 
     /// Ends a delivery that has failed.
     pub(crate) fn release(&mut self, range: Range<i64>, status: &Status, now_us: u64) {
-        if status.delivery_count
-            >= self.settings.delivery_limit - i16::from(is_planted(Planted::GivenUpEarly))
-        {
+        let error =
+            i16::from(is_planted(Planted::GivenUpLate)) - i16::from(is_planted(Planted::GivenUpEarly));
+        if status.delivery_count >= self.settings.delivery_limit + error {
             return self.give_up(range, status);
         }
-        self.unwritten.add(range.clone(), AVAILABLE, status.delivery_count);
+        if !is_planted(Planted::ReleaseNotStored) {
+            self.unwritten.add(range.clone(), AVAILABLE, status.delivery_count);
+        }
         self.spans.set(range, status.with(self.state_before_retry(status.delivery_count, now_us)));
     }
 

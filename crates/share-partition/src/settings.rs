@@ -1,5 +1,7 @@
 //! The configs of a share group that its share partitions follow.
 
+use platform::{Planted, is_planted};
+
 /// The configs of one group. A change applies to the next acquisition or acknowledgement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Settings {
@@ -48,7 +50,11 @@ impl Settings {
     pub(crate) fn retry_at_us(&self, delivery_count: i16, now_us: u64) -> Option<u64> {
         (self.retry_delay_ms > 0 && delivery_count > 0).then(|| {
             let max_ms = self.retry_delay_ms_max.max(self.retry_delay_ms);
-            let retries = u32::from(delivery_count.unsigned_abs()) - 1;
+            let retries = if is_planted(Planted::RetryDelayNotDoubled) {
+                0
+            } else {
+                u32::from(delivery_count.unsigned_abs()) - 1
+            };
             after_ms(now_us, backoff::exponential(self.retry_delay_ms, max_ms, retries))
         })
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use actor::authorizer::{Operation, Resource};
 use actor::call::Call;
+use platform::{Planted, is_planted};
 use protocol::messages::delete_groups_request::DeleteGroupsRequest;
 use protocol::messages::describe_groups_request::DescribeGroupsRequest;
 use protocol::messages::list_groups_request::ListGroupsRequest;
@@ -84,7 +85,7 @@ fn refuse_topics(shard: &Shard, call: &Call, request: &mut OffsetCommitRequest) 
             topic_id: topic.topic_id,
             partitions,
         });
-        false
+        is_planted(Planted::RefusedCommitStored)
     });
     (!refused.topics.is_empty()).then_some(Response::OffsetCommit(refused))
 }
@@ -246,7 +247,12 @@ pub(super) fn split(
         {
             continue;
         }
-        let authorized = shard.authorize(&call, operation(&request), Resource::Group(&group));
+        let operation = if is_planted(Planted::DescribeSufficesForGroups) {
+            Operation::Describe
+        } else {
+            operation(&request)
+        };
+        let authorized = shard.authorize(&call, operation, Resource::Group(&group));
         match authorized.and_then(|()| parts.partition_of(shard, &group)) {
             Ok(id) => parts.push(id, request),
             Err(error) => {

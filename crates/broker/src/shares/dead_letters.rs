@@ -99,6 +99,10 @@ impl Shard {
                 }));
                 self.send_letters(turn, id, &letters, (&topic, target));
             }
+            Err(_) if is_planted(Planted::LetterWithoutTopicDropped) => {
+                let records = self.shares.queues.change(id).and_then(|queue| queue.records.as_mut());
+                records.expect("it has dead letters").archive(0..i64::MAX);
+            }
             Err(reason) => self.back_off_dead_letters(turn, id, &topic, &reason),
         }
     }

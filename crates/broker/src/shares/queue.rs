@@ -9,7 +9,7 @@ use actor::message::WorkId;
 use actor::metrics::SharePartitionRow;
 use actor::share_part::ShareSessionKey;
 use coordinator::share::{Operation, Outcome, StateUpdate};
-use platform::Time;
+use platform::{Planted, Time, is_planted};
 use protocol::{ErrorCode, Str};
 use share_partition::{SharePartition, Version};
 use types::{Offset, TopicIdPartition};
@@ -181,6 +181,7 @@ impl Queue {
 fn choose_start(start: Start, partition: &mut Partition, now: Time) -> Result<Offset, ErrorCode> {
     let latest = partition.replica.high_watermark();
     Ok(match start {
+        Start::Latest if is_planted(Planted::LatestStartsEarliest) => partition.log.log_start_offset(),
         Start::Latest => latest,
         Start::Earliest => partition.log.log_start_offset(),
         Start::Since(age_ms) => {

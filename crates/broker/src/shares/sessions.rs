@@ -7,6 +7,7 @@ use actor::call::Call;
 use actor::event::{ConnectionId, ShardId};
 use actor::message::Message;
 use actor::share_part::ShareSessionKey;
+use platform::{Planted, is_planted};
 use protocol::{ErrorCode, Str};
 use types::TopicIdPartition;
 
@@ -50,7 +51,10 @@ impl Sessions {
     /// Checks the epoch of a request in an open session. Returns the session's own key.
     pub fn advance(&mut self, key: &ShareSessionKey, epoch: i32) -> Result<ShareSessionKey, ErrorCode> {
         let session = self.by_key.get_mut(key).ok_or(ErrorCode::ShareSessionNotFound)?;
-        if epoch != FINAL_EPOCH && epoch != session.next_epoch {
+        if epoch != FINAL_EPOCH
+            && epoch != session.next_epoch
+            && !is_planted(Planted::ShareSessionEpochIgnored)
+        {
             return Err(ErrorCode::InvalidShareSessionEpoch);
         }
         session.next_epoch = session.next_epoch.checked_add(1).unwrap_or(1);
@@ -111,7 +115,9 @@ impl Shard {
         if !ended.is_empty() {
             self.shares.calls.retain(|_, call| call.session.connection != connection);
         }
-        ended.iter().for_each(|key| self.end_share_session(turn, key));
+        if !is_planted(Planted::ClosedConnectionKeepsRecords) {
+            ended.iter().for_each(|key| self.end_share_session(turn, key));
+        }
     }
 
     /// Drops all sessions, because share groups are switched off. Their queues end by themselves.

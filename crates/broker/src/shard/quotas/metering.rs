@@ -37,6 +37,9 @@ pub(crate) struct Meter {
 impl Meter {
     /// Applies changed quotas. A change ends the mute, so that the operator can correct a quota that was too low.
     pub fn reconfigure(&mut self, turn: &mut Turn, connection: ConnectionId, table: Table<'_>) {
+        if is_planted(Planted::RemovedQuotaKept) {
+            return;
+        }
         let old_limits = std::mem::take(&mut self.limits);
         self.look_up(table);
         if self.limits != old_limits && self.muted_until_us > turn.now.monotonic_us {
@@ -111,7 +114,12 @@ impl Shard {
         if matches!(response, Response::Fetch(_) | Response::ShareFetch(_)) && self.has_fetch_quota(call) {
             // Encode the response to measure its size. This copies no records, because they are file slices.
             let bytes: u64 = encode(call, response).iter().flatten().map(Chunk::size).sum();
-            self.charge(turn, call, Kind::Fetch, bytes as f64);
+            self.charge(
+                turn,
+                call,
+                Kind::Fetch,
+                if is_planted(Planted::FetchNotCharged) { 0.0 } else { bytes as f64 },
+            );
         }
         if let Some(throttle_ms) = response.throttle_time_ms_mut() {
             // The controller may already have set a throttle time for `controller_mutation_rate`. Mute the connection

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use platform::{Planted, is_planted};
 use protocol::messages::alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic;
 use protocol::messages::alter_share_group_offsets_response::{
     AlterShareGroupOffsetsResponsePartition, AlterShareGroupOffsetsResponseTopic,
@@ -82,7 +83,7 @@ pub fn refused_share_deletion(name: &Str, error: ErrorCode) -> DeleteShareGroupO
 }
 
 fn check_idle(group: &mut ShareGroup) -> Result<&mut ShareGroup, Refusal> {
-    let error = match (group.members.is_empty(), &group.task) {
+    let error = match (group.members.is_empty() || is_planted(Planted::ResetDespiteMembers), &group.task) {
         (true, None) => return Ok(group),
         (true, Some(_)) => BUSY,
         (false, _) => ErrorCode::NonEmptyGroup,
