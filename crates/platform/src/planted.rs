@@ -84,6 +84,14 @@ pub enum Planted {
     RemovedQuotaKept,
     /// A fetch response has a high watermark one past the log end offset.
     HighWatermarkPastEnd,
+    /// A compacted topic accepts a record without a key.
+    KeylessRecordAccepted,
+    /// A classic group accepts every session timeout.
+    SessionTimeoutUnchecked,
+    /// The controller refuses a change of configs, but writes its records.
+    RefusedConfigsWritten,
+    /// A streams group that a refused join has created is kept.
+    RefusedJoinKeepsGroup,
     /// An offset commit is acknowledged as soon as the coordinator accepts it, but its records are never written.
     CommitNotAppended,
     /// A waiting fetch is not woken when a partition of another shard changes.
@@ -531,6 +539,10 @@ impl Planted {
         Planted::StateFilterIgnored,
         Planted::TopicReportedBeforeKnown,
         Planted::OlderImageUsed,
+        Planted::KeylessRecordAccepted,
+        Planted::SessionTimeoutUnchecked,
+        Planted::RefusedConfigsWritten,
+        Planted::RefusedJoinKeepsGroup,
         Planted::TimeIndexIncomplete,
         Planted::LargestTimestampForgotten,
         Planted::AppendTimeLost,
@@ -658,6 +670,10 @@ impl Planted {
         Planted::UnfencedBeforeRegistrationRead,
         Planted::TopicReportedBeforeKnown,
         Planted::OlderImageUsed,
+        Planted::KeylessRecordAccepted,
+        Planted::SessionTimeoutUnchecked,
+        Planted::RefusedConfigsWritten,
+        Planted::RefusedJoinKeepsGroup,
         Planted::StoppedBrokerNotAssigned,
         Planted::WriteAwaitedForever,
         Planted::UnreachableFenced,

@@ -174,6 +174,7 @@ pub fn run(options: Options) -> Report {
     crate::clients::group_drills::add_clients(&mut world, options.seed);
     crate::clients::acls::add_clients(&mut world, options.seed);
     crate::clients::token_holder::add_client(&mut world, options.seed);
+    crate::clients::invalid_requests::add_clients(&mut world, options.seed);
     crate::schema_registry::add_clients(&mut world, options.seed);
     crate::clients::queues::add_clients(&mut world, options.seed);
     crate::clients::metered_consumer::add_client(&mut world, options.seed);

@@ -1,5 +1,6 @@
 //! Request checks that do not depend on group state: string lengths and the allowed range of the session timeout.
 
+use platform::{Planted, is_planted};
 use protocol::messages::JoinGroupRequest;
 use protocol::{ErrorCode, Str};
 
@@ -48,7 +49,7 @@ pub(crate) fn validate(caller: &Caller, command: &Command, turn: &GroupTurn) -> 
 
 fn validate_join(caller: &Caller, request: &JoinGroupRequest, turn: &GroupTurn) -> Result<(), ErrorCode> {
     let sessions = turn.config.min_session_timeout_ms..=turn.config.max_session_timeout_ms;
-    if !sessions.contains(&request.session_timeout_ms) {
+    if !sessions.contains(&request.session_timeout_ms) && !is_planted(Planted::SessionTimeoutUnchecked) {
         return Err(ErrorCode::InvalidSessionTimeout);
     }
     let fits = |text: &Str| text.len() <= STRING_MAX - MEMBER_ID_SUFFIX_MAX;

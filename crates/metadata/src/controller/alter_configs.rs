@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use platform::{Planted, is_planted};
 use protocol::messages::alter_configs_response::AlterConfigsResourceResponse as LegacyResult;
 use protocol::messages::incremental_alter_configs_request::AlterableConfig;
 use protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
@@ -201,6 +202,9 @@ impl Controller {
                 name,
                 value: value.as_ref().map(Str::detached),
             }));
+        }
+        if is_planted(Planted::RefusedConfigsWritten) {
+            batch.records.append(&mut records);
         }
         resource::validate(scope, &resource.name, &merged, &self.config.file)?;
         self.check_existence(scope, resource)?;

@@ -18,6 +18,7 @@ mod fetch_sessions;
 mod fetcher;
 pub mod group_drills;
 mod group_monitor;
+pub mod invalid_requests;
 mod keyed_consumer;
 mod keyed_operator;
 mod keyed_producer;

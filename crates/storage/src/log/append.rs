@@ -254,7 +254,7 @@ impl Log {
             timestamp_type: config.message_timestamp_type,
             timestamp_before_max_ms: config.message_timestamp_before_max_ms,
             timestamp_after_max_ms: config.message_timestamp_after_max_ms,
-            compacted: config.compact,
+            compacted: config.compact && !is_planted(Planted::KeylessRecordAccepted),
             batch_bytes_max: config.max_message_bytes as usize,
             codec: config.target_codec(),
             decompressed_bytes_max: config.decompressed_bytes_max,

@@ -54,7 +54,9 @@ pub(crate) fn heartbeat(groups: &mut Groups, caller: &Caller, request: &Request,
     let response = match outcome {
         Ok(reply) => Response::StreamsGroupHeartbeat(Box::new(reply)),
         Err(refusal) => {
-            groups.revert(&request.group_id, std::mem::take(&mut edit));
+            if !is_planted(Planted::RefusedJoinKeepsGroup) {
+                groups.revert(&request.group_id, std::mem::take(&mut edit));
+            }
             StreamsHeartbeatReply::refusal(refusal.error, Some(shortened(&refusal.message)))
         }
     };

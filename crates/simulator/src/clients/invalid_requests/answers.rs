@@ -1,0 +1,68 @@
+//! Reads the answers: their error, whether it is only temporary, and what a probe has found.
+
+use actor::response_error::first_error;
+use protocol::{ApiKey, ErrorCode, Response};
+
+use super::configs::COMPANION_VALUE;
+use super::row::{Call, Target};
+
+/// The first error in a response, also in those parts that `first_error` does not read.
+pub fn error_of(response: &Response) -> ErrorCode {
+    let code = match response {
+        Response::AlterPartitionReassignments(answer) if answer.error_code == 0 => {
+            answer.responses.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code).next()
+        }
+        Response::AlterReplicaLogDirs(answer) => {
+            answer.results.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code).next()
+        }
+        Response::DescribeProducers(answer) => {
+            answer.topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code).next()
+        }
+        Response::AlterClientQuotas(answer) => answer.entries.last().map(|entry| entry.error_code),
+        Response::DescribeClientQuotas(answer) => Some(answer.error_code),
+        Response::ListConfigResources(answer) => Some(answer.error_code),
+        _ => None,
+    };
+    code.map_or_else(|| first_error(response), ErrorCode::from)
+}
+
+/// Whether the error says that this node could not judge the request at this time.
+pub fn is_temporary(call: &Call, error: ErrorCode) -> bool {
+    match error {
+        ErrorCode::NotLeaderOrFollower
+        | ErrorCode::OffsetNotAvailable
+        | ErrorCode::KafkaStorageError
+        | ErrorCode::NotController
+        | ErrorCode::NotCoordinator
+        | ErrorCode::CoordinatorNotAvailable
+        | ErrorCode::CoordinatorLoadInProgress
+        | ErrorCode::RequestTimedOut => true,
+        // The node's metadata may be older than the topic.
+        ErrorCode::UnknownTopicOrPartition => !matches!(call.target, Target::AnyBroker | Target::Controller),
+        // The cache of share sessions may be full, and a change of `share.version` empties it.
+        ErrorCode::ShareSessionNotFound => call.preceded_by.is_some(),
+        ErrorCode::UnsupportedVersion => needs_feature(call.request.api_key()),
+        _ => false,
+    }
+}
+
+/// Whether a feature level of 0 switches the API off.
+fn needs_feature(api_key: ApiKey) -> bool {
+    ["ConsumerGroup", "StreamsGroup", "Share"].iter().any(|part| api_key.name().contains(part))
+}
+
+/// What a probe without an error shows that only a refused request can have created.
+pub fn leftover(response: &Response) -> Option<String> {
+    match response {
+        Response::DescribeConfigs(answer) => {
+            let mut configs = answer.results.iter().flat_map(|result| &result.configs);
+            let companion = configs.find(|config| config.value.as_deref() == Some(COMPANION_VALUE))?;
+            Some(format!("the config {}={COMPANION_VALUE}", companion.name))
+        }
+        Response::DescribeClientQuotas(answer) => {
+            answer.entries.iter().flatten().next().map(|entry| format!("the quota {:?}", entry.values))
+        }
+        Response::DescribeAcls(answer) => answer.resources.first().map(|acls| format!("the ACLs {acls:?}")),
+        _ => None,
+    }
+}
