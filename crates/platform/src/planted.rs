@@ -3,7 +3,7 @@
 
 /// A deliberate bug. It is injected into otherwise correct code through an `is_planted` condition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[repr(u8)]
+#[repr(u16)]
 pub enum Planted {
     /// With `flush.messages=1`, a produce request is answered before the flush.
     AckBeforeFlush = 1,
@@ -765,18 +765,18 @@ impl Planted {
 
 #[cfg(feature = "planted")]
 thread_local! {
-    static CHOSEN: std::cell::Cell<u8> = const { std::cell::Cell::new(0) };
+    static CHOSEN: std::cell::Cell<u16> = const { std::cell::Cell::new(0) };
 }
 
 /// Activates `bug` on the current thread, replacing any bug that was active. `None` turns planted bugs off.
 #[cfg(feature = "planted")]
 pub fn plant(bug: Option<Planted>) {
-    CHOSEN.set(bug.map_or(0, |bug| bug as u8));
+    CHOSEN.set(bug.map_or(0, |bug| bug as u16));
 }
 
 #[cfg(feature = "planted")]
 pub fn is_planted(bug: Planted) -> bool {
-    CHOSEN.get() == bug as u8
+    CHOSEN.get() == bug as u16
 }
 
 #[cfg(not(feature = "planted"))]
