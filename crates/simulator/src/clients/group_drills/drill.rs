@@ -39,6 +39,8 @@ pub struct Mailbox {
     pub now: u64,
     /// The protocols of consumer groups and streams groups may be switched off.
     pub may_be_disabled: bool,
+    /// The drill began during the faults.
+    pub can_writes_fail: bool,
     /// See `Drill::allow_failover`.
     pub allows_failover: bool,
 }

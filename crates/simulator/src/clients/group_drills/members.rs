@@ -239,10 +239,15 @@ impl Drill {
 
     /// Takes a classic member through the join phase.
     pub async fn join_generation(&mut self, member: &mut Member) -> Outcome<JoinGroupResponse> {
-        if member.id.is_empty() && member.instance_id.is_none() {
+        let is_new = member.id.is_empty() && member.instance_id.is_none();
+        if is_new {
             self.get_member_id(member).await?;
         }
         let answer = self.send_join(member).await;
+        // A member id is given out before the new group is written. If that write fails, both are forgotten.
+        if is_new && answer.code == ErrorCode::UnknownMemberId && self.mailbox.borrow().can_writes_fail {
+            self.give_up().await;
+        }
         answer.accepted("of a member")?;
         let Response::JoinGroup(response) = answer.response else { unreachable!("it answers a JoinGroup") };
         member.id = response.member_id.clone();
