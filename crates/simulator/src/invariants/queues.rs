@@ -7,8 +7,8 @@
 //!   a renewal starts again.
 //! - With `read_committed`, no record of a transaction is delivered unless its producer has asked for the commit.
 //! - No record is delivered before its time, or before its retry delay has passed, whatever crashes meanwhile.
-//! - In the end each record is accepted or has one dead letter, never both. A record that no consumer has rejected has
-//!   a letter only after as many deliveries as the limit allows.
+//! - In the end each record is accepted or has one dead letter, never both unless its lock ended before the acceptance.
+//!   A record that no consumer has rejected has a letter only after as many deliveries as the limit allows.
 //!
 //! A deposed leader may still deliver from its memory, as in Kafka. So deliveries count only if the node was the newest
 //! leader from the request to the response.
@@ -59,6 +59,7 @@ struct Job {
     is_delayed: bool,
     /// The last delivery, until its consumer acknowledges it.
     holder: Option<Delivery>,
+    last_delivery: Option<Delivery>,
     may_be_accepted: bool,
     may_be_rejected: bool,
     /// The confirmed acceptance or rejection, and when the confirmation arrived.
@@ -142,6 +143,7 @@ impl Queues {
         if due_ms > self.latest_wall_ms + 1 {
             return Err(format!("job {id:?} was delivered {} ms early", due_ms - self.latest_wall_ms));
         }
+        job.last_delivery = Some(new);
         if new.leadership.is_none() {
             return Ok(());
         }
@@ -191,12 +193,19 @@ impl Queues {
 
     /// Called when an acknowledgement of the delivery `count`, sent at `asked_at`, is confirmed.
     pub fn on_acknowledged(&mut self, (asked_at, now): (u64, u64), id: JobId, kind: i8, count: i16) {
+        let lock_us = self.at_least_us(LOCK_MS);
         let job = self.jobs.entry(id).or_default();
+        // The record may be finished already: by a later delivery, or because the lock of its last one has ended.
+        let is_late = job.last_delivery.is_some_and(|last| {
+            count < last.count || count == DELIVERY_LIMIT && now >= last.asked_at + lock_us
+        });
         match kind {
             RELEASE => {
                 job.released = Some((count, asked_at));
                 job.counted = job.counted.filter(|(highest, _)| *highest >= count).or(Some((count, now)));
             }
+            // As in Kafka, the broker confirms and ignores an acknowledgement below the start offset.
+            _ if is_late => {}
             _ => job.settled = Some((kind, now)),
         }
     }

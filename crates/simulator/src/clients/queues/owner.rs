@@ -145,6 +145,7 @@ impl Owner {
                 };
                 let job = (number("__dlq.errors.partition") as i32, number("__dlq.errors.offset"));
                 let count = number("__dlq.errors.delivery.count") as i16;
+                api.log_line(|| format!("job {job:?}: dead letter after delivery {count}"));
                 api.coverage.count("transition", "dead letter is read");
                 let result = api.model.queues.on_letter(record.offset.0, job, count);
                 report(api, result.and(record.value.map(drop).ok_or(format!("job {job:?} was not copied"))));

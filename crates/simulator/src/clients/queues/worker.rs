@@ -123,6 +123,7 @@ impl Worker {
     fn on_acknowledged(&mut self, api: &mut ClientContext<'_>, reply: &Reply, confirmed: &[i32]) {
         let all = std::mem::take(&mut self.acknowledgements);
         for (id, (kind, count)) in all.into_iter().filter(|(id, _)| confirmed.contains(&id.0)) {
+            api.log_line(|| format!("job {id:?}: type {kind} of delivery {count} is confirmed"));
             match kind {
                 GAP => api.coverage.count("transition", "abort marker is acknowledged"),
                 RENEW => {
@@ -168,6 +169,7 @@ impl Worker {
                     }
                     None => Err(format!("job {id:?} is acquired, but the response does not have it")),
                 };
+                api.log_line(|| format!("job {id:?}: delivery {count}"));
                 report(api, result);
                 self.later.remove(&id);
                 match decide(api, offset, count) {
