@@ -178,6 +178,7 @@ impl<'a> Part<'a> {
         for member in std::mem::take(&mut self.members) {
             self.scenario.leave(member)?;
         }
+        self.scenario.all_committed(self.reader)?;
         if let Some((partition, offset)) = self.scenario.seen.gone_back {
             bail!("{partition}@{offset} was delivered again although a later offset was committed");
         }

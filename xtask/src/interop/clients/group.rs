@@ -13,6 +13,8 @@ use crate::support::{install, subject};
 /// Runs the scenario. `reader` reads the committed offsets at the end. Returns a summary.
 pub fn run(mut scenario: Scenario, reader: &Program, protocol: &str) -> Result<String> {
     let sent = play(&mut scenario, reader)?;
+    // A member that leaves must not move the offsets back.
+    scenario.all_committed(reader)?;
     // Verify the group's type, because some clients silently fall back to the classic protocol if the broker refuses
     // the consumer protocol.
     let list = ["kafka-groups", "--bootstrap-server", scenario.bootstrap, "--list", "--group-type", protocol];

@@ -212,7 +212,7 @@ impl<'a> Scenario<'a> {
     }
 
     /// Checks that the group has committed the end offset of each partition.
-    fn all_committed(&self, reader: &Program) -> Result<()> {
+    pub fn all_committed(&self, reader: &Program) -> Result<()> {
         let found = self.committed(reader)?;
         for (partition, highest) in &self.seen.highest {
             let committed = found.get(partition).copied().unwrap_or(-1);
