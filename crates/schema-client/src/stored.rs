@@ -110,6 +110,14 @@ impl Registered {
         bytes.extend(self.stored.schema.encode(value, message)?);
         Ok(bytes)
     }
+
+    /// Like [`Registered::encode`], for JSON as people write it. See [`Schema::encode_readable`].
+    pub fn encode_readable(&self, json: &str, message: &[u32]) -> Result<Vec<u8>, Error> {
+        let mut bytes = Vec::new();
+        self.write_prefix(SchemaId::Id(self.id), message, &mut bytes);
+        bytes.extend(self.stored.schema.encode_readable(json, message)?);
+        Ok(bytes)
+    }
 }
 
 /// How the subject of a key or a value is named.

@@ -46,6 +46,14 @@ impl Placeholders {
     }
 }
 
+/// The nearest doubles of those numbers in a text that no double holds exactly enough to print them again.
+pub(crate) fn rounded(text: &str) -> impl Iterator<Item = f64> {
+    let literals = numbers(text).map(|range| &text[range]);
+    literals
+        .filter(|literal| is_rounded(literal, Fractions::Decimal))
+        .filter_map(|literal| literal.parse().ok())
+}
+
 fn replace_numbers(text: &str, mut replacement: impl FnMut(&str) -> Option<String>) -> String {
     let mut result = String::with_capacity(text.len());
     let mut copied = 0;

@@ -112,3 +112,18 @@ fn number_text(number: &Number, fractions: Fractions) -> String {
         Fractions::Decimal => format!("{digits}E+{exponent}"),
     }
 }
+
+/// Valid JSON without the white space between its tokens.
+pub(crate) fn compact(json: &str) -> String {
+    let mut is_in_string = false;
+    let mut is_escaped = false;
+    let mut result = String::with_capacity(json.len());
+    for character in json.chars() {
+        if is_in_string || !character.is_ascii_whitespace() {
+            result.push(character);
+        }
+        is_in_string ^= character == '"' && !is_escaped;
+        is_escaped = character == '\\' && !is_escaped;
+    }
+    result
+}

@@ -14,6 +14,7 @@ mod json;
 pub mod json_size;
 mod json_text;
 mod protobuf;
+mod readable;
 mod schema;
 mod search;
 pub mod wire;

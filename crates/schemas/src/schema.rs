@@ -3,12 +3,12 @@
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use crate::avro::{Avro, Unions};
+use crate::avro::{Avro, Form, Unions};
 use crate::exact_numbers::Placeholders;
 use crate::json::Json;
 use crate::json_text::Fractions;
 use crate::protobuf::{self, Protobuf};
-use crate::{Error, VALUE_DEPTH_MAX, json_size, json_text};
+use crate::{Error, VALUE_DEPTH_MAX, json_size, json_text, readable};
 
 /// The largest size of a schema together with its imports.
 pub const TEXT_BYTES_MAX: usize = 8 << 20;
@@ -254,15 +254,46 @@ impl Schema {
     /// Turns JSON into the format's bytes, without a schema id. `message` has the indexes of a Protobuf message; empty
     /// means the first message. An Avro union takes `{"type": value}`, or a bare value that fits a branch.
     pub fn encode(&self, value: &Value, message: &[u32]) -> Result<Vec<u8>, Error> {
-        if is_deeper(value, VALUE_DEPTH_MAX) {
-            return Err(Error::Value(format!("the value is nested deeper than {VALUE_DEPTH_MAX} levels")));
-        }
+        check_depth(value)?;
         let encoded = match &self.0 {
-            Parsed::Avro(avro) => avro.encode(value),
+            Parsed::Avro(avro) => avro.encode(value, Form::Given),
             Parsed::Protobuf(protobuf) => protobuf.encode(value, message),
             Parsed::Json(json) => json.check(value).map(|()| value.to_string().into_bytes()),
         };
         encoded.map_err(Error::Value)
+    }
+
+    /// Like [`Schema::encode`], for JSON as people write it: a decimal is `"12.50"` or `12.5`, and dates and times are
+    /// texts of ISO 8601. It takes the text, to refuse a decimal that parsing would round.
+    pub fn encode_readable(&self, json: &str, message: &[u32]) -> Result<Vec<u8>, Error> {
+        let (value, rounded) = readable::parse(json).map_err(Error::Value)?;
+        check_depth(&value)?;
+        let encoded = match &self.0 {
+            Parsed::Avro(avro) => avro.encode(&value, Form::Readable(&rounded)),
+            Parsed::Protobuf(protobuf) => protobuf.encode_readable(value, &rounded, message),
+            // The text keeps all digits of its numbers.
+            Parsed::Json(schema) => schema.check(&value).map(|()| json_text::compact(json).into_bytes()),
+        };
+        encoded.map_err(Error::Value)
+    }
+
+    /// Like [`Schema::decode_plain`], with logical types as [`Schema::encode_readable`] takes them. A decimal is a
+    /// string, which keeps all its digits.
+    pub fn decode_readable(&self, bytes: &[u8], message: &[u32]) -> Result<Value, Error> {
+        match &self.0 {
+            Parsed::Protobuf(protobuf) => protobuf.decode_readable(bytes, message).map_err(Error::Value),
+            _ => self.decode_with(bytes, message, Unions::Readable),
+        }
+    }
+
+    /// A value to start from, for [`Schema::encode_readable`]. It may miss a JSON Schema's patterns and conditions.
+    /// `None` if the schema has no small value.
+    pub fn example(&self, message: &[u32]) -> Option<Value> {
+        match &self.0 {
+            Parsed::Avro(avro) => avro.example(),
+            Parsed::Protobuf(protobuf) => protobuf.example(message),
+            Parsed::Json(json) => json.example(),
+        }
     }
 
     /// Turns the format's bytes into JSON, as Confluent's REST Proxy shows it: an Avro union is `{"type": value}`. As in
@@ -336,6 +367,13 @@ fn decode_json(bytes: &[u8]) -> Result<Value, String> {
         return Err(format!("the value {}", json_size::refusal(limit)));
     }
     serde_json::from_slice(bytes).map_err(|error| format!("invalid JSON: {error}"))
+}
+
+fn check_depth(value: &Value) -> Result<(), Error> {
+    if is_deeper(value, VALUE_DEPTH_MAX) {
+        return Err(Error::Value(format!("the value is nested deeper than {VALUE_DEPTH_MAX} levels")));
+    }
+    Ok(())
 }
 
 fn is_deeper(value: &Value, levels: usize) -> bool {

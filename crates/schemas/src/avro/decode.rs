@@ -11,6 +11,8 @@ pub(crate) enum Unions {
     /// `{"type": value}`, as the specification has it.
     Wrapped,
     Bare,
+    /// Bare, and logical types are in readable form.
+    Readable,
 }
 
 const ENDS_EARLY: &str =
@@ -27,7 +29,10 @@ impl Avro {
     pub fn decode(&self, bytes: &[u8], unions: Unions) -> Result<Value, String> {
         // Confluent's serializers write a schema "bytes" without the length.
         if matches!(self.nodes[self.root].kind, Kind::Bytes) {
-            return Ok(latin1(bytes));
+            return match self.logical(self.root) {
+                Some(logical) if unions == Unions::Readable => logical.show(latin1(bytes)),
+                _ => Ok(latin1(bytes)),
+            };
         }
         let mut decoder = Decoder { avro: self, bytes, unions, memory_left: decoded_bytes_max(bytes) };
         let value = decoder.value(self.root, 0)?;
@@ -40,6 +45,21 @@ impl Avro {
 
 impl<'a> Decoder<'a> {
     fn value(&mut self, id: Id, depth: usize) -> Result<Value, String> {
+        if self.unions == Unions::Readable
+            && let Some(logical) = self.avro.logical(id)
+        {
+            // The parts of a logical type are plain, whatever their own types say.
+            self.unions = Unions::Bare;
+            let plain = self.plain(id, depth)?;
+            self.unions = Unions::Readable;
+            let shown = logical.show(plain)?;
+            self.spend(shown.as_str().map_or(0, str::len))?;
+            return Ok(shown);
+        }
+        self.plain(id, depth)
+    }
+
+    fn plain(&mut self, id: Id, depth: usize) -> Result<Value, String> {
         if depth > VALUE_DEPTH_MAX {
             return Err(format!("the value is nested deeper than {VALUE_DEPTH_MAX} levels"));
         }
@@ -64,7 +84,7 @@ impl<'a> Decoder<'a> {
             }
             Kind::Union(branches) => match *self.choice(branches, "branch of a union")? {
                 null if matches!(avro.nodes[null].kind, Kind::Null) => Ok(Value::Null),
-                branch if self.unions == Unions::Bare => self.value(branch, depth + 1),
+                branch if self.unions != Unions::Wrapped => self.value(branch, depth + 1),
                 branch => Ok(Value::from_iter([self.member(avro.type_name(branch), branch, depth)?])),
             },
             scalar => self.scalar(scalar),
@@ -142,7 +162,7 @@ impl<'a> Decoder<'a> {
     }
 }
 
-fn latin1(bytes: &[u8]) -> Value {
+pub(super) fn latin1(bytes: &[u8]) -> Value {
     bytes.iter().map(|byte| char::from(*byte)).collect::<String>().into()
 }
 

@@ -2,12 +2,15 @@
 
 use serde_json::{Map, Value};
 
+use super::logical::Logical;
 use super::{Avro, Field, Id, Kind, varint};
+use crate::readable::{self, Rounded};
 use crate::{VALUE_DEPTH_MAX, excerpt};
 
 /// Defaults and the search for a union's branch can multiply the work, so it is counted: a step for a value or 16 bytes.
 const STEPS_MAX: usize = 20_000_000;
 const MISMATCH_STEPS: usize = 20;
+const LOGICAL_STEPS: usize = 10;
 
 struct Encoder<'a> {
     avro: &'a Avro,
@@ -15,6 +18,17 @@ struct Encoder<'a> {
     steps: usize,
     /// In a default, a record may have members that are no fields.
     is_default: bool,
+    form: Form<'a>,
+}
+
+/// How the logical types of a value are written.
+#[derive(Clone, Copy)]
+pub(crate) enum Form<'a> {
+    /// Avro's JSON encoding, from a person or a program.
+    Given,
+    /// Avro's JSON encoding, from a default or a conversion.
+    Trusted,
+    Readable(&'a Rounded),
 }
 
 /// Where and why a value does not fit.
@@ -23,16 +37,22 @@ struct Mismatch {
     path: Vec<String>,
     reason: String,
     is_limit: bool,
+    /// The reason is about a logical type, and says more than the list of a union's branches.
+    is_logical: bool,
 }
 
 impl Mismatch {
     fn new(reason: String) -> Mismatch {
-        Mismatch { path: Vec::new(), reason, is_limit: false }
+        Mismatch { path: Vec::new(), reason, is_limit: false, is_logical: false }
     }
 
     fn within(mut self, segment: impl ToString) -> Mismatch {
         self.path.push(excerpt(segment));
         self
+    }
+
+    fn detail(&self) -> (usize, bool) {
+        (self.path.len(), self.is_logical)
     }
 
     fn text(mut self) -> String {
@@ -42,18 +62,21 @@ impl Mismatch {
 }
 
 impl Avro {
-    pub fn encode(&self, value: &Value) -> Result<Vec<u8>, String> {
-        // Confluent's serializers write a schema "bytes" without the length.
-        if let (Kind::Bytes, Some(bytes)) = (&self.nodes[self.root].kind, latin1(value)) {
-            return Ok(bytes);
-        }
-        let mut encoder = Encoder { avro: self, bytes: Vec::new(), steps: 0, is_default: false };
+    pub fn encode(&self, value: &Value, form: Form<'_>) -> Result<Vec<u8>, String> {
+        let mut encoder = Encoder { avro: self, bytes: Vec::new(), steps: 0, is_default: false, form };
         encoder.value(self.root, value, 0).map_err(Mismatch::text)?;
+        // Confluent's serializers write a schema "bytes" without the length.
+        if matches!(self.nodes[self.root].kind, Kind::Bytes) {
+            let mut content = encoder.bytes.as_slice();
+            varint::read(&mut content);
+            return Ok(content.to_vec());
+        }
         Ok(encoder.bytes)
     }
 
     pub(super) fn check_defaults(&self) -> Result<(), String> {
-        let mut encoder = Encoder { avro: self, bytes: Vec::new(), steps: 0, is_default: true };
+        let mut encoder =
+            Encoder { avro: self, bytes: Vec::new(), steps: 0, is_default: true, form: Form::Trusted };
         for node in &self.nodes[self.first_own..] {
             for field in node.fields() {
                 let Some(default) = &field.default else { continue };
@@ -74,11 +97,48 @@ impl Avro {
 
 impl Encoder<'_> {
     fn value(&mut self, id: Id, value: &Value, depth: usize) -> Result<(), Mismatch> {
-        self.steps += 1 + value.as_str().map_or(0, |text| text.len() / 16);
+        let mismatch = |reason| Mismatch { is_logical: true, ..Mismatch::new(reason) };
+        match (self.form, self.avro.logical(id)) {
+            (Form::Readable(rounded), Some(logical)) if !value.is_null() => {
+                self.steps += LOGICAL_STEPS + value.as_str().map_or(0, str::len);
+                self.check_limits(depth)?;
+                let plain = logical.read(value, rounded).map_err(mismatch)?;
+                self.steps += plain.as_str().map_or(0, str::len);
+                self.trusted(id, &plain, depth)
+            }
+            (Form::Given, Some(Logical::Decimal { shape, .. }))
+                if from_latin1(value).is_some_and(|bytes| shape.is_mistaken_text(&bytes)) =>
+            {
+                self.steps += value.as_str().map_or(0, str::len);
+                self.check_limits(depth)?;
+                Err(mismatch(format!(
+                    "{} would be stored as another number: in Avro's JSON encoding, a decimal is the bytes of its \
+                     unscaled integer, like \"\\u0004\\u00e2\" for 12.50",
+                    excerpt(value)
+                )))
+            }
+            _ => self.plain(id, value, depth),
+        }
+    }
+
+    fn trusted(&mut self, id: Id, value: &Value, depth: usize) -> Result<(), Mismatch> {
+        let form = std::mem::replace(&mut self.form, Form::Trusted);
+        let result = self.plain(id, value, depth);
+        self.form = form;
+        result
+    }
+
+    fn check_limits(&self, depth: usize) -> Result<(), Mismatch> {
         if depth > 2 * VALUE_DEPTH_MAX || self.steps > STEPS_MAX {
             let reason = "the value is too large or too deeply nested for this schema".to_owned();
             return Err(Mismatch { is_limit: true, ..Mismatch::new(reason) });
         }
+        Ok(())
+    }
+
+    fn plain(&mut self, id: Id, value: &Value, depth: usize) -> Result<(), Mismatch> {
+        self.steps += 1 + value.as_str().map_or(0, |text| text.len() / 16);
+        self.check_limits(depth)?;
         let avro = self.avro;
         match (&avro.nodes[id].kind, value) {
             (Kind::Union(branches), _) => self.union(branches, value, depth),
@@ -101,12 +161,7 @@ impl Encoder<'_> {
 
     fn expected(&mut self, wanted: &str, value: &Value) -> Mismatch {
         self.steps += MISMATCH_STEPS;
-        let found = match value {
-            Value::Array(_) => "an array".to_owned(),
-            Value::Object(_) => "an object".to_owned(),
-            scalar => excerpt(scalar),
-        };
-        Mismatch::new(format!("expected {wanted}, found {found}"))
+        Mismatch::new(readable::expected(wanted, value))
     }
 
     fn scalar(&mut self, kind: &Kind, value: &Value) -> Option<()> {
@@ -120,8 +175,8 @@ impl Encoder<'_> {
             Kind::String => self.sized(value.as_str()?.as_bytes()),
             // Java does not check the characters and the size of a default.
             Kind::Bytes | Kind::Fixed(_) if self.is_default => _ = value.as_str()?,
-            Kind::Bytes => self.sized(&latin1(value)?),
-            Kind::Fixed(size) => self.bytes.extend(latin1(value).filter(|bytes| bytes.len() == *size)?),
+            Kind::Bytes => self.sized(&from_latin1(value)?),
+            Kind::Fixed(size) => self.bytes.extend(from_latin1(value).filter(|bytes| bytes.len() == *size)?),
             Kind::Enum { symbols, .. } => {
                 self.steps += symbols.len() / 16;
                 self.long(symbols.iter().position(|symbol| value == symbol)? as i64);
@@ -141,9 +196,10 @@ impl Encoder<'_> {
         for field in fields {
             self.steps += field.name.len() / 16;
             let given = members.get(&field.name).inspect(|_| used += 1);
-            let result = match given.or(field.default.as_ref()) {
-                Some(value) => self.value(field.node, value, depth + 1),
-                None => Err(Mismatch::new("the field is missing and has no default".to_owned())),
+            let result = match (given, &field.default) {
+                (Some(value), _) => self.value(field.node, value, depth + 1),
+                (None, Some(default)) => self.trusted(field.node, default, depth + 1),
+                (None, None) => Err(Mismatch::new("the field is missing and has no default".to_owned())),
             };
             result.map_err(|mismatch| mismatch.within(&field.name))?;
         }
@@ -172,17 +228,20 @@ impl Encoder<'_> {
             match self.value(branches[index], candidate, depth + 1) {
                 Err(mismatch) if !mismatch.is_limit => {
                     self.steps += MISMATCH_STEPS;
-                    if deepest.as_ref().is_none_or(|deepest| mismatch.path.len() > deepest.path.len()) {
+                    if deepest.as_ref().is_none_or(|deepest| mismatch.detail() > deepest.detail()) {
                         deepest = Some(mismatch);
                     }
                 }
                 result => return result,
             }
         }
-        Err(deepest.filter(|deepest| wrapped.is_some() || !deepest.path.is_empty()).unwrap_or_else(|| {
-            let names: Vec<&str> = branches.iter().take(10).map(|branch| avro.type_name(*branch)).collect();
-            self.expected(&format!("one of [{}]", names.join(", ")), value)
-        }))
+        Err(deepest.filter(|deepest| wrapped.is_some() || deepest.detail() > (0, false)).unwrap_or_else(
+            || {
+                let names: Vec<&str> =
+                    branches.iter().take(10).map(|branch| avro.type_name(*branch)).collect();
+                self.expected(&format!("one of [{}]", names.join(", ")), value)
+            },
+        ))
     }
 
     fn block(
@@ -208,7 +267,7 @@ impl Encoder<'_> {
     }
 }
 
-fn latin1(value: &Value) -> Option<Vec<u8>> {
+pub(super) fn from_latin1(value: &Value) -> Option<Vec<u8>> {
     value.as_str()?.chars().map(|character| u8::try_from(character).ok()).collect()
 }
 

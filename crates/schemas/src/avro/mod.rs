@@ -6,7 +6,9 @@
 mod compare;
 mod decode;
 mod encode;
+mod example;
 mod forward;
+mod logical;
 mod parse;
 mod resolve;
 mod text;
@@ -16,6 +18,7 @@ use serde_json::{Map, Value};
 
 pub(crate) use compare::compare;
 pub(crate) use decode::Unions;
+pub(crate) use encode::Form;
 
 /// The position of a node in `Avro::nodes`.
 type Id = usize;

@@ -3,6 +3,7 @@
 mod check;
 mod compare;
 mod compare_containers;
+mod example;
 mod parse;
 mod pattern_list;
 mod shape;

@@ -2,7 +2,9 @@
 
 mod compare;
 mod descriptor;
+mod example;
 mod link;
+mod logical;
 mod option_bytes;
 mod option_merge;
 mod option_value;

@@ -5,7 +5,8 @@ use prost_reflect::prost_types::Any;
 use prost_reflect::{DynamicMessage, ReflectMessage, SerializeOptions};
 use serde_json::Value;
 
-use super::Protobuf;
+use super::{Protobuf, logical};
+use crate::readable::Rounded;
 use crate::{VALUE_BYTES, VALUE_DEPTH_MAX, decoded_bytes_max, excerpt, json_size};
 
 /// Encoding builds no JSON, so this bounds only the time: about 20 million fields, set or not, in all messages of a value.
@@ -25,6 +26,25 @@ impl Protobuf {
         Inspection { memory_left: ENCODED_INSPECTION_BYTES_MAX, needs_required: true }
             .message(&message, 0)?;
         Ok(message.encode_to_vec())
+    }
+
+    pub fn encode_readable(
+        &self,
+        mut value: Value,
+        rounded: &Rounded,
+        indexes: &[u32],
+    ) -> Result<Vec<u8>, String> {
+        logical::convert(&mut value, &self.value_type(indexes)?, None, &|logical, value| {
+            logical.read(value, rounded)
+        })?;
+        self.encode(&value, indexes)
+    }
+
+    pub fn decode_readable(&self, bytes: &[u8], indexes: &[u32]) -> Result<Value, String> {
+        let mut value = self.decode(bytes, indexes, true)?;
+        let show = |logical: logical::Logical, plain: &Value| Ok(logical.show(plain).map(Value::from));
+        logical::convert(&mut value, &self.value_type(indexes)?, None, &show)?;
+        Ok(value)
     }
 
     pub fn decode(&self, bytes: &[u8], indexes: &[u32], is_plain: bool) -> Result<Value, String> {

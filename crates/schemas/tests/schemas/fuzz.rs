@@ -41,7 +41,10 @@ fn exercise(format: Format, text: &str, original: &Schema, random: &mut Random) 
     for _ in 0..5 {
         _ = schema.decode(&random_bytes(12, random), &[]);
         _ = schema.encode(&any_json(2, random), &[]);
+        _ = schema.decode_readable(&random_bytes(12, random), &[]);
+        _ = schema.encode_readable(&any_json(2, random).to_string(), &[]);
     }
+    _ = schema.example(&[]);
 }
 
 #[test]

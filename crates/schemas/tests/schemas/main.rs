@@ -3,6 +3,7 @@
 mod fidelity;
 mod fuzz;
 mod limits;
+mod readable;
 mod spellings_fuzz;
 mod tables;
 mod texts;
