@@ -65,7 +65,7 @@ fn topology() -> barnabas_streams::Result<Topology> {
         Vec::from_iter(words.filter(|word| !word.is_empty()).map(str::to_lowercase))
     };
     let builder = StreamsBuilder::new();
-    let lines = builder.stream::<String, String>(INPUT);
+    let lines = builder.stream::<Option<String>, String>(INPUT);
     let counts = lines.flat_map_values(move |line| words(&line)).group_by(|_, word| word.clone()).count();
     counts.to_stream().to(OUTPUT);
     builder.build()

@@ -182,15 +182,19 @@ impl<T: Item> Codec<T> {
 }
 
 /// Runs `action` as if the task were processing the record `buffered`.
+/// An error or a panic of `action` goes to the handler as one of that record.
 pub(crate) fn with_context_of<C: std::ops::DerefMut<Target = TaskContext>>(
+    key: &Bytes,
     buffered: &Buffered,
     context: &mut C,
     action: impl FnOnce(&mut C) -> Outcome,
 ) -> Outcome {
     let current = context.replace_record_context(buffered.context());
-    let outcome = action(context);
-    context.replace_record_context(current);
-    outcome
+    let outcome = streams_topology::catch_panic(|| action(context));
+    let own = context.replace_record_context(current);
+    outcome.or_else(|error| {
+        Ok(context.handle_buffered(own, (Some(key.clone()), buffered.new.clone()), error)?)
+    })
 }
 
 #[cfg(test)]

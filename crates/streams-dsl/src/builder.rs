@@ -19,6 +19,16 @@ use crate::table::{GlobalKTable, KTable, TableStore, source_processor};
 /// let builder = streams_dsl::StreamsBuilder::new();
 /// builder.stream::<String, String>("in").map_values(|line| (line.len(), line)).to("out");
 /// ```
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_dsl::*;
+/// # use streams_topology::*;
+/// let builder = StreamsBuilder::new();
+/// builder.stream::<String, String>("in").map_values(|line| line.len() as i64).to("lengths");
+/// let topology = builder.build()?;
+/// # Ok::<(), BoxError>(())
+/// ```
 #[derive(Default)]
 pub struct StreamsBuilder {
     graph: SharedGraph,

@@ -1,11 +1,12 @@
 //! Null keys and values. A record holds `None` for a null, except that a type such as `Option<T>` has a value of its
-//! own for it, which its serde recognizes. Closures get no `None`: see "Null keys and values" in `docs/STREAMS-DSL.md`.
+//! own for it, which its serde recognizes. Only the closures of `_nullable` operators get a `None`. The other operators
+//! count each null that they keep from their closure: see "Null keys and values" in `docs/STREAMS-DSL.md`.
 
 use std::any::{Any, type_name};
 use std::borrow::Cow;
 
 use bytes::Bytes;
-use streams_topology::{BoxError, Item, Outcome, SerdeOf, TaskContext};
+use streams_topology::{BoxError, Item, NullPart, Outcome, SerdeOf, TaskContext};
 
 /// `item`, unless it is a null in either form.
 pub(crate) fn present<'a, T: Item>(serde: &SerdeOf<T>, item: Option<&'a T>) -> Option<&'a T> {
@@ -18,24 +19,79 @@ pub(crate) fn into_present<T: Item>(serde: &SerdeOf<T>, item: Option<T>) -> Opti
 }
 
 /// The key that a closure gets.
-pub(crate) fn shown<K: Item>(key: Option<&K>) -> Result<Cow<'_, K>, BoxError> {
-    key.map_or_else(|| stand_in().map(Cow::Owned), |key| Ok(Cow::Borrowed(key)))
+pub(crate) fn shown<'a, K: Item>(
+    context: &mut TaskContext,
+    key: Option<&'a K>,
+) -> Result<Cow<'a, K>, BoxError> {
+    key.map_or_else(|| stand_in(context).map(Cow::Owned), |key| Ok(Cow::Borrowed(key)))
 }
 
 /// The key that a closure gets for a record without one. Many topics have no keys, and their programs ignore the key.
-pub(crate) fn stand_in<K: Item>() -> Result<K, BoxError> {
-    let mut key: Option<K> = None;
-    fill_with_empty(&mut key);
-    key.ok_or_else(|| no_stand_in(type_name::<K>()))
+pub(crate) fn stand_in<K: Item>(context: &mut TaskContext) -> Result<K, BoxError> {
+    let key = key_of("", 0).ok_or_else(|| no_stand_in(type_name::<K>()))?;
+    let remedy = "give the stream a key type such as Option<String>, or use a _nullable operator";
+    context.note_unseen_null(NullPart::Key, "the closure gets an empty key or zero in its place", remedy)?;
+    Ok(key)
 }
 
-fn fill_with_empty(key: &mut dyn Any) {
-    fn fill<T: Default + 'static>(key: &mut dyn Any) -> bool {
-        key.downcast_mut::<Option<T>>().map(|key| *key = Some(T::default())).is_some()
+/// The key that `selector` computes. If the record has no key and the result is only an echo of the stand-in, it is a
+/// null as in Java, so that the record does not meet those whose key really is zero or empty.
+pub(crate) fn selected<K: Item, KOut: Item>(
+    context: &mut TaskContext,
+    key: Option<&K>,
+    selector: impl Fn(&K) -> KOut,
+) -> Result<Option<KOut>, BoxError> {
+    let result = selector(&*shown(context, key)?);
+    if key.is_some() || !is_empty(&result) {
+        return Ok(Some(result));
     }
-    let fills =
-        [fill::<String>, fill::<Bytes>, fill::<Vec<u8>>, fill::<()>, fill::<i64>, fill::<i32>, fill::<i16>];
-    let _ = fills.iter().any(|fill| fill(key));
+    // Only a second call tells an echo from a zero that the selector has found in the value.
+    let is_echo = key_of("12345", 12345).is_some_and(|other| !is_empty(&selector(&other)));
+    Ok((!is_echo).then_some(result))
+}
+
+/// `text` or `number` as a key, for the types that have a stand-in.
+fn key_of<K: Item>(text: &str, number: i16) -> Option<K> {
+    fn fill<T: 'static>(key: &mut dyn Any, make: impl FnOnce() -> T) {
+        if let Some(key) = key.downcast_mut::<Option<T>>() {
+            *key = Some(make());
+        }
+    }
+    let mut key: Option<K> = None;
+    fill(&mut key, || text.to_owned());
+    fill(&mut key, || Bytes::copy_from_slice(text.as_bytes()));
+    fill(&mut key, || text.as_bytes().to_vec());
+    fill(&mut key, || ());
+    fill(&mut key, || i64::from(number));
+    fill(&mut key, || i32::from(number));
+    fill(&mut key, || number);
+    key
+}
+
+/// Whether the key is an empty text, empty bytes or zero.
+fn is_empty(key: &dyn Any) -> bool {
+    fn is_default<T: Default + PartialEq + 'static>(key: &dyn Any) -> bool {
+        key.downcast_ref::<T>().is_some_and(|key| *key == T::default())
+    }
+    let texts = [is_default::<String>, is_default::<Bytes>, is_default::<Vec<u8>>];
+    let signed = [is_default::<i64>, is_default::<i32>, is_default::<i16>];
+    let unsigned = [is_default::<u64>, is_default::<u32>, is_default::<u16>];
+    [texts, signed, unsigned].as_flattened().iter().any(|is_default| is_default(key))
+}
+
+/// Counts a record without a value that an operator passes on without asking its closure.
+pub(crate) fn pass_unseen(context: &mut TaskContext, remedy: &str) -> Outcome {
+    context.note_unseen_null(NullPart::Value, "the record passes without a call of the closure", remedy)
+}
+
+/// Counts a record without a value that an operator drops without asking its closure.
+pub(crate) fn drop_unseen(context: &mut TaskContext, remedy: &str) -> Outcome {
+    context.note_unseen_null(
+        NullPart::Value,
+        "the record is dropped without a call of the closure",
+        remedy,
+    )?;
+    skip(context, NO_VALUE)
 }
 
 fn no_stand_in(key_type: &str) -> BoxError {

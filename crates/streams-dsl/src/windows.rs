@@ -9,6 +9,17 @@ pub(crate) fn millis(duration: Duration) -> i64 {
 
 /// Windows of a fixed size that start at multiples of their advance, counted from 1970. A window includes its start,
 /// but not its end.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_dsl::*;
+/// # use streams_topology::*;
+/// # let builder = StreamsBuilder::new();
+/// let windows = TimeWindows::hopping(Duration::from_secs(300), Duration::from_secs(60)).grace(Duration::from_secs(10));
+/// builder.stream::<String, String>("clicks").group_by_key().windowed_by(windows).count();
+/// # builder.build()?;
+/// # Ok::<(), BoxError>(())
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TimeWindows {
     pub(crate) size_ms: i64,
@@ -69,6 +80,17 @@ impl TimeWindows {
 
 /// A window for each set of records of a key whose timestamps differ by at most a given time. A window includes both
 /// its ends.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_dsl::*;
+/// # use streams_topology::*;
+/// # let builder = StreamsBuilder::new();
+/// let windows = SlidingWindows::of_time_difference(Duration::from_secs(10));
+/// builder.stream::<String, String>("logins").group_by_key().windowed_by(windows).count();
+/// # builder.build()?;
+/// # Ok::<(), BoxError>(())
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SlidingWindows {
     pub(crate) difference_ms: i64,
@@ -88,6 +110,18 @@ impl SlidingWindows {
 }
 
 /// Sessions: runs of records of a key without a long pause. A session includes both its ends.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_dsl::*;
+/// # use streams_topology::*;
+/// # let builder = StreamsBuilder::new();
+/// let sessions = SessionWindows::of_inactivity_gap(Duration::from_secs(300)).grace(Duration::from_secs(60));
+/// let counts = builder.stream::<String, String>("clicks").group_by_key().windowed_by(sessions).count();
+/// counts.suppress(Suppressed::until_window_closes()).to_stream().to("visits");
+/// # builder.build()?;
+/// # Ok::<(), BoxError>(())
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SessionWindows {
     pub(crate) gap_ms: i64,
@@ -107,6 +141,19 @@ impl SessionWindows {
 }
 
 /// How far apart in time two records of a join of two streams may be.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_dsl::*;
+/// # use streams_topology::*;
+/// # let builder = StreamsBuilder::new();
+/// let orders = builder.stream::<String, i64>("orders");
+/// let payments = builder.stream::<String, i64>("payments");
+/// let hour = JoinWindows::of_time_difference(Duration::from_secs(3600));
+/// orders.left_join(&payments, |due, paid| due - paid.unwrap_or(&0), hour).to("open-amounts");
+/// # builder.build()?;
+/// # Ok::<(), BoxError>(())
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct JoinWindows {
     pub(crate) before_ms: i64,

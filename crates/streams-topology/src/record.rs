@@ -13,6 +13,15 @@ impl<T: Clone + Send + Sync + 'static> Item for T {}
 pub type Headers = Vec<Header>;
 
 /// A key and a value at a point in time.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_topology::*;
+/// let record = Record::new("door", "open", 1000).with_header("source", "sensor");
+/// let deletion = record.with_value(None::<&str>);
+/// assert_eq!(deletion.key, Some("door"));
+/// # Ok::<(), BoxError>(())
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record<K, V> {
     /// None is Kafka's null.

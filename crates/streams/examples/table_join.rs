@@ -30,7 +30,7 @@ fn topology() -> Result<Topology> {
     let customers = builder.table::<String, Customer>("customers");
     builder
         .stream::<String, Order>("orders")
-        .select_key(|_, order| order.customer.clone())
+        .select_key_nullable(|_, order| Some(order?.customer.clone()))
         .join_table(&customers, |order, customer| Shipment {
             item: order.item.clone(),
             address: customer.address.clone(),

@@ -7,7 +7,7 @@ use barnabas_streams::{Config, Result, RunError, StreamsBuilder, Topology};
 fn topology() -> Result<Topology> {
     let builder = StreamsBuilder::new();
     let words = builder
-        .stream::<String, String>("quickstart-events")
+        .stream::<Option<String>, String>("quickstart-events")
         .flat_map_values(|line| line.to_lowercase().split_whitespace().map(String::from).collect::<Vec<_>>())
         .group_by(|_, word| word.clone())
         .count();

@@ -53,7 +53,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// Computes the minimum, maximum, sum and count of each key's numbers, reads those back as tables, and combines them.
 fn smoke(builder: &StreamsBuilder) {
     let data = builder.stream::<String, i32>("data");
-    data.filter(|key, _| key != FLUSH).to("echo");
+    data.filter_nullable(|key, _| key.is_some_and(|key| key != FLUSH)).to("echo");
     let numbers = data.group_by_key();
     let daily = numbers.windowed_by(TimeWindows::tumbling(DAY).grace(60 * SECOND));
     let least = daily.reduce(|least, number| least.min(*number));
@@ -78,7 +78,11 @@ fn through<V: Data>(
     table: &KTable<Windowed<String>, V>,
     topic: &str,
 ) -> KTable<String, V> {
-    table.to_stream().map(|window, value| (window.key, value)).filter(|key, _| key != FLUSH).to(topic);
+    table
+        .to_stream()
+        .map(|window, value| (window.key, value))
+        .filter_nullable(|key, _| key.is_some_and(|key| key != FLUSH))
+        .to(topic);
     builder.table(topic)
 }
 
@@ -87,7 +91,8 @@ fn raw_and_final(table: &KTable<Windowed<String>, i32>, name: &str) {
     for (table, suffix) in
         [(table, "raw"), (&table.suppress(Suppressed::until_window_closes()), "suppressed")]
     {
-        let results = table.to_stream().filter(|window, _| window.key != FLUSH);
+        let results =
+            table.to_stream().filter_nullable(|window, _| window.is_some_and(|window| window.key != FLUSH));
         let named =
             results.map(|Windowed { key, start, end }, value| (format!("[{key}@{start}/{end}]"), value));
         named.to(format!("{name}-{suffix}").as_str());

@@ -29,7 +29,7 @@ pub enum RunError {
     /// Another instance has asked all instances to stop.
     #[error("Another instance has failed, and has asked all instances of the application to stop.")]
     ShutdownRequested,
-    /// A thread has panicked.
+    /// A thread has panicked. If the application's code has panicked on a record, the text names the record.
     #[error("A stream thread has panicked: {0}")]
     Panic(String),
     /// The call needs an instance that runs, or the instance could not start or stop.

@@ -21,7 +21,7 @@ mod warnings;
 pub use config::Config;
 pub use error::RunError;
 pub use events::{Reaction, RestoreProgress, RestoreStep, Status};
-pub use instance::Location;
+pub use instance::{Health, Location, Unreachable};
 pub use metrics::{Metrics, TaskRole, TaskStatus, ThreadMetrics};
 #[cfg(feature = "http")]
 pub use queries::{Answer, QueryError, QueryOptions, QueryServer, RemoteQuery, ServedStore};

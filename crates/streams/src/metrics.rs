@@ -7,14 +7,24 @@ use client::TopicPartition;
 use streams_state::StoreSize;
 use streams_topology::TaskMetrics;
 
-use crate::{Status, TaskId};
+use crate::{Health, Status, TaskId};
 
 /// The figures of an instance. Each thread updates its own every 100 ms.
+///
+/// ```
+/// # fn report(streams: &barnabas_streams::Streams) {
+/// let metrics = streams.metrics();
+/// let processed: u64 = metrics.threads.iter().map(|thread| thread.processed).sum();
+/// let page = metrics.to_prometheus();
+/// # }
+/// ```
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Metrics {
     /// The status of the instance.
     pub status: Status,
+    /// Whether it reaches a broker.
+    pub health: Health,
     /// The threads that are alive.
     pub threads: Vec<ThreadMetrics>,
     /// The number of threads that have ended with an error.
@@ -109,6 +119,7 @@ impl Families {
         self.add("task_role", &[thread, id, ("role", &role)], 1);
         self.add("task_process_total", &[thread, id], task.counts.processed);
         self.add("task_dropped_records_total", &[thread, id], task.counts.dropped);
+        self.add("task_unseen_nulls_total", &[thread, id], task.counts.unseen_nulls);
         self.add("task_punctuate_total", &[thread, id], task.counts.punctuations);
         self.add("task_enforced_processing_total", &[thread, id], task.counts.enforced);
         for (input, lag) in &task.input_lags {
@@ -126,6 +137,7 @@ impl Metrics {
     pub fn to_prometheus(&self) -> String {
         let mut families = Families::default();
         families.add("client_state", &[("state", &format!("{:?}", self.status).to_lowercase())], 1);
+        families.add("broker_reachable", &[], u8::from(self.health.reaches_a_broker()));
         families.add("alive_stream_threads", &[], self.threads.len());
         families.add("failed_stream_threads_total", &[], self.failed_threads);
         self.threads.iter().for_each(|thread| families.add_thread(thread));

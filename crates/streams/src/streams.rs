@@ -11,7 +11,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::config::Settings;
 use crate::instance::Shared;
-use crate::{Config, Host, Hosts, Location, Metrics, RunError, Status, warnings};
+use crate::{Config, Health, Host, Hosts, Location, Metrics, RunError, Status, warnings};
 
 /// A signal that follows the first within this time is a copy of it. `timeout`, for example, signals its child and
 /// then the child's process group.
@@ -27,6 +27,17 @@ pub fn run(topology: Topology, config: Config) -> Result<(), RunError> {
 
 /// One instance of an application. It runs on threads of its own, and any thread may use this handle. Dropping the
 /// handle stops the instance and waits for it.
+///
+/// ```no_run
+/// use barnabas_streams::{Config, Streams, StreamsBuilder};
+///
+/// let builder = StreamsBuilder::new();
+/// builder.stream::<String, String>("in").to("out");
+/// let streams = Streams::start(&builder.build()?, &Config::new("copy", "localhost:9092"))?;
+/// println!("{}", streams.health());
+/// streams.close()?;
+/// # Ok::<(), barnabas_streams::RunError>(())
+/// ```
 pub struct Streams {
     pub(crate) shared: Arc<Shared>,
 }
@@ -54,7 +65,12 @@ impl Streams {
         Ok(State::clean_up(&settings.state_dir, &settings.application_id)?)
     }
 
-    /// The status now.
+    /// Whether the instance can reach a broker, and if not, since when and why. It does not block.
+    pub fn health(&self) -> Health {
+        self.shared.health()
+    }
+
+    /// The status now. It does not say whether a broker is reachable: see [`health`](Self::health).
     pub fn status(&self) -> Status {
         self.shared.status()
     }

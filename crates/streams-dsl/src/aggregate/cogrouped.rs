@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use streams_topology::{Change, Data, Item, SerdeOf, Session, Windowed};
+use streams_topology::{BoxError, Change, Data, Item, SerdeOf, Session, Windowed};
 
 use super::fold::{self, Adder, Initializer};
 use super::grouped::Input;
@@ -25,6 +25,19 @@ enum AnyPlan<'a, K, A> {
 type Member<K, A> = Arc<dyn Fn(&AnyPlan<K, A>, Initializer<A>) -> Make + Send + Sync>;
 
 /// Grouped streams that are aggregated together into aggregates of the type `A`.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_dsl::*;
+/// # use streams_topology::*;
+/// # let builder = StreamsBuilder::new();
+/// let deposits = builder.stream::<String, i64>("deposits").group_by_key();
+/// let withdrawals = builder.stream::<String, i64>("withdrawals").group_by_key();
+/// let both = deposits.cogroup(|_, cents, sum: i64| sum + cents).cogroup(&withdrawals, |_, cents, sum| sum - cents);
+/// both.aggregate(|| 0).to_stream().to("balances");
+/// # builder.build()?;
+/// # Ok::<(), BoxError>(())
+/// ```
 #[derive(Clone)]
 pub struct CogroupedKStream<K, A> {
     place: Place,
@@ -38,17 +51,34 @@ impl<K: Item, V: Item> KGroupedStream<K, V> {
         &self,
         adder: impl Fn(&K, &V, A) -> A + Send + Sync + 'static,
     ) -> CogroupedKStream<K, A> {
+        self.try_cogroup(move |key, value, aggregate| Ok(adder(key, value, aggregate)))
+    }
+
+    /// [`cogroup`](Self::cogroup) with an adder that can fail.
+    pub fn try_cogroup<A: Item>(
+        &self,
+        adder: impl Fn(&K, &V, A) -> Result<A, BoxError> + Send + Sync + 'static,
+    ) -> CogroupedKStream<K, A> {
         CogroupedKStream { place: self.input.place.clone(), keys: self.keys.clone(), members: Vec::new() }
-            .cogroup(self, adder)
+            .try_cogroup(self, adder)
     }
 }
 
 impl<K: Item, A: Item> CogroupedKStream<K, A> {
     /// Adds another stream with its adder.
     pub fn cogroup<V: Item>(
-        mut self,
+        self,
         grouped: &KGroupedStream<K, V>,
         adder: impl Fn(&K, &V, A) -> A + Send + Sync + 'static,
+    ) -> CogroupedKStream<K, A> {
+        self.try_cogroup(grouped, move |key, value, aggregate| Ok(adder(key, value, aggregate)))
+    }
+
+    /// [`cogroup`](Self::cogroup) with an adder that can fail.
+    pub fn try_cogroup<V: Item>(
+        mut self,
+        grouped: &KGroupedStream<K, V>,
+        adder: impl Fn(&K, &V, A) -> Result<A, BoxError> + Send + Sync + 'static,
     ) -> CogroupedKStream<K, A> {
         if self.place.accepts(&grouped.input.place) {
             self.members.push((grouped.input.clone(), member(grouped, Arc::new(adder))));
@@ -184,7 +214,19 @@ impl<K: Item, A: Item> WindowedCogroupedKStream<K, A, SessionWindows> {
     where
         A: Data,
     {
-        self.aggregate_with(initializer, merger, self.cogrouped.materialized())
+        self.try_aggregate(initializer, move |key, merged, next| Ok(merger(key, merged, next)))
+    }
+
+    /// `aggregate` with a merger that can fail.
+    pub fn try_aggregate(
+        &self,
+        initializer: impl Fn() -> A + Send + Sync + 'static,
+        merger: impl Fn(&K, A, A) -> Result<A, BoxError> + Send + Sync + 'static,
+    ) -> KTable<Session<K>, A>
+    where
+        A: Data,
+    {
+        self.try_aggregate_with(initializer, merger, self.cogrouped.materialized())
     }
 
     /// `aggregate` with options for its store.
@@ -192,6 +234,20 @@ impl<K: Item, A: Item> WindowedCogroupedKStream<K, A, SessionWindows> {
         &self,
         initializer: impl Fn() -> A + Send + Sync + 'static,
         merger: impl Fn(&K, A, A) -> A + Send + Sync + 'static,
+        materialized: Materialized<K, A>,
+    ) -> KTable<Session<K>, A> {
+        self.try_aggregate_with(
+            initializer,
+            move |key, merged, next| Ok(merger(key, merged, next)),
+            materialized,
+        )
+    }
+
+    /// `aggregate_with` with a merger that can fail.
+    pub fn try_aggregate_with(
+        &self,
+        initializer: impl Fn() -> A + Send + Sync + 'static,
+        merger: impl Fn(&K, A, A) -> Result<A, BoxError> + Send + Sync + 'static,
         materialized: Materialized<K, A>,
     ) -> KTable<Session<K>, A> {
         let initializer: Initializer<A> = Arc::new(initializer);

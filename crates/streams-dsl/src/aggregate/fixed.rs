@@ -209,7 +209,7 @@ impl<K: Item, A: Item> Windows<K, A> {
         if self.is_closed(start) {
             return skip(context, WINDOW_CLOSED);
         }
-        self.write(context, arrival, start, timestamp, ((arrival.add)(&arrival.key, aggregate), old))
+        self.write(context, arrival, start, timestamp, ((arrival.add)(&arrival.key, aggregate)?, old))
     }
 
     pub fn write(

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use streams_topology::Item;
+use streams_topology::{BoxError, Item};
 
-type Add<K, V, A> = Arc<dyn Fn(&K, Option<&V>, Option<A>) -> Option<A> + Send + Sync>;
+type Add<K, V, A> = Arc<dyn Fn(&K, Option<&V>, Option<A>) -> Result<Option<A>, BoxError> + Send + Sync>;
 pub(super) type Initializer<A> = Arc<dyn Fn() -> A + Send + Sync>;
-pub(super) type Adder<K, V, A> = Arc<dyn Fn(&K, &V, A) -> A + Send + Sync>;
-pub(super) type Reducer<V> = Arc<dyn Fn(V, &V) -> V + Send + Sync>;
+pub(super) type Adder<K, V, A> = Arc<dyn Fn(&K, &V, A) -> Result<A, BoxError> + Send + Sync>;
+pub(super) type Reducer<V> = Arc<dyn Fn(V, &V) -> Result<V, BoxError> + Send + Sync>;
 /// Merges the aggregate of a session into the aggregate of the sessions before it.
-pub(super) type Merge<K, A> = Arc<dyn Fn(&K, Option<A>, A) -> A + Send + Sync>;
+pub(super) type Merge<K, A> = Arc<dyn Fn(&K, Option<A>, A) -> Result<A, BoxError> + Send + Sync>;
 
 pub(super) const AGGREGATE: &str = "KSTREAM-AGGREGATE-";
 pub(super) const REDUCE: &str = "KSTREAM-REDUCE-";
@@ -22,15 +22,17 @@ pub(super) struct Fold<K, V, A> {
 }
 
 pub(super) fn count<K: Item, V: Item>() -> Fold<K, V, i64> {
-    Fold { add: Arc::new(|_, _, count| Some(count.unwrap_or(0).wrapping_add(1))), ignores_values: true }
+    Fold { add: Arc::new(|_, _, count| Ok(Some(count.unwrap_or(0).wrapping_add(1)))), ignores_values: true }
 }
 
 pub(super) fn reduce<K: Item, V: Item>(reducer: Reducer<V>) -> Fold<K, V, V> {
     let add = move |_: &K, value: Option<&V>, reduced| {
-        value.map(|value| match reduced {
-            Some(reduced) => reducer(reduced, value),
-            None => value.clone(),
-        })
+        value
+            .map(|value| match reduced {
+                Some(reduced) => reducer(reduced, value),
+                None => Ok(value.clone()),
+            })
+            .transpose()
     };
     Fold { add: Arc::new(add), ignores_values: false }
 }
@@ -40,14 +42,14 @@ pub(super) fn aggregate<K: Item, V: Item, A: Item>(
     adder: Adder<K, V, A>,
 ) -> Fold<K, V, A> {
     let add = move |key: &K, value: Option<&V>, aggregate: Option<A>| {
-        value.map(|value| adder(key, value, aggregate.unwrap_or_else(&*initializer)))
+        value.map(|value| adder(key, value, aggregate.unwrap_or_else(&*initializer))).transpose()
     };
     Fold { add: Arc::new(add), ignores_values: false }
 }
 
 pub(super) fn merge<K: Item, A: Item>(
     initializer: Initializer<A>,
-    merger: impl Fn(&K, A, A) -> A + Send + Sync + 'static,
+    merger: impl Fn(&K, A, A) -> Result<A, BoxError> + Send + Sync + 'static,
 ) -> Merge<K, A> {
     Arc::new(move |key, merged, next| merger(key, merged.unwrap_or_else(&*initializer), next))
 }

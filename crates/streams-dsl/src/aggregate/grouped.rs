@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use streams_topology::{Data, Item, SerdeOf};
+use streams_topology::{BoxError, Data, Item, SerdeOf};
 
 use super::fold::{self, AGGREGATE, Fold, REDUCE};
 use super::{Plan, Shape, unwindowed};
@@ -32,6 +32,18 @@ impl Input {
 /// A stream whose records are grouped by key, ready for an aggregation. Records without a key or a value are dropped.
 ///
 /// An aggregate of the type `Option<T>` deletes its row when it becomes `None`.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_dsl::*;
+/// # use streams_topology::*;
+/// # let builder = StreamsBuilder::new();
+/// let payments = builder.stream::<String, i64>("payments").group_by_key();
+/// let totals = payments.try_reduce(|total, cents| Ok(total.checked_add(*cents).ok_or("too much")?));
+/// totals.to_stream().to("totals");
+/// # builder.build()?;
+/// # Ok::<(), BoxError>(())
+/// ```
 #[derive(Clone)]
 pub struct KGroupedStream<K, V> {
     pub(super) input: Input,
@@ -64,13 +76,30 @@ impl<K: Item, V: Item> KGroupedStream<K, V> {
 
     /// Combines the values of each key. `reducer` gets the result so far and the next value.
     pub fn reduce(&self, reducer: impl Fn(V, &V) -> V + Send + Sync + 'static) -> KTable<K, V> {
-        self.reduce_with(reducer, Materialized::with(self.keys.clone(), self.values.clone()))
+        self.try_reduce(move |reduced, value| Ok(reducer(reduced, value)))
+    }
+
+    /// [`reduce`](Self::reduce) with a reducer that can fail.
+    pub fn try_reduce(
+        &self,
+        reducer: impl Fn(V, &V) -> Result<V, BoxError> + Send + Sync + 'static,
+    ) -> KTable<K, V> {
+        self.try_reduce_with(reducer, Materialized::with(self.keys.clone(), self.values.clone()))
     }
 
     /// [`reduce`](Self::reduce) with options for its store.
     pub fn reduce_with(
         &self,
         reducer: impl Fn(V, &V) -> V + Send + Sync + 'static,
+        materialized: Materialized<K, V>,
+    ) -> KTable<K, V> {
+        self.try_reduce_with(move |reduced, value| Ok(reducer(reduced, value)), materialized)
+    }
+
+    /// [`reduce_with`](Self::reduce_with) with a reducer that can fail.
+    pub fn try_reduce_with(
+        &self,
+        reducer: impl Fn(V, &V) -> Result<V, BoxError> + Send + Sync + 'static,
         materialized: Materialized<K, V>,
     ) -> KTable<K, V> {
         self.unwindowed(REDUCE, fold::reduce(Arc::new(reducer)), materialized, Some(&self.values))
@@ -82,7 +111,16 @@ impl<K: Item, V: Item> KGroupedStream<K, V> {
         initializer: impl Fn() -> A + Send + Sync + 'static,
         adder: impl Fn(&K, &V, A) -> A + Send + Sync + 'static,
     ) -> KTable<K, A> {
-        self.aggregate_with(initializer, adder, self.materialized())
+        self.try_aggregate(initializer, move |key, value, aggregate| Ok(adder(key, value, aggregate)))
+    }
+
+    /// [`aggregate`](Self::aggregate) with an adder that can fail.
+    pub fn try_aggregate<A: Data>(
+        &self,
+        initializer: impl Fn() -> A + Send + Sync + 'static,
+        adder: impl Fn(&K, &V, A) -> Result<A, BoxError> + Send + Sync + 'static,
+    ) -> KTable<K, A> {
+        self.try_aggregate_with(initializer, adder, self.materialized())
     }
 
     /// [`aggregate`](Self::aggregate) with options for its store.
@@ -90,6 +128,20 @@ impl<K: Item, V: Item> KGroupedStream<K, V> {
         &self,
         initializer: impl Fn() -> A + Send + Sync + 'static,
         adder: impl Fn(&K, &V, A) -> A + Send + Sync + 'static,
+        materialized: Materialized<K, A>,
+    ) -> KTable<K, A> {
+        self.try_aggregate_with(
+            initializer,
+            move |key, value, aggregate| Ok(adder(key, value, aggregate)),
+            materialized,
+        )
+    }
+
+    /// [`aggregate_with`](Self::aggregate_with) with an adder that can fail.
+    pub fn try_aggregate_with<A: Item>(
+        &self,
+        initializer: impl Fn() -> A + Send + Sync + 'static,
+        adder: impl Fn(&K, &V, A) -> Result<A, BoxError> + Send + Sync + 'static,
         materialized: Materialized<K, A>,
     ) -> KTable<K, A> {
         self.unwindowed(

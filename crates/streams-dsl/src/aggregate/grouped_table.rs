@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use streams_topology::{Change, Data, Item, Record, SerdeOf};
+use streams_topology::{BoxError, Change, Data, Item, Record, SerdeOf};
 
 use super::changes::ChangeSerde;
 use super::fold::{self, Adder, Fold};
@@ -21,6 +21,17 @@ type Selector<KIn, VIn, K, V> = Box<dyn Fn(&KIn, VIn) -> (K, V) + Send + Sync>;
 /// A table whose rows are grouped by a new key, ready for an aggregation.
 ///
 /// An aggregate of the type `Option<T>` deletes its row when it becomes `None`.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_dsl::*;
+/// # use streams_topology::*;
+/// # let builder = StreamsBuilder::new();
+/// let cities = builder.table::<String, String>("city-of-user");
+/// cities.group_by(|user, city| (city, user.clone())).count().to_stream().to("inhabitants");
+/// # builder.build()?;
+/// # Ok::<(), BoxError>(())
+/// ```
 #[derive(Clone)]
 pub struct KGroupedTable<K, V> {
     place: Place,
@@ -54,7 +65,7 @@ impl<K: Item + PartialEq, V: Item> KGroupedTable<K, V> {
     pub fn count_with(&self, materialized: Materialized<K, i64>) -> KTable<K, i64> {
         self.run(
             AGGREGATE,
-            (fold::count(), Arc::new(|_, _, count| count.wrapping_sub(1))),
+            (fold::count(), Arc::new(|_, _, count| Ok(count.wrapping_sub(1)))),
             materialized,
             None,
         )
@@ -67,7 +78,19 @@ impl<K: Item + PartialEq, V: Item> KGroupedTable<K, V> {
         adder: impl Fn(V, &V) -> V + Send + Sync + 'static,
         subtractor: impl Fn(V, &V) -> V + Send + Sync + 'static,
     ) -> KTable<K, V> {
-        self.reduce_with(adder, subtractor, Materialized::with(self.keys.clone(), self.values.clone()))
+        self.try_reduce(
+            move |reduced, value| Ok(adder(reduced, value)),
+            move |reduced, value| Ok(subtractor(reduced, value)),
+        )
+    }
+
+    /// [`reduce`](Self::reduce) with an adder and a subtractor that can fail.
+    pub fn try_reduce(
+        &self,
+        adder: impl Fn(V, &V) -> Result<V, BoxError> + Send + Sync + 'static,
+        subtractor: impl Fn(V, &V) -> Result<V, BoxError> + Send + Sync + 'static,
+    ) -> KTable<K, V> {
+        self.try_reduce_with(adder, subtractor, Materialized::with(self.keys.clone(), self.values.clone()))
     }
 
     /// [`reduce`](Self::reduce) with options for its store.
@@ -75,6 +98,20 @@ impl<K: Item + PartialEq, V: Item> KGroupedTable<K, V> {
         &self,
         adder: impl Fn(V, &V) -> V + Send + Sync + 'static,
         subtractor: impl Fn(V, &V) -> V + Send + Sync + 'static,
+        materialized: Materialized<K, V>,
+    ) -> KTable<K, V> {
+        self.try_reduce_with(
+            move |reduced, value| Ok(adder(reduced, value)),
+            move |reduced, value| Ok(subtractor(reduced, value)),
+            materialized,
+        )
+    }
+
+    /// [`reduce_with`](Self::reduce_with) with an adder and a subtractor that can fail.
+    pub fn try_reduce_with(
+        &self,
+        adder: impl Fn(V, &V) -> Result<V, BoxError> + Send + Sync + 'static,
+        subtractor: impl Fn(V, &V) -> Result<V, BoxError> + Send + Sync + 'static,
         materialized: Materialized<K, V>,
     ) -> KTable<K, V> {
         let subtractor: Adder<K, V, V> = Arc::new(move |_, value, reduced| subtractor(reduced, value));
@@ -94,7 +131,21 @@ impl<K: Item + PartialEq, V: Item> KGroupedTable<K, V> {
         adder: impl Fn(&K, &V, A) -> A + Send + Sync + 'static,
         subtractor: impl Fn(&K, &V, A) -> A + Send + Sync + 'static,
     ) -> KTable<K, A> {
-        self.aggregate_with(initializer, adder, subtractor, self.materialized())
+        self.try_aggregate(
+            initializer,
+            move |key, value, aggregate| Ok(adder(key, value, aggregate)),
+            move |key, value, aggregate| Ok(subtractor(key, value, aggregate)),
+        )
+    }
+
+    /// [`aggregate`](Self::aggregate) with an adder and a subtractor that can fail.
+    pub fn try_aggregate<A: Data>(
+        &self,
+        initializer: impl Fn() -> A + Send + Sync + 'static,
+        adder: impl Fn(&K, &V, A) -> Result<A, BoxError> + Send + Sync + 'static,
+        subtractor: impl Fn(&K, &V, A) -> Result<A, BoxError> + Send + Sync + 'static,
+    ) -> KTable<K, A> {
+        self.try_aggregate_with(initializer, adder, subtractor, self.materialized())
     }
 
     /// [`aggregate`](Self::aggregate) with options for its store.
@@ -103,6 +154,22 @@ impl<K: Item + PartialEq, V: Item> KGroupedTable<K, V> {
         initializer: impl Fn() -> A + Send + Sync + 'static,
         adder: impl Fn(&K, &V, A) -> A + Send + Sync + 'static,
         subtractor: impl Fn(&K, &V, A) -> A + Send + Sync + 'static,
+        materialized: Materialized<K, A>,
+    ) -> KTable<K, A> {
+        self.try_aggregate_with(
+            initializer,
+            move |key, value, aggregate| Ok(adder(key, value, aggregate)),
+            move |key, value, aggregate| Ok(subtractor(key, value, aggregate)),
+            materialized,
+        )
+    }
+
+    /// [`aggregate_with`](Self::aggregate_with) with an adder and a subtractor that can fail.
+    pub fn try_aggregate_with<A: Item>(
+        &self,
+        initializer: impl Fn() -> A + Send + Sync + 'static,
+        adder: impl Fn(&K, &V, A) -> Result<A, BoxError> + Send + Sync + 'static,
+        subtractor: impl Fn(&K, &V, A) -> Result<A, BoxError> + Send + Sync + 'static,
         materialized: Materialized<K, A>,
     ) -> KTable<K, A> {
         let fold = fold::aggregate(Arc::new(initializer), Arc::new(adder));
@@ -210,10 +277,13 @@ fn aggregator<K: Item, V: Item, A: Item>(
             let mut new = row.map(|row| row.value);
             let old = if output.needs_old() { new.clone() } else { None };
             if let Some(leaving) = &change.old {
-                new = into_present(&aggregates, new.map(|aggregate| subtractor(key, leaving, aggregate)));
+                new = into_present(
+                    &aggregates,
+                    new.map(|aggregate| subtractor(key, leaving, aggregate)).transpose()?,
+                );
             }
             if let Some(entering) = &change.new {
-                new = into_present(&aggregates, (fold.add)(key, Some(entering), new));
+                new = into_present(&aggregates, (fold.add)(key, Some(entering), new)?);
             }
             output.emit(context, record.with_value(Some(Change { new, old, is_latest: true })), timestamp)
         }),

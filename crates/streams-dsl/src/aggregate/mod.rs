@@ -15,7 +15,7 @@ mod windowed;
 
 use std::sync::Arc;
 
-use streams_topology::{Change, Context, Item, Outcome, Processor, Record, SerdeOf, StoreSpec};
+use streams_topology::{BoxError, Change, Context, Item, Outcome, Processor, Record, SerdeOf, StoreSpec};
 
 pub use cogrouped::{CogroupedKStream, WindowedCogroupedKStream};
 pub use grouped::KGroupedStream;
@@ -23,7 +23,7 @@ pub use grouped_table::KGroupedTable;
 pub use windowed::WindowedKStream;
 
 use crate::graph::{Flags, Graph, Make, NodeId, Place, TableRole};
-use crate::nulls::{NO_KEY, NO_VALUE, into_present, skip};
+use crate::nulls::{NO_KEY, NO_VALUE, drop_unseen, into_present, skip};
 use crate::step::make;
 use crate::table::{KTable, View};
 use fold::Fold;
@@ -33,8 +33,10 @@ struct Arrival<'a, K, A> {
     key: K,
     record: Record<(), ()>,
     /// Adds the record to an aggregate. `None` is a missing row, on both sides.
-    add: &'a dyn Fn(&K, Option<A>) -> Option<A>,
+    add: Add<'a, K, A>,
 }
+
+type Add<'a, K, A> = &'a dyn Fn(&K, Option<A>) -> Result<Option<A>, BoxError>;
 
 impl<K: Item, A: Item> Arrival<'_, K, A> {
     /// The record of a change that this record causes.
@@ -138,13 +140,16 @@ impl<K: Item, V: Item, KOut: Item, A: Item> Processor<K, V, KOut, Change<A>> for
         let Some(key) = into_present(&self.keys, key) else { return skip(context, NO_KEY) };
         let is_usable = match &value {
             Some(value) => self.takes_null_values || !self.values.is_null(value),
-            None => self.takes_null_values && self.fold.ignores_values,
+            None if self.takes_null_values && !self.fold.ignores_values => {
+                return drop_unseen(context, "give the stream a value type such as Option<String>");
+            }
+            None => self.takes_null_values,
         };
         if !is_usable {
             return skip(context, NO_VALUE);
         }
         let add = |key: &K, aggregate| {
-            into_present(&self.aggregates, (self.fold.add)(key, value.as_ref(), aggregate))
+            Ok(into_present(&self.aggregates, (self.fold.add)(key, value.as_ref(), aggregate)?))
         };
         let record = Record { key: None, value: None, timestamp, headers };
         self.aggregation.add(context, Arrival { key, record, add: &add })

@@ -121,15 +121,19 @@ impl<K: Item, A: Item> Sessions<K, A> {
             return skip(context, WINDOW_CLOSED);
         }
         let mut merged = None;
+        let mut replaced = Vec::new();
         for (session, aggregate) in near {
             if start != end {
-                self.store.remove(context, key, session.start, session.end)?;
-                let old = (self.forwards && self.sends_old).then(|| aggregate.clone());
-                self.forward_update(context, session, None, old)?;
+                replaced.push((session, (self.forwards && self.sends_old).then(|| aggregate.clone())));
             }
-            merged = Some((self.merge)(key, merged, aggregate));
+            merged = Some((self.merge)(key, merged, aggregate)?);
         }
-        let new = (arrival.add)(key, merged);
+        let new = (arrival.add)(key, merged)?;
+        // Nothing is removed before the closures have returned, so that a record on which they fail costs no session.
+        for (session, old) in replaced {
+            self.store.remove(context, key, session.start, session.end)?;
+            self.forward_update(context, session, None, old)?;
+        }
         match &new {
             Some(new) => self.store.put(context, key, start, end, new)?,
             None => self.store.remove(context, key, start, end)?,

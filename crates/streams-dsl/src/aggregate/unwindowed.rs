@@ -51,7 +51,7 @@ impl<K: Item, A: Item> Aggregation<K, K, A> for Output<K, A> {
         let timestamp = row.as_ref().map_or(record.timestamp, |row| row.timestamp.max(record.timestamp));
         let aggregate = row.map(|row| row.value);
         let old = if self.needs_old() { aggregate.clone() } else { None };
-        let change = Change { new: add(&key, aggregate), old, is_latest: true };
+        let change = Change { new: add(&key, aggregate)?, old, is_latest: true };
         self.emit(context, record.with_key(Some(key)).with_value(Some(change)), timestamp)
     }
 }

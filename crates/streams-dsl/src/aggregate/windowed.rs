@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use streams_topology::{Data, Item, SerdeOf, Session, Windowed};
+use streams_topology::{BoxError, Data, Item, SerdeOf, Session, Windowed};
 
 use super::fold::{self, AGGREGATE, Fold, Initializer, Merge, REDUCE, Reducer};
 use super::{KGroupedStream, fixed, sessions};
@@ -11,6 +11,18 @@ use crate::table::KTable;
 use crate::windows::{FixedWindows, SessionWindows};
 
 /// A grouped stream whose aggregations have a row for each key and window.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_dsl::*;
+/// # use streams_topology::*;
+/// # let builder = StreamsBuilder::new();
+/// let clicks = builder.stream::<String, String>("clicks").group_by_key();
+/// let minutes = clicks.windowed_by(TimeWindows::tumbling(Duration::from_secs(60)));
+/// minutes.emit_on_window_close().count().to_stream().to("clicks-per-minute");
+/// # builder.build()?;
+/// # Ok::<(), BoxError>(())
+/// ```
 #[derive(Clone)]
 pub struct WindowedKStream<K, V, W> {
     grouped: KGroupedStream<K, V>,
@@ -53,13 +65,33 @@ where
 
     /// Combines the values of each key and window. `reducer` gets the result so far and the next value.
     pub fn reduce(&self, reducer: impl Fn(V, &V) -> V + Send + Sync + 'static) -> KTable<Windowed<K>, V> {
-        self.reduce_with(reducer, Materialized::with(self.grouped.keys.clone(), self.grouped.values.clone()))
+        self.try_reduce(move |reduced, value| Ok(reducer(reduced, value)))
+    }
+
+    /// `reduce` with a reducer that can fail.
+    pub fn try_reduce(
+        &self,
+        reducer: impl Fn(V, &V) -> Result<V, BoxError> + Send + Sync + 'static,
+    ) -> KTable<Windowed<K>, V> {
+        self.try_reduce_with(
+            reducer,
+            Materialized::with(self.grouped.keys.clone(), self.grouped.values.clone()),
+        )
     }
 
     /// `reduce` with options for its store.
     pub fn reduce_with(
         &self,
         reducer: impl Fn(V, &V) -> V + Send + Sync + 'static,
+        materialized: Materialized<K, V>,
+    ) -> KTable<Windowed<K>, V> {
+        self.try_reduce_with(move |reduced, value| Ok(reducer(reduced, value)), materialized)
+    }
+
+    /// `reduce_with` with a reducer that can fail.
+    pub fn try_reduce_with(
+        &self,
+        reducer: impl Fn(V, &V) -> Result<V, BoxError> + Send + Sync + 'static,
         materialized: Materialized<K, V>,
     ) -> KTable<Windowed<K>, V> {
         self.in_windows(REDUCE, fold::reduce(Arc::new(reducer)), materialized, Some(&self.grouped.values))
@@ -71,7 +103,16 @@ where
         initializer: impl Fn() -> A + Send + Sync + 'static,
         adder: impl Fn(&K, &V, A) -> A + Send + Sync + 'static,
     ) -> KTable<Windowed<K>, A> {
-        self.aggregate_with(initializer, adder, self.grouped.materialized())
+        self.try_aggregate(initializer, move |key, value, aggregate| Ok(adder(key, value, aggregate)))
+    }
+
+    /// `aggregate` with an adder that can fail.
+    pub fn try_aggregate<A: Data>(
+        &self,
+        initializer: impl Fn() -> A + Send + Sync + 'static,
+        adder: impl Fn(&K, &V, A) -> Result<A, BoxError> + Send + Sync + 'static,
+    ) -> KTable<Windowed<K>, A> {
+        self.try_aggregate_with(initializer, adder, self.grouped.materialized())
     }
 
     /// `aggregate` with options for its store.
@@ -79,6 +120,20 @@ where
         &self,
         initializer: impl Fn() -> A + Send + Sync + 'static,
         adder: impl Fn(&K, &V, A) -> A + Send + Sync + 'static,
+        materialized: Materialized<K, A>,
+    ) -> KTable<Windowed<K>, A> {
+        self.try_aggregate_with(
+            initializer,
+            move |key, value, aggregate| Ok(adder(key, value, aggregate)),
+            materialized,
+        )
+    }
+
+    /// `aggregate_with` with an adder that can fail.
+    pub fn try_aggregate_with<A: Item>(
+        &self,
+        initializer: impl Fn() -> A + Send + Sync + 'static,
+        adder: impl Fn(&K, &V, A) -> Result<A, BoxError> + Send + Sync + 'static,
         materialized: Materialized<K, A>,
     ) -> KTable<Windowed<K>, A> {
         self.in_windows(
@@ -120,7 +175,18 @@ impl<K: Item, V: Item> WindowedKStream<K, V, SessionWindows> {
 
     /// Combines the values of each session. `reducer` also combines the results of two sessions that become one.
     pub fn reduce(&self, reducer: impl Fn(V, &V) -> V + Send + Sync + 'static) -> KTable<Session<K>, V> {
-        self.reduce_with(reducer, Materialized::with(self.grouped.keys.clone(), self.grouped.values.clone()))
+        self.try_reduce(move |reduced, value| Ok(reducer(reduced, value)))
+    }
+
+    /// `reduce` with a reducer that can fail.
+    pub fn try_reduce(
+        &self,
+        reducer: impl Fn(V, &V) -> Result<V, BoxError> + Send + Sync + 'static,
+    ) -> KTable<Session<K>, V> {
+        self.try_reduce_with(
+            reducer,
+            Materialized::with(self.grouped.keys.clone(), self.grouped.values.clone()),
+        )
     }
 
     /// `reduce` with options for its store.
@@ -129,11 +195,20 @@ impl<K: Item, V: Item> WindowedKStream<K, V, SessionWindows> {
         reducer: impl Fn(V, &V) -> V + Send + Sync + 'static,
         materialized: Materialized<K, V>,
     ) -> KTable<Session<K>, V> {
+        self.try_reduce_with(move |reduced, value| Ok(reducer(reduced, value)), materialized)
+    }
+
+    /// `reduce_with` with a reducer that can fail.
+    pub fn try_reduce_with(
+        &self,
+        reducer: impl Fn(V, &V) -> Result<V, BoxError> + Send + Sync + 'static,
+        materialized: Materialized<K, V>,
+    ) -> KTable<Session<K>, V> {
         let reducer: Reducer<V> = Arc::new(reducer);
         let fold = fold::reduce(reducer.clone());
         let merge: Merge<K, V> = Arc::new(move |_, merged, next| match merged {
             Some(merged) => reducer(merged, &next),
-            None => next,
+            None => Ok(next),
         });
         self.in_sessions(REDUCE, (fold, merge), materialized, Some(&self.grouped.values))
     }
@@ -146,7 +221,21 @@ impl<K: Item, V: Item> WindowedKStream<K, V, SessionWindows> {
         adder: impl Fn(&K, &V, A) -> A + Send + Sync + 'static,
         merger: impl Fn(&K, A, A) -> A + Send + Sync + 'static,
     ) -> KTable<Session<K>, A> {
-        self.aggregate_with(initializer, adder, merger, self.grouped.materialized())
+        self.try_aggregate(
+            initializer,
+            move |key, value, aggregate| Ok(adder(key, value, aggregate)),
+            move |key, merged, next| Ok(merger(key, merged, next)),
+        )
+    }
+
+    /// `aggregate` with an adder and a merger that can fail.
+    pub fn try_aggregate<A: Data>(
+        &self,
+        initializer: impl Fn() -> A + Send + Sync + 'static,
+        adder: impl Fn(&K, &V, A) -> Result<A, BoxError> + Send + Sync + 'static,
+        merger: impl Fn(&K, A, A) -> Result<A, BoxError> + Send + Sync + 'static,
+    ) -> KTable<Session<K>, A> {
+        self.try_aggregate_with(initializer, adder, merger, self.grouped.materialized())
     }
 
     /// `aggregate` with options for its store.
@@ -157,13 +246,29 @@ impl<K: Item, V: Item> WindowedKStream<K, V, SessionWindows> {
         merger: impl Fn(&K, A, A) -> A + Send + Sync + 'static,
         materialized: Materialized<K, A>,
     ) -> KTable<Session<K>, A> {
+        self.try_aggregate_with(
+            initializer,
+            move |key, value, aggregate| Ok(adder(key, value, aggregate)),
+            move |key, merged, next| Ok(merger(key, merged, next)),
+            materialized,
+        )
+    }
+
+    /// `aggregate_with` with an adder and a merger that can fail.
+    pub fn try_aggregate_with<A: Item>(
+        &self,
+        initializer: impl Fn() -> A + Send + Sync + 'static,
+        adder: impl Fn(&K, &V, A) -> Result<A, BoxError> + Send + Sync + 'static,
+        merger: impl Fn(&K, A, A) -> Result<A, BoxError> + Send + Sync + 'static,
+        materialized: Materialized<K, A>,
+    ) -> KTable<Session<K>, A> {
         let initializer: Initializer<A> = Arc::new(initializer);
         let fold = fold::aggregate(initializer.clone(), Arc::new(adder));
         self.in_sessions(AGGREGATE, (fold, fold::merge(initializer, merger)), materialized, None)
     }
 
     fn count_sessions(&self, materialized: Materialized<K, i64>) -> KTable<Session<K>, i64> {
-        let merge: Merge<K, i64> = Arc::new(|_, merged, next| merged.unwrap_or(0).wrapping_add(next));
+        let merge: Merge<K, i64> = Arc::new(|_, merged, next| Ok(merged.unwrap_or(0).wrapping_add(next)));
         self.in_sessions(AGGREGATE, (fold::count(), merge), materialized, None)
     }
 

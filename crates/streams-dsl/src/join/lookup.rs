@@ -3,13 +3,13 @@
 
 use std::sync::Arc;
 
-use streams_topology::{BoxError, Context, Data, Item, Outcome, Processor, Record, SerdeOf};
+use streams_topology::{BoxError, Bytes, Context, Data, Item, Outcome, Processor, Record, SerdeOf};
 
 use super::grace_buffer::GraceBuffer;
 use super::{JoinType, Joiner, with_key, without_key};
 use crate::buffered::{Buffered, Codec, with_context_of};
 use crate::graph::{Effect, Graph, Kind, Make, NodeId};
-use crate::nulls::{NO_KEY_OR_VALUE, present, shown, skip};
+use crate::nulls::{NO_KEY_OR_VALUE, present, selected, skip};
 use crate::options::Joined;
 use crate::step::{forward, make, step};
 use crate::stream::KStream;
@@ -22,6 +22,19 @@ impl<K: Item, V: Item> KStream<K, V> {
         &self,
         table: &KTable<K, VTable>,
         joiner: impl Fn(&V, &VTable) -> VOut + Send + Sync + 'static,
+    ) -> KStream<K, VOut>
+    where
+        K: Data,
+        V: Data,
+    {
+        self.try_join_table(table, move |value, row| Ok(joiner(value, row)))
+    }
+
+    /// [`join_table`](Self::join_table) with a joiner that can fail.
+    pub fn try_join_table<VTable: Item, VOut: Item>(
+        &self,
+        table: &KTable<K, VTable>,
+        joiner: impl Fn(&V, &VTable) -> Result<VOut, BoxError> + Send + Sync + 'static,
     ) -> KStream<K, VOut>
     where
         K: Data,
@@ -42,6 +55,16 @@ impl<K: Item, V: Item> KStream<K, V> {
         joiner: impl Fn(&K, &V, &VTable) -> VOut + Send + Sync + 'static,
         joined: Joined<K, V>,
     ) -> KStream<K, VOut> {
+        self.try_join_table_with(table, move |key, value, row| Ok(joiner(key, value, row)), joined)
+    }
+
+    /// [`join_table_with`](Self::join_table_with) with a joiner that can fail.
+    pub fn try_join_table_with<VTable: Item, VOut: Item>(
+        &self,
+        table: &KTable<K, VTable>,
+        joiner: impl Fn(&K, &V, &VTable) -> Result<VOut, BoxError> + Send + Sync + 'static,
+        joined: Joined<K, V>,
+    ) -> KStream<K, VOut> {
         self.look_up(
             table,
             JoinType::Inner,
@@ -55,6 +78,19 @@ impl<K: Item, V: Item> KStream<K, V> {
         &self,
         table: &KTable<K, VTable>,
         joiner: impl Fn(&V, Option<&VTable>) -> VOut + Send + Sync + 'static,
+    ) -> KStream<K, VOut>
+    where
+        K: Data,
+        V: Data,
+    {
+        self.try_left_join_table(table, move |value, row| Ok(joiner(value, row)))
+    }
+
+    /// [`left_join_table`](Self::left_join_table) with a joiner that can fail.
+    pub fn try_left_join_table<VTable: Item, VOut: Item>(
+        &self,
+        table: &KTable<K, VTable>,
+        joiner: impl Fn(&V, Option<&VTable>) -> Result<VOut, BoxError> + Send + Sync + 'static,
     ) -> KStream<K, VOut>
     where
         K: Data,
@@ -75,6 +111,16 @@ impl<K: Item, V: Item> KStream<K, V> {
         joiner: impl Fn(&K, &V, Option<&VTable>) -> VOut + Send + Sync + 'static,
         joined: Joined<K, V>,
     ) -> KStream<K, VOut> {
+        self.try_left_join_table_with(table, move |key, value, row| Ok(joiner(key, value, row)), joined)
+    }
+
+    /// [`left_join_table_with`](Self::left_join_table_with) with a joiner that can fail.
+    pub fn try_left_join_table_with<VTable: Item, VOut: Item>(
+        &self,
+        table: &KTable<K, VTable>,
+        joiner: impl Fn(&K, &V, Option<&VTable>) -> Result<VOut, BoxError> + Send + Sync + 'static,
+        joined: Joined<K, V>,
+    ) -> KStream<K, VOut> {
         self.look_up(
             table,
             JoinType::Left,
@@ -83,12 +129,23 @@ impl<K: Item, V: Item> KStream<K, V> {
         )
     }
 
-    /// Joins each record with the row whose key `selector` gives, and drops it if there is none.
+    /// Joins each record with the row whose key `selector` gives, and drops it if there is none. A record without a key
+    /// finds a row only if `selector` takes the row's key from the value.
     pub fn join_global<KTable: Item, VTable: Item, VOut: Item>(
         &self,
         table: &GlobalKTable<KTable, VTable>,
         selector: impl Fn(&K, &V) -> KTable + Send + Sync + 'static,
         joiner: impl Fn(&V, &VTable) -> VOut + Send + Sync + 'static,
+    ) -> KStream<K, VOut> {
+        self.try_join_global(table, selector, move |value, row| Ok(joiner(value, row)))
+    }
+
+    /// [`join_global`](Self::join_global) with a joiner that can fail.
+    pub fn try_join_global<KTable: Item, VTable: Item, VOut: Item>(
+        &self,
+        table: &GlobalKTable<KTable, VTable>,
+        selector: impl Fn(&K, &V) -> KTable + Send + Sync + 'static,
+        joiner: impl Fn(&V, &VTable) -> Result<VOut, BoxError> + Send + Sync + 'static,
     ) -> KStream<K, VOut> {
         let joiner = without_key(move |value, row| Some(joiner(value?, row?)));
         self.look_up_globally(table, JoinType::Inner, Box::new(selector), joiner)
@@ -101,6 +158,16 @@ impl<K: Item, V: Item> KStream<K, V> {
         selector: impl Fn(&K, &V) -> KTable + Send + Sync + 'static,
         joiner: impl Fn(&K, &V, &VTable) -> VOut + Send + Sync + 'static,
     ) -> KStream<K, VOut> {
+        self.try_join_global_with_key(table, selector, move |key, value, row| Ok(joiner(key, value, row)))
+    }
+
+    /// [`join_global_with_key`](Self::join_global_with_key) with a joiner that can fail.
+    pub fn try_join_global_with_key<KTable: Item, VTable: Item, VOut: Item>(
+        &self,
+        table: &GlobalKTable<KTable, VTable>,
+        selector: impl Fn(&K, &V) -> KTable + Send + Sync + 'static,
+        joiner: impl Fn(&K, &V, &VTable) -> Result<VOut, BoxError> + Send + Sync + 'static,
+    ) -> KStream<K, VOut> {
         let joiner = with_key(move |key, value, row| Some(joiner(key, value?, row?)));
         self.look_up_globally(table, JoinType::Inner, Box::new(selector), joiner)
     }
@@ -112,6 +179,16 @@ impl<K: Item, V: Item> KStream<K, V> {
         selector: impl Fn(&K, &V) -> KTable + Send + Sync + 'static,
         joiner: impl Fn(&V, Option<&VTable>) -> VOut + Send + Sync + 'static,
     ) -> KStream<K, VOut> {
+        self.try_left_join_global(table, selector, move |value, row| Ok(joiner(value, row)))
+    }
+
+    /// [`left_join_global`](Self::left_join_global) with a joiner that can fail.
+    pub fn try_left_join_global<KTable: Item, VTable: Item, VOut: Item>(
+        &self,
+        table: &GlobalKTable<KTable, VTable>,
+        selector: impl Fn(&K, &V) -> KTable + Send + Sync + 'static,
+        joiner: impl Fn(&V, Option<&VTable>) -> Result<VOut, BoxError> + Send + Sync + 'static,
+    ) -> KStream<K, VOut> {
         let joiner = without_key(move |value, row| Some(joiner(value?, row)));
         self.look_up_globally(table, JoinType::Left, Box::new(selector), joiner)
     }
@@ -122,6 +199,18 @@ impl<K: Item, V: Item> KStream<K, V> {
         table: &GlobalKTable<KTable, VTable>,
         selector: impl Fn(&K, &V) -> KTable + Send + Sync + 'static,
         joiner: impl Fn(&K, &V, Option<&VTable>) -> VOut + Send + Sync + 'static,
+    ) -> KStream<K, VOut> {
+        self.try_left_join_global_with_key(table, selector, move |key, value, row| {
+            Ok(joiner(key, value, row))
+        })
+    }
+
+    /// [`left_join_global_with_key`](Self::left_join_global_with_key) with a joiner that can fail.
+    pub fn try_left_join_global_with_key<KTable: Item, VTable: Item, VOut: Item>(
+        &self,
+        table: &GlobalKTable<KTable, VTable>,
+        selector: impl Fn(&K, &V) -> KTable + Send + Sync + 'static,
+        joiner: impl Fn(&K, &V, Option<&VTable>) -> Result<VOut, BoxError> + Send + Sync + 'static,
     ) -> KStream<K, VOut> {
         let joiner = with_key(move |key, value, row| Some(joiner(key, value?, row)));
         self.look_up_globally(table, JoinType::Left, Box::new(selector), joiner)
@@ -181,8 +270,8 @@ impl<K: Item, V: Item> KStream<K, V> {
             let Some(value) = record.value.as_ref().filter(|value| !is_null(value)) else {
                 return skip(context, NO_KEY_OR_VALUE);
             };
-            let key = selector(&*shown(record.key.as_ref())?, value);
-            let joined = lookup.join(context, present(&keys, Some(&key)), &record)?;
+            let key = selected(context, record.key.as_ref(), |key| selector(key, value))?;
+            let joined = lookup.join(context, present(&keys, key.as_ref()), &record)?;
             joined.map_or(Ok(()), |joined| forward(context, record.with_value(Some(joined))))
         }));
         let mut graph = self.place.graph();
@@ -223,7 +312,7 @@ impl<K: Item, V: Item, KTable: Item, VTable: Item, VOut: Item> Lookup<K, V, KTab
             None if self.join_type == JoinType::Left => None,
             None => return skip(context, NO_KEY_OR_VALUE).map(|()| None),
         };
-        (self.joiner)(record.key.as_ref(), record.value.as_ref(), row.as_ref().map(|row| &row.value))
+        (self.joiner)(context, record.key.as_ref(), record.value.as_ref(), row.as_ref().map(|row| &row.value))
     }
 }
 
@@ -242,12 +331,13 @@ impl<K: Item, V: Item, VTable: Item, VOut: Item> TableLookup<K, V, VTable, VOut>
         joined.map_or(Ok(()), |joined| forward(context, record.with_value(Some(joined))))
     }
 
-    fn join_buffered(&self, context: &mut Context<K, VOut>, key: &[u8], buffered: &Buffered) -> Outcome {
-        let key = Some(self.keys.read(key, &buffered.headers)?);
-        let value =
-            buffered.new.as_ref().map(|value| self.values.read(value, &buffered.headers)).transpose()?;
-        let record = Record { key, value, timestamp: buffered.timestamp, headers: buffered.headers.clone() };
-        with_context_of(buffered, context, |context| self.join(context, record))
+    fn join_buffered(&self, context: &mut Context<K, VOut>, key: &Bytes, buffered: &Buffered) -> Outcome {
+        with_context_of(key, buffered, context, |context| {
+            let Buffered { new, timestamp, headers, .. } = buffered;
+            let key = Some(self.keys.read(key, headers)?);
+            let value = new.as_ref().map(|value| self.values.read(value, headers)).transpose()?;
+            self.join(context, Record { key, value, timestamp: *timestamp, headers: headers.clone() })
+        })
     }
 }
 

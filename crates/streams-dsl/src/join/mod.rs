@@ -10,7 +10,7 @@ mod unmatched;
 
 use std::sync::Arc;
 
-use streams_topology::{BoxError, Item};
+use streams_topology::{BoxError, Item, TaskContext};
 
 use crate::nulls::shown;
 
@@ -31,22 +31,25 @@ impl JoinType {
 
 /// Joins the values of a key. `None` is a null or a missing row, and the result is `None` if the join has no row for
 /// these values.
-type Joiner<K, L, R, Out> =
-    Arc<dyn Fn(Option<&K>, Option<&L>, Option<&R>) -> Result<Option<Out>, BoxError> + Send + Sync>;
+type Joiner<K, L, R, Out> = Arc<
+    dyn Fn(&mut TaskContext, Option<&K>, Option<&L>, Option<&R>) -> Result<Option<Out>, BoxError>
+        + Send
+        + Sync,
+>;
 
 fn without_key<K, L, R, Out>(
-    joiner: impl Fn(Option<&L>, Option<&R>) -> Option<Out> + Send + Sync + 'static,
+    joiner: impl Fn(Option<&L>, Option<&R>) -> Option<Result<Out, BoxError>> + Send + Sync + 'static,
 ) -> Joiner<K, L, R, Out> {
-    Arc::new(move |_, left, right| Ok(joiner(left, right)))
+    Arc::new(move |_, _, left, right| joiner(left, right).transpose())
 }
 
 fn with_key<K: Item, L, R, Out>(
-    joiner: impl Fn(&K, Option<&L>, Option<&R>) -> Option<Out> + Send + Sync + 'static,
+    joiner: impl Fn(&K, Option<&L>, Option<&R>) -> Option<Result<Out, BoxError>> + Send + Sync + 'static,
 ) -> Joiner<K, L, R, Out> {
-    Arc::new(move |key, left, right| Ok(joiner(&*shown(key)?, left, right)))
+    Arc::new(move |context, key, left, right| joiner(&*shown(context, key)?, left, right).transpose())
 }
 
 /// The joiner as the right side of a join calls it, with its own value first.
 fn mirrored<K: Item, L: Item, R: Item, Out: Item>(joiner: Joiner<K, L, R, Out>) -> Joiner<K, R, L, Out> {
-    Arc::new(move |key, right, left| joiner(key, left, right))
+    Arc::new(move |context, key, right, left| joiner(context, key, left, right))
 }

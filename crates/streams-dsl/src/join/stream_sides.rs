@@ -3,7 +3,10 @@
 use std::any::Any;
 use std::sync::Arc;
 
-use streams_topology::{Context, Item, Outcome, Processor, Record, SerdeOf, StoreSpec, WindowStore};
+use streams_topology::{
+    BoxError, Bytes, Context, Headers, Item, Outcome, Processor, Record, RecordContext, SerdeOf, StoreSpec,
+    TaskContext, WindowStore, catch_panic,
+};
 
 use super::Joiner;
 use super::unmatched::{Unmatched, Waiting};
@@ -95,29 +98,37 @@ impl<K: Item, V: Item, VOther: Item, VOut: Item> Side<K, V, VOther, VOut> {
             return Ok(());
         };
         while let Some((waiting, values)) = closed.next()? {
-            let (key, headers) = (self.keys.read(waiting.key(), &trigger.headers)?, &trigger.headers);
-            let outcome = values.iter().try_for_each(|value| {
-                let value = if waiting.is_left() == self.is_left {
-                    (self.joiner)(Some(&key), Some(&self.values.read(value, headers)?), None)?
-                } else {
-                    (self.joiner)(Some(&key), None, Some(&self.other_values.read(value, headers)?))?
-                };
-                forward(
-                    context,
-                    Record {
-                        key: Some(key.clone()),
-                        value,
-                        timestamp: waiting.time(),
-                        headers: headers.clone(),
-                    },
-                )
-            });
-            // The records leave also if they cannot be joined, so that an application that goes on does not meet them
-            // again.
+            for value in values {
+                match catch_panic(|| self.join_alone(context, &waiting, &value, &trigger.headers)) {
+                    Ok(record) => forward(context, record)?,
+                    // The store does not know where the record was read, so the handler gets only its bytes and its time.
+                    Err(error) => {
+                        let origin = RecordContext { timestamp: waiting.time(), ..RecordContext::default() };
+                        let key = Bytes::copy_from_slice(waiting.key());
+                        context.handle_buffered(origin, (Some(key), Some(value)), error)?;
+                    }
+                }
+            }
             unmatched.remove(context, &waiting)?;
-            outcome?;
         }
         Ok(())
+    }
+
+    /// The result of a record that has waited for a partner in vain.
+    fn join_alone(
+        &self,
+        context: &mut TaskContext,
+        waiting: &Waiting,
+        value: &[u8],
+        headers: &Headers,
+    ) -> Result<Record<K, VOut>, BoxError> {
+        let key = self.keys.read(waiting.key(), headers)?;
+        let value = if waiting.is_left() == self.is_left {
+            (self.joiner)(context, Some(&key), Some(&self.values.read(value, headers)?), None)?
+        } else {
+            (self.joiner)(context, Some(&key), None, Some(&self.other_values.read(value, headers)?))?
+        };
+        Ok(Record { key: Some(key), value, timestamp: waiting.time(), headers: headers.clone() })
     }
 
     /// Sends a result for each partner, and returns whether there was one.
@@ -126,7 +137,7 @@ impl<K: Item, V: Item, VOther: Item, VOut: Item> Side<K, V, VOther, VOut> {
         context: &mut Context<K, VOut>,
         record: &Record<K, V>,
         key: &K,
-    ) -> Result<bool, streams_topology::BoxError> {
+    ) -> Result<bool, BoxError> {
         let ((from, to), mut has_partner) = (self.windows.around(record.timestamp), false);
         for row in self.others.fetch(context, key, from, to) {
             let (window, other) = row?;
@@ -135,14 +146,14 @@ impl<K: Item, V: Item, VOther: Item, VOut: Item> Side<K, V, VOther, VOut> {
                 let key = self.keys.write(key, &mut record.headers.clone())?;
                 unmatched.remove_if_present(context, &Waiting::new(window.start, !self.is_left, &key))?;
             }
-            let value = (self.joiner)(Some(key), record.value.as_ref(), Some(&other.value))?;
+            let value = (self.joiner)(context, Some(key), record.value.as_ref(), Some(&other.value))?;
             forward(context, result(record, value, window.start))?;
         }
         Ok(has_partner)
     }
 
     fn emit_alone(&self, context: &mut Context<K, VOut>, record: Record<K, V>) -> Outcome {
-        let value = (self.joiner)(record.key.as_ref(), record.value.as_ref(), None)?;
+        let value = (self.joiner)(context, record.key.as_ref(), record.value.as_ref(), None)?;
         forward(context, record.with_value(value))
     }
 }
@@ -229,10 +240,8 @@ impl<K: Item, V: Item, VOther: Item, VOut: Item> Processor<K, V, K, VOut> for Se
         let time = record.timestamp;
         self.stream_time = self.stream_time.max(time);
         let emit = |context: &mut Context<K, VOut>, left: &V, right: &dyn Any, partner_time| {
-            forward(
-                context,
-                result(&record, (self.joiner)(Some(key), Some(left), right.downcast_ref())?, partner_time),
-            )
+            let value = (self.joiner)(context, Some(key), Some(left), right.downcast_ref())?;
+            forward(context, result(&record, value, partner_time))
         };
         let (from, to) = self.windows.around(time);
         for row in self.store.fetch(context, key, from, to) {

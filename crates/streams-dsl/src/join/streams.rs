@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use streams_topology::{Data, Item, SerdeOf, StoreKind, StoreSpec, WindowStore};
+use streams_topology::{BoxError, Data, Item, SerdeOf, StoreKind, StoreSpec, WindowStore};
 
 use super::stream_sides::{Side, self_join, store_records};
 use super::unmatched::Unmatched;
@@ -27,6 +27,20 @@ impl<K: Item, V: Item> KStream<K, V> {
         K: Data,
         V: Data,
     {
+        self.try_join(other, move |left, right| Ok(joiner(left, right)), windows)
+    }
+
+    /// [`join`](Self::join) with a joiner that can fail.
+    pub fn try_join<VOther: Data, VOut: Item>(
+        &self,
+        other: &KStream<K, VOther>,
+        joiner: impl Fn(&V, &VOther) -> Result<VOut, BoxError> + Send + Sync + 'static,
+        windows: JoinWindows,
+    ) -> KStream<K, VOut>
+    where
+        K: Data,
+        V: Data,
+    {
         let joiner = without_key(move |left, right| Some(joiner(left?, right?)));
         self.join_stream(other, JoinType::Inner, joiner, windows, StreamJoined::new())
     }
@@ -36,6 +50,17 @@ impl<K: Item, V: Item> KStream<K, V> {
         &self,
         other: &KStream<K, VOther>,
         joiner: impl Fn(&K, &V, &VOther) -> VOut + Send + Sync + 'static,
+        windows: JoinWindows,
+        joined: StreamJoined<K, V, VOther>,
+    ) -> KStream<K, VOut> {
+        self.try_join_with(other, move |key, left, right| Ok(joiner(key, left, right)), windows, joined)
+    }
+
+    /// [`join_with`](Self::join_with) with a joiner that can fail.
+    pub fn try_join_with<VOther: Item, VOut: Item>(
+        &self,
+        other: &KStream<K, VOther>,
+        joiner: impl Fn(&K, &V, &VOther) -> Result<VOut, BoxError> + Send + Sync + 'static,
         windows: JoinWindows,
         joined: StreamJoined<K, V, VOther>,
     ) -> KStream<K, VOut> {
@@ -54,6 +79,20 @@ impl<K: Item, V: Item> KStream<K, V> {
         K: Data,
         V: Data,
     {
+        self.try_left_join(other, move |left, right| Ok(joiner(left, right)), windows)
+    }
+
+    /// [`left_join`](Self::left_join) with a joiner that can fail.
+    pub fn try_left_join<VOther: Data, VOut: Item>(
+        &self,
+        other: &KStream<K, VOther>,
+        joiner: impl Fn(&V, Option<&VOther>) -> Result<VOut, BoxError> + Send + Sync + 'static,
+        windows: JoinWindows,
+    ) -> KStream<K, VOut>
+    where
+        K: Data,
+        V: Data,
+    {
         let joiner = without_key(move |left, right| Some(joiner(left?, right)));
         self.join_stream(other, JoinType::Left, joiner, windows, StreamJoined::new())
     }
@@ -63,6 +102,17 @@ impl<K: Item, V: Item> KStream<K, V> {
         &self,
         other: &KStream<K, VOther>,
         joiner: impl Fn(&K, &V, Option<&VOther>) -> VOut + Send + Sync + 'static,
+        windows: JoinWindows,
+        joined: StreamJoined<K, V, VOther>,
+    ) -> KStream<K, VOut> {
+        self.try_left_join_with(other, move |key, left, right| Ok(joiner(key, left, right)), windows, joined)
+    }
+
+    /// [`left_join_with`](Self::left_join_with) with a joiner that can fail.
+    pub fn try_left_join_with<VOther: Item, VOut: Item>(
+        &self,
+        other: &KStream<K, VOther>,
+        joiner: impl Fn(&K, &V, Option<&VOther>) -> Result<VOut, BoxError> + Send + Sync + 'static,
         windows: JoinWindows,
         joined: StreamJoined<K, V, VOther>,
     ) -> KStream<K, VOut> {
@@ -81,6 +131,20 @@ impl<K: Item, V: Item> KStream<K, V> {
         K: Data,
         V: Data,
     {
+        self.try_outer_join(other, move |left, right| Ok(joiner(left, right)), windows)
+    }
+
+    /// [`outer_join`](Self::outer_join) with a joiner that can fail.
+    pub fn try_outer_join<VOther: Data, VOut: Item>(
+        &self,
+        other: &KStream<K, VOther>,
+        joiner: impl Fn(Option<&V>, Option<&VOther>) -> Result<VOut, BoxError> + Send + Sync + 'static,
+        windows: JoinWindows,
+    ) -> KStream<K, VOut>
+    where
+        K: Data,
+        V: Data,
+    {
         let joiner = without_key(move |left, right| Some(joiner(left, right)));
         self.join_stream(other, JoinType::Outer, joiner, windows, StreamJoined::new())
     }
@@ -90,6 +154,17 @@ impl<K: Item, V: Item> KStream<K, V> {
         &self,
         other: &KStream<K, VOther>,
         joiner: impl Fn(&K, Option<&V>, Option<&VOther>) -> VOut + Send + Sync + 'static,
+        windows: JoinWindows,
+        joined: StreamJoined<K, V, VOther>,
+    ) -> KStream<K, VOut> {
+        self.try_outer_join_with(other, move |key, left, right| Ok(joiner(key, left, right)), windows, joined)
+    }
+
+    /// [`outer_join_with`](Self::outer_join_with) with a joiner that can fail.
+    pub fn try_outer_join_with<VOther: Item, VOut: Item>(
+        &self,
+        other: &KStream<K, VOther>,
+        joiner: impl Fn(&K, Option<&V>, Option<&VOther>) -> Result<VOut, BoxError> + Send + Sync + 'static,
         windows: JoinWindows,
         joined: StreamJoined<K, V, VOther>,
     ) -> KStream<K, VOut> {

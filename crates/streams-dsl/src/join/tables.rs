@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use streams_topology::{Change, Item, TaskContext, Timestamped};
+use streams_topology::{BoxError, Change, Item, TaskContext, Timestamped};
 
 use super::{JoinType, Joiner, mirrored, without_key};
 use crate::graph::{Graph, Make, NodeId, TableRole};
@@ -20,6 +20,15 @@ impl<K: Item, V: Item> KTable<K, V> {
         other: &KTable<K, VOther>,
         joiner: impl Fn(&V, &VOther) -> VOut + Send + Sync + 'static,
     ) -> KTable<K, VOut> {
+        self.try_join(other, move |left, right| Ok(joiner(left, right)))
+    }
+
+    /// [`join`](Self::join) with a joiner that can fail.
+    pub fn try_join<VOther: Item, VOut: Item>(
+        &self,
+        other: &KTable<K, VOther>,
+        joiner: impl Fn(&V, &VOther) -> Result<VOut, BoxError> + Send + Sync + 'static,
+    ) -> KTable<K, VOut> {
         self.join_rows(other, JoinType::Inner, inner(joiner), None)
     }
 
@@ -28,6 +37,16 @@ impl<K: Item, V: Item> KTable<K, V> {
         &self,
         other: &KTable<K, VOther>,
         joiner: impl Fn(&V, &VOther) -> VOut + Send + Sync + 'static,
+        materialized: Materialized<K, VOut>,
+    ) -> KTable<K, VOut> {
+        self.try_join_with(other, move |left, right| Ok(joiner(left, right)), materialized)
+    }
+
+    /// [`join_with`](Self::join_with) with a joiner that can fail.
+    pub fn try_join_with<VOther: Item, VOut: Item>(
+        &self,
+        other: &KTable<K, VOther>,
+        joiner: impl Fn(&V, &VOther) -> Result<VOut, BoxError> + Send + Sync + 'static,
         materialized: Materialized<K, VOut>,
     ) -> KTable<K, VOut> {
         self.join_rows(other, JoinType::Inner, inner(joiner), Some(materialized))
@@ -39,6 +58,15 @@ impl<K: Item, V: Item> KTable<K, V> {
         other: &KTable<K, VOther>,
         joiner: impl Fn(&V, Option<&VOther>) -> VOut + Send + Sync + 'static,
     ) -> KTable<K, VOut> {
+        self.try_left_join(other, move |left, right| Ok(joiner(left, right)))
+    }
+
+    /// [`left_join`](Self::left_join) with a joiner that can fail.
+    pub fn try_left_join<VOther: Item, VOut: Item>(
+        &self,
+        other: &KTable<K, VOther>,
+        joiner: impl Fn(&V, Option<&VOther>) -> Result<VOut, BoxError> + Send + Sync + 'static,
+    ) -> KTable<K, VOut> {
         self.join_rows(other, JoinType::Left, left(joiner), None)
     }
 
@@ -47,6 +75,16 @@ impl<K: Item, V: Item> KTable<K, V> {
         &self,
         other: &KTable<K, VOther>,
         joiner: impl Fn(&V, Option<&VOther>) -> VOut + Send + Sync + 'static,
+        materialized: Materialized<K, VOut>,
+    ) -> KTable<K, VOut> {
+        self.try_left_join_with(other, move |left, right| Ok(joiner(left, right)), materialized)
+    }
+
+    /// [`left_join_with`](Self::left_join_with) with a joiner that can fail.
+    pub fn try_left_join_with<VOther: Item, VOut: Item>(
+        &self,
+        other: &KTable<K, VOther>,
+        joiner: impl Fn(&V, Option<&VOther>) -> Result<VOut, BoxError> + Send + Sync + 'static,
         materialized: Materialized<K, VOut>,
     ) -> KTable<K, VOut> {
         self.join_rows(other, JoinType::Left, left(joiner), Some(materialized))
@@ -58,6 +96,15 @@ impl<K: Item, V: Item> KTable<K, V> {
         other: &KTable<K, VOther>,
         joiner: impl Fn(Option<&V>, Option<&VOther>) -> VOut + Send + Sync + 'static,
     ) -> KTable<K, VOut> {
+        self.try_outer_join(other, move |left, right| Ok(joiner(left, right)))
+    }
+
+    /// [`outer_join`](Self::outer_join) with a joiner that can fail.
+    pub fn try_outer_join<VOther: Item, VOut: Item>(
+        &self,
+        other: &KTable<K, VOther>,
+        joiner: impl Fn(Option<&V>, Option<&VOther>) -> Result<VOut, BoxError> + Send + Sync + 'static,
+    ) -> KTable<K, VOut> {
         self.join_rows(other, JoinType::Outer, outer(joiner), None)
     }
 
@@ -66,6 +113,16 @@ impl<K: Item, V: Item> KTable<K, V> {
         &self,
         other: &KTable<K, VOther>,
         joiner: impl Fn(Option<&V>, Option<&VOther>) -> VOut + Send + Sync + 'static,
+        materialized: Materialized<K, VOut>,
+    ) -> KTable<K, VOut> {
+        self.try_outer_join_with(other, move |left, right| Ok(joiner(left, right)), materialized)
+    }
+
+    /// [`outer_join_with`](Self::outer_join_with) with a joiner that can fail.
+    pub fn try_outer_join_with<VOther: Item, VOut: Item>(
+        &self,
+        other: &KTable<K, VOther>,
+        joiner: impl Fn(Option<&V>, Option<&VOther>) -> Result<VOut, BoxError> + Send + Sync + 'static,
         materialized: Materialized<K, VOut>,
     ) -> KTable<K, VOut> {
         self.join_rows(other, JoinType::Outer, outer(joiner), Some(materialized))
@@ -103,19 +160,19 @@ impl<K: Item, V: Item> KTable<K, V> {
 }
 
 pub(super) fn inner<K, L, R, Out>(
-    joiner: impl Fn(&L, &R) -> Out + Send + Sync + 'static,
+    joiner: impl Fn(&L, &R) -> Result<Out, BoxError> + Send + Sync + 'static,
 ) -> Joiner<K, L, R, Out> {
     without_key(move |left, right| Some(joiner(left?, right?)))
 }
 
 pub(super) fn left<K, L, R, Out>(
-    joiner: impl Fn(&L, Option<&R>) -> Out + Send + Sync + 'static,
+    joiner: impl Fn(&L, Option<&R>) -> Result<Out, BoxError> + Send + Sync + 'static,
 ) -> Joiner<K, L, R, Out> {
     without_key(move |left, right| Some(joiner(left?, right)))
 }
 
 fn outer<K, L, R, Out>(
-    joiner: impl Fn(Option<&L>, Option<&R>) -> Out + Send + Sync + 'static,
+    joiner: impl Fn(Option<&L>, Option<&R>) -> Result<Out, BoxError> + Send + Sync + 'static,
 ) -> Joiner<K, L, R, Out> {
     without_key(move |left: Option<&L>, right: Option<&R>| {
         (left.is_some() || right.is_some()).then(|| joiner(left, right))
@@ -165,7 +222,8 @@ fn side<K: Item, V: Item, VOther: Item, VOut: Item>(
             return Ok(());
         }
         let timestamp = row.as_ref().map_or(record.timestamp, |row| row.timestamp.max(record.timestamp));
-        let join = |value: Option<V>| joiner(Some(key), value.as_ref(), row.as_ref().map(|row| &row.value));
+        let mut join =
+            |value: Option<V>| joiner(context, Some(key), value.as_ref(), row.as_ref().map(|row| &row.value));
         let (new, old) = (join(change.new)?, if flags.sends_old { join(change.old)? } else { None });
         forward(
             context,
@@ -201,8 +259,12 @@ fn view<K: Item, L: Item, R: Item, Out: Item>(
         let (left, right) = (read_left(context, key, None)?, read_right(context, key, None)?);
         let timestamp =
             left.as_ref().map(|row| row.timestamp).max(right.as_ref().map(|row| row.timestamp)).unwrap_or(-1);
-        let value =
-            joiner(Some(key), left.as_ref().map(|row| &row.value), right.as_ref().map(|row| &row.value))?;
+        let value = joiner(
+            context,
+            Some(key),
+            left.as_ref().map(|row| &row.value),
+            right.as_ref().map(|row| &row.value),
+        )?;
         Ok(value.map(|value| Timestamped { value, timestamp }))
     };
     View { stores: [&left.stores[..], &right.stores].concat(), history_ms: None, read: Arc::new(read) }

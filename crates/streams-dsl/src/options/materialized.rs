@@ -63,6 +63,17 @@ impl StoreOptions {
 }
 
 /// The store of a table. By default it is on disk, has a cache, and writes a changelog.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_dsl::*;
+/// # use streams_topology::*;
+/// # let builder = StreamsBuilder::new();
+/// let store = Materialized::named("counts").in_memory().without_caching();
+/// builder.stream::<String, String>("clicks").group_by_key().count_with(store);
+/// # builder.build()?;
+/// # Ok::<(), BoxError>(())
+/// ```
 pub struct Materialized<K, V> {
     pub(crate) keys: Choice<K>,
     pub(crate) values: Choice<V>,

@@ -9,6 +9,17 @@ use super::{Choice, constructors, named};
 pub(crate) type Partitioner<K, V> = Arc<dyn Fn(&str, &Record<K, V>, i32) -> Option<Vec<i32>> + Send + Sync>;
 
 /// How a stream or a table reads its topic.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_dsl::*;
+/// # use streams_topology::*;
+/// # let builder = StreamsBuilder::new();
+/// let consumed = Consumed::<String, i64>::new().timestamps(TimestampExtractor::from_value(|time: &i64| *time));
+/// builder.stream_with("logins", consumed).to("timed-logins");
+/// # builder.build()?;
+/// # Ok::<(), BoxError>(())
+/// ```
 pub struct Consumed<K, V> {
     pub(crate) keys: Choice<K>,
     pub(crate) values: Choice<V>,
@@ -35,6 +46,17 @@ impl<K, V> Consumed<K, V> {
 }
 
 /// How a stream is written to a topic.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_dsl::*;
+/// # use streams_topology::*;
+/// # let builder = StreamsBuilder::new();
+/// let as_json = Produced::with(String::serde(), serdes::json::<i64>());
+/// builder.stream::<String, i64>("counts").to_with("readable-counts", as_json);
+/// # builder.build()?;
+/// # Ok::<(), BoxError>(())
+/// ```
 pub struct Produced<K, V> {
     pub(crate) keys: Choice<K>,
     pub(crate) values: Choice<V>,
@@ -59,6 +81,16 @@ impl<K, V> Produced<K, V> {
 }
 
 /// The internal topic of `repartition_with`.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_dsl::*;
+/// # use streams_topology::*;
+/// # let builder = StreamsBuilder::new();
+/// builder.stream::<String, String>("in").repartition_with(Repartitioned::named("by-key")).to("out");
+/// # builder.build()?;
+/// # Ok::<(), BoxError>(())
+/// ```
 pub struct Repartitioned<K, V> {
     pub(crate) produced: Produced<K, V>,
     pub(crate) name: Option<String>,
@@ -93,6 +125,17 @@ impl<K, V> Repartitioned<K, V> {
 }
 
 /// The internal topic of a grouping.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_dsl::*;
+/// # use streams_topology::*;
+/// # let builder = StreamsBuilder::new();
+/// let words = builder.stream::<String, String>("words");
+/// words.group_by_with(|_, word| word.clone(), Grouped::named("by-word")).count();
+/// # builder.build()?;
+/// # Ok::<(), BoxError>(())
+/// ```
 pub struct Grouped<K, V> {
     pub(crate) keys: Choice<K>,
     pub(crate) values: Choice<V>,

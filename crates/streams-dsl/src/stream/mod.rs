@@ -1,5 +1,6 @@
 //! `KStream`, and its operators that lead to topics, tables and groups.
 
+mod nullable;
 mod process;
 mod split;
 mod stateless;
@@ -18,8 +19,26 @@ use crate::table::{KTable, TableStore};
 
 /// A sequence of records. A stream can feed any number of operators, and each of them gets every record.
 ///
-/// Closures get no nulls, unless the type is an `Option`. A record without a value passes an operator that keeps keys,
-/// and is dropped by one that computes keys. For a missing key, a closure gets an empty text or zero.
+/// # Nulls
+///
+/// The closures of the `_nullable` operators get every record, with `None` for a null key or value, as in Java. The other
+/// closures see a null only if the stream's type is an `Option`. Otherwise a record without a value passes `filter`,
+/// `peek`, `map_values` and `flat_map_values` unseen, goes to the default branch of `split`, and is dropped by `map`,
+/// `flat_map`, `select_key` and `group_by`. For a missing key these closures get an empty text or zero. Each such null
+/// is counted in `TaskMetrics::unseen_nulls` and logged, and is an error with `barnabas.unseen.nulls=fail`.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_dsl::*;
+/// # use streams_topology::*;
+/// # let builder = StreamsBuilder::new();
+/// builder.stream::<String, i64>("balances")
+///     .filter_nullable(|_, cents| cents.is_none_or(|cents| *cents < 0)) // debts and deletions
+///     .select_key_nullable(|account, _| Some(account?.to_lowercase()))
+///     .to("debts");
+/// # builder.build()?;
+/// # Ok::<(), BoxError>(())
+/// ```
 #[derive(Clone)]
 pub struct KStream<K, V> {
     pub(crate) place: Place,
@@ -153,7 +172,7 @@ impl<K: Item, V: Item> KStream<K, V> {
         KGroupedStream::new(self, grouped)
     }
 
-    /// Groups the records by a new key, for an aggregation.
+    /// Groups the records by a new key, for an aggregation. A record without a value is dropped.
     pub fn group_by<KOut: Data>(
         &self,
         selector: impl Fn(&K, &V) -> KOut + Send + Sync + 'static,
@@ -170,7 +189,7 @@ impl<K: Item, V: Item> KStream<K, V> {
         selector: impl Fn(&K, &V) -> KOut + Send + Sync + 'static,
         grouped: Grouped<KOut, V>,
     ) -> KGroupedStream<KOut, V> {
-        let selected = self.select_key(selector);
+        let selected = self.with_selected_key(selector);
         if let Some(name) = &grouped.name {
             selected.place.rename(name);
         }

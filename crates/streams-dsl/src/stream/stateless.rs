@@ -5,42 +5,47 @@ use std::fmt::Debug;
 use std::io::Write;
 use std::sync::Arc;
 
-use streams_topology::{BoxError, Context, Item, Outcome, Record};
+use streams_topology::{BoxError, Context, Item, Outcome, Record, TaskContext};
 
 use super::{KStream, Terminal};
 use crate::graph::{Effect, Make};
-use crate::nulls::{NO_VALUE, shown, skip, stand_in};
+use crate::nulls::{drop_unseen, pass_unseen, selected, shown, stand_in};
 use crate::step::{forward, step};
 
 impl<K: Item, V: Item> KStream<K, V> {
-    /// Keeps the records for which `predicate` is true.
+    /// Keeps the records for which `predicate` is true, and all records without a value.
+    #[deprecated(note = "a record without a value passes whatever the predicate is: use `filter_nullable`")]
     pub fn filter(&self, predicate: impl Fn(&K, &V) -> bool + Send + Sync + 'static) -> KStream<K, V> {
-        self.try_filter(move |key, value| Ok(predicate(key, value)))
+        self.filtered(Box::new(move |key, value| Ok(predicate(key, value))))
     }
 
-    /// Keeps the records for which `predicate` is false.
+    /// Keeps the records for which `predicate` is false, and all records without a value.
+    #[deprecated(note = "a record without a value passes whatever the predicate is: use `filter_nullable`")]
     pub fn filter_not(&self, predicate: impl Fn(&K, &V) -> bool + Send + Sync + 'static) -> KStream<K, V> {
-        self.try_filter(move |key, value| Ok(!predicate(key, value)))
+        self.filtered(Box::new(move |key, value| Ok(!predicate(key, value))))
     }
 
     /// [`filter`](Self::filter) with a predicate that can fail.
+    #[deprecated(
+        note = "a record without a value passes whatever the predicate is: use `try_filter_nullable`"
+    )]
     pub fn try_filter(
         &self,
         predicate: impl Fn(&K, &V) -> Result<bool, BoxError> + Send + Sync + 'static,
     ) -> KStream<K, V> {
-        self.keeping_records("KSTREAM-FILTER-", Box::new(predicate))
+        self.filtered(Box::new(predicate))
     }
 
-    /// Calls `action` for each record, and passes the record on.
+    /// Calls `action` for each record with a value, and passes all records on.
     pub fn peek(&self, action: impl Fn(&K, &V) + Send + Sync + 'static) -> KStream<K, V> {
         let action = move |key: &K, value: &V| {
             action(key, value);
             Ok(true)
         };
-        self.keeping_records("KSTREAM-PEEK-", Box::new(action))
+        self.keeping_records("KSTREAM-PEEK-", "use peek_nullable", Box::new(action))
     }
 
-    /// Calls `action` for each record.
+    /// Calls `action` for each record with a value. [`foreach_nullable`](Self::foreach_nullable) also sees deletions.
     pub fn foreach(&self, action: impl Fn(&K, &V) + Send + Sync + 'static) -> Terminal {
         self.try_foreach(move |key, value| {
             action(key, value);
@@ -51,7 +56,7 @@ impl<K: Item, V: Item> KStream<K, V> {
     /// [`foreach`](Self::foreach) with an action that can fail.
     pub fn try_foreach(&self, action: impl Fn(&K, &V) -> Outcome + Send + Sync + 'static) -> Terminal {
         let action = move |key: &K, value: &V| action(key, value).map(|()| false);
-        Terminal(self.keeping_records("KSTREAM-FOREACH-", Box::new(action)).place)
+        Terminal(self.keeping_records("KSTREAM-FOREACH-", "use foreach_nullable", Box::new(action)).place)
     }
 
     /// Writes a line `[label]: key, value` to the standard output for each record.
@@ -68,7 +73,8 @@ impl<K: Item, V: Item> KStream<K, V> {
         Terminal(self.place.then("KSTREAM-PRINTER-", Effect::Other, make))
     }
 
-    /// Replaces each value. The keys stay, so the stream needs no repartitioning.
+    /// Replaces each value. The keys stay, so the stream needs no repartitioning. A record without a value passes
+    /// as it is; [`map_values_nullable`](Self::map_values_nullable) gives it to the mapper.
     pub fn map_values<VOut: Item>(
         &self,
         mapper: impl Fn(V) -> VOut + Send + Sync + 'static,
@@ -81,7 +87,7 @@ impl<K: Item, V: Item> KStream<K, V> {
         &self,
         mapper: impl Fn(&K, V) -> VOut + Send + Sync + 'static,
     ) -> KStream<K, VOut> {
-        self.mapping_values(move |key, value| Ok(mapper(&*shown(key)?, value)))
+        self.mapping_values(move |context, key, value| Ok(mapper(&*shown(context, key)?, value)))
     }
 
     /// [`map_values`](Self::map_values) with a mapper that can fail.
@@ -89,10 +95,11 @@ impl<K: Item, V: Item> KStream<K, V> {
         &self,
         mapper: impl Fn(V) -> Result<VOut, BoxError> + Send + Sync + 'static,
     ) -> KStream<K, VOut> {
-        self.mapping_values(move |_, value| mapper(value))
+        self.mapping_values(move |_, _, value| mapper(value))
     }
 
-    /// Replaces each value with any number of values. An `Option` is a collection of at most one.
+    /// Replaces each value with any number of values. An `Option` is a collection of at most one. A record without a
+    /// value passes as it is; [`flat_map_values_nullable`](Self::flat_map_values_nullable) gives it to the mapper.
     pub fn flat_map_values<Values: IntoIterator<Item: Item>>(
         &self,
         mapper: impl Fn(V) -> Values + Send + Sync + 'static,
@@ -105,7 +112,7 @@ impl<K: Item, V: Item> KStream<K, V> {
         &self,
         mapper: impl Fn(&K, V) -> Values + Send + Sync + 'static,
     ) -> KStream<K, Values::Item> {
-        self.flat_mapping_values(move |key, value| Ok(mapper(&*shown(key)?, value)))
+        self.flat_mapping_values(move |context, key, value| Ok(mapper(&*shown(context, key)?, value)))
     }
 
     /// [`flat_map_values`](Self::flat_map_values) with a mapper that can fail.
@@ -113,24 +120,22 @@ impl<K: Item, V: Item> KStream<K, V> {
         &self,
         mapper: impl Fn(V) -> Result<Values, BoxError> + Send + Sync + 'static,
     ) -> KStream<K, Values::Item> {
-        self.flat_mapping_values(move |_, value| mapper(value))
+        self.flat_mapping_values(move |_, _, value| mapper(value))
     }
 
-    /// Replaces each key.
+    /// Replaces each key, and drops the records without a value.
+    #[deprecated(
+        note = "a record without a value is dropped, so a deletion never arrives: use `select_key_nullable`"
+    )]
     pub fn select_key<KOut: Item>(
         &self,
         selector: impl Fn(&K, &V) -> KOut + Send + Sync + 'static,
     ) -> KStream<KOut, V> {
-        let make = step::<K, V, KOut, V>(Arc::new(move |context, record, _| {
-            let Some(value) = &record.value else { return skip(context, NO_VALUE) };
-            let key = selector(&*shown(record.key.as_ref())?, value);
-            forward(context, record.with_key(Some(key)))
-        }));
-        let place = self.place.then("KSTREAM-KEY-SELECT-", Effect::ChangesKey, make);
-        KStream::new(place, None, self.values.clone(), true)
+        self.with_selected_key(selector)
     }
 
-    /// Replaces each key and value.
+    /// Replaces each key and value. A record without a value is dropped, and a missing key becomes an empty text or zero;
+    /// [`map_nullable`](Self::map_nullable) gives both nulls to the mapper.
     pub fn map<KOut: Item, VOut: Item>(
         &self,
         mapper: impl Fn(K, V) -> (KOut, VOut) + Send + Sync + 'static,
@@ -146,7 +151,8 @@ impl<K: Item, V: Item> KStream<K, V> {
         self.mapping_records("KSTREAM-MAP-", move |key, value| Ok([mapper(key, value)?]))
     }
 
-    /// Replaces each record with any number of keys and values.
+    /// Replaces each record with any number of keys and values. It treats nulls as [`map`](Self::map) does;
+    /// [`flat_map_nullable`](Self::flat_map_nullable) gives them to the mapper.
     pub fn flat_map<KOut: Item, VOut: Item, Pairs: IntoIterator<Item = (KOut, VOut)>>(
         &self,
         mapper: impl Fn(K, V) -> Pairs + Send + Sync + 'static,
@@ -162,39 +168,82 @@ impl<K: Item, V: Item> KStream<K, V> {
         self.mapping_records("KSTREAM-FLATMAP-", mapper)
     }
 
-    fn keeping_records(&self, prefix: &str, keeps: Test<K, V>) -> KStream<K, V> {
-        let make = step::<K, V, K, V>(Arc::new(move |context, record, _| match &record.value {
-            Some(value) if !keeps(&*shown(record.key.as_ref())?, value)? => Ok(()),
-            _ => forward(context, record),
+    pub(super) fn with_selected_key<KOut: Item>(
+        &self,
+        selector: impl Fn(&K, &V) -> KOut + Send + Sync + 'static,
+    ) -> KStream<KOut, V> {
+        self.with_new_keys(step::<K, V, KOut, V>(Arc::new(move |context, record, _| {
+            let Some(value) = &record.value else { return drop_unseen(context, "use select_key_nullable") };
+            let key = selected(context, record.key.as_ref(), |key| selector(key, value))?;
+            forward(context, record.with_key(key))
+        })))
+    }
+
+    fn filtered(&self, keeps: Test<K, V>) -> KStream<K, V> {
+        self.keeping_records("KSTREAM-FILTER-", "use filter_nullable", keeps)
+    }
+
+    fn keeping_records(&self, prefix: &str, remedy: &'static str, keeps: Test<K, V>) -> KStream<K, V> {
+        let make = step::<K, V, K, V>(Arc::new(move |context, record, _| {
+            match &record.value {
+                Some(value) if !keeps(&*shown(context, record.key.as_ref())?, value)? => return Ok(()),
+                Some(_) => {}
+                None => pass_unseen(context, remedy)?,
+            }
+            forward(context, record)
         }));
-        let place = self.place.then(prefix, Effect::Other, make);
-        KStream::new(place, self.keys.clone(), self.values.clone(), self.needs_repartition)
+        self.with_same_records(prefix, make)
     }
 
     fn mapping_values<VOut: Item>(
         &self,
-        mapper: impl Fn(Option<&K>, V) -> Result<VOut, BoxError> + Send + Sync + 'static,
+        mapper: impl Fn(&mut TaskContext, Option<&K>, V) -> Result<VOut, BoxError> + Send + Sync + 'static,
     ) -> KStream<K, VOut> {
         let make = step::<K, V, K, VOut>(Arc::new(move |context, mut record, _| {
-            let value = record.value.take().map(|value| mapper(record.key.as_ref(), value)).transpose()?;
-            forward(context, record.with_value(value))
+            let Some(value) = record.value.take() else {
+                pass_unseen(context, "use map_values_nullable")?;
+                return forward(context, record.with_value(None));
+            };
+            let value = mapper(context, record.key.as_ref(), value)?;
+            forward(context, record.with_value(Some(value)))
         }));
         self.with_new_values("KSTREAM-MAPVALUES-", make)
     }
 
     fn flat_mapping_values<Values: IntoIterator<Item: Item>>(
         &self,
-        mapper: impl Fn(Option<&K>, V) -> Result<Values, BoxError> + Send + Sync + 'static,
+        mapper: impl Fn(&mut TaskContext, Option<&K>, V) -> Result<Values, BoxError> + Send + Sync + 'static,
     ) -> KStream<K, Values::Item> {
         let make = step::<K, V, K, Values::Item>(Arc::new(move |context, mut record, _| {
-            let Some(value) = record.value.take() else { return forward(context, record.with_value(None)) };
-            let mut values = mapper(record.key.as_ref(), value)?.into_iter();
+            let Some(value) = record.value.take() else {
+                pass_unseen(context, "use flat_map_values_nullable")?;
+                return forward(context, record.with_value(None));
+            };
+            let mut values = mapper(context, record.key.as_ref(), value)?.into_iter().map(Some);
             forward_values(context, record.with_value(None), &mut values)
         }));
         self.with_new_values("KSTREAM-FLATMAPVALUES-", make)
     }
 
-    fn with_new_values<VOut: Item>(&self, prefix: &str, make: Make) -> KStream<K, VOut> {
+    pub(super) fn with_same_records(&self, prefix: &str, make: Make) -> KStream<K, V> {
+        let place = self.place.then(prefix, Effect::Other, make);
+        KStream::new(place, self.keys.clone(), self.values.clone(), self.needs_repartition)
+    }
+
+    pub(super) fn with_new_keys<KOut: Item>(&self, make: Make) -> KStream<KOut, V> {
+        let place = self.place.then("KSTREAM-KEY-SELECT-", Effect::ChangesKey, make);
+        KStream::new(place, None, self.values.clone(), true)
+    }
+
+    pub(super) fn with_new_records<KOut: Item, VOut: Item>(
+        &self,
+        prefix: &str,
+        make: Make,
+    ) -> KStream<KOut, VOut> {
+        KStream::new(self.place.then(prefix, Effect::ChangesKey, make), None, None, true)
+    }
+
+    pub(super) fn with_new_values<VOut: Item>(&self, prefix: &str, make: Make) -> KStream<K, VOut> {
         let place = self.place.then(prefix, Effect::ChangesValue, make);
         KStream::new(place, self.keys.clone(), None, self.needs_repartition)
     }
@@ -206,8 +255,10 @@ impl<K: Item, V: Item> KStream<K, V> {
     ) -> KStream<KOut, VOut> {
         let make = step::<K, V, KOut, VOut>(Arc::new(move |context, record, _| {
             let Record { key, value, timestamp, headers } = record;
-            let Some(value) = value else { return skip(context, NO_VALUE) };
-            for (key, value) in mapper(key.map_or_else(stand_in, Ok)?, value)? {
+            let Some(value) = value else {
+                return drop_unseen(context, "use map_nullable or flat_map_nullable");
+            };
+            for (key, value) in mapper(key.map_or_else(|| stand_in(context), Ok)?, value)? {
                 forward(
                     context,
                     Record { key: Some(key), value: Some(value), timestamp, headers: headers.clone() },
@@ -215,23 +266,23 @@ impl<K: Item, V: Item> KStream<K, V> {
             }
             Ok(())
         }));
-        KStream::new(self.place.then(prefix, Effect::ChangesKey, make), None, None, true)
+        self.with_new_records(prefix, make)
     }
 }
 
 type Test<K, V> = Box<dyn Fn(&K, &V) -> Result<bool, BoxError> + Send + Sync>;
 
 /// Forwards `record` once with each value. The last value gets the record itself, and the others get copies.
-fn forward_values<K: Item, V: Item>(
+pub(super) fn forward_values<K: Item, V: Item>(
     context: &mut Context<K, V>,
     record: Record<K, V>,
-    values: &mut dyn Iterator<Item = V>,
+    values: &mut dyn Iterator<Item = Option<V>>,
 ) -> Outcome {
     let Some(mut value) = values.next() else { return Ok(()) };
     for next in values {
-        forward(context, record.clone().with_value(Some(std::mem::replace(&mut value, next))))?;
+        forward(context, record.clone().with_value(std::mem::replace(&mut value, next)))?;
     }
-    forward(context, record.with_value(Some(value)))
+    forward(context, record.with_value(value))
 }
 
 fn or_null<T: Debug>(item: &Option<T>) -> String {

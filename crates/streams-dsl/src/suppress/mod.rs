@@ -17,6 +17,18 @@ use processor::{Rules, Suppression};
 
 /// How long a table holds back the updates of a key, and how much it may hold. Only records move time: without new
 /// records, nothing is sent. The buffer is in memory and has a changelog.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_dsl::*;
+/// # use streams_topology::*;
+/// # let builder = StreamsBuilder::new();
+/// let counts = builder.stream::<String, String>("clicks").group_by_key().count();
+/// let rarely = Suppressed::until_time_limit(Duration::from_secs(30)).max_records(10_000);
+/// counts.suppress(rarely).to_stream().to("counts");
+/// # builder.build()?;
+/// # Ok::<(), BoxError>(())
+/// ```
 pub struct Suppressed<K> {
     /// `None` if a row waits for the end of its window, which `window_end` gives.
     limit_ms: Option<i64>,

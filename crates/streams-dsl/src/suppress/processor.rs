@@ -75,22 +75,22 @@ impl<K: Item, V: Item> Suppression<K, V> {
     }
 
     /// The oldest row, if it has waited long enough or has to free space.
-    fn due_row(&self, context: &TaskContext) -> Result<Option<(Bytes, Buffered)>, BoxError> {
+    fn due_row(&self, context: &mut TaskContext) -> Result<Option<(Bytes, Buffered)>, BoxError> {
         let (buffer, rules) = (lock(&self.buffer), self.rules);
         let has_waited =
             buffer.oldest_time().is_some_and(|time| time <= self.stream_time.saturating_sub(rules.wait_ms));
         let is_full = buffer.rows() > rules.rows_max || buffer.size() > rules.bytes_max;
         if !has_waited && is_full && !rules.emits_when_full {
             let (name, rows, size) = (&self.store.spec().name, buffer.rows(), buffer.size());
-            return Err(format!(
-                "the buffer {name} is full with {rows} records and {size} bytes: raise its limits"
-            )
-            .into());
+            let text =
+                format!("the buffer {name} is full with {rows} records and {size} bytes: raise its limits");
+            // The record is in the buffer already, so a handler that resumes would only let the buffer grow.
+            return Err(context.stop_task(text.into()).into());
         }
         if has_waited || is_full { buffer.oldest(context, &self.store) } else { Ok(None) }
     }
 
-    fn emit(&self, context: &mut Context<K, Change<V>>, key: &[u8], row: &Buffered) -> Outcome {
+    fn emit(&self, context: &mut Context<K, Change<V>>, key: &Bytes, row: &Buffered) -> Outcome {
         // Nodes downstream have never seen a window that ends as a deletion.
         if row.new.is_none() && self.window_end.is_some() {
             return Ok(());
@@ -98,17 +98,11 @@ impl<K: Item, V: Item> Suppression<K, V> {
         let read = |value: &Option<Bytes>| {
             value.as_ref().map(|value| self.values.read(value, &row.headers)).transpose()
         };
-        let (key, change) = (
-            self.keys.read(key, &row.headers)?,
-            Change { new: read(&row.new)?, old: read(&row.old)?, is_latest: true },
-        );
-        let record = Record {
-            key: Some(key),
-            value: Some(change),
-            timestamp: row.timestamp,
-            headers: row.headers.clone(),
-        };
-        with_context_of(row, context, |context| forward(context, record))
+        with_context_of(key, row, context, |context| {
+            let key = Some(self.keys.read(key, &row.headers)?);
+            let value = Some(Change { new: read(&row.new)?, old: read(&row.old)?, is_latest: true });
+            forward(context, Record { key, value, timestamp: row.timestamp, headers: row.headers.clone() })
+        })
     }
 }
 
@@ -133,10 +127,8 @@ impl<K: Item, V: Item> Processor<K, Change<V>> for Suppression<K, V> {
         row.new = change.new.map(|new| self.values.write(&new, &mut row.headers)).transpose()?;
         lock(&self.buffer).put(context, &self.store, key, row)?;
         while let Some((key, row)) = self.due_row(context)? {
-            // The row leaves also if it cannot be read, so that an application that goes on does not meet it again.
-            let outcome = self.emit(context, &key, &row);
+            self.emit(context, &key, &row)?;
             lock(&self.buffer).remove(context, &self.store, key, &row)?;
-            outcome?;
         }
         Ok(())
     }

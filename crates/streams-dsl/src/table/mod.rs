@@ -30,6 +30,18 @@ pub(crate) struct View<K, V> {
 
 /// The latest value of each key. A table has a store if it is an aggregate, if its store has a name, or if an operator
 /// needs one.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_dsl::*;
+/// # use streams_topology::*;
+/// # let builder = StreamsBuilder::new();
+/// let prices = builder.table::<String, i64>("prices");
+/// let stock = builder.table::<String, i64>("stock");
+/// prices.join(&stock, |price, count| price * count).to_stream().to("worth");
+/// # builder.build()?;
+/// # Ok::<(), BoxError>(())
+/// ```
 #[derive(Clone)]
 pub struct KTable<K, V> {
     pub(crate) place: Place,
@@ -85,8 +97,8 @@ impl<K: Item, V: Item> KTable<K, V> {
         self.queryable_name.as_deref()
     }
 
-    /// The changes of the table. A deletion is a record without a value, which closures do not get, and which `to`
-    /// writes as a null.
+    /// The changes of the table. A deletion is a record without a value, which only the closures of `_nullable`
+    /// operators get, and which `to` writes as a null.
     pub fn to_stream(&self) -> KStream<K, V> {
         let values = self.values.clone();
         let null = move || values.as_ref().and_then(|values| values.null());
@@ -137,6 +149,19 @@ type Conversion<V, VOut> = Box<dyn Fn(Option<V>) -> Option<VOut> + Send + Sync>;
 
 /// A table of which each instance of the application has all rows. A stream joins it by any key, without
 /// repartitioning.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_dsl::*;
+/// # use streams_topology::*;
+/// # let builder = StreamsBuilder::new();
+/// let countries = builder.global_table::<String, String>("countries");
+/// builder.stream::<String, String>("visits")
+///     .join_global(&countries, |_, code| code.clone(), |_, country| country.clone())
+///     .to("visited");
+/// # builder.build()?;
+/// # Ok::<(), BoxError>(())
+/// ```
 #[derive(Clone)]
 pub struct GlobalKTable<K, V> {
     pub(crate) place: Place,

@@ -1,8 +1,14 @@
 //! Tests of the DSL through its public interface.
 
+// The released operators must keep their results.
+#![allow(deprecated)]
+
+mod failures;
 mod fuzz;
 mod interop;
+mod nulls;
 mod operators;
 mod program;
 mod restart;
+mod sessions;
 mod topologies;

@@ -8,8 +8,8 @@ use std::time::Duration;
 use client::TimestampType;
 
 use crate::{
-    ConsumerRecord, Error, Input, Partitions, Plan, ProducerRecord, Result, State, Task, TaskConfig, TaskId,
-    TopicPartition,
+    ConsumerRecord, Error, Input, Outlet, Output, Partitions, Plan, ProducerRecord, Result, State, Task,
+    TaskConfig, TaskId, TopicPartition,
 };
 
 /// One input record may cause this many. More are taken for a topology that feeds itself without end.
@@ -109,7 +109,7 @@ impl Cluster {
 
     /// Runs a call of a task and takes its output, also after an error.
     pub fn step<T>(&mut self, task: usize, call: impl FnOnce(&mut Task, i64) -> Result<T>) -> Result<T> {
-        let result = call(&mut self.tasks[task], self.now);
+        let (_, result) = self.tasks[task].with_outlet(Box::new(OnePartition), |task| call(task, self.now));
         let mut records = Vec::new();
         self.tasks[task].drain_output(|output| {
             match output.partitions(1)? {
@@ -133,6 +133,23 @@ impl Cluster {
             self.signal.wait()?;
         }
         self.tasks[task].committed(|changelog| self.next_offsets.get(&changelog.topic).copied())
+    }
+}
+
+/// The driver keeps all output in memory anyway, so its outlet only counts partitions.
+struct OnePartition;
+
+impl Outlet for OnePartition {
+    fn held_bytes_max(&self) -> usize {
+        usize::MAX
+    }
+
+    fn write_blocking(&mut self, _: Output<'_>) -> bool {
+        false
+    }
+
+    fn partitions_of(&mut self, _: &Arc<str>) -> Option<i32> {
+        Some(1)
     }
 }
 

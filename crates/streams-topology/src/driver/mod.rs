@@ -22,6 +22,18 @@ use crate::{
 /// Each topic has one partition, and all stores are in memory. The driver processes each record to the end, through
 /// internal topics too, and commits after it, so each update of a cached store is visible. Its clock starts at 0 and moves
 /// only when the test moves it. Read stores through it: `counts.get(&driver, &key)`.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_topology::*;
+/// # let mut topology = Topology::new();
+/// # topology.add_source("read", Source::new::<String, i64>("in"))?;
+/// # topology.add_sink("write", Sink::<String, i64>::new("out"), &["read"])?;
+/// let driver = TestDriver::new(&topology)?;
+/// driver.input_topic::<String, i64>("in").pipe("k", 7)?;
+/// assert_eq!(driver.output_topic::<String, i64>("out").read_values()?, [7]);
+/// # Ok::<(), BoxError>(())
+/// ```
 pub struct TestDriver {
     cluster: Rc<RefCell<Cluster>>,
     query: Query,

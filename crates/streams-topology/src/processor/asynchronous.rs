@@ -4,16 +4,17 @@
 use std::collections::VecDeque;
 use std::collections::hash_map::Entry;
 use std::hash::Hash;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::task::{self, Poll, Waker};
 
-use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
 
 use super::{Node, TaskContext};
 use crate::record::{Parcel, unpack};
-use crate::{BoxError, Bytes, Item, Outcome, Record, RecordContext, Stage};
+use crate::{BoxError, Bytes, Item, Outcome, Panic, Record, RecordContext, Stage, catch_panic};
 
 type Answer<K, V> = Result<Vec<Record<K, V>>, BoxError>;
 pub(super) type Call<K, V, KOut, VOut> =
@@ -54,7 +55,12 @@ impl<K: Item + Eq + Hash, V: Item, KOut: Item, VOut: Item> Calls<K, V, KOut, VOu
             && let Some((record, cause)) = self.ready.pop_front()
         {
             let key = record.key.clone();
-            let answer = (self.call)(record);
+            let started = catch_panic(|| Ok((self.call)(record)));
+            // A panic is caught for each call, so that it has its own record and releases its key.
+            let answer = async move {
+                let ended = AssertUnwindSafe(started?).catch_unwind().await;
+                ended.unwrap_or_else(|payload| Err(Panic::from(payload).into()))
+            };
             self.running.push(Box::pin(async move { Ended { key, cause, answer: answer.await } }));
         }
     }
@@ -93,6 +99,7 @@ impl<K: Item + Eq + Hash, V: Item, KOut: Item, VOut: Item> Node for Calls<K, V, 
             let Poll::Ready(Some(Ended { key, cause, answer })) = polled else { return Ok(()) };
             self.release(key);
             (cx.record, cx.source_bytes, cx.has_new_work) = (cause.context, cause.source_bytes, true);
+            cx.displaced = None;
             match answer {
                 Ok(records) => records.into_iter().try_for_each(|record| cx.send(&mut Some(record), None))?,
                 Err(error) => cx.handle(Stage::Processing, error)?,

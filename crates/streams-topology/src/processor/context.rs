@@ -7,14 +7,18 @@ use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
 use super::Slot;
+use super::nulls::fails_on_unseen_nulls;
 use super::schedule::Schedules;
 use crate::error::place;
 use crate::stores::TaskStore;
 use crate::task::Outbox;
 use crate::{
-    Bytes, Failed, Header, Item, Record, RecordContext, RecordMetadata, Result, TaskConfig, TaskId,
+    Bytes, Failed, Header, Item, Outlet, Record, RecordContext, RecordMetadata, Result, TaskConfig, TaskId,
     TaskMetrics,
 };
+
+/// A key and a value.
+pub(crate) type SourceBytes = (Option<Bytes>, Option<Bytes>);
 
 /// The context of a processor whose output has the types `K` and `V`. It derefs to [`TaskContext`].
 pub struct Context<'a, K, V> {
@@ -65,8 +69,14 @@ pub struct TaskContext {
     pub(crate) stores: Vec<TaskStore>,
     pub(crate) record: RecordContext,
     /// The key and value that were read, for the dead-letter topic.
-    pub(crate) source_bytes: (Option<Bytes>, Option<Bytes>),
+    pub(crate) source_bytes: SourceBytes,
+    /// The origin and the bytes of the input record, while a buffered record has its place.
+    pub(crate) displaced: Option<(Option<RecordMetadata>, SourceBytes)>,
     pub(crate) outbox: Outbox,
+    pub(crate) outlet: Option<Box<dyn Outlet>>,
+    /// The size of the outbox at which it is emptied into the outlet.
+    pub(crate) held_bytes_max: usize,
+    pub(crate) fails_on_unseen_nulls: bool,
     pub(crate) schedules: Schedules,
     pub(crate) saved_times: BTreeMap<String, i64>,
     pub(crate) shared: BTreeMap<(String, TypeId), Arc<dyn Any + Send + Sync>>,
@@ -84,13 +94,17 @@ impl TaskContext {
         TaskContext {
             id,
             application_id,
+            fails_on_unseen_nulls: fails_on_unseen_nulls(&config),
             config,
             slots: Vec::new(),
             current: 0,
             stores: Vec::new(),
             record: RecordContext::default(),
             source_bytes: (None, None),
+            displaced: None,
             outbox: Outbox::default(),
+            outlet: None,
+            held_bytes_max: usize::MAX,
             schedules: Schedules::default(),
             saved_times: BTreeMap::new(),
             shared: BTreeMap::new(),
@@ -126,6 +140,13 @@ impl TaskContext {
     /// Sets what stores and nodes downstream see as the current record. A processor that forwards buffered records calls
     /// it before each, and afterwards with the context that it got back.
     pub fn replace_record_context(&mut self, context: RecordContext) -> RecordContext {
+        // The dead letter of a buffered record must not have the bytes of the record that has released it.
+        if self.displaced.is_none() {
+            self.displaced = Some((self.record.metadata.clone(), std::mem::take(&mut self.source_bytes)));
+        }
+        if let Some((_, bytes)) = self.displaced.take_if(|(origin, _)| *origin == context.metadata) {
+            self.source_bytes = bytes;
+        }
         std::mem::replace(&mut self.record, context)
     }
 
@@ -197,5 +218,6 @@ impl TaskContext {
     pub(crate) fn leave_record(&mut self, timestamp: i64) {
         self.record = RecordContext { timestamp, ..RecordContext::default() };
         self.source_bytes = (None, None);
+        self.displaced = None;
     }
 }

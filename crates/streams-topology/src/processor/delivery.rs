@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use super::{Node, TaskContext};
 use crate::record::Parcel;
-use crate::{BoxError, Error, Failed, Failure, Outcome, Result, Stage, StateError};
+use crate::{
+    BoxError, Bytes, Error, Failed, Failure, Outcome, RecordContext, Result, Stage, StateError, catch_panic,
+};
 
 /// A node's place in a task.
 pub(crate) struct Slot {
@@ -13,6 +15,8 @@ pub(crate) struct Slot {
     pub node: Option<Box<dyn Node>>,
     pub children: Vec<usize>,
     pub stores: Vec<usize>,
+    /// The null keys and the null values that the node's closure could not see.
+    pub unseen_nulls: [u64; 2],
 }
 
 impl TaskContext {
@@ -62,7 +66,7 @@ impl TaskContext {
     ) -> Result<()> {
         let Some(mut node) = self.slots[slot].node.take() else { return Ok(()) };
         let caller = std::mem::replace(&mut self.current, slot);
-        let result = match call(&mut *node, self) {
+        let result = match catch_panic(|| call(&mut *node, self)) {
             Ok(()) => self.check_alive(),
             Err(error) => self.handle(Stage::Processing, error),
         };
@@ -103,6 +107,30 @@ impl TaskContext {
         }
         self.drop_record(&error.to_string());
         Ok(())
+    }
+
+    /// Asks the error handler about a record that the current node has held back. Returning the error would blame the
+    /// record that has released it, and drop that one.
+    #[doc(hidden)]
+    #[cold]
+    pub fn handle_buffered(
+        &mut self,
+        context: RecordContext,
+        (key, value): (Option<Bytes>, Option<Bytes>),
+        error: BoxError,
+    ) -> Result<()> {
+        let own_context = std::mem::replace(&mut self.record, context);
+        let own_bytes = std::mem::replace(&mut self.source_bytes, (key, value));
+        let result = self.handle(Stage::Processing, error);
+        self.record = own_context;
+        self.source_bytes = own_bytes;
+        result
+    }
+
+    /// Stops the task for an error that skipping a record would not mend.
+    #[doc(hidden)]
+    pub fn stop_task(&mut self, error: BoxError) -> Error {
+        self.fail(Stage::Processing, error)
     }
 
     /// Stops the task, unless an earlier error has stopped it.

@@ -5,6 +5,7 @@ mod context;
 mod delivery;
 mod fixed_key;
 mod node;
+mod nulls;
 mod schedule;
 
 pub use context::{Context, TaskContext};
@@ -12,14 +13,29 @@ pub(crate) use delivery::Slot;
 pub use fixed_key::{FixedKeyContext, FixedKeyProcessor, FixedKeyRecord};
 pub(crate) use node::Node;
 pub use node::ProcessorNode;
+pub use nulls::NullPart;
 pub use schedule::{PunctuationType, Schedule};
 
 use crate::{Outcome, Record};
 
 /// Takes records of `K` and `V`, and forwards any number of records of `KOut` and `VOut`.
 ///
-/// Each task has its own instance and calls it from one thread at a time. An error goes to the application's handler
-/// for processing errors.
+/// Each task has its own instance and calls it from one thread at a time. An error or a panic goes to the
+/// application's handler for processing errors.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_topology::*;
+/// struct Double;
+///
+/// impl Processor<String, i64> for Double {
+///     fn process(&mut self, cx: &mut Context<String, i64>, record: Record<String, i64>) -> Outcome {
+///         let doubled = record.value.map(|number| number * 2);
+///         Ok(cx.forward(record.with_value(doubled))?)
+///     }
+/// }
+/// # Ok::<(), BoxError>(())
+/// ```
 #[allow(unused_variables)]
 pub trait Processor<K, V, KOut = K, VOut = V>: Send + 'static {
     /// Runs once before the first record, when the stores are restored. Schedule punctuators here.

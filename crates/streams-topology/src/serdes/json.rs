@@ -10,6 +10,9 @@ use super::{Data, Destination, Origin, Serde, SerdeOf};
 use crate::{BoxError, Item, Outcome};
 
 /// Writes values as compact JSON.
+///
+/// Streams turns on the feature `preserve_order` of `serde_json` for the whole program, so the fields of a `Value` keep
+/// their order. Two keys with the same fields in another order are different keys.
 pub fn json<T: Serialize + DeserializeOwned>() -> SerdeOf<T> {
     Arc::new(JsonSerde)
 }

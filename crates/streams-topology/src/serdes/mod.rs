@@ -9,7 +9,7 @@ use std::sync::Arc;
 pub use json::{Json, json};
 pub use windows::{session, windowed};
 
-use crate::{BoxError, Error, Header, Headers, Item, Outcome, Result};
+use crate::{BoxError, Error, Header, Headers, Item, Outcome, Result, catch_panic};
 
 /// Where bytes come from.
 #[derive(Clone, Copy, Debug)]
@@ -34,6 +34,24 @@ pub struct Destination<'a> {
 }
 
 /// Turns values of a type into bytes and back. It never sees a null.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_topology::*;
+/// struct Decimal;
+///
+/// impl Serde<i64> for Decimal {
+///     fn serialize(&self, _: &mut Destination, number: &i64, out: &mut Vec<u8>) -> Outcome {
+///         out.extend(number.to_string().bytes());
+///         Ok(())
+///     }
+///
+///     fn deserialize(&self, _: &Origin, bytes: &[u8]) -> Result<i64, BoxError> {
+///         Ok(str::from_utf8(bytes)?.parse()?)
+///     }
+/// }
+/// # Ok::<(), BoxError>(())
+/// ```
 pub trait Serde<T>: Send + Sync + 'static {
     /// Appends the value's bytes to `out`.
     fn serialize(&self, to: &mut Destination, value: &T, out: &mut Vec<u8>) -> Outcome;
@@ -115,14 +133,15 @@ pub(crate) fn write<T: 'static>(
 ) -> Result<bool> {
     out.clear();
     let Some(value) = value.filter(|value| !serde.is_null(value)) else { return Ok(false) };
-    match serde.serialize(to, value, out) {
+    match catch_panic(|| serde.serialize(to, value, out)) {
         Ok(()) => Ok(true),
         Err(error) => Err(failure("serialize", to.topic, to.is_key, error)),
     }
 }
 
 pub(crate) fn read<T: 'static>(serde: &dyn Serde<T>, from: &Origin, bytes: &[u8]) -> Result<T> {
-    serde.deserialize(from, bytes).map_err(|error| failure("deserialize", from.topic, from.is_key, error))
+    catch_panic(|| serde.deserialize(from, bytes))
+        .map_err(|error| failure("deserialize", from.topic, from.is_key, error))
 }
 
 pub(crate) fn read_nullable<T: 'static>(

@@ -85,6 +85,7 @@ impl TaskContext {
         index: usize,
         write: impl FnOnce(&mut Store, &RecordContext, Log) -> Result<T, StateError>,
     ) -> Result<T> {
+        self.limit_output()?;
         self.has_new_work = true;
         let (store, outbox, partition) = (&self.stores[index], &mut self.outbox, self.id.partition);
         let mut log =

@@ -14,6 +14,17 @@ use crate::{
 ///
 /// Reads also work on a versioned store, and give its latest versions. Ranges follow the order of the keys' bytes, in
 /// which negative numbers come after positive ones.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_topology::*;
+/// let counts = KeyValueStore::<String, i64>::persistent("counts");
+/// let count = |cx: &mut TaskContext, key: &String| -> Result<()> {
+///     let next = counts.get(cx, key)?.unwrap_or(0) + 1;
+///     counts.put(cx, key, &next)
+/// };
+/// # Ok::<(), BoxError>(())
+/// ```
 #[derive(Clone)]
 pub struct KeyValueStore<K, V>(Handle<K, V>);
 

@@ -13,6 +13,16 @@ use crate::{Change, Context, Data, Item, Result, SerdeOf, Session, StoreKind, St
 ///
 /// A session disappears when a session is written that ends at least the retention later. All ranges of time include
 /// both ends.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_topology::*;
+/// let visits = SessionStore::<String, i64>::persistent("visits", Duration::from_secs(3600));
+/// let clicks = |cx: &TaskContext, user: &String| -> Result<i64> {
+///     visits.fetch(cx, user).map(|row| Ok(row?.1)).sum()
+/// };
+/// # Ok::<(), BoxError>(())
+/// ```
 #[derive(Clone)]
 pub struct SessionStore<K, V>(Handle<K, V>);
 

@@ -10,6 +10,16 @@ use crate::{Data, Item, Put, Result, SerdeOf, StateError, StoreKind, StoreSpec, 
 
 /// The values that each key had over time. The store keeps the latest version of each key, and the versions that were
 /// valid within its history, which counts back from the highest timestamp written.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_topology::*;
+/// let rates = VersionedStore::<String, f64>::persistent("rates", Duration::from_secs(86_400));
+/// let rate_at = |cx: &TaskContext, currency: &String, time: i64| -> Result<Option<f64>> {
+///     Ok(rates.get_as_of(cx, currency, time)?.map(|version| version.value))
+/// };
+/// # Ok::<(), BoxError>(())
+/// ```
 #[derive(Clone)]
 pub struct VersionedStore<K, V>(Handle<K, V>);
 

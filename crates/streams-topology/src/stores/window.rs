@@ -15,6 +15,18 @@ use crate::{
 ///
 /// A window disappears when a window is written that starts at least the retention later. A write to such a window is
 /// ignored. All ranges of time include both ends.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_topology::*;
+/// let seen = WindowStore::<String, bool>::persistent("seen", Duration::from_secs(1), Duration::from_secs(60));
+/// let is_repeated = |cx: &mut TaskContext, id: &String, time: i64| -> Result<bool> {
+///     let earlier = seen.fetch(cx, id, time - 60_000, time).next().transpose()?;
+///     seen.put(cx, id, &true, time)?;
+///     Ok(earlier.is_some())
+/// };
+/// # Ok::<(), BoxError>(())
+/// ```
 #[derive(Clone)]
 pub struct WindowStore<K, V>(Handle<K, V>);
 

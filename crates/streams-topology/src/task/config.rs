@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use crate::{Bytes, Header, Outage, ProducerRecord, RecordContext, TaskId, TimestampExtractor};
+use crate::{Bytes, Header, Outage, ProducerRecord, RecordContext, TaskId, TimestampExtractor, catch_panic};
 
 /// The settings that all tasks of an application share.
 #[derive(Clone, Debug, Default)]
@@ -16,7 +16,7 @@ pub struct TaskConfig {
     pub timestamps: TimestampExtractor,
     /// Decides about records that a source cannot read.
     pub on_deserialization_error: ErrorHandler,
-    /// Decides about the errors of processors and punctuators.
+    /// Decides about the errors and panics of closures, processors and punctuators.
     pub on_processing_error: ErrorHandler,
     /// Whether `on_processing_error` also decides for global stores, whose tasks fail otherwise.
     pub handles_global_errors: bool,
@@ -40,7 +40,11 @@ impl TaskConfig {
             Stage::Serialization | Stage::Production => &self.on_production_error,
         };
         let mut response = match handler {
-            ErrorHandler::Custom(decide) => decide(failure),
+            // Otherwise the panic would come back to this handler, as an error of each node upstream.
+            ErrorHandler::Custom(decide) => catch_panic(|| Ok(decide(failure))).unwrap_or_else(|panic| {
+                tracing::error!("the error handler of task {} has {panic}", failure.task);
+                Response::fail()
+            }),
             _ if Outage::has_caused(failure.error) => Response { resumes: false, dead_letters: Vec::new() },
             _ => Response {
                 resumes: matches!(handler, ErrorHandler::Resume),
@@ -55,6 +59,17 @@ impl TaskConfig {
 }
 
 /// Decides whether a task goes on after an error.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_topology::*;
+/// let on_processing_error = ErrorHandler::custom(|failure| match Panic::has_caused(failure.error) {
+///     true => Response::fail(),
+///     false => Response::resume().with_dead_letter(failure.dead_letter("orders-dead")),
+/// });
+/// let config = TaskConfig { on_processing_error, ..TaskConfig::default() };
+/// # Ok::<(), BoxError>(())
+/// ```
 #[derive(Clone, Default)]
 pub enum ErrorHandler {
     /// The task stops, and the record's offset is not committed.
@@ -109,7 +124,7 @@ pub struct Failure<'a> {
     pub node: &'a str,
     /// The record's timestamp, headers and origin.
     pub context: &'a RecordContext,
-    /// The key as it was read. None also if a punctuator or a cache has forwarded the record.
+    /// The key as it was read. None also if a punctuator, a cache or a buffer has forwarded the record.
     pub key: Option<&'a Bytes>,
     /// The value as it was read.
     pub value: Option<&'a Bytes>,

@@ -6,7 +6,9 @@ use streams_rules::order::{Head, Next};
 
 use super::{Task, offset_metadata};
 use crate::topology::Decoder;
-use crate::{ConsumerRecord, Error, Result, Stage, TaskContext, TimestampExtractor, TopicPartition};
+use crate::{
+    ConsumerRecord, Error, Result, Stage, TaskContext, TimestampExtractor, TopicPartition, catch_panic,
+};
 
 /// A partition that a task reads.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,7 +51,9 @@ impl Queue {
             && let Some(record) = self.records.front()
         {
             let time = self.decoder.decode(record).map(|()| {
-                self.extractor.extract(record, self.decoder.head(), self.head.partition_time, cx.now)
+                catch_panic(|| {
+                    self.extractor.extract(record, self.decoder.head(), self.head.partition_time, cx.now)
+                })
             });
             if let Ok(Ok(time @ 0..)) = time {
                 self.decoder.head().set_timestamp(time);
@@ -74,6 +78,7 @@ impl Queue {
         cx.record.set_metadata(&self.partition.topic, self.partition.partition, record.offset);
         (cx.record.timestamp, cx.record.headers) = (record.timestamp, record.headers);
         (cx.source_bytes, cx.current, cx.has_new_work) = ((record.key, record.value), self.slot, true);
+        cx.displaced = None;
     }
 }
 

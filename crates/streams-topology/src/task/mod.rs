@@ -11,6 +11,7 @@ mod config;
 mod inputs;
 mod offset_metadata;
 mod outbox;
+mod outlet;
 mod setup;
 mod timestamps;
 
@@ -21,8 +22,9 @@ pub use commit::Commit;
 pub use config::{ErrorHandler, Failure, Response, Stage, TaskConfig};
 pub use inputs::Input;
 use inputs::Queue;
-pub(crate) use outbox::{Outbox, Route, Target};
+pub(crate) use outbox::{Outbox, Partitioner, Route, Target};
 pub use outbox::{Output, Partitions};
+pub use outlet::Outlet;
 pub use setup::Changelog;
 use streams_rules::order::Order;
 use streams_state::SharedStore;
@@ -73,6 +75,8 @@ pub struct TaskMetrics {
     pub processed: u64,
     /// The records that sources, processors or error handlers have dropped.
     pub dropped: u64,
+    /// How often a closure of the DSL could not see a null key or value that the same closure in Java gets.
+    pub unseen_nulls: u64,
     /// The calls of punctuators.
     pub punctuations: u64,
     /// The records that it has processed while another input was empty.

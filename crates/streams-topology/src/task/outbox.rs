@@ -10,7 +10,7 @@ use crate::{Bytes, Error, Header, Headers, ProducerRecord, Result};
 /// The buffer keeps at most this much memory when it is empty.
 const IDLE_BYTES_MAX: usize = 256 << 10;
 
-type Partitioner = Box<dyn Fn(&str, i32) -> Option<Vec<i32>> + Send + Sync>;
+pub(crate) type Partitioner = Box<dyn Fn(&str, i32) -> Option<Vec<i32>> + Send + Sync>;
 
 pub(crate) enum Target {
     /// A number from [`Outbox::register`].

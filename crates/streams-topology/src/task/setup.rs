@@ -9,7 +9,7 @@ use crate::stores::{Attached, TaskStore};
 use crate::topology::{NodeKind, StoreDefinition};
 use crate::{
     ConsumerRecord, Error, Plan, Result, Stage, State, StoreSpec, TaskConfig, TaskContext, TaskId,
-    TopicPartition,
+    TopicPartition, catch_panic,
 };
 
 /// The partition from which a store is restored.
@@ -101,7 +101,13 @@ impl Task {
         for (slot, node) in self.nodes.iter().map(|node| &self.plan.topology.nodes[*node]).enumerate() {
             let connected = node.stores.iter().filter_map(|store| own.binary_search(store).ok());
             let stores = connected.chain(own.len()..store_count).collect();
-            slots.push(Slot { name: node.name.clone(), node: None, children: Vec::new(), stores });
+            slots.push(Slot {
+                name: node.name.clone(),
+                node: None,
+                children: Vec::new(),
+                stores,
+                unseen_nulls: [0; 2],
+            });
             for parent in node.parents.iter().filter_map(|parent| self.nodes.binary_search(parent).ok()) {
                 slots[parent].children.push(slot);
             }
@@ -111,6 +117,7 @@ impl Task {
             node: None,
             children: Vec::new(),
             stores: (0..store_count).collect(),
+            unseen_nulls: [0; 2],
         });
     }
 
@@ -190,7 +197,8 @@ impl Task {
             };
             self.cx.leave_record(0);
             self.cx.current = slot;
-            node.init(&mut self.cx).map_err(|error| self.cx.fail(Stage::Processing, error))?;
+            catch_panic(|| node.init(&mut self.cx))
+                .map_err(|error| self.cx.fail(Stage::Processing, error))?;
             if node.load().is_some() {
                 self.asynchronous.insert(0, slot);
             }

@@ -25,6 +25,16 @@ use crate::{Error, ProcessorNode, Result, StoreSpec};
 ///
 /// Add parents before their children. Nodes that are joined by an edge or by a store form a subtopology. Subtopologies are
 /// numbered in the order of their first nodes, as on the JVM; the numbers are a part of task ids.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use streams_topology::*;
+/// let mut topology = Topology::new();
+/// topology
+///     .add_source("read", Source::new::<String, i64>("in"))?
+///     .add_sink("write", Sink::<String, i64>::new("out"), &["read"])?;
+/// # Ok::<(), BoxError>(())
+/// ```
 #[derive(Clone, Default)]
 pub struct Topology {
     pub(crate) nodes: Vec<NodeDefinition>,

@@ -44,6 +44,7 @@ pub struct Subtopology {
 
 impl Topology {
     /// Checks the whole topology and gives its internal topics their names.
+    #[doc(hidden)]
     pub fn plan(&self, application_id: &str) -> Result<Arc<Plan>> {
         if !is_legal_name(application_id) {
             return Err(StateError::ApplicationId(application_id.into()).into());

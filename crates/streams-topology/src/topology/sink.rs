@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::processor::Node;
 use crate::record::{Parcel, RecordType, unpack};
 use crate::serdes::{self, Destination};
-use crate::task::{Route, Target};
+use crate::task::{self, Route, Target};
 use crate::{Data, Error, Item, Outcome, Record, Result, SerdeOf, Stage, TaskContext, is_legal_name};
 
 type Extractor<K, V> = Arc<dyn Fn(&Record<K, V>) -> String + Send + Sync>;
@@ -126,7 +126,16 @@ impl<K: Item, V: Item> Writer<K, V> {
             None => (record.headers, Route::ByKey { hashed_bytes, partitioner: None }),
             Some(choose) => {
                 let headers = record.headers.clone();
-                let partitioner = Box::new(move |topic: &str, count| choose(topic, &record, count));
+                let topic = cx.outbox.topic(&target);
+                let partitioner: task::Partitioner =
+                    match cx.outlet.as_mut().and_then(|outlet| outlet.partitions_of(topic)) {
+                        // It runs now if it can, so that its panic reaches the handler with this record.
+                        Some(count) => {
+                            let chosen = choose(topic, &record, count);
+                            Box::new(move |_, _| chosen.clone())
+                        }
+                        None => Box::new(move |topic, count| choose(topic, &record, count)),
+                    };
                 (headers, Route::ByKey { hashed_bytes, partitioner: Some(partitioner) })
             }
         };
@@ -138,6 +147,7 @@ impl<K: Item, V: Item> Writer<K, V> {
 
 impl<K: Item, V: Item> Node for Writer<K, V> {
     fn process(&mut self, cx: &mut TaskContext, parcel: &mut dyn Parcel) -> Outcome {
+        cx.limit_output()?;
         if let Err(error) = self.write(cx, unpack(parcel)) {
             cx.handle(Stage::Serialization, error.into())?;
         }

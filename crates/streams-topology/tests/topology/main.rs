@@ -5,6 +5,7 @@ mod bytes;
 mod caches;
 mod errors;
 mod graph;
+mod panics;
 mod processors;
 mod runner;
 mod tasks;

@@ -16,6 +16,17 @@ pub(crate) use self::settings::{Protocol, Settings};
 use crate::{Reaction, RestoreProgress, RunError, Status};
 
 /// The settings of an application, under the keys of Kafka Streams. They are checked when the application starts.
+///
+/// ```
+/// use barnabas_streams::{Config, ErrorHandler};
+///
+/// let config = Config::new("orders", "localhost:9092")
+///     .set("processing.guarantee", "exactly_once_v2")
+///     .set("errors.dead.letter.queue.topic.name", "orders-dead")
+///     .on_processing_error(ErrorHandler::Resume);
+/// assert!(config.check()?.is_empty());
+/// # Ok::<(), barnabas_streams::RunError>(())
+/// ```
 #[derive(Clone, Default)]
 pub struct Config {
     properties: Properties,

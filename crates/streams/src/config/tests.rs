@@ -30,6 +30,7 @@ fn keys_warn_or_are_refused() {
             "processing.guarantee=exactly_once_v2\ncommit.interval.ms=20000",
             Err("every transaction times out"),
         ),
+        ("barnabas.unseen.nulls=ignore", Err("warn, fail")),
         ("num.stream.threads=0", Err("num.stream.threads")),
         ("application.server=nowhere", Err("write host:port")),
         ("deserialization.exception.handler=com.example.Mine", Err("LogAndContinueExceptionHandler")),

@@ -14,7 +14,7 @@ use super::Shared;
 use crate::metrics::{Metrics, ThreadMetrics};
 use crate::signal::lock;
 use crate::thread::{self, Control};
-use crate::{Reaction, RunError, Status, global, warnings};
+use crate::{Error, Panic, Reaction, RunError, Status, global, warnings};
 
 /// The number of the global thread. Stream threads count from 1, as in Kafka.
 const GLOBAL: usize = 0;
@@ -38,15 +38,7 @@ pub struct Life {
 impl Life {
     pub fn with_background_thread() -> Result<(Handle, Life), RunError> {
         let (alive, ended) = oneshot::channel();
-        let (sender, receiver) = std::sync::mpsc::channel();
-        // The runtime is created and dropped on its own thread, because the caller may be inside another runtime.
-        spawn("streams-background", move || match new_runtime() {
-            Ok(runtime) => {
-                let _ = sender.send(Ok(runtime.handle().clone()));
-                let _ = runtime.block_on(ended);
-            }
-            Err(error) => drop(sender.send(Err(error))),
-        })?;
+        let handle = start_runtime("streams-background", async move { _ = ended.await })?;
         let life = Life {
             status: Status::Created,
             threads: BTreeMap::new(),
@@ -58,7 +50,7 @@ impl Life {
             is_telling: false,
             background: Some(alive),
         };
-        Ok((receiver.recv().map_err(|error| RunError::Lifecycle(error.to_string()))??, life))
+        Ok((handle, life))
     }
 
     /// The global thread stops last, because the last commits of the others may read its stores.
@@ -260,9 +252,10 @@ impl Shared {
 
     pub fn metrics(&self) -> Metrics {
         let stores = self.state().map(|state| state.store_sizes()).unwrap_or_default();
+        let health = self.health();
         let life = lock(&self.life);
         let threads = life.stream_threads().map(|(_, (_, metrics))| metrics.clone()).collect();
-        Metrics { status: life.status, threads, failed_threads: life.failed_threads, stores }
+        Metrics { status: life.status, health, threads, failed_threads: life.failed_threads, stores }
     }
 }
 
@@ -284,13 +277,39 @@ pub fn on_own_runtime(work: impl Future<Output = Result<(), RunError>>) -> Resul
     new_runtime()?.block_on(catching_panics(work))
 }
 
-/// Turns a panic of the application's code into an error.
+/// Runs `work` on a new thread with a runtime. The result closes when the work has ended.
+pub fn spawn_with_runtime(
+    name: &str,
+    work: impl Future<Output = ()> + Send + 'static,
+) -> Result<oneshot::Receiver<()>, RunError> {
+    let (alive, ended) = oneshot::channel();
+    start_runtime(name, async move {
+        work.await;
+        drop(alive);
+    })?;
+    Ok(ended)
+}
+
+/// The runtime is created and dropped on its own thread, because the caller may be inside another runtime.
+fn start_runtime(name: &str, work: impl Future<Output = ()> + Send + 'static) -> Result<Handle, RunError> {
+    let (sender, receiver) = std::sync::mpsc::channel();
+    spawn(name, move || match new_runtime() {
+        Ok(runtime) => {
+            let _ = sender.send(Ok(runtime.handle().clone()));
+            runtime.block_on(work);
+        }
+        Err(error) => drop(sender.send(Err(error))),
+    })?;
+    receiver.recv().map_err(|error| RunError::Lifecycle(error.to_string()))?
+}
+
+/// Turns a panic of the application's code into `RunError::Panic`, also one that a task has caught with its record.
 pub async fn catching_panics(work: impl Future<Output = Result<(), RunError>>) -> Result<(), RunError> {
-    AssertUnwindSafe(work).catch_unwind().await.unwrap_or_else(|panic| {
-        let text = panic
-            .downcast_ref::<String>()
-            .map(String::as_str)
-            .or_else(|| panic.downcast_ref::<&str>().copied());
-        Err(RunError::Panic(text.unwrap_or("no message").to_owned()))
-    })
+    match AssertUnwindSafe(work).catch_unwind().await {
+        Err(payload) => Err(RunError::Panic(Panic::from(payload).message().to_owned())),
+        Ok(Err(RunError::Topology(Error::Failed(failed)))) if Panic::has_caused(&*failed.source) => {
+            Err(RunError::Panic(failed.to_string()))
+        }
+        Ok(outcome) => outcome,
+    }
 }

@@ -1,6 +1,7 @@
 //! What all threads of one instance share.
 
 mod claims;
+mod health;
 mod lifecycle;
 mod locations;
 mod topics;
@@ -16,8 +17,10 @@ use tokio::runtime::Handle;
 
 pub use self::claims::Claim;
 use self::claims::Claims;
+use self::health::Contact;
+pub use self::health::{Health, Unreachable};
 use self::lifecycle::Life;
-pub use self::lifecycle::{catching_panics, on_own_runtime};
+pub use self::lifecycle::{catching_panics, on_own_runtime, spawn_with_runtime};
 pub use self::locations::Location;
 use crate::config::{Config, Listeners, Protocol, Settings};
 use crate::rules::handover::{Hosts, Profile};
@@ -43,6 +46,7 @@ pub struct Shared {
     /// Taken when the instance ends, which unlocks the state folder.
     state: Mutex<Option<State>>,
     claims: Arc<Claims>,
+    contact: Mutex<Contact>,
     life: Mutex<Life>,
     life_changed: Condvar,
     is_paused: AtomicBool,
@@ -89,6 +93,7 @@ impl Shared {
             listeners: config.listeners.clone(),
             state: Mutex::new(Some(state)),
             claims: Arc::default(),
+            contact: Mutex::default(),
             life: Mutex::new(life),
             life_changed: Condvar::new(),
             is_paused: AtomicBool::new(false),
@@ -99,6 +104,7 @@ impl Shared {
             settings,
         });
         shared.background.spawn(claims::remove_unused_state(Arc::clone(&shared)));
+        shared.background.spawn(health::watch(Arc::clone(&shared)));
         shared.start_threads();
         Ok(shared)
     }

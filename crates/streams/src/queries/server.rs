@@ -21,6 +21,16 @@ use crate::{RunError, Streams, warnings};
 /// Serves the stores of an application at this instance's `application.server`.
 ///
 /// The port stays open until the process ends. After the instance has stopped, each query gets a retriable error.
+///
+/// ```
+/// # use barnabas_streams::{BoxError, KeyValueStore, QueryOptions, QueryServer, Streams};
+/// # fn serve(streams: &Streams) -> Result<(), BoxError> {
+/// let counts = KeyValueStore::<String, i64>::named("counts");
+/// let server = QueryServer::start(streams, QueryOptions::new().store(&counts))?;
+/// let count = server.query().get(&counts, &"alice".to_owned())?;
+/// # Ok(())
+/// # }
+/// ```
 pub struct QueryServer {
     router: Arc<Router>,
 }

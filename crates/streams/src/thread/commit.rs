@@ -11,6 +11,7 @@ use client::{Admin, Committed, ErrorCode, GroupMetadata};
 
 use super::sender::Offsets;
 use super::tasks::Slot;
+use super::writer::Writer;
 use super::{Thread, Trouble};
 use crate::error::for_rules;
 use crate::rules::commits::{Failed, Remedy, is_fencing, is_outdated_generation};
@@ -102,16 +103,13 @@ impl Thread {
     }
 
     async fn prepare(&mut self) -> Result<Offsets, Trouble> {
-        let Some(writer) = &mut self.writer else { return Ok(Offsets::new()) };
         let mut offsets = Offsets::new();
         for slot in
             self.slots.values_mut().filter(|slot| slot.running().is_some_and(|task| task.needs_commit()))
         {
             let Some((task, _)) = &mut slot.open else { continue };
             let commits = loop {
-                let outcome = task.prepare_commit(wall_ms());
-                task.drain_output(|output| writer.write(output))?;
-                match outcome? {
+                match Writer::serve(&mut self.writer, task, |task| task.prepare_commit(wall_ms()))? {
                     Some(commits) => break commits,
                     None => {
                         self.link

@@ -73,7 +73,7 @@ struct Thread {
     inputs: PartitionReader,
     changelogs: PartitionReader,
     /// Created when the first active task is assigned, and again after a failure.
-    writer: Option<Writer>,
+    writer: Option<Box<Writer>>,
     has_assignment: bool,
     slots: BTreeMap<TaskId, Slot>,
     commits: Commits,
@@ -218,7 +218,7 @@ impl Thread {
             .filter_map(Slot::running)
             .any(|task| task.needs_commit())
             .then(|| self.commits.due_ms());
-        let of_writer = self.writer.as_ref().and_then(Writer::due_ms);
+        let of_writer = self.writer.as_deref().and_then(Writer::due_ms);
         let latest = now.saturating_add(
             self.shared
                 .settings
@@ -252,7 +252,7 @@ impl Thread {
             return;
         }
         self.publish_at_ms = now_ms() + PUBLISH_INTERVAL_MS;
-        let (records, bytes) = self.writer.as_mut().map_or((0, 0), Writer::take_totals);
+        let (records, bytes) = self.writer.as_deref_mut().map_or((0, 0), Writer::take_totals);
         self.metrics.records_produced += records;
         self.metrics.bytes_produced += bytes;
         self.metrics.is_running = is_running;

@@ -1,5 +1,6 @@
-//! The producer of a stream thread. It runs beside the thread's loop and takes commands in order. With exactly once it
-//! always has a transaction open, which ends with a commit command or, as an abort, when the commands end.
+//! The producer of a stream thread. It takes commands in order, on a thread of its own, so that a punctuator can wait
+//! for it. With exactly once it always has a transaction open, which ends with a commit command or, as an
+//! abort, when the commands end.
 
 use std::collections::BTreeMap;
 

@@ -161,7 +161,7 @@ impl Thread {
     /// Moves each task that is not running one phase on, if it can. Returns whether any has moved.
     pub(super) fn advance_tasks(&mut self) -> Result<bool, RunError> {
         if self.writer.is_none() && self.slots.values().any(|slot| !slot.is_standby()) {
-            self.writer = Some(Writer::new(&self.shared, self.number, &self.link.thread));
+            self.writer = Some(Box::new(Writer::new(&self.shared, self.number, &self.link.thread)?));
         }
         let mut has_moved = false;
         let waiting = Vec::from_iter(
@@ -239,7 +239,7 @@ impl Thread {
     /// would free memory keeps failing.
     pub(super) fn is_held_up(&self) -> bool {
         self.shared.is_paused()
-            || self.writer.as_ref().is_none_or(Writer::is_congested)
+            || self.writer.as_deref().is_none_or(Writer::is_congested)
             || (self.commits.failure().is_some()
                 && self.slots.values().filter_map(Slot::running).any(Task::wants_commit))
     }
@@ -254,7 +254,9 @@ impl Thread {
         for input in self.slots.values().flat_map(|slot| &slot.inputs) {
             self.inputs.pause(input, self.shared.is_paused());
         }
-        let Some(writer) = self.writer.as_mut().filter(|_| !is_held_up) else { return Ok(false) };
+        if is_held_up {
+            return Ok(false);
+        }
         let (records_max, mut had_work) = (self.shared.settings.main.config.max_poll_records, false);
         for slot in self.slots.values_mut().filter(|slot| slot.phase == Phase::Running) {
             let Some((task, _)) = &mut slot.open else { continue };
@@ -263,11 +265,10 @@ impl Thread {
             }
             let (now, start_ms) = (wall_ms(), now_ms());
             self.link.handover().alive_at_ms = start_ms;
-            let outcome = task
-                .process(now, slot.portion.records(records_max))
-                .and_then(|count| task.punctuate(now).map(|_| count));
-            task.drain_output(|output| writer.write(output))?;
-            let count = outcome?;
+            let count = Writer::serve(&mut self.writer, task, |task| {
+                let count = task.process(now, slot.portion.records(records_max))?;
+                task.punctuate(now).map(|_| count)
+            })?;
             slot.portion.on_processed(count, now_ms() - start_ms);
             self.metrics.processed += count as u64;
             had_work |= count > 0;

@@ -2,18 +2,18 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use client::{BatchOutcome, ErrorCode, GroupMetadata, Header, ProducerBatch, ProducerRecord, TopicPartition};
 use client::{TransactionalConfig, partition_of_key};
 use foldhash::HashMap;
-use streams_topology::{Output, Partitions, Response};
+use streams_topology::{Outlet, Output, Partitions, Response, Task};
 use tokio::sync::{mpsc, oneshot};
-use tokio::task::JoinHandle;
 
 use super::Trouble;
 use super::refusals::ask_handler;
 use super::sender::{self, Command, Offsets};
-use crate::instance::Shared;
+use crate::instance::{Shared, spawn_with_runtime};
 use crate::rules::commits::{Failed, is_about_record};
 use crate::rules::millis;
 use crate::signal::{Signal, lock, now_ms, wall_ms};
@@ -21,6 +21,8 @@ use crate::{RunError, lookups};
 
 /// The thread stops processing while this many bytes are not acknowledged.
 const UNACKNOWLEDGED_BYTES_MAX: usize = 4 << 20;
+/// How often a call that waits for the brokers looks at their progress.
+const CONGESTION_PAUSE: Duration = Duration::from_millis(1);
 /// The most bytes that a record's lengths and its batch's header add to its key, value and headers.
 const RECORD_OVERHEAD_MAX: usize = 128;
 
@@ -58,11 +60,15 @@ pub struct Writer {
     topics: HashMap<Arc<str>, Filling>,
     /// When the oldest record in `topics` was written.
     filling_since_ms: Option<i64>,
-    outlet: Outlet,
-    sender: JoinHandle<()>,
+    pipe: Pipe,
+    /// Closes when the sender has ended.
+    sender: oneshot::Receiver<()>,
+    /// Why a task could not write in the middle of its call.
+    trouble: Option<Trouble>,
 }
 
-struct Outlet {
+/// The way to the sender.
+struct Pipe {
     commands: mpsc::UnboundedSender<Command>,
     outcomes: Arc<Mutex<Outcomes>>,
     signal: Arc<Signal>,
@@ -71,10 +77,9 @@ struct Outlet {
 }
 
 impl Writer {
-    pub fn new(shared: &Arc<Shared>, thread: usize, signal: &Arc<Signal>) -> Writer {
+    pub fn new(shared: &Arc<Shared>, thread: usize, signal: &Arc<Signal>) -> Result<Writer, RunError> {
         let (commands, receiver) = mpsc::unbounded_channel();
-        let outlet =
-            Outlet { commands, outcomes: Arc::default(), signal: Arc::clone(signal), totals: (0, 0) };
+        let pipe = Pipe { commands, outcomes: Arc::default(), signal: Arc::clone(signal), totals: (0, 0) };
         let settings = &shared.settings;
         let cluster = shared.client_of(&settings.producer_cluster, thread, "producer");
         let config = settings.producer.clone();
@@ -84,8 +89,8 @@ impl Writer {
             (transactional.transaction_timeout, transactional.producer) = (timeout, config.clone());
             transactional
         });
-        let (outcomes, signal) = (Arc::clone(&outlet.outcomes), Arc::clone(signal));
-        let sender = tokio::spawn(async move {
+        let (outcomes, signal) = (Arc::clone(&pipe.outcomes), Arc::clone(signal));
+        let sender = spawn_with_runtime(&format!("streams-{thread}-sender"), async move {
             let outcome = match transactional {
                 Some(config) => sender::send_exactly_once(cluster, config, receiver).await,
                 None => sender::send_at_least_once(cluster, config, receiver).await,
@@ -94,23 +99,49 @@ impl Writer {
                 lock(&outcomes).failure.get_or_insert(error);
                 signal.raise();
             }
-        });
-        Writer {
+        })?;
+        Ok(Writer {
             shared: Arc::clone(shared),
             topics: HashMap::default(),
             filling_since_ms: None,
-            outlet,
+            pipe,
             sender,
-        }
+            trouble: None,
+        })
     }
 
     /// Drops the batches that are not handed over, aborts the transaction, and waits until no record is on its way.
     pub async fn close(self) {
-        drop(self.outlet);
+        drop(self.pipe);
         let _ = self.sender.await;
     }
 
-    pub fn write(&mut self, output: Output<'_>) -> Result<(), Trouble> {
+    /// Runs a call of a task and writes its output, also after the task has failed: that may be a dead letter.
+    pub fn serve<T>(
+        place: &mut Option<Box<Writer>>,
+        task: &mut Task,
+        call: impl FnOnce(&mut Task) -> streams_topology::Result<T>,
+    ) -> Result<T, Trouble> {
+        let writer = place.take().expect("a thread with a running task has a writer");
+        let (writer, outcome) = task.with_outlet(writer, call);
+        let writer = place.insert(writer);
+        // This comes before the task's own error, which it has caused, because it may have a remedy.
+        if let Some(trouble) = writer.trouble.take() {
+            return Err(trouble);
+        }
+        task.drain_output(|output| writer.write(output))?;
+        Ok(outcome?)
+    }
+
+    /// Keeps the first trouble for `serve`, and tries nothing after it.
+    fn attempt<T>(&mut self, call: impl FnOnce(&mut Writer) -> Result<T, Trouble>) -> Option<T> {
+        if self.trouble.is_some() {
+            return None;
+        }
+        call(self).map_err(|trouble| self.trouble = Some(trouble)).ok()
+    }
+
+    fn write(&mut self, output: Output<'_>) -> Result<(), Trouble> {
         let Output { topic, timestamp, key, value, headers, .. } = output;
         let fields = Fields { topic, timestamp, key, value, headers };
         if output.partition.is_some() {
@@ -180,7 +211,7 @@ impl Writer {
         };
         let of_batch = || TopicPartition { topic: Arc::clone(topic), partition: index as i32 };
         if let Some(full) = place.take_if(|batch| batch.size() + size > config.batch_bytes.min(bytes_max)) {
-            self.outlet.send(of_batch(), full);
+            self.pipe.send(of_batch(), full);
             if index == filling.sticky {
                 filling.sticky = (index + 1) % count;
             }
@@ -212,7 +243,7 @@ impl Writer {
         let text = format!(
             "The record has about {size} bytes, which is more than max.request.size or buffer.memory allows."
         );
-        lock(&self.outlet.outcomes)
+        lock(&self.pipe.outcomes)
             .refused
             .push((record, client::Error::Broker(ErrorCode::MessageTooLarge, Some(text))));
         Ok(())
@@ -222,7 +253,7 @@ impl Writer {
     pub fn check(&mut self) -> Result<(), Trouble> {
         loop {
             let refused = {
-                let mut outcomes = lock(&self.outlet.outcomes);
+                let mut outcomes = lock(&self.pipe.outcomes);
                 outcomes
                     .failure
                     .clone()
@@ -257,7 +288,7 @@ impl Writer {
 
     /// Whether the tasks must wait for the brokers.
     pub fn is_congested(&self) -> bool {
-        lock(&self.outlet.outcomes).unacknowledged_bytes >= UNACKNOWLEDGED_BYTES_MAX
+        lock(&self.pipe.outcomes).unacknowledged_bytes >= UNACKNOWLEDGED_BYTES_MAX
     }
 
     /// When the batches must be handed over because of `linger.ms`.
@@ -268,7 +299,7 @@ impl Writer {
     /// Hands over the batches if they have lingered long enough. An idle thread with no batch on its way has nothing
     /// to wait for, and hands them over at once.
     pub fn hand_over_due(&mut self, now_ms: i64, is_idle: bool) {
-        let is_free = || is_idle && lock(&self.outlet.outcomes).unacknowledged_bytes == 0;
+        let is_free = || is_idle && lock(&self.pipe.outcomes).unacknowledged_bytes == 0;
         if self.due_ms().is_some_and(|due| now_ms >= due || is_free()) {
             self.hand_over();
         }
@@ -279,7 +310,7 @@ impl Writer {
         for (topic, filling) in &mut self.topics {
             for (partition, place) in (0..).zip(&mut filling.batches) {
                 let Some(batch) = place.take() else { continue };
-                self.outlet.send(TopicPartition { topic: Arc::clone(topic), partition }, batch);
+                self.pipe.send(TopicPartition { topic: Arc::clone(topic), partition }, batch);
             }
             filling.sticky = (filling.sticky + 1) % filling.batches.len();
         }
@@ -291,14 +322,14 @@ impl Writer {
     pub async fn flush(&mut self) -> Result<(), Trouble> {
         loop {
             // The check comes after the count, so that it sees the outcome of every batch that the count lacks.
-            let is_quiet = lock(&self.outlet.outcomes).unacknowledged_bytes == 0;
+            let is_quiet = lock(&self.pipe.outcomes).unacknowledged_bytes == 0;
             self.check()?;
             if self.filling_since_ms.is_some() {
                 self.hand_over();
             } else if is_quiet {
                 return Ok(());
             } else {
-                self.outlet.signal.wait_until(i64::MAX).await;
+                self.pipe.signal.wait_until(i64::MAX).await;
             }
         }
     }
@@ -306,28 +337,49 @@ impl Writer {
     /// Commits the transaction, after `flush`.
     pub async fn commit(&mut self, offsets: Offsets, member: GroupMetadata) -> Result<(), Trouble> {
         let (reply, replied) = oneshot::channel();
-        let _ = self.outlet.commands.send(Command::Commit(offsets, member, reply));
+        let _ = self.pipe.commands.send(Command::Commit(offsets, member, reply));
         if let Ok(outcome) = replied.await {
             return outcome.map_err(|refusal| Trouble::Commit(Failed::Write, refusal));
         }
         loop {
             self.check()?;
-            self.outlet.signal.wait_until(i64::MAX).await;
+            self.pipe.signal.wait_until(i64::MAX).await;
         }
     }
 
     /// The offsets after the records that were acknowledged since the last call.
     pub fn take_next_offsets(&mut self) -> BTreeMap<TopicPartition, i64> {
-        std::mem::take(&mut lock(&self.outlet.outcomes).next_offsets)
+        std::mem::take(&mut lock(&self.pipe.outcomes).next_offsets)
     }
 
     /// The records and bytes that were handed over since the last call.
     pub fn take_totals(&mut self) -> (u64, u64) {
-        std::mem::take(&mut self.outlet.totals)
+        std::mem::take(&mut self.pipe.totals)
     }
 }
 
-impl Outlet {
+impl Outlet for Writer {
+    fn held_bytes_max(&self) -> usize {
+        self.shared.settings.producer.buffer_bytes_max
+    }
+
+    fn write_blocking(&mut self, output: Output<'_>) -> bool {
+        let written = self.attempt(|writer| {
+            while writer.is_congested() {
+                writer.check()?;
+                std::thread::sleep(CONGESTION_PAUSE);
+            }
+            writer.write(output)
+        });
+        written.is_some()
+    }
+
+    fn partitions_of(&mut self, topic: &Arc<str>) -> Option<i32> {
+        self.attempt(|writer| writer.partition_count(topic))
+    }
+}
+
+impl Pipe {
     fn send(&mut self, partition: TopicPartition, batch: ProducerBatch) {
         self.totals = (self.totals.0 + batch.len() as u64, self.totals.1 + batch.size() as u64);
         // The producer may split the batch, so each record carries an equal share of the bytes.

@@ -8,7 +8,9 @@ mod processors;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use streams_topology::{Data, Item, KeyValueStore, SerdeOf, Sink, SinkNode, Source, StoreKind, StoreSpec};
+use streams_topology::{
+    BoxError, Data, Item, KeyValueStore, SerdeOf, Sink, SinkNode, Source, StoreKind, StoreSpec,
+};
 
 use super::tables::{inner, left};
 use super::{JoinType, Joiner};
@@ -34,7 +36,21 @@ impl<K: Item, V: Item> KTable<K, V> {
         K: Data,
         V: Data,
     {
-        self.join_by_foreign_key_with(
+        self.try_join_by_foreign_key(other, foreign_key, move |left, right| Ok(joiner(left, right)))
+    }
+
+    /// [`join_by_foreign_key`](Self::join_by_foreign_key) with a joiner that can fail.
+    pub fn try_join_by_foreign_key<KOther: Data, VOther: Data, VOut: Data>(
+        &self,
+        other: &KTable<KOther, VOther>,
+        foreign_key: impl Fn(&V) -> Option<KOther> + Send + Sync + 'static,
+        joiner: impl Fn(&V, &VOther) -> Result<VOut, BoxError> + Send + Sync + 'static,
+    ) -> KTable<K, VOut>
+    where
+        K: Data,
+        V: Data,
+    {
+        self.try_join_by_foreign_key_with(
             other,
             move |_, value| foreign_key(value),
             joiner,
@@ -50,6 +66,24 @@ impl<K: Item, V: Item> KTable<K, V> {
         other: &KTable<KOther, VOther>,
         foreign_key: impl Fn(&K, &V) -> Option<KOther> + Send + Sync + 'static,
         joiner: impl Fn(&V, &VOther) -> VOut + Send + Sync + 'static,
+        joined: TableJoined<K, V, KOther, VOther>,
+        materialized: Materialized<K, VOut>,
+    ) -> KTable<K, VOut> {
+        self.try_join_by_foreign_key_with(
+            other,
+            foreign_key,
+            move |left, right| Ok(joiner(left, right)),
+            joined,
+            materialized,
+        )
+    }
+
+    /// [`join_by_foreign_key_with`](Self::join_by_foreign_key_with) with a joiner that can fail.
+    pub fn try_join_by_foreign_key_with<KOther: Item, VOther: Item, VOut: Item>(
+        &self,
+        other: &KTable<KOther, VOther>,
+        foreign_key: impl Fn(&K, &V) -> Option<KOther> + Send + Sync + 'static,
+        joiner: impl Fn(&V, &VOther) -> Result<VOut, BoxError> + Send + Sync + 'static,
         joined: TableJoined<K, V, KOther, VOther>,
         materialized: Materialized<K, VOut>,
     ) -> KTable<K, VOut> {
@@ -72,7 +106,21 @@ impl<K: Item, V: Item> KTable<K, V> {
         K: Data,
         V: Data,
     {
-        self.left_join_by_foreign_key_with(
+        self.try_left_join_by_foreign_key(other, foreign_key, move |left, right| Ok(joiner(left, right)))
+    }
+
+    /// [`left_join_by_foreign_key`](Self::left_join_by_foreign_key) with a joiner that can fail.
+    pub fn try_left_join_by_foreign_key<KOther: Data, VOther: Data, VOut: Data>(
+        &self,
+        other: &KTable<KOther, VOther>,
+        foreign_key: impl Fn(&V) -> Option<KOther> + Send + Sync + 'static,
+        joiner: impl Fn(&V, Option<&VOther>) -> Result<VOut, BoxError> + Send + Sync + 'static,
+    ) -> KTable<K, VOut>
+    where
+        K: Data,
+        V: Data,
+    {
+        self.try_left_join_by_foreign_key_with(
             other,
             move |_, value| foreign_key(value),
             joiner,
@@ -88,6 +136,24 @@ impl<K: Item, V: Item> KTable<K, V> {
         other: &KTable<KOther, VOther>,
         foreign_key: impl Fn(&K, &V) -> Option<KOther> + Send + Sync + 'static,
         joiner: impl Fn(&V, Option<&VOther>) -> VOut + Send + Sync + 'static,
+        joined: TableJoined<K, V, KOther, VOther>,
+        materialized: Materialized<K, VOut>,
+    ) -> KTable<K, VOut> {
+        self.try_left_join_by_foreign_key_with(
+            other,
+            foreign_key,
+            move |left, right| Ok(joiner(left, right)),
+            joined,
+            materialized,
+        )
+    }
+
+    /// [`left_join_by_foreign_key_with`](Self::left_join_by_foreign_key_with) with a joiner that can fail.
+    pub fn try_left_join_by_foreign_key_with<KOther: Item, VOther: Item, VOut: Item>(
+        &self,
+        other: &KTable<KOther, VOther>,
+        foreign_key: impl Fn(&K, &V) -> Option<KOther> + Send + Sync + 'static,
+        joiner: impl Fn(&V, Option<&VOther>) -> Result<VOut, BoxError> + Send + Sync + 'static,
         joined: TableJoined<K, V, KOther, VOther>,
         materialized: Materialized<K, VOut>,
     ) -> KTable<K, VOut> {

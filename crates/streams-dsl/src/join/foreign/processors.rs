@@ -225,7 +225,7 @@ impl<K: Item, V: Item, KOther: Item, VOther: Item, VOut: Item> Parts<K, V, KOthe
         if self.hash(row.as_ref(), &mut record.headers)? != response.hash {
             return skip(context, "the row has changed since it asked for this response");
         }
-        let value = (self.joiner)(Some(key), row.as_ref(), response.value.as_ref())?;
+        let value = (self.joiner)(context, Some(key), row.as_ref(), response.value.as_ref())?;
         forward(context, record.with_value(value))
     }
 }

@@ -9,7 +9,7 @@ use client::{TransactionalConfig, TransactionalProducer};
 
 use super::setup::*;
 
-fn fence(setup: &Setup, streams: &Streams) {
+pub fn fence(setup: &Setup, streams: &Streams) {
     let config = TransactionalConfig::new(streams.metrics().threads[0].name.replace("-StreamThread", ""));
     setup.runtime.block_on(TransactionalProducer::init(setup.cluster.options().clone(), config)).unwrap();
 }
@@ -127,4 +127,22 @@ fn a_record_that_stops_the_instance_reaches_the_dead_letter_topic() {
         setup.config("only", "streams", "at_least_once").set("errors.dead.letter.queue.topic.name", "dead");
     Streams::start(&builder.build().unwrap(), &config).unwrap().wait().unwrap_err();
     assert_eq!(setup.texts("dead", 1), ["no number"]);
+}
+
+#[test]
+fn a_panic_names_its_record_and_the_handler_can_skip_it() {
+    let setup = Setup::new();
+    let builder = StreamsBuilder::new();
+    builder.stream::<String, String>("input").peek(|_, value| assert_ne!(value, "bad")).to("output");
+    let topology = builder.build().unwrap();
+    setup.create("dead");
+    setup.write("input", &[("k", "bad"), ("k", "good")]);
+    let config =
+        setup.config("only", "classic", EXACTLY_ONCE).set("errors.dead.letter.queue.topic.name", "dead");
+    let error = Streams::start(&topology, &config).unwrap().wait().unwrap_err();
+    let place = format!("at offset 0 of {}", partition_of_k("input"));
+    assert!(matches!(&error, barnabas_streams::RunError::Panic(text) if text.contains(&place)), "{error}");
+    let _streams = start(&topology, &config.on_processing_error(ErrorHandler::Resume));
+    assert_eq!(setup.texts("output", 1), ["good"]);
+    assert_eq!(setup.texts("dead", 1), ["bad"]);
 }

@@ -2,6 +2,8 @@
 
 mod failures;
 mod groups;
+mod health;
+mod punctuators;
 mod queries;
 mod security;
 mod setup;

@@ -60,6 +60,11 @@ impl Setup {
         self.runtime.block_on(self.admin().create_topics(vec![topic])).unwrap().remove(0).1.unwrap();
     }
 
+    /// Returns the folder of the instances' state, which they still need.
+    pub fn stop_node(self) -> TempDir {
+        self.folder
+    }
+
     pub fn admin(&self) -> Admin {
         Admin::new(self.cluster.clone())
     }
