@@ -7,6 +7,7 @@ mod cache;
 mod error;
 mod login;
 mod lookups;
+mod memory;
 mod references;
 mod registry;
 mod settings;

@@ -8,16 +8,24 @@ use tokio::sync::Semaphore;
 
 use crate::cache::Cache;
 use crate::login::Login;
+use crate::memory::Memory;
 use crate::references::{self, context};
 use crate::settings::Settings;
 use crate::stored::lacks;
-use crate::transport::{Call, Transport};
+use crate::transport::{Call, Transport, Url};
 use crate::{Definition, Error, Properties, Registered, SchemaId, Stored, URL_KEY, escape, lock};
 
 /// The number of threads that [`Registry::run`] uses at a time.
 const THREADS_MAX: usize = 16;
 
 /// A client of one registry. Clones share connections and caches.
+///
+/// ```no_run
+/// let registry = barnabas_schema_client::Registry::new("http://localhost:8081")?;
+/// let latest = registry.version("orders-value", None)?;
+/// println!("{}: {}", latest.id, latest.stored.definition.text);
+/// # Ok::<(), barnabas_schema_client::Error>(())
+/// ```
 #[derive(Clone)]
 pub struct Registry {
     shared: Arc<Shared>,
@@ -28,8 +36,14 @@ pub struct Registry {
     deadline: Option<Instant>,
 }
 
+/// Where requests go.
+enum Backend {
+    Http(Box<Transport>),
+    Memory(Memory),
+}
+
 struct Shared {
-    transport: Transport,
+    backend: Backend,
     threads: Arc<Semaphore>,
     expensive_threads: Arc<Semaphore>,
     entries_max: usize,
@@ -62,8 +76,42 @@ impl Registry {
 
     /// Reads `schema.registry.url` and the other keys of Confluent's clients. It ignores those of Kafka's clients.
     pub fn from_properties(properties: &Properties) -> Result<Registry, Error> {
-        let (mut settings, mut warnings) = (Settings::of(properties), Vec::new());
+        let mut settings = Settings::of(properties);
+        let mut warnings = Vec::new();
         let transport = Transport::new(&mut settings, &mut warnings)?;
+        Registry::with_backend(Backend::Http(Box::new(transport)), settings, properties, warnings)
+    }
+
+    /// An empty registry in this process, for tests. Its clones share it. It gives ids from 1, and checks compatibility at
+    /// the level `BACKWARD` unless a `PUT` of `/config` sets another. It has no contexts, modes or deletions.
+    ///
+    /// ```
+    /// use barnabas_schema_client::{Definition, Format, Registry};
+    ///
+    /// let registry = Registry::in_memory();
+    /// let register = |text| registry.register("sums-value", &Definition::new(Format::Avro, text), false);
+    /// assert_eq!(register(r#""int""#)?.id, 1);
+    /// assert_eq!(register(r#""long""#)?.version, Some(2));
+    /// assert!(register(r#""string""#).is_err());
+    /// # Ok::<(), barnabas_schema_client::Error>(())
+    /// ```
+    pub fn in_memory() -> Registry {
+        let properties = Properties::new();
+        Registry::with_backend(
+            Backend::Memory(Memory::default()),
+            Settings::of(&properties),
+            &properties,
+            Vec::new(),
+        )
+        .expect("the defaults are valid")
+    }
+
+    fn with_backend(
+        backend: Backend,
+        mut settings: Settings,
+        properties: &Properties,
+        mut warnings: Vec<String>,
+    ) -> Result<Registry, Error> {
         let time = settings.milliseconds("http.read.timeout.ms", 30_000, 1)?;
         let login = Login::read(&mut settings, properties)?;
         let entries_max = settings.number("max.schemas.per.subject", 1000, 1)? as usize;
@@ -72,14 +120,8 @@ impl Registry {
         warnings.extend(settings.warnings());
         let threads = Arc::new(Semaphore::new(THREADS_MAX));
         let expensive_threads = Arc::new(Semaphore::new(THREADS_MAX / 2));
-        let shared = Arc::new(Shared {
-            transport,
-            threads,
-            expensive_threads,
-            entries_max,
-            subject_age_max,
-            warnings,
-        });
+        let shared =
+            Arc::new(Shared { backend, threads, expensive_threads, entries_max, subject_age_max, warnings });
         Ok(Registry { shared, caller: Caller::new(login, entries_max), time, deadline: None })
     }
 
@@ -104,14 +146,25 @@ impl Registry {
 
     /// The URLs, without users and passwords.
     pub fn urls(&self) -> Vec<&str> {
-        self.shared.transport.urls.iter().map(|url| url.base.as_str()).collect()
+        self.parsed_urls().iter().map(|url| url.base.as_str()).collect()
+    }
+
+    fn transport(&self) -> Option<&Transport> {
+        match &self.shared.backend {
+            Backend::Http(transport) => Some(transport),
+            Backend::Memory(_) => None,
+        }
+    }
+
+    fn parsed_urls(&self) -> &[Url] {
+        self.transport().map_or(&[], |transport| &transport.urls)
     }
 
     /// Whether requests carry a password, a token or a client certificate.
     pub fn has_login(&self) -> bool {
         !matches!(self.caller.login, Login::OfUrl)
-            || self.shared.transport.has_certificate
-            || self.shared.transport.urls.iter().any(|url| url.authorization.is_some())
+            || self.transport().is_some_and(|transport| transport.has_certificate)
+            || self.parsed_urls().iter().any(|url| url.authorization.is_some())
     }
 
     /// Names the settings that have no effect.
@@ -155,7 +208,10 @@ impl Registry {
         match tokio::time::timeout_at((deadline + Duration::from_secs(1)).into(), work).await {
             Ok(Ok(outcome)) => outcome,
             Ok(Err(error)) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
-            _ => Err(self.shared.transport.too_late()),
+            _ => Err(self.transport().map_or_else(
+                || Error::Unavailable("the call has not ended in time".to_owned()),
+                Transport::too_late,
+            )),
         }
     }
 
@@ -176,9 +232,15 @@ impl Registry {
         if method == "DELETE" {
             lock(&self.caller.subjects).clear();
         }
+        let transport = match &self.shared.backend {
+            Backend::Http(transport) => transport,
+            Backend::Memory(memory) => {
+                return memory.answer(self, method, path, body.unwrap_or(&Value::Null));
+            }
+        };
         let (deadline, authorization) = (self.deadline(), self.caller.login.header()?);
         let call = Call { method, path, body: body.map(Value::to_string), authorization };
-        self.shared.transport.send(&call, deadline)
+        transport.send(&call, deadline)
     }
 
     /// Parses a schema, and fetches its references. `subject` matters only if it names a context, and may be empty.

@@ -9,6 +9,18 @@ use client::{ConsumerRecord, Header};
 use crate::{Decode, Definition, Error, Part, Registry, Written};
 
 /// Turns keys or values of records into values, whatever their format is. Clones share what they have looked up.
+///
+/// ```
+/// # use barnabas_serdes::*;
+/// #[derive(serde::Deserialize)]
+/// struct Order {
+///     item: String,
+/// }
+///
+/// async fn item(deserializer: &Deserializer, record: &client::ConsumerRecord) -> Result<Option<String>, Error> {
+///     Ok(deserializer.value::<Order>(record).await?.map(|order| order.item))
+/// }
+/// ```
 #[derive(Clone, Debug)]
 pub struct Deserializer {
     registry: Registry,

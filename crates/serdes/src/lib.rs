@@ -2,7 +2,9 @@
 //!
 //! A [`Serializer`] finds or registers its schema in a [`Registry`], and names it in each record. A [`Deserializer`]
 //! fetches the schema that a record names. Values are types of `serde`, `serde_json::Value`, or [`Prost`] messages.
-//! `docs/SCHEMA-CLIENTS.md` in the repository is the manual.
+//! `docs/SCHEMA-CLIENTS.md` in the repository is the manual. [`Registry::in_memory`] is for tests.
+//!
+//! The crate turns on the feature `preserve_order` of `serde_json` for the whole program.
 #![deny(missing_docs)]
 
 mod deserializer;

@@ -36,6 +36,13 @@ pub enum Choice {
 }
 
 /// The settings of a [`Serializer`](crate::Serializer).
+///
+/// ```
+/// # use barnabas_serdes::*;
+/// let options = Options { choice: Choice::Latest, strategy: Strategy::Topic, ..Options::default() };
+/// let serializer = Serializer::without_schema(&Registry::in_memory(), options)?;
+/// # Ok::<(), Error>(())
+/// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Options {
     /// The schema that is written.

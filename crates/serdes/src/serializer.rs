@@ -15,6 +15,17 @@ use crate::{Choice, Definition, Encode, Error, Options, Part, Registry};
 const TOPICS_MAX: usize = 1000;
 
 /// Turns values into keys or values of records. Clones share what they have looked up.
+///
+/// ```
+/// # use barnabas_serdes::*;
+/// # use client::ProducerRecord;
+/// let schema = Definition::new(Format::Avro, r#""long""#);
+/// let serializer = Serializer::new(&Registry::in_memory(), schema, Options::default());
+/// let mut record = ProducerRecord { topic: "sums".into(), ..Default::default() };
+/// serializer.set_blocking(&mut record, Part::Value, &3)?;
+/// assert_eq!(record.value.as_deref(), Some(&[0, 0, 0, 0, 1, 6][..]));
+/// # Ok::<(), Error>(())
+/// ```
 #[derive(Clone, Debug)]
 pub struct Serializer(Arc<Inner>);
 

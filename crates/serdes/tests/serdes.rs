@@ -274,3 +274,66 @@ fn a_handler_that_skips_bad_records_skips_none_while_the_registry_is_down() {
     let error = input.pipe("k", vec![0, 0, 0, 0, 1, 2]).unwrap_err().to_string();
     assert!(error.contains("registry") && !error.contains("To skip"), "{error}");
 }
+
+#[test]
+fn the_registry_in_memory_answers_as_the_real_one() {
+    let answers = |registry: Registry| {
+        let register = |subject, schema: &Definition, normalize| {
+            registry
+                .register(subject, schema, normalize)
+                .map(|found| (found.version, found.stored.definition.text.clone()))
+        };
+        let json = |text: &str| Definition::new(Format::Json, text);
+        let import = |version| Definition {
+            references: vec![Reference { name: "shop.Sale".into(), subject: "memory/sale".into(), version }],
+            ..avro(r#"{"type":"array","items":"shop.Sale"}"#)
+        };
+        let level = json!({"compatibility": "NONE"});
+        let outcomes = [
+            register("memory/sale", &avro(AVRO), false),
+            register("memory/sale", &avro(&AVRO.replace(',', " , ")), false),
+            register("memory/sale", &avro(r#""int""#), false),
+            register("memory/sale", &avro("{"), false),
+            register("memory-list", &import(1), false),
+            register("memory-list", &import(7), false),
+            register("memory-json", &json(r#"{"type":"integer","title":"M"}"#), true),
+            register("memory-json", &json(r#"{"title":"M","type":"integer"}"#), true),
+            register("memory-proto", &Definition::new(Format::Protobuf, PROTOBUF), false),
+            registry
+                .call("PUT", "/config/memory-json", Some(&level))
+                .and_then(|_| register("memory-json", &json(JSON), false)),
+            registry.look_up("memory/sale", &avro(r#""int""#), false).map(|_| Default::default()),
+            registry.version("memory/sale", Some(2)).map(|_| Default::default()),
+            registry.version("memory-missing", None).map(|_| Default::default()),
+            registry.by_id("memory/sale", 9999).map(|_| Default::default()),
+        ];
+        outcomes.map(|outcome| {
+            outcome.map_err(|error| match error {
+                Error::Refused { status, code, .. } => (status, code),
+                other => panic!("{other}"),
+            })
+        })
+    };
+    assert_eq!(answers(Registry::in_memory()), answers(registry()));
+}
+
+#[tokio::test]
+async fn records_come_back_through_the_registry_in_memory() {
+    let registry = Registry::in_memory();
+    let sale = Sale { total_cents: 7, note: None };
+    for keys in [&[][..], &[IN_HEADER]] {
+        let record =
+            Serializer::new(&registry, avro(AVRO), options(keys)).record("sales", &sale).await.unwrap();
+        let record = consumed(record);
+        // Another login has empty caches.
+        assert_eq!(Deserializer::new(&registry.with_token("t")).value(&record).await, Ok(Some(sale.clone())));
+        assert!(
+            Deserializer::new(&Registry::in_memory())
+                .value::<Sale>(&record)
+                .await
+                .unwrap_err()
+                .is_not_found()
+        );
+    }
+    assert!(matches!(registry.call("DELETE", "/subjects/sales-value", None), Err(Error::Config(_))));
+}
