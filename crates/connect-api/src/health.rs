@@ -37,9 +37,19 @@ struct State {
     restart_hazard: Option<String>,
 }
 
+#[derive(Clone)]
 struct Warning {
     text: String,
     logged: Instant,
+    /// The task has restarted since, and has not found it again.
+    is_inherited: bool,
+}
+
+impl Display for Warning {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let origin = if self.is_inherited { "Before an automatic restart: " } else { "" };
+        write!(f, "{origin}{}", self.text)
+    }
 }
 
 /// A series of failed attempts that has not ended.
@@ -59,7 +69,18 @@ impl Health {
         Health { state: Arc::default(), log: Some(log) }
     }
 
-    /// Shows a warning in the status until the task starts again, and logs it. It should name the cause and the remedy,
+    /// For the worker: takes over the warnings of the run before an automatic restart. A new run does not find a past
+    /// loss again, and nobody may have seen its warning yet.
+    #[doc(hidden)]
+    pub fn inherit_warnings(&self, earlier: &Health) {
+        let mut warnings = earlier.state().warnings.clone();
+        for warning in warnings.values_mut() {
+            warning.is_inherited = true;
+        }
+        self.state().warnings = warnings;
+    }
+
+    /// Shows a warning in the status until an operator restarts the task, and logs it. It should name the cause and the remedy,
     /// and replaces an earlier warning with the same key. A changed text is logged at most once a minute.
     pub fn warn(&self, key: &str, message: impl Display) {
         let text = self.shown(message);
@@ -79,10 +100,11 @@ impl Health {
                 now
             }
         };
+        let warning = Warning { text, logged, is_inherited: false };
         if has_space {
-            state.warnings.insert(key.to_owned(), Warning { text, logged });
+            state.warnings.insert(key.to_owned(), warning);
         } else {
-            state.overflow = Some((key.to_owned(), Warning { text, logged }));
+            state.overflow = Some((key.to_owned(), warning));
         }
     }
 
@@ -128,7 +150,7 @@ impl Health {
     /// The warnings, ordered by key.
     pub fn warnings(&self) -> Vec<String> {
         let state = self.state();
-        let mut texts: Vec<String> = state.warnings.values().map(|warning| warning.text.clone()).collect();
+        let mut texts: Vec<String> = state.warnings.values().map(Warning::to_string).collect();
         if let Some((_, latest)) = &state.overflow {
             texts.push(format!("There are more than {WARNINGS_MAX} warnings. The latest: {}", latest.text));
         }
@@ -195,6 +217,19 @@ mod tests {
         assert_eq!(*lines.0.lock().unwrap(), ["1 skipped", "* is weak", "again"]);
         health.retrying(format_args!("{}sesame and more", "x".repeat(TEXT_BYTES_MAX - 3)));
         assert!(health.retry().unwrap().cause.ends_with("x* a..."));
+    }
+
+    #[test]
+    fn an_inherited_warning_stays_until_it_is_replaced_or_cleared() {
+        let earlier = Health::default();
+        for key in ["cleared", "found", "lost"] {
+            earlier.warn(key, key);
+        }
+        let health = Health::default();
+        health.inherit_warnings(&earlier);
+        health.clear_warning("cleared");
+        health.warn("found", "found");
+        assert_eq!(health.warnings(), ["found", "Before an automatic restart: lost"]);
     }
 
     #[test]

@@ -97,9 +97,12 @@ impl HealthTracker {
         HealthTracker { log, history: Arc::default() }
     }
 
-    /// Forgets the warnings of the last run. The new one finds those again whose causes remain.
+    /// Begins a run, which keeps only the warnings of the last one.
     pub fn on_start(&self) {
-        lock(&self.history).run = Health::with_log(self.log.clone());
+        let run = Health::with_log(self.log.clone());
+        let mut history = lock(&self.history);
+        run.inherit_warnings(&history.run);
+        history.run = run;
     }
 
     /// The `Health` of the current run, which the worker and the plugin share.
