@@ -275,10 +275,37 @@ impl Plugins {
         candidates().find(|plugin| Some(&*plugin.class) == class).ok_or_else(|| {
             let classes: Vec<&str> = candidates().map(|plugin| &*plugin.class).collect();
             Error::config(format_args!(
-                "Failed to find any class that implements {interface} and which name matches {name}, available {}s are: {}. Barnabas loads no Java plugins: run this class on Kafka's Java worker beside Barnabas, as docs/CONNECT-JAVA.md describes",
+                "Failed to find any class that implements {interface} and which name matches {name}, available {}s are: {}. {}",
                 interface.to_lowercase(),
-                classes.join(", ")
+                classes.join(", "),
+                self.advice(kinds, name)
             ))
         })
+    }
+
+    /// What to do about a name that stands for no class of these kinds.
+    #[doc(hidden)]
+    pub fn advice(&self, kinds: &[PluginKind], name: &str) -> String {
+        let name = name.trim();
+        let candidates = || self.iter().filter(|plugin| kinds.contains(&plugin.kind()));
+        let with_alias = |alias: &str| {
+            let named =
+                candidates().filter(|plugin| plugin.simple_name() == alias || plugin.short_name() == alias);
+            named.map(|plugin| &*plugin.class).collect::<Vec<_>>().join(" or ")
+        };
+        let ambiguous = with_alias(name);
+        if !ambiguous.is_empty() {
+            return format!("Several classes have this name. Write it in full: {ambiguous}.");
+        }
+        // Whole names share so much that two different connectors of one maker would be similar.
+        let simple_name = name.rsplit('.').next().unwrap_or(name);
+        let aliases = candidates().flat_map(|plugin| [plugin.simple_name(), plugin.short_name()]);
+        let close = aliases.filter(|alias| settings::suggestion::is_typo(simple_name, alias));
+        let suggestion = settings::did_you_mean(simple_name, close)
+            .map(|alias| format!("Did you mean {}? ", with_alias(alias)))
+            .unwrap_or_default();
+        format!(
+            "{suggestion}Barnabas loads no Java plugins: run the connector on Kafka's Java worker beside Barnabas, as docs/CONNECT-JAVA.md describes."
+        )
     }
 }

@@ -13,6 +13,11 @@ pub fn did_you_mean<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) ->
         .map(|(_, candidate)| candidate)
 }
 
+/// Whether the names differ in at most two letters. For names that share long parts, which `did_you_mean` finds similar.
+pub fn is_typo(name: &str, known: &str) -> bool {
+    name.len().abs_diff(known.len()) <= 2 * char::MAX_LEN_UTF8 && distance(name, known) <= 2
+}
+
 /// The edit distance: how many letters must be inserted, removed or replaced.
 fn distance(a: &str, b: &str) -> usize {
     let b: Vec<char> = b.chars().collect();

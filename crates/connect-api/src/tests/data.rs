@@ -43,6 +43,26 @@ fn the_calendar_gives_back_every_instant() {
 }
 
 #[test]
+fn an_unknown_class_gets_advice() {
+    let mut plugins = Plugins::default();
+    for class in ["a.JsonConverter", "a.TextConverter", "b.TextConverter"] {
+        plugins.add_converter(class, "1", ConfigDef::new, |_, _| Err(Error::failed("unused")));
+    }
+    for (name, expected) in [
+        (
+            "TextConverter",
+            "Several classes have this name. Write it in full: a.TextConverter or b.TextConverter.",
+        ),
+        ("a.JsonConvertor", "Did you mean a.JsonConverter? Barnabas"),
+        ("c.JsonConverter", "Did you mean a.JsonConverter? Barnabas"),
+        ("a.YamlConverter", "b.TextConverter. Barnabas loads no Java plugins"),
+    ] {
+        let error = plugins.find(PluginKind::Converter, name).err().unwrap();
+        assert!(error.message().contains(expected), "{error}");
+    }
+}
+
+#[test]
 fn an_alias_names_exactly_one_class() {
     let mut plugins = Plugins::default();
     for class in ["a.JsonConverter", "a.TextConverter", "b.TextConverter"] {

@@ -1,7 +1,7 @@
 //! The rules of the worker's keys that involve more than one value, and the warnings for keys without effect.
 
 use client::{ClientKind, check_properties};
-use connect_api::{ConfigError, Regex};
+use connect_api::{ConfigError, PluginKind, Regex};
 use settings::value::split_list;
 
 use super::keys::{TASKS_MAX, aliases};
@@ -10,7 +10,6 @@ use crate::pipeline::{self, CONVERTER_KEYS, converter_kind};
 use crate::{ConnectorType, ExactlyOnce, clients};
 
 const TASK_CONFIGS_BYTES_MAX: usize = 64 << 20;
-const JAVA_ADVICE: &str = "Barnabas loads no Java plugins: run this connector on Kafka's Java worker beside Barnabas, as docs/CONNECT-JAVA.md describes.";
 const GROUP_KEY: &str = "consumer.override.group.id";
 const DEAD_LETTER_KEY: &str = "errors.deadletterqueue.topic.name";
 
@@ -83,22 +82,21 @@ fn size_error(config: &Unchecked) -> Option<ConfigError> {
 
 fn unknown_classes(config: &Unchecked) -> Vec<ConfigError> {
     let plugins = &config.shared.plugins;
-    let converters = CONVERTER_KEYS
-        .map(|key| (key.to_owned(), plugins.find(converter_kind(key), config.text(key)).is_ok()));
-    let aliased = ["transforms", "predicates"].into_iter().flat_map(|list| {
-        aliases(&config.values, list).into_iter().map(move |alias| {
-            (format!("{list}.{alias}.type"), pipeline::aliased(plugins, &config.values, list, &alias).is_ok())
-        })
+    let mut keys: Vec<_> = CONVERTER_KEYS.map(|key| (key.to_owned(), converter_kind(key))).into();
+    for (list, kind) in [("transforms", PluginKind::Transformation), ("predicates", PluginKind::Predicate)] {
+        keys.extend(
+            aliases(&config.values, list).into_iter().map(|alias| (format!("{list}.{alias}.type"), kind)),
+        );
+    }
+    keys.retain(|(key, kind)| {
+        config.values.contains_key(key) && plugins.find(*kind, config.text(key)).is_err()
     });
-    let unknown = converters
-        .into_iter()
-        .chain(aliased)
-        .filter(|(key, is_known)| !is_known && config.values.contains_key(key));
-    let error = |(key, _): (String, bool)| {
+    let error = |(key, kind): (String, PluginKind)| {
         let class = config.text(&key);
-        ConfigError::invalid(&key, class, format_args!("Class {class} could not be found. {JAVA_ADVICE}"))
+        let advice = plugins.advice(&[kind], class);
+        ConfigError::invalid(&key, class, format_args!("Class {class} could not be found. {advice}"))
     };
-    unknown.map(error).collect()
+    keys.into_iter().map(error).collect()
 }
 
 fn predicate_error(config: &Unchecked, alias: &str) -> Option<ConfigError> {
