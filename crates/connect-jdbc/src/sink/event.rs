@@ -2,6 +2,7 @@
 
 use connect_api::{Error, Result, Schema, SinkRecord, Struct, Value};
 
+use super::omissions::Omission;
 use super::settings::Settings;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -30,9 +31,11 @@ impl<'a> Event<'a> {
             data.schema.as_ref().and_then(Schema::name).filter(|_| settings.is_debezium).unwrap_or_default();
         let event = match &data.value {
             Value::Null if settings.deletes => bare(Action::Delete),
-            Value::Null if settings.is_debezium || settings.config.boolean("handle.tombstone") => {
+            Value::Null if settings.is_debezium => {
+                settings.warnings.warn(Omission::Delete, &record.record.topic);
                 return Ok(None);
             }
+            Value::Null if settings.config.boolean("handle.tombstone") => return Ok(None),
             Value::Null => {
                 return Err(Error::data(
                     "the record has no value. Set delete.enabled=true, or filter such records out",
@@ -46,7 +49,12 @@ impl<'a> Event<'a> {
                     (Some("t"), _) if settings.config.boolean("truncate.enabled") => {
                         Event { source, ..bare(Action::Truncate) }
                     }
-                    (Some("d" | "t" | "m"), _) => return Ok(None),
+                    (Some(operation @ ("d" | "t")), _) => {
+                        let omission = if operation == "d" { Omission::Delete } else { Omission::Truncate };
+                        settings.warnings.warn(omission, &record.record.topic);
+                        return Ok(None);
+                    }
+                    (Some("m"), _) => return Ok(None),
                     (Some(_), row @ Value::Struct(after)) => {
                         Event { row, row_schema: Some(after.schema()), source, ..bare(Action::Write) }
                     }

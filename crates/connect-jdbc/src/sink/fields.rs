@@ -37,6 +37,22 @@ pub struct Field {
 
 impl Field {
     pub fn value<'a>(&'a self, event: &Event<'a>) -> Cow<'a, Value> {
+        let value = self.in_record(event);
+        match self.schema.default_value() {
+            Some(default) if self.replaces_null && value.is_null() => Cow::Borrowed(default),
+            _ => value,
+        }
+    }
+
+    /// Whether `value` gives the default for a null that the schema allows.
+    pub fn loses_null(&self, event: &Event<'_>) -> bool {
+        self.replaces_null
+            && self.schema.is_optional()
+            && self.schema.default_value().is_some()
+            && self.in_record(event).is_null()
+    }
+
+    fn in_record<'a>(&'a self, event: &Event<'a>) -> Cow<'a, Value> {
         let (record, origin) = (&event.record.record, &event.record.origin);
         let at =
             |value: &'a Value, index: usize| value.as_struct().and_then(|fields| fields.values().get(index));
@@ -50,12 +66,7 @@ impl Field {
             Origin::Row => Some(event.row),
             Origin::RowField(index) => at(event.row, index),
         };
-        let value = value.filter(|value| !value.is_null());
-        Cow::Borrowed(
-            value
-                .or_else(|| self.schema.default_value().filter(|_| self.replaces_null))
-                .unwrap_or(&Value::Null),
-        )
+        Cow::Borrowed(value.unwrap_or(&Value::Null))
     }
 }
 

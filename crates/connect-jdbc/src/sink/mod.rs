@@ -10,6 +10,7 @@ pub(crate) mod form;
 pub(crate) mod keys;
 mod ledger;
 mod nested;
+mod omissions;
 mod placeholder;
 mod plan;
 mod planner;

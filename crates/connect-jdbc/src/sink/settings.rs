@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use connect_api::{Config, ConfigError};
 
+use super::omissions::OmissionWarnings;
 use super::placeholder::Placeholder;
 use crate::calendar::Calendar;
 use crate::database::{Address, Dialect, TableName};
@@ -48,6 +49,7 @@ pub struct Settings {
     pub rows_max: usize,
     pub retries: i64,
     pub retry_delay: Duration,
+    pub warnings: OmissionWarnings,
 }
 
 impl Settings {
@@ -90,6 +92,7 @@ impl Settings {
             retries: config.integer(either("max.retries", "flush.max.retries")),
             retry_delay: keys::duration(config, either("retry.backoff.ms", "flush.retry.delay.ms")),
             address,
+            warnings: OmissionWarnings::new(config),
         };
         settings.check(either("pk.mode", "primary.key.mode"))?;
         Ok(settings)

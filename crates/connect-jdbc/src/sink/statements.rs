@@ -8,6 +8,7 @@ use connect_api::{Error, Result};
 use foldhash::fast::RandomState;
 
 use super::event::{Action, Event};
+use super::omissions::Omission;
 use super::plan::{Plan, Target};
 use super::render::Renderer;
 use super::settings::{Mode, Settings};
@@ -176,6 +177,9 @@ impl Statements {
 
     fn value(&mut self, event: &Event<'_>, target: &Target) -> Result<()> {
         let (value, kind) = (target.field.value(event), &target.column.kind);
+        if target.field.loses_null(event) {
+            self.settings.warnings.warn(Omission::Null, &target.column.name);
+        }
         let is_lookup = event.action == Action::Delete || self.settings.mode == Mode::Update;
         let renderer = Renderer { dialect: self.settings.dialect, calendar: &self.settings.calendar };
         let written = match renderer.literal(&value, &target.field.form, kind, &mut self.buffer) {

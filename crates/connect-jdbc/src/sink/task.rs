@@ -1,32 +1,52 @@
 //! The sink's task. A `put` returns once its rows are committed, so nothing waits for a flush.
 
 use std::rc::Rc;
+use std::time::Duration;
 
 use connect_api::{Config, Error, ErrorKind, Result, SinkContext, SinkRecord, SinkTask};
+use tokio::time::timeout;
 
 use super::DEBEZIUM;
 use super::settings::Settings;
 use super::writer::Writer;
 use crate::keys;
 
+/// How often a task without records checks its connection, and how long it waits for the database then.
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+
 pub struct Task<const MAKER: usize>(Retrying);
 
 impl<const MAKER: usize> SinkTask for Task<MAKER> {
     async fn start(config: Config, context: SinkContext) -> Result<Self> {
-        let settings = Rc::new(Settings::new(&config, MAKER == DEBEZIUM)?);
+        let mut settings = Settings::new(&config, MAKER == DEBEZIUM)?;
+        settings.warnings.health = context.health().clone();
+        let settings = Rc::new(settings);
         for warning in settings.address.warnings() {
             context.health().warn(&warning, &warning);
         }
-        // A wrong password shows at once. A server that is down is tried again with the first records.
+        // A wrong password shows at once. A server that is down is tried again.
         let writer = match Writer::open(settings.clone()).await {
-            Err(error) if !error.is_retriable() => return Err(error),
-            opened => opened.ok(),
+            Ok(writer) => Some(writer),
+            Err(error) if error.is_retriable() => {
+                context.health().retrying(error);
+                None
+            }
+            Err(error) => return Err(error),
         };
-        Ok(Task(Retrying { settings, context, writer, failures: 0, failed_connects: 0 }))
+        Ok(Task(Retrying { settings, context, writer, failures: 0, failed_connects: 0, is_idle: true }))
     }
 
     async fn put(&mut self, records: &[SinkRecord]) -> Result<()> {
         self.0.put(records).await
+    }
+
+    fn tick_interval(&self) -> Option<Duration> {
+        Some(CHECK_INTERVAL)
+    }
+
+    async fn tick(&mut self) -> Result<()> {
+        self.0.check_if_idle().await;
+        Ok(())
     }
 
     async fn stop(&mut self) {
@@ -42,10 +62,42 @@ struct Retrying {
     writer: Option<Writer>,
     failures: i64,
     failed_connects: i64,
+    /// No `put` has come since the last check.
+    is_idle: bool,
 }
 
 impl Retrying {
+    /// Shows an outage in the status before a record meets it. Only a `put` can fail the task.
+    async fn check_if_idle(&mut self) {
+        let was_idle = std::mem::replace(&mut self.is_idle, true);
+        if !was_idle || self.failures > 0 || self.failed_connects > 0 {
+            return;
+        }
+        let writer = self.writer.take();
+        let check = async {
+            // The server may only have closed this connection.
+            if let Some(mut writer) = writer
+                && writer.ping().await.is_ok()
+            {
+                return Ok(writer);
+            }
+            Writer::open(self.settings.clone()).await
+        };
+        let health = self.context.health();
+        match timeout(CHECK_INTERVAL, check).await {
+            Ok(Ok(writer)) => {
+                self.writer = Some(writer);
+                health.recovered();
+            }
+            Ok(Err(error)) => health.retrying(error),
+            Err(_) => health.retrying(format_args!("The database has not answered for {CHECK_INTERVAL:?}.")),
+        }
+    }
+
     async fn put(&mut self, records: &[SinkRecord]) -> Result<()> {
+        self.is_idle = false;
+        // From here on, the worker shows the errors.
+        self.context.health().recovered();
         let mut writer = match self.writer.take() {
             Some(writer) => writer,
             None => {

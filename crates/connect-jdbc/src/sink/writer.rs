@@ -13,6 +13,7 @@ use super::plan::Plan;
 use super::planner::Planner;
 use super::settings::Settings;
 use super::statements::Statements;
+use super::widening;
 use crate::database::{Connection, Dialect, Purpose};
 
 type Step<'a> = (Event<'a>, Rc<Plan>);
@@ -42,6 +43,10 @@ impl Writer {
 
     pub async fn close(self) {
         self.connection.close().await;
+    }
+
+    pub async fn ping(&mut self) -> Result<()> {
+        self.connection.texts("SELECT 1").await.map(drop)
     }
 
     pub async fn put(&mut self, records: &[SinkRecord], context: &SinkContext) -> Result<()> {
@@ -92,7 +97,12 @@ impl Writer {
                 Err(error) => return Err(error),
             };
             if let [(event, plan)] = part {
-                let error = self.trimmed(error).context(format_args!("table {}", plan.table));
+                let mut error = self.trimmed(error);
+                // PostgreSQL does not say which value is too long or too large.
+                if let Some(target) = widening::too_narrow(&self.settings, plan, event, &mut String::new()) {
+                    error = error.context(format_args!("the column {} is too narrow", target.column.name));
+                }
+                let error = error.context(format_args!("table {}", plan.table));
                 refused.push((event.record, self.refusal(event.record, error)?));
             } else if part.is_empty() {
                 return Err(Error::failed(error));

@@ -60,6 +60,33 @@ fn nulls_strings_and_names_follow_the_keys() -> Result<()> {
 }
 
 #[test]
+fn a_default_that_leaves_the_table_different_gives_a_warning() -> Result<()> {
+    let file = File::new("CREATE TABLE t (id, word)");
+    let envelope = SchemaBuilder::structure().name("t.Envelope").field("op", Type::String).build();
+    let change = |op: &str| Record::new("t".into(), Struct::from_values(envelope.clone(), vec![op.into()]));
+    let cases = [
+        (change("d"), "delete.enabled", "false"),
+        (Record::new("t".into(), Data::NULL), "delete.enabled", "false"),
+        (change("t"), "truncate.enabled", "false"),
+        (record(1, None), "replace.null.with.default", "true"),
+    ];
+    run(async {
+        for (record, key, default) in cases {
+            for chosen in [&[][..], &[(key, default)]] {
+                let config = file.config(&[&[("table.name.format", "t")], chosen].concat());
+                let mut sink = match key {
+                    "replace.null.with.default" => SinkTest::start::<ConfluentSink>(&config).await?,
+                    _ => SinkTest::start::<DebeziumSink>(&config).await?,
+                };
+                sink.put([record.clone()]).await?;
+                assert_eq!(sink.warnings().concat().contains(key), chosen.is_empty(), "{key}");
+            }
+        }
+        Ok(())
+    })
+}
+
+#[test]
 fn the_dates_of_debezium_are_gregorian_or_stay_numbers() -> Result<()> {
     let file = File::new("CREATE TABLE t (connect DATE, day DATE, stamp TIMESTAMP, number INTEGER)");
     let named = |kind, name: &str| SchemaBuilder::new(kind).name(format!("io.debezium.time.{name}"));
