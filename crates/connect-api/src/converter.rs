@@ -6,7 +6,7 @@ use std::task::{Context, Poll};
 
 use futures_util::future::LocalBoxFuture;
 
-use crate::{Bytes, Data, Result};
+use crate::{Bytes, Data, Health, Result};
 
 /// The part of a record that a converter serves. It decides the subject in a schema registry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,6 +68,9 @@ pub trait Converter {
         headers: &'a [client::Header],
         bytes: Option<&'a Bytes>,
     ) -> Converted<'a, Data>;
+
+    /// Gives the converter the task's [`Health`], so that it can warn of values that it changes.
+    fn set_health(&mut self, _health: Health) {}
 }
 
 /// Converts the headers of one task. `None` is Kafka's null.

@@ -1,8 +1,8 @@
 //! Kafka's own converters. They need no registry, and serve keys, values and headers alike.
 
 use connect_api::{
-    Bytes, Config, ConfigDef, ConfigError, Converted, Converter, Data, Error, HeaderConverter, KAFKA_VERSION,
-    Key, Plugins, Result, Schema, SchemaBuilder, Type, Value, Width, values,
+    Bytes, Config, ConfigDef, ConfigError, Converted, Converter, Data, Error, HeaderConverter, Health,
+    KAFKA_VERSION, Key, Plugins, Result, Schema, SchemaBuilder, Type, Value, Width, values,
 };
 
 use crate::JsonConverter;
@@ -12,6 +12,7 @@ use crate::charset::Charset;
 pub(crate) trait Codec: 'static {
     fn write(&mut self, data: &Data) -> Result<Option<Bytes>>;
     fn read(&mut self, bytes: Option<&Bytes>) -> Result<Data>;
+    fn set_health(&mut self, _health: Health) {}
 }
 
 struct Plain<C>(C);
@@ -28,6 +29,10 @@ impl<C: Codec> Converter for Plain<C> {
 
     fn decode<'a>(&'a mut self, _: &str, _: &[client::Header], bytes: Option<&Bytes>) -> Converted<'a, Data> {
         Converted::now(self.0.read(bytes))
+    }
+
+    fn set_health(&mut self, health: Health) {
+        self.0.set_health(health);
     }
 }
 

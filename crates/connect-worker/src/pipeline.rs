@@ -10,6 +10,7 @@ use connect_api::{
 
 use crate::clients::with_prefix;
 use crate::config::ConnectorConfig;
+use crate::task::TaskRun;
 use crate::tolerance::{Failure, Stage};
 use crate::{Error, WorkerSettings};
 
@@ -86,14 +87,14 @@ pub fn aliased<'a>(
 }
 
 impl Pipeline {
-    pub fn new(config: &ConnectorConfig) -> Result<Pipeline> {
+    pub fn new(run: &TaskRun<'_>) -> Result<Pipeline> {
+        let config = run.connector;
         let (settings, plugins) = (&config.shared.settings, &*config.shared.plugins);
         let of_role = |key, role| -> Result<_> {
             let (plugin, own) = converter(settings, plugins, config.values(), key)?;
-            Ok(Named(
-                plugin.class.clone(),
-                plugin.new_converter(&own, role).map_err(|error| error.context(key))?,
-            ))
+            let mut converter = plugin.new_converter(&own, role).map_err(|error| error.context(key))?;
+            converter.set_health(run.instance.health.of_run());
+            Ok(Named(plugin.class.clone(), converter))
         };
         let (header, own) = converter(settings, plugins, config.values(), "header.converter")?;
         let step = |alias: &String| {

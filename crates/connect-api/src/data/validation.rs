@@ -16,6 +16,12 @@ impl Schema {
         if value.is_null() { self.default_value().unwrap_or(value) } else { value }
     }
 
+    /// The same, but a null that the schema allows stays null.
+    #[inline]
+    pub fn or_default_if_required<'a>(&'a self, value: &'a Value) -> &'a Value {
+        if value.is_null() && self.is_optional() { value } else { self.or_default(value) }
+    }
+
     /// Whether the value has the schema's type. It does not look inside the value, and null has no type.
     pub fn is_type_of(&self, value: &Value) -> bool {
         match self.logical() {

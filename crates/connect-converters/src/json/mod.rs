@@ -1,5 +1,6 @@
 //! Kafka's `JsonConverter`: plain JSON, or an envelope `{"schema": ..., "payload": ...}`.
 
+pub(crate) mod changes;
 mod envelope;
 pub(crate) mod parse;
 pub(crate) mod read;
@@ -7,10 +8,11 @@ pub(crate) mod write;
 
 use std::rc::Rc;
 
-use connect_api::{Bytes, Config, ConfigDef, Data, Error, Key, Result, Schema, Width};
+use connect_api::{Bytes, Config, ConfigDef, Data, Error, Health, Key, Result, Schema, Width};
 
 use crate::cache::Cache;
 use crate::plain::{Codec, common_keys};
+use changes::ChangeWarnings;
 use parse::{Node, Parser};
 use read::Reader;
 use write::Writer;
@@ -39,6 +41,7 @@ pub struct JsonConverter {
     /// By the text of the schema in an envelope.
     schemas: Cache<Rc<str>, Option<Schema>>,
     buffer: Vec<u8>,
+    warnings: Rc<ChangeWarnings>,
 }
 
 impl JsonConverter {
@@ -82,6 +85,8 @@ impl JsonConverter {
             .transpose()
             .map_err(|error| Error::config(format_args!("schema.content is invalid: {error}")))?;
         let entries_max = config.integer("schemas.cache.size");
+        let keeps_nulls =
+            (!config.is_set("replace.null.with.default")).then_some("replace.null.with.default=false");
         Ok(JsonConverter {
             style,
             has_envelope: config.boolean("schemas.enable"),
@@ -89,6 +94,7 @@ impl JsonConverter {
             openings: Cache::new(entries_max),
             schemas: Cache::new(entries_max),
             buffer: Vec::new(),
+            warnings: Rc::new(ChangeWarnings::new(keeps_nulls)),
         })
     }
 
@@ -120,7 +126,7 @@ impl JsonConverter {
             Some(schema) => (Some(schema.clone()), parser.document()?),
             None => self.open_envelope(&mut parser, &mut reader)?,
         };
-        Ok(Data { value: reader.value(schema.as_ref(), Some(&payload))?, schema })
+        Ok(Data { value: reader.payload(schema.as_ref(), &payload, &self.warnings)?, schema })
     }
 
     fn open_envelope<'a>(
@@ -166,6 +172,10 @@ impl Codec for JsonConverter {
 
     fn read(&mut self, bytes: Option<&Bytes>) -> Result<Data> {
         bytes.map_or(Ok(Data::NULL), |bytes| self.parse(bytes))
+    }
+
+    fn set_health(&mut self, health: Health) {
+        self.warnings.set_health(health);
     }
 }
 

@@ -1,10 +1,13 @@
-//! Parsed JSON to values. As in Kafka, a primitive of the wrong JSON type reads as 0, false or null.
+//! Parsed JSON to values. As in Kafka, a primitive of the wrong JSON type reads as 0, false or null, but with a warning.
+
+use std::rc::Rc;
 
 use base64::Engine;
 use base64::engine::{GeneralPurpose, GeneralPurposeConfig};
-use connect_api::{Bytes, Decimal, Error, Logical, Map, Result, Schema, Struct, Type, Value};
+use connect_api::{Bytes, Decimal, Error, Field, Logical, Map, Result, Schema, Struct, Type, Value};
 
 use super::Style;
+use super::changes::{Change, ChangeWarnings};
 use super::parse::Node;
 use crate::budget::Budget;
 use crate::json_schema::is_union;
@@ -17,11 +20,53 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 pub(crate) struct Reader {
     style: Style,
     pub budget: Budget,
+    warnings: Option<Rc<ChangeWarnings>>,
+    /// A change that waits for the name of its field.
+    change: Option<Change>,
 }
 
 impl Reader {
     pub fn new(style: Style, encoded_bytes: usize) -> Reader {
-        Reader { style, budget: Budget::for_bytes(encoded_bytes) }
+        Reader { style, budget: Budget::for_bytes(encoded_bytes), warnings: None, change: None }
+    }
+
+    /// Reads a record's value, and warns of what that changes.
+    pub fn payload(
+        &mut self,
+        schema: Option<&Schema>,
+        node: &Node<'_>,
+        warnings: &Rc<ChangeWarnings>,
+    ) -> Result<Value> {
+        self.warnings = Some(Rc::clone(warnings));
+        self.change = None;
+        let value = self.value(schema, Some(node))?;
+        self.report_change(None);
+        Ok(value)
+    }
+
+    #[inline]
+    fn report_change(&mut self, field: Option<&Field>) {
+        if let Some(change) = self.change.take()
+            && let Some(warnings) = &self.warnings
+        {
+            warnings.warn(change, field);
+        }
+    }
+
+    /// The low 64 bits of the whole part, which the caller cuts to a `T`.
+    fn integer<T: TryFrom<i64>>(&mut self, node: &Node<'_>) -> Result<i64> {
+        if let Node::Integer(text) = node
+            && let Ok(number) = text.parse::<i64>()
+            && T::try_from(number).is_ok()
+        {
+            return Ok(number);
+        }
+        let number = integer(node)?;
+        let is_whole = matches!(node, Node::Fraction(text) if text.parse() == Ok(number as f64));
+        if !is_whole || T::try_from(number).is_err() {
+            self.change = Some(Change::Misfit);
+        }
+        Ok(number)
     }
 
     /// `node` is `None` for a member that the object lacks.
@@ -30,6 +75,9 @@ impl Reader {
         let Some(schema) = schema else { return self.schemaless(node.unwrap_or(&Node::Null)) };
         let node = match (node, schema.default_value()) {
             (None | Some(Node::Null), Some(default)) if self.style.replaces_null => {
+                if node.is_some() && schema.is_optional() {
+                    self.change = Some(Change::ReplacedNull);
+                }
                 return self.budget.copy(default);
             }
             (None | Some(Node::Null), _) if schema.is_optional() => return Ok(Value::Null),
@@ -45,12 +93,15 @@ impl Reader {
         if let Some(logical) = schema.logical() {
             return read_logical(logical, schema, node);
         }
+        if is_misfit(schema.kind(), node) {
+            self.change = Some(Change::Misfit);
+        }
         Ok(match schema.kind() {
             Type::Boolean => matches!(node, Node::Boolean(true)).into(),
-            Type::Int8 => (integer(node)? as i8).into(),
-            Type::Int16 => (integer(node)? as i16).into(),
-            Type::Int32 => (integer(node)? as i32).into(),
-            Type::Int64 => integer(node)?.into(),
+            Type::Int8 => (self.integer::<i8>(node)? as i8).into(),
+            Type::Int16 => (self.integer::<i16>(node)? as i16).into(),
+            Type::Int32 => (self.integer::<i32>(node)? as i32).into(),
+            Type::Int64 => self.integer::<i64>(node)?.into(),
             Type::Float32 => float::<f32>(node).into(),
             Type::Float64 => float::<f64>(node).into(),
             Type::String => node.as_str().into(),
@@ -68,7 +119,7 @@ impl Reader {
         Ok(match node {
             Node::Missing | Node::Null => Value::Null,
             Node::Boolean(value) => (*value).into(),
-            Node::Integer(_) => integer(node)?.into(),
+            Node::Integer(_) => self.integer::<i64>(node)?.into(),
             Node::Fraction(_) => float::<f64>(node).into(),
             Node::String(text) => Value::from(&**text),
             Node::Array(_) => self.array(None, node)?,
@@ -146,6 +197,7 @@ impl Reader {
         let mut values = Vec::with_capacity(nodes.len());
         for (field, node) in schema.fields().iter().zip(nodes) {
             let value = self.value(Some(&field.schema), node)?;
+            self.report_change(Some(field));
             // Only a null can break the schema here, and a nested struct has checked its own.
             if node.is_some()
                 && matches!(value, Value::Null | Value::Array(_) | Value::Map(_))
@@ -169,6 +221,23 @@ impl Reader {
         let mut union = Struct::new(schema.clone());
         union.values_mut()[field.index] = self.value(Some(&field.schema), Some(node))?;
         Ok(union.into())
+    }
+}
+
+/// The JSON writers have no numbers for these, and write them as strings.
+fn is_not_finite(text: &str) -> bool {
+    matches!(text, "NaN" | "Infinity" | "-Infinity")
+}
+
+/// Integers are checked with their limits, and a wrong map or struct is an error.
+fn is_misfit(kind: Type, node: &Node<'_>) -> bool {
+    match (kind, node) {
+        (Type::Boolean, _) => !matches!(node, Node::Boolean(_)),
+        (Type::Float32 | Type::Float64, Node::String(text)) => !is_not_finite(text),
+        (Type::Float32 | Type::Float64, _) => !matches!(node, Node::Integer(_) | Node::Fraction(_)),
+        (Type::String | Type::Bytes, _) => !matches!(node, Node::String(_)),
+        (Type::Array, _) => !matches!(node, Node::Array(_)),
+        _ => false,
     }
 }
 
@@ -226,7 +295,12 @@ pub(super) fn integer(node: &Node<'_>) -> Result<i64> {
 
 /// Kafka reads a decimal first, which has no negative zero.
 fn float<T: std::str::FromStr + Default + PartialEq>(node: &Node<'_>) -> T {
-    let (Node::Integer(text) | Node::Fraction(text)) = node else { return T::default() };
+    let text: &str = match node {
+        Node::Integer(text) | Node::Fraction(text) => text,
+        // Kafka reads 0, although it has written the string itself.
+        Node::String(text) if is_not_finite(text) => text,
+        _ => return T::default(),
+    };
     text.parse().ok().filter(|number| *number != T::default()).unwrap_or_default()
 }
 

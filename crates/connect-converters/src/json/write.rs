@@ -26,8 +26,11 @@ pub(crate) struct Writer<'a> {
 
 impl Writer<'_> {
     pub fn value(&mut self, schema: Option<&Schema>, value: &Value) -> Result<()> {
-        let value =
-            schema.filter(|_| self.style.replaces_null).map_or(value, |schema| schema.or_default(value));
+        let value = match schema {
+            Some(schema) if self.style.replaces_null => schema.or_default(value),
+            Some(schema) => schema.or_default_if_required(value),
+            None => value,
+        };
         match (schema, value) {
             (Some(schema), Value::Null) if !schema.is_optional() => {
                 return Err(Error::data(

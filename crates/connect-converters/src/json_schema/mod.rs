@@ -7,8 +7,9 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use barnabas_schema_client::{Format, Stored};
-use connect_api::{Config, ConfigDef, Data, Error, Plugins, Result, Schema, Value};
+use connect_api::{Config, ConfigDef, Data, Error, Health, Plugins, Result, Schema, Value};
 
+use crate::json::changes::ChangeWarnings;
 use crate::json::parse::{Parser, text_of};
 use crate::json::read::Reader;
 use crate::json::write::Writer;
@@ -27,6 +28,11 @@ struct Settings {
     allows_other_members: bool,
     has_optional_properties: bool,
     validates: bool,
+}
+
+struct JsonSchema {
+    settings: Settings,
+    warnings: Rc<ChangeWarnings>,
 }
 
 pub(crate) fn register(plugins: &mut Plugins) {
@@ -61,7 +67,7 @@ fn config_def() -> ConfigDef {
 
 fn mapping(config: &Config) -> Box<dyn Mapping> {
     let replaces_null = !config.boolean("ignore.default.for.nullables");
-    Box::new(Settings {
+    let settings = Settings {
         style: Style {
             has_numeric_decimals: has_numeric_decimals(config),
             replaces_null,
@@ -70,16 +76,21 @@ fn mapping(config: &Config) -> Box<dyn Mapping> {
         allows_other_members: config.boolean("object.additional.properties"),
         has_optional_properties: config.boolean("use.optional.for.nonrequired"),
         validates: config.boolean("json.fail.invalid.schema"),
-    })
+    };
+    let keeps_nulls =
+        (!config.is_set("ignore.default.for.nullables")).then_some("ignore.default.for.nullables=true");
+    Box::new(JsonSchema { settings, warnings: Rc::new(ChangeWarnings::new(keeps_nulls)) })
 }
 
-impl Mapping for Settings {
+impl Mapping for JsonSchema {
     fn format(&self) -> Format {
         Format::Json
     }
 
     fn translate(&self, schema: Option<&Schema>) -> Result<Translation> {
-        let (text, schema, style) = (text::write(schema, *self)?.to_string(), schema.cloned(), self.style);
+        let text = text::write(schema, self.settings)?.to_string();
+        let schema = schema.cloned();
+        let style = self.settings.style;
         let encoder = move |value: &Value| {
             let mut out = Vec::with_capacity(128);
             Writer { out: &mut out, style }.value(schema.as_ref(), value).map(|()| out)
@@ -88,19 +99,29 @@ impl Mapping for Settings {
     }
 
     fn decoder(&self, stored: &Arc<Stored>, _: &[u32], version: Option<i32>) -> Result<Decoder> {
-        let (settings, schema, stored) = (*self, schema::read(stored, *self, version)?, Arc::clone(stored));
+        let settings = self.settings;
+        let schema = schema::read(stored, settings, version)?;
+        let stored = Arc::clone(stored);
+        let warnings = Rc::clone(&self.warnings);
         Ok(Rc::new(move |payload| {
             if settings.validates {
                 stored.schema.decode_as(&stored.schema, payload, &[]).map_err(Error::data)?;
             }
             let text = text_of(payload)?;
-            let value = Reader::new(settings.style, payload.len())
-                .value(schema.as_ref(), Some(&Parser::new(&text).value()?))?;
+            let value = Reader::new(settings.style, payload.len()).payload(
+                schema.as_ref(),
+                &Parser::new(&text).value()?,
+                &warnings,
+            )?;
             Ok(Data { schema: schema.clone(), value })
         }))
     }
 
     fn validates(&self) -> bool {
-        self.validates
+        self.settings.validates
+    }
+
+    fn set_health(&self, health: Health) {
+        self.warnings.set_health(health);
     }
 }

@@ -13,8 +13,8 @@ use barnabas_schema_client::{SchemaId, Stored};
 use barnabas_serdes::{Choice, Definition, Encode, Format, Options, Part, Registry, Serializer, Strategy};
 use client::{Header, ProducerRecord};
 use connect_api::{
-    BARNABAS_VERSION, Bytes, Config, ConfigDef, Converted, Converter, Data, Error, Plugins, Result, Role,
-    Schema, Value,
+    BARNABAS_VERSION, Bytes, Config, ConfigDef, Converted, Converter, Data, Error, Health, Plugins, Result,
+    Role, Schema, Value,
 };
 
 use crate::cache::Cache;
@@ -53,6 +53,8 @@ pub(crate) trait Mapping {
     fn validates(&self) -> bool {
         false
     }
+
+    fn set_health(&self, _health: Health) {}
 }
 
 /// Adds a converter to the catalog.
@@ -266,6 +268,10 @@ impl Converter for RegistryConverter {
     ) -> Converted<'a, Data> {
         let Some(bytes) = bytes else { return Converted::now(Ok(Data::NULL)) };
         self.try_decode(topic, headers, bytes).unwrap_or_else(|error| Converted::now(Err(error)))
+    }
+
+    fn set_health(&mut self, health: Health) {
+        self.mapping.set_health(health);
     }
 }
 

@@ -93,7 +93,9 @@ impl Encoder {
         let strings = strings.new_header_converter(&one("converter.encoding", charset)).map_err(|_| {
             Error::config("redis.charset must be UTF-8, US-ASCII, ISO-8859-1, UTF-16, UTF-16BE or UTF-16LE.")
         })?;
-        let json = JsonConverter::new(&JsonConverter::config_def().parse(&one("schemas.enable", "false"))?)?;
+        let mut keys = one("schemas.enable", "false");
+        keys.extend(one("replace.null.with.default", "false"));
+        let json = JsonConverter::new(&JsonConverter::config_def().parse(&keys)?)?;
         let (keyspace, separator) = (String::new(), String::new());
         Ok(Encoder { operation: Operation::String, keyspace, separator, ttl_seconds: None, strings, json })
     }
@@ -180,7 +182,7 @@ impl Encoder {
                 .map(|(field, value)| {
                     (
                         field.name.to_string(),
-                        Data::new(field.schema.clone(), field.schema.or_default(value).clone()),
+                        Data::new(field.schema.clone(), field.schema.or_default_if_required(value).clone()),
                     )
                 })
                 .collect(),

@@ -59,7 +59,7 @@ impl Document<'_> {
     }
 
     fn value(&mut self, schema: Option<&Schema>, value: &Value) -> Result<()> {
-        let value = schema.map_or(value, |schema| schema.or_default(value));
+        let value = schema.map_or(value, |schema| schema.or_default_if_required(value));
         match value {
             Value::String(text) => self.string(text)?,
             Value::Bytes(_) => self.string(&value.to_string())?,

@@ -138,7 +138,11 @@ pub fn decimal_format() -> Key {
 }
 
 pub fn converter(config: &Config) -> Result<JsonConverter, ConfigError> {
-    let keys = [("schemas.enable", "false"), ("decimal.format", config.string("decimal.format"))];
+    let keys = [
+        ("schemas.enable", "false"),
+        ("replace.null.with.default", "false"),
+        ("decimal.format", config.string("decimal.format")),
+    ];
     let keys = Properties::from(keys.map(|(name, value)| (name.to_owned(), value.to_owned())));
     JsonConverter::new(&JsonConverter::config_def().parse(&keys)?)
         .map_err(|error| ConfigError::about("decimal.format", error.message()))

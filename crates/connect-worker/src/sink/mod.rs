@@ -4,6 +4,7 @@
 mod commits;
 mod dead_letters;
 mod delivery;
+mod missing_topics;
 mod predecessors;
 mod progress;
 
@@ -16,6 +17,7 @@ use connect_api::{Error, Regex, Result, SinkContext, SinkRecord, SinkRequest};
 use tokio::time::{Instant, sleep, timeout};
 
 use dead_letters::DeadLetters;
+use missing_topics::Topics;
 use predecessors::Predecessors;
 use progress::Progress;
 
@@ -97,12 +99,22 @@ fn subscribe(run: &TaskRun<'_>) -> Result<(Consumer, Option<Predecessors>)> {
     let options = ConsumerOptions::from_properties(&properties)?;
     let heartbeat_interval = options.config.heartbeat_interval;
     let mut consumer = Consumer::with_options(clients::cluster(&properties)?, options);
-    match config.common.list("topics") {
+    let topics = match config.common.list("topics") {
         [] => {
             let regex = Regex::new(config.common.string("topics.regex"))?;
+            let topics = Topics::Matching(regex.clone());
             consumer.subscribe_pattern(Pattern::new(move |topic| regex.matches(topic).unwrap_or(false)))?;
+            topics
         }
-        topics => consumer.subscribe(topics.to_vec())?,
+        topics => {
+            consumer.subscribe(topics.to_vec())?;
+            Topics::Listed(topics.to_vec())
+        }
+    };
+    // All tasks have the same topics.
+    if run.id.task == 0 {
+        let health = run.instance.health.of_run();
+        tokio::task::spawn_local(missing_topics::watch(clients::cluster(&properties)?, topics, health));
     }
     // From now on a poll returns at each rebalance, before the group gives partitions to another member.
     consumer.take_rebalances();
@@ -119,7 +131,7 @@ impl<'a> Sink<'a> {
     async fn start(run: &'a TaskRun<'a>) -> Result<Sink<'a>> {
         let class =
             run.connector.plugin.sink().ok_or_else(|| Error::config("The connector is not a sink."))?;
-        let (pipeline, (consumer, predecessors)) = (Pipeline::new(run.connector)?, subscribe(run)?);
+        let (pipeline, (consumer, predecessors)) = (Pipeline::new(run)?, subscribe(run)?);
         let dead_letters = DeadLetters::open(run).await?;
         let can_report = dead_letters.is_some() || run.tolerance.logs;
         let gauges = run.instance.meter.new_gauges(run.instance.health.of_run());

@@ -70,7 +70,7 @@ impl<'a> Source<'a> {
     ) -> Result<Option<Source<'a>>> {
         let class =
             run.connector.plugin.source().ok_or_else(|| Error::config("The connector is not a source."))?;
-        let (pipeline, mut output) = (Pipeline::new(run.connector)?, Output::new(run, cluster, config)?);
+        let (pipeline, mut output) = (Pipeline::new(run)?, Output::new(run, cluster, config)?);
         let offsets = Rc::new(SourceOffsets::new(run.connector)?);
         let context = SourceContext {
             connector: run.id.connector.as_str().into(),

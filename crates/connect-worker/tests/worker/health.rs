@@ -1,5 +1,7 @@
 //! Permanent errors on each path from a plugin to the worker, and what the status says of retries and warnings.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use connect_api::*;
 use connect_worker::{Event, State, TargetState};
 
@@ -62,9 +64,18 @@ impl SourceConnector for Guarded {
 
 struct GuardedTask(Config);
 
+/// Only the first run sees the gap.
+static HAS_WARNED_OF_GAP: AtomicBool = AtomicBool::new(false);
+
 impl SourceTask for GuardedTask {
     async fn start(config: Config, context: SourceContext) -> Result<GuardedTask> {
         context.health().warn("login", format_args!("the login {} ends soon", config.string("login")));
+        if config.string("fails") == "poll"
+            && !config.string("login").is_empty()
+            && !HAS_WARNED_OF_GAP.swap(true, Ordering::Relaxed)
+        {
+            context.health().warn("gap", "rows are missing");
+        }
         outcome("start", &config).map(|()| GuardedTask(config))
     }
 
@@ -203,7 +214,38 @@ async fn a_retry_keeps_its_start_across_restarts_and_rewinds() {
         assert_eq!(retrying(), Some(first));
     }
     let warnings = || worker.task_health(&task("retrying-poll")).unwrap().warnings;
-    until(async || warnings() == ["the login [hidden] ends soon"]).await;
+    until(async || warnings().iter().any(|warning| warning.ends_with("the login [hidden] ends soon"))).await;
+    assert_eq!(warnings()[0], "Before an automatic restart: rows are missing");
+    worker.stop_all().await;
+}
+
+#[tokio::test]
+async fn a_sink_warns_until_its_topics_exist() {
+    let worker = TestWorker::start("absent", "");
+    let sink = "connector.class=GuardedSink\nconsumer.override.allow.auto.create.topics=false";
+    let cases =
+        [("listed", "topics=absent-1", "absent-1"), ("matched", "topics.regex=absent-.", "topics.regex")];
+    let warnings = |name| worker.task_health(&task(name)).unwrap().warnings;
+    for (name, topics, _) in cases {
+        worker.run(name, &format!("{sink}\n{topics}"));
+    }
+    for (name, _, expected) in cases {
+        until(async || warnings(name).iter().any(|warning| warning.contains(expected))).await;
+    }
+    write("absent-1", &texts(0..1)).await;
+    for (name, ..) in cases {
+        until(async || warnings(name).is_empty()).await;
+    }
+    worker.stop_all().await;
+}
+
+#[tokio::test]
+async fn a_converter_warns_in_the_status() {
+    let worker = TestWorker::start("converting", "");
+    write("converting", &[r#"{"schema":{"type":"int8"},"payload":300}"#.to_owned()]).await;
+    worker.run("converting", "connector.class=GuardedSink\ntopics=converting\nvalue.converter=JsonConverter");
+    let warnings = || worker.task_health(&task("converting")).unwrap().warnings;
+    until(async || warnings().iter().any(|warning| warning.contains("does not fit its schema"))).await;
     worker.stop_all().await;
 }
 
