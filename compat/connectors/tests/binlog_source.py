@@ -45,6 +45,26 @@ class Source:
             self.worker.put(self.name, self.config())
         self.worker.ask("PUT", f"/connectors/{self.name}/resume")
 
+    def purge(self):
+        """Removes the binlog's file that the offset names."""
+
+        def purged():
+            self.sql("flush binary logs")
+            self.sql(f"purge binary logs to '{self.server.sql('show binary logs')[-1][0]}'")
+            return self.offset()["file"] not in [row[0] for row in self.server.sql("show binary logs")]
+
+        until("the purge", purged)
+
+    def retry(self, words):
+        """Waits until the task retries for a cause with these words. Returns its status."""
+
+        def retrying():
+            jobs = self.worker.jobs(self.name)
+            assert not any(job.get("permanent") for job in jobs), jobs
+            return next((job for job in jobs if words in job.get("retrying", {}).get("cause", "")), None)
+
+        return until(f"a retry for {words}", retrying)
+
     def failure(self):
         return self.worker.failure(self.name)
 

@@ -1,5 +1,6 @@
 """The source of MariaDB's and MySQL's changes writes the right rows, or its status says why it cannot."""
 
+import contextlib
 import json
 import shutil
 import subprocess
@@ -48,7 +49,58 @@ def test_nulls_stay_null(source):
     assert source.rows("early", 1)[0] == source.rows("late", 2)[1] == nulls
     assert source.rows("unlogged", 1) == [{"id": 1, "a": None}]
     source.sql("insert into five values (1, null)")
-    assert "five.a" in source.warning("replace.null.with.default=false")
+    warning = source.warning("replace.null.with.default=false")
+    assert "five.a" in warning and "of each sink" in warning and "read the rows again" in warning
+
+
+def test_a_zero_date_that_becomes_1970_is_a_warning(source):
+    source.sql("alter table t add optional date, add required datetime not null")
+    source.start()
+    source.sql("set sql_mode = ''; insert into t values (1, '0000-00-00', '1970-01-01')")
+    assert source.rows("t", 1) == [{"id": 1, "optional": None, "required": 0}] and source.warnings() == []
+    source.sql("set sql_mode = ''; insert into t values (2, null, '0000-00-00')")
+    assert source.rows("t", 2)[1]["required"] == 0
+    assert "read the rows again" in source.warning("t.required has the zero date")
+
+
+def test_patterns_that_match_nothing_are_warnings(source):
+    table = f"{source.name}.t"
+    settings = {
+        "column.exclude.list": f"{table}.secret",
+        "column.mask.hash.SHA-256.with.salt.pepper": f"{table}.mail",
+        "message.key.columns": f"{table}:id,region",
+        "snapshot.include.collection.list": f"{table},{source.name}.later",
+    }
+    columns = (
+        f"matches {table}.secret in column.exclude.list, {table}.region in message.key.columns, "
+        f"{table}.mail in column.mask.hash.*."
+    )
+    tables = f"In snapshot.include.collection.list, no captured table matches {source.name}.later."
+    found = source.worker.validation_warnings(source.config(settings))
+    assert columns in found and tables in found and "pepper" not in found
+    source.start(settings)
+    source.warning(columns)
+    source.warning(tables)
+    source.sql("alter table t add secret text, add mail text, add region int; create table later (id int)")
+    until("the end of the warnings", lambda: not source.warnings())
+    assert source.worker.validation_warnings(source.config()) == ""
+
+
+def test_a_snapshot_at_each_start_follows_the_deletes_since_the_last_run(source):
+    source.sql("insert into t values (1), (2)")
+    source.start({"snapshot.mode": "always"})
+    source.stop()
+    source.sql("alter table t add a int first; delete from t where id = 1; alter table t drop a")
+    source.resume()
+    assert operations(source, 4) == [("r", 1), ("r", 2), ("d", 1), ("r", 2)]
+    source.sql("insert into t values (3)")
+    assert operations(source, 5)[4:] == [("c", 3)] and source.warnings() == []
+    source.stop()
+    source.sql("delete from t where id = 2")
+    source.purge()
+    source.resume()
+    source.warning("no delete record")
+    assert operations(source, 6)[5:] == [("r", 3)]
 
 
 def test_labels_and_defaults_keep_their_emoji(source):
@@ -143,6 +195,15 @@ def test_a_snapshot_that_keeps_failing_ends_for_good(source):
 
 
 @pytest.mark.full
+def test_a_lock_that_keeps_timing_out_ends_for_good(source):
+    with contextlib.closing(source.server.connect(source.name)) as other:
+        other.query("lock tables t write")
+        source.worker.put(source.name, source.config({"snapshot.lock.timeout.ms": 1000}))
+        trace = source.permanent_failure()
+    assert "has failed 5 times" in trace and "snapshot.lock.timeout.ms" in trace
+
+
+@pytest.mark.full
 @pytest.mark.parametrize("mode", ["initial", "initial_only", "no_data"])
 def test_a_snapshot_that_stored_no_offset_is_caught_up_with(source, mode):
     source.sql("insert into t values (1), (2)")
@@ -168,34 +229,64 @@ def test_a_snapshot_that_stored_no_offset_is_caught_up_with(source, mode):
         assert operations(source, 6)[4:] == [("r", 2), ("r", 3)], "a user who deletes the offset starts anew"
 
 
+def insert_each(source, ids):
+    source.sql("".join(f"insert into t values ({id});" for id in ids))
+
+
+def lose_three_rows(source, *options):
+    """Stops the source after the rows 0 to 2, and starts its server from an older backup with these options."""
+    server = source.server
+    source.sql("create table t (id int primary key)")
+    source.start()
+    server.stop()
+    shutil.copytree(server.folder / "data", server.folder / "backup")
+    server.start()
+    insert_each(source, range(3))
+    assert source.ids("t", 3) == [0, 1, 2]
+    source.stop()
+    server.kill()
+    shutil.rmtree(server.folder / "data")
+    (server.folder / "backup").rename(server.folder / "data")
+    server.arguments += options
+    server.start()
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("kind", [MariaDb, MySql])
+def test_a_restore_with_another_name_of_the_binlog_is_a_warning(kind, folder, kafka, worker, name):
+    with kind(folder / "server") as server:
+        source = Source(server, kafka, worker, name)
+        lose_three_rows(source, "--log-bin=other")
+        insert_each(source, range(10, 20))
+        source.resume()
+        source.warning("another base name")
+
+
+@pytest.mark.full
+def test_a_snapshot_at_each_start_warns_of_a_restore(folder, kafka, worker, name):
+    with MariaDb(folder / "server") as server:
+        source = Source(server, kafka, worker, name)
+        lose_three_rows(source)
+        source.resume({"snapshot.mode": "always"})
+        assert "restored" in source.warning("no delete record")
+        insert_each(source, [10])
+        assert source.ids("t", 4)[3:] == [10]
+
+
 @pytest.mark.full
 @pytest.mark.parametrize(("kind", "options"), [(MariaDb, []), (MySql, []), (MySql, ["--gtid-mode=OFF"])])
 def test_a_restored_server_is_noticed_after_it_has_passed_the_offset(kind, options, folder, kafka, worker, name):
-    def insert(ids):
-        source.sql("".join(f"insert into t values ({id});" for id in ids))
-
     with kind(folder / "server", options) as server:
         source = Source(server, kafka, worker, name)
-        source.sql("create table t (id int primary key)")
-        source.start()
-        server.stop()
-        shutil.copytree(server.folder / "data", folder / "backup")
-        server.start()
-        insert(range(3))
-        assert source.ids("t", 3) == [0, 1, 2]
-        source.stop()
-        server.kill()
-        shutil.rmtree(server.folder / "data")
-        (folder / "backup").rename(server.folder / "data")
-        server.start()
-        insert(range(10, 15))
+        lose_three_rows(source)
+        insert_each(source, range(10, 15))
         source.resume()
         assert "restored" in source.permanent_failure()
         source.stop()
         source.resume({"snapshot.mode": "when_needed"})
         source.warning("no delete record")
         assert source.ids("t", 8)[3:] == [10, 11, 12, 13, 14]
-        insert([15])
+        insert_each(source, [15])
         assert source.ids("t", 9)[8:] == [15]
 
 

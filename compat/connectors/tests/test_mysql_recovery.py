@@ -83,13 +83,8 @@ def test_a_killed_connection_loses_and_repeats_nothing(source):
 def test_a_purged_binlog_is_told_and_when_needed_takes_a_snapshot(source):
     source.start()
     source.stop()
-    source.sql("insert into t values (1); flush binary logs")
-
-    def purged():
-        source.sql(f"flush binary logs; purge binary logs to '{source.server.sql('show binary logs')[-1][0]}'")
-        return source.offset()["file"] not in [row[0] for row in source.server.sql("show binary logs")]
-
-    until("the purge", purged)
+    source.sql("insert into t values (1)")
+    source.purge()
     source.resume()
     assert "snapshot.mode=when_needed" in source.failure()
     source.stop()
@@ -153,6 +148,107 @@ def test_a_user_without_reload_locks_the_tables(source):
     assert source.ids("t", 2) == [1, 2]
 
 
+def follow(replica, primary):
+    replica.script(
+        f"change master to master_host = '127.0.0.1', master_port = {primary.port}, master_use_gtid = slave_pos, "
+        f"master_user = '{primary.login}', master_password = '{primary.password}'; start slave"
+    )
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("outcome", ["catches up", "diverges", "is reset"])
+def test_a_replica_of_mariadb_that_is_behind_is_waited_for(outcome, folder, kafka, worker, name):
+    options = ["--server-id=2", "--log-slave-updates"]
+    with MariaDb(folder / "primary") as primary, MariaDb(folder / "replica", options) as replica:
+        follow(replica, primary)
+        source = Source(primary, kafka, worker, name)
+        source.sql("create table t (id int primary key)")
+        source.start()
+        until("the replica", lambda: replica.sql("select 1 from information_schema.tables where table_name = 't'"))
+        replica.sql("stop slave")
+        source.sql("insert into t values (1)")
+        source.ids("t", 1)
+        source.stop()
+        source.sql("insert into t values (2)")
+        source.resume({"database.port": replica.port})
+        assert source.retry("has not reached")["state"] == "RUNNING"
+        if outcome == "catches up":
+            replica.sql("start slave")
+            assert source.ids("t", 2) == [1, 2]
+        else:
+            own = "insert into t values (3); insert into t values (4)"
+            replica.script(own if outcome == "diverges" else "reset slave all", name)
+            assert "snapshot.mode=when_needed" in source.permanent_failure()
+
+
+@pytest.mark.full
+def test_a_server_without_a_binlog_fails_for_good_unless_it_is_read_only(folder, kafka, worker, name):
+    with MariaDb(folder / "server") as server:
+        usual = server.arguments
+
+        def restart(*options):
+            server.stop()
+            server.arguments = [*usual, *options]
+            server.start()
+
+        source = Source(server, kafka, worker, name)
+        source.sql("create table t (id int primary key)")
+        source.start()
+        restart("--skip-log-bin", "--read-only")
+        source.retry("log_bin=OFF")
+        restart()
+        source.sql("insert into t values (1)")
+        assert len(kafka.records(f"{name}.{name}.t", 1)) == 1
+        restart("--skip-log-bin")
+        until("a permanent failure", lambda: any(job.get("permanent") for job in worker.jobs(name)))
+        assert "log_bin=OFF" in source.failure()
+
+
+def test_a_wrong_checksum_fails_for_good(source):
+    source.sql("alter table t add text text; flush binary logs")
+    source.start()
+    source.stop()
+    compression = "" if source.is_mariadb else "set binlog_transaction_compression = on;"
+    source.sql(f"{compression} insert into t values (1, repeat('x', 1000))")
+    file, size, *_ = source.server.sql("show binary logs")[-1]
+    source.sql(f"{compression} insert into t values (2, repeat('y', 1000))")
+    end = source.server.sql("show binary logs")[-1][1]
+    # Other tests of this server must not read the damaged file.
+    source.sql("flush binary logs")
+    path = source.server.folder / "data" / file
+    data = bytearray(path.read_bytes())
+    # zstd would notice most changes of a compressed transaction, but not one of its checksum.
+    data[data.index(b"y" * 1000, size) if source.is_mariadb else end - 1] ^= 1
+    path.write_bytes(data)
+    source.resume()
+    assert "wrong checksum" in source.permanent_failure()
+    records = source.kafka.records(f"{source.name}.{source.name}.t")
+    assert 2 not in [json.loads(record.value())["payload"]["after"]["id"] for record in records]
+    assert source.offset()["file"] == file and source.offset()["pos"] <= size
+
+
+def test_the_keys_of_debezium_1(source):
+    name = source.name
+    source.sql("alter table t add secret int; create table other (id int); insert into other values (1)")
+    old = {
+        "topic.prefix": "database.server.name",
+        "database.include.list": "database.whitelist",
+        "schema.history.internal.kafka.topic": "database.history.kafka.topic",
+        "schema.history.internal.kafka.bootstrap.servers": "database.history.kafka.bootstrap.servers",
+    }
+    filters = {"table.blacklist": f"{name}.other", "column.blacklist": f"{name}.t.secret"}
+    config = {old.get(key, key): value for key, value in source.config(filters).items()}
+    source.sql("insert into t values (1, 1)")
+    source.worker.run_connector(name, config)
+    until("the end of the snapshot", lambda: "file" in (offset := source.offset()) and "snapshot" not in offset)
+    source.stop()
+    source.sql("insert into other values (2); insert into t values (2, 2)")
+    source.resume()
+    assert source.rows("t", 2) == [{"id": 1}, {"id": 2}]
+    assert source.kafka.records(f"{name}-history") and not source.kafka.records(f"{name}.{name}.other")
+    assert "topic.prefix" in source.warning("database.server.name")
+
+
 @pytest.mark.full
 @pytest.mark.parametrize("kind", [MariaDb, MySql])
 def test_it_goes_on_at_a_replica_inside_a_transaction(kind, folder, kafka, worker, name):
@@ -160,10 +256,7 @@ def test_it_goes_on_at_a_replica_inside_a_transaction(kind, folder, kafka, worke
     options = ["--server-id=2", "--log-slave-updates", "--log-bin=other", "--binlog-row-event-max-size=256"]
     with kind(folder / "primary") as primary, kind(folder / "replica", options) as replica:
         if kind is MariaDb:
-            replica.script(
-                f"change master to master_host = '127.0.0.1', master_port = {primary.port}, master_use_gtid = slave_pos, "
-                f"master_user = '{primary.login}', master_password = '{primary.password}'; start slave"
-            )
+            follow(replica, primary)
         else:
             replica.script(
                 f"change replication source to source_host = '127.0.0.1', source_port = {primary.port}, source_ssl = 1, "

@@ -103,6 +103,82 @@ def test_what_the_publication_lacks_is_a_warning_while_it_lasts(shop):
     until("the warnings to go", lambda: warnings(shop) == "")
 
 
+def test_patterns_that_match_nothing_are_warnings(shop):
+    shop.sql("create table t (id int primary key) partition by hash (id)")
+    shop.sql("create table part partition of t for values with (modulus 1, remainder 0)")
+    settings = {
+        "column.include.list": "public.part.id,public.part.mail",
+        "column.truncate.to.3.chars": "public.part.mail",
+        "snapshot.include.collection.list": "public.part,public.later",
+    }
+    # The records have the name of the partition.
+    masked = shop.config({"column.mask.with.3.chars": "public.t.id"})
+    assert "matches public.t.id in column.mask.with.3.chars." in shop.worker.validation_warnings(masked)
+    shop.run(OFTEN | settings)
+    for words in [
+        "matches public.part.mail in column.include.list, public.part.mail in column.truncate.to.3.chars.",
+        "In snapshot.include.collection.list, no captured table matches public.later.",
+    ]:
+        assert words in shop.worker.validation_warnings(shop.config(settings))
+        shop.worker.warning(shop.name, words)
+    shop.sql("alter table t add mail text; create table later (id int primary key)")
+    until("the warnings to go", lambda: warnings(shop) == "")
+
+
+def test_a_row_filter_is_a_warning_unless_the_snapshot_has_its_own_rows(shop):
+    shop.sql(f"create table t (id int primary key); create publication {shop.name} for table t where (id > 5)")
+    key = "snapshot.select.statement.overrides"
+    own = {key: "public.t", f"{key}.public.t": "select * from t where id > 5"}
+    assert "row filter for public.t." in shop.worker.validation_warnings(shop.config())
+    assert shop.worker.validation_warnings(shop.config(own)) == ""
+    shop.run(OFTEN)
+    shop.worker.warning(shop.name, "row filter for public.t.")
+    shop.sql(f"alter publication {shop.name} set table t")
+    until("the warning to go", lambda: warnings(shop) == "")
+
+
+def test_partitions_that_log_less_than_their_table_are_a_warning(shop):
+    shop.sql(
+        """create table t (id int primary key, n int) partition by list (id);
+        create table whole partition of t for values in (1); alter table whole replica identity full;
+        create table middle partition of t default partition by list (id); create table deep partition of middle default"""
+    )
+    root = {"publish.via.partition.root": True, "table.include.list": "public.t"}
+    assert shop.worker.validation_warnings(shop.config(root)) == ""
+    shop.sql("alter table t replica identity full")
+    assert shop.worker.validation_warnings(shop.config()) == ""
+    assert "partitions public.deep have a weaker" in shop.worker.validation_warnings(shop.config(root))
+    shop.run(OFTEN | root)
+    shop.worker.warning(shop.name, "partitions public.deep have a weaker")
+    shop.sql("alter table deep replica identity full")
+    until("the warning to go", lambda: warnings(shop) == "")
+
+
+def test_a_converter_that_keeps_nulls_keeps_the_defaults_of_fields(shop):
+    shop.sql("create table t (id int primary key, n int default 7); insert into t values (1, null)")
+    shop.sql("create table signals (id text primary key, type text, data text)")
+    converter = {"value.converter.schemas.enable": True, "value.converter.replace.null.with.default": False}
+    shop.run(converter | {"signal.data.collection": "public.signals"})
+    shop.values("t", 1)
+    shop.sql("insert into t values (2, null)")
+    shop.sql("""insert into signals values ('1', 'execute-snapshot', '{"data-collections": ["public.t"]}')""")
+    values = shop.values("t", 4)
+    assert [value["payload"]["after"]["n"] for value in values] == [None] * 4
+    assert [value["schema"]["fields"][1]["fields"][1].get("default") for value in values] == [7] * 4
+    assert warnings(shop) == ""
+
+
+def test_the_keys_of_debezium_1(shop):
+    shop.sql("create table t (id int primary key, secret int); create table other (id int primary key)")
+    config = shop.config({"table.whitelist": "public.t", "column.blacklist": "public.t.secret"})
+    config["database.server.name"] = config.pop("topic.prefix")
+    shop.worker.run_connector(shop.name, config)
+    until("an offset", lambda: offset(shop) and "snapshot" not in offset(shop))
+    shop.sql("insert into other values (1); insert into t values (1, 1)")
+    assert shop.events("t", 1) == [("c", {"id": 1})] and not shop.kafka.records(f"{shop.name}.public.other")
+    shop.worker.warning(shop.name, "database.server.name")
+
+
 def test_no_record_gets_an_invented_key(shop):
     shop.sql("create table t (id int primary key, number int not null); insert into t values (1, 0), (2, 5)")
     key = {"message.key.columns": "public.t:number"}
@@ -116,6 +192,17 @@ def test_no_record_gets_an_invented_key(shop):
     shop.resume(key | {"event.processing.failure.handling.mode": "warn"})
     keys = [json.loads(message.key())["number"] for message in shop.kafka.records(f"{shop.name}.public.t", 6)]
     assert keys == [0, 5, 5, 7, 7, 7]
+
+
+def test_skipped_deletes_need_no_key(shop):
+    shop.sql("create table t (id int primary key, number int not null); insert into t values (1, 5)")
+    key = {"message.key.columns": "public.t:number"}
+    shop.run(key)
+    shop.values("t", 1)
+    shop.sql("delete from t; insert into t values (2, 6)")
+    assert "skipped.operations=d" in lasting_failure(shop)
+    shop.resume(key | {"skipped.operations": "d"})
+    until("the insert", lambda: shop.events("t", 1)[-1] == ("c", {"id": 2, "number": 6}))
 
 
 def test_a_generated_column_in_the_key_fails_an_update(shop):
@@ -157,6 +244,7 @@ def test_inexact_values_and_a_skipped_truncate_are_warnings(shop):
     shop.sql("alter table t add r int4multirange; insert into t values (2, '{{1},{2}}', '01', '1 month'); truncate t")
     for words in ["several dimensions", "how many zeros", "with months", "such as r of public.t", "was truncated"]:
         shop.worker.warning(shop.name, words)
+    shop.worker.warning(shop.name, "to keep them. That does not correct the records that are written")
 
 
 def test_a_transaction_that_began_before_the_offset_arrives_after_a_restart(shop):

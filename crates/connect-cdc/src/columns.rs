@@ -6,7 +6,7 @@ use md5::{Digest, Md5};
 
 use crate::filter::{Filter, Patterns};
 use crate::modes::to_hex;
-use crate::{Column, Settings, TableDefinition, TableId};
+use crate::{Column, Settings, TableDefinition, TableId, listing};
 
 const MASK_LENGTH_MAX: usize = 1 << 20;
 
@@ -44,6 +44,15 @@ impl Edit {
             }
             (Edit::Truncate(length), Value::Bytes(bytes)) => bytes.slice(..bytes.len().min(*length)).into(),
             (_, value) => value,
+        }
+    }
+
+    /// The key that asks for this edit, without the salt of a hash.
+    fn key(&self) -> String {
+        match self {
+            Edit::Mask(mask) => format!("column.mask.with.{}.chars", mask.as_str().map_or(0, str::len)),
+            Edit::Hash(_) => "column.mask.hash.*".to_owned(),
+            Edit::Truncate(length) => format!("column.truncate.to.{length}.chars"),
         }
     }
 
@@ -144,6 +153,40 @@ impl ColumnRules {
             described_types: Patterns::parse(config.string("datatype.propagate.source.type"))?,
             key_columns: key_columns(config.string("message.key.columns"))?,
         })
+    }
+
+    /// The lists of patterns for columns that are not empty, with their keys.
+    fn lists(&self) -> impl Iterator<Item = (String, &Patterns)> {
+        let plain = [
+            ("column.include.list", &self.filter.include),
+            ("column.exclude.list", &self.filter.exclude),
+            ("column.propagate.source.type", &self.described_columns),
+        ];
+        let keys = self.key_columns.iter().map(|column| ("message.key.columns", column));
+        let edits = self.edits.iter().map(|(columns, edit)| (edit.key(), columns));
+        let named = plain.into_iter().chain(keys).map(|(key, list)| (key.to_owned(), list));
+        named.chain(edits).filter(|(_, list)| !list.is_empty())
+    }
+
+    pub fn names_columns(&self) -> bool {
+        self.lists().next().is_some()
+    }
+
+    /// A warning of the patterns that match none of these names.
+    pub fn unmatched(&self, names: &[String]) -> Option<String> {
+        let mut entries = Vec::new();
+        for (key, list) in self.lists() {
+            entries.extend(list.unmatched(names).into_iter().map(|pattern| format!("{pattern} in {key}")));
+        }
+        if entries.is_empty() {
+            return None;
+        }
+        Some(format!(
+            "No column of a captured table matches {}. Correct or remove the entry: a pattern must match the whole \
+             name, with the table's schema or database. The records that are written stay as they are, also if they \
+             show a column that should be hidden.",
+            listing(&entries)
+        ))
     }
 
     pub fn includes(&self, table: &TableId, column: &Column) -> bool {

@@ -2,9 +2,9 @@
 
 use connect_api::{Config, ConfigError, ConfigValue, Error, Regex, Result};
 
-/// A list of patterns.
+/// A list of patterns, each with the user's text.
 #[derive(Clone, Default)]
-pub(crate) struct Patterns(Vec<Regex>);
+pub(crate) struct Patterns(Vec<(Regex, String)>);
 
 impl Patterns {
     pub fn parse(list: &str) -> Result<Patterns> {
@@ -12,7 +12,7 @@ impl Patterns {
     }
 
     pub fn of(patterns: impl IntoIterator<Item = String>) -> Result<Patterns> {
-        let compile = |pattern: String| Regex::new(&format!("(?i){pattern}"));
+        let compile = |pattern: String| Ok((Regex::new(&format!("(?i){pattern}"))?, pattern));
         patterns.into_iter().map(compile).collect::<Result<_>>().map(Patterns)
     }
 
@@ -28,12 +28,18 @@ impl Patterns {
 
     /// Whether a pattern matches.
     pub fn matches(&self, name: &str) -> bool {
-        self.0.iter().any(|pattern| pattern.matches(name).unwrap_or(false))
+        self.0.iter().any(|(pattern, _)| pattern.matches(name).unwrap_or(false))
     }
 
     /// The same for lists that hide data: a search that reaches its limit counts as a match.
     pub fn may_match(&self, name: &str) -> bool {
-        self.0.iter().any(|pattern| pattern.matches(name).unwrap_or(true))
+        self.0.iter().any(|(pattern, _)| pattern.matches(name).unwrap_or(true))
+    }
+
+    /// The entries that match none of these names.
+    pub fn unmatched(&self, names: &[String]) -> Vec<&str> {
+        let is_used = |pattern: &Regex| names.iter().any(|name| pattern.matches(name).unwrap_or(false));
+        self.0.iter().filter(|(pattern, _)| !is_used(pattern)).map(|(_, text)| text.as_str()).collect()
     }
 }
 
@@ -60,10 +66,8 @@ pub(crate) fn split(list: &str) -> Vec<String> {
 
 /// An include list or an exclude list.
 pub(crate) struct Filter {
-    include: Patterns,
-    /// The text of each pattern in `include`.
-    include_texts: Vec<String>,
-    exclude: Patterns,
+    pub include: Patterns,
+    pub exclude: Patterns,
 }
 
 impl Filter {
@@ -76,15 +80,7 @@ impl Filter {
                 "{subject}.include.list and {subject}.exclude.list are both set. Remove one of them."
             )));
         }
-        let include_texts = split(config.string(&format!("{subject}.include.list")));
-        Ok(Filter { include, include_texts, exclude })
-    }
-
-    /// The entries of the include list that match none of these names.
-    pub fn unmatched(&self, names: &[String]) -> Vec<&str> {
-        let is_used = |pattern: &Regex| names.iter().any(|name| pattern.matches(name).unwrap_or(false));
-        let entries = self.include.0.iter().zip(&self.include_texts);
-        entries.filter(|(pattern, _)| !is_used(pattern)).map(|(_, text)| text.as_str()).collect()
+        Ok(Filter { include, exclude })
     }
 
     pub fn allows(&self, name: &str) -> bool {

@@ -28,7 +28,7 @@ pub use keys::config_def;
 pub use modes::{DecimalMode, Modes, TimeMode};
 pub use names::{TableId, listing};
 pub use settings::{Family, Settings};
-pub use snapshot::{Plan, Snapshot, SnapshotMode, SnapshotSettings, Stored};
+pub use snapshot::{Plan, READ_AGAIN, Snapshot, SnapshotMode, SnapshotSettings, Stored};
 pub use table::{Column, Row, Table, TableDefinition};
 
 #[cfg(test)]

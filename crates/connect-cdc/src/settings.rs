@@ -129,7 +129,7 @@ impl Settings {
         self.columns.is_custom_key(table, column)
     }
 
-    /// A warning if the filters capture none of these tables, or an entry of `table.include.list` matches none.
+    /// A warning if the filters capture none of these tables, or an entry of a list of tables matches no captured one.
     pub fn unmatched_filters(&self, tables: &[TableId]) -> Option<String> {
         let namespace = self.family.namespace();
         let advice = format!(
@@ -143,11 +143,39 @@ impl Settings {
             ));
         }
         let names: Vec<String> = captured.iter().map(ToString::to_string).collect();
-        let unmatched = self.tables.unmatched(&names);
-        if unmatched.is_empty() {
+        let mut warning = String::new();
+        for (key, list) in [
+            ("table.include.list", &self.tables.include),
+            ("snapshot.include.collection.list", &self.snapshot.tables),
+        ] {
+            let unmatched = list.unmatched(&names);
+            if !unmatched.is_empty() {
+                warning += &format!("In {key}, no captured table matches {}. ", listing(&unmatched));
+            }
+        }
+        (!warning.is_empty()).then(|| warning + &advice)
+    }
+
+    /// Whether a setting has patterns for columns. If not, a source need not list the columns for
+    /// [`Settings::unmatched_columns`].
+    pub fn names_columns(&self) -> bool {
+        self.columns.names_columns()
+    }
+
+    /// A warning if a pattern for columns matches none of these. Only those of captured tables count.
+    pub fn unmatched_columns<'a>(
+        &self,
+        tables: impl IntoIterator<Item = (&'a TableId, Vec<&'a str>)>,
+    ) -> Option<String> {
+        if !self.names_columns() {
             return None;
         }
-        Some(format!("In table.include.list, no captured table matches {}. {advice}", listing(&unmatched)))
+        let mut names = Vec::new();
+        for (table, columns) in tables.into_iter().filter(|(table, _)| self.captures(table)) {
+            names.extend(columns.iter().map(|column| format!("{table}.{column}")));
+        }
+        // `unmatched_filters` tells that no table is captured.
+        if names.is_empty() { None } else { self.columns.unmatched(&names) }
     }
 
     /// Shows a warning in the task's status. It replaces an earlier one with the same key.

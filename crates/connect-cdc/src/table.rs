@@ -8,7 +8,7 @@ use connect_api::{
 };
 
 use crate::columns::Edit;
-use crate::{Modes, Settings, TableId, logical};
+use crate::{Modes, READ_AGAIN, Settings, TableId, logical};
 
 /// One value for each column of a [`TableDefinition`].
 pub type Row = Vec<Value>;
@@ -166,7 +166,8 @@ impl Table {
         let message = format!(
             "The column {}.{} has a NULL, which converters replace with the column's default unless they are told not \
              to. Give this connector a value.converter with value.converter.replace.null.with.default=false (JSON) or \
-             value.converter.ignore.default.for.nullables=true (Avro, Protobuf, JSON Schema).",
+             value.converter.ignore.default.for.nullables=true (Avro, Protobuf, JSON Schema). The converter of each \
+             sink needs the same key. {READ_AGAIN}",
             self.id(),
             self.definition.columns[*index].name
         );

@@ -78,9 +78,16 @@ async fn warnings(config: &Config) -> Result<Vec<String>> {
     let settings = SourceSettings::new(config)?;
     let mut server = Server::new(&settings);
     let facts = server.facts(&settings).await?;
-    let tables = server.tables().await?;
+    let mut tables = server.tables().await?;
     let findings = review::findings(&mut server, &settings, &facts, &tables).await?;
-    Ok(findings.into_iter().filter_map(|(_, message)| message).collect())
+    let mut warnings: Vec<String> = findings.into_iter().filter_map(|(_, message)| message).collect();
+    if settings.shared.names_columns() {
+        tables.retain(|id| settings.shared.captures(id));
+        let columns = server.columns(&tables).await?;
+        let names = columns.iter().map(|(id, names)| (id, names.iter().map(String::as_str).collect()));
+        warnings.extend(settings.shared.unmatched_columns(names));
+    }
+    Ok(warnings)
 }
 
 pub struct BinlogTask<const IS_MARIADB: bool>(Task);

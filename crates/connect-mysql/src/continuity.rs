@@ -21,6 +21,8 @@ pub enum Found {
     },
     /// The server's files end before this name.
     NotYetWritten,
+    /// The server lacks the file, and its newest one has another base name.
+    Renamed,
     /// The file is purged, or the server does not tell.
     Unknown,
 }
@@ -43,8 +45,7 @@ impl Found {
             }
         };
         let Some([_, size]) = files.iter().find(|[name, _]| name == file) else {
-            let is_later = files.last().is_some_and(|[newest, _]| is_after(file, newest));
-            return Ok(if is_later { Found::NotYetWritten } else { Found::Unknown });
+            return Ok(files.last().map_or(Found::Unknown, |[newest, _]| Found::missing(file, newest)));
         };
         let start = Position { file: file.to_owned(), pos: 4, ..Position::default() };
         let Opened::Stream(stream) = Stream::open(settings, facts.is_mariadb, &start, false).await? else {
@@ -59,6 +60,31 @@ impl Found {
         })
     }
 
+    /// The server lacks `file`, and its last one is `newest`.
+    fn missing(file: &str, newest: &str) -> Found {
+        fn parts(name: &str) -> Option<(&str, u64)> {
+            let (base, number) = name.rsplit_once('.')?;
+            Some((base, number.parse().ok()?))
+        }
+        match parts(file).zip(parts(newest)) {
+            Some(((base, _), (newest_base, _))) if base != newest_base => Found::Renamed,
+            Some(((_, number), (_, newest_number))) if number > newest_number => Found::NotYetWritten,
+            _ => Found::Unknown,
+        }
+    }
+
+    /// A warning if a restore would have gone unnoticed. It is no conflict, since a user may just rename the binlog.
+    pub fn doubt(&self, position: &Position, by_gtids: bool, facts: &Facts) -> Option<String> {
+        binding_file(position, by_gtids, &facts.identity, facts.server_id)?;
+        matches!(self, Found::Renamed).then(|| {
+            format!(
+                "The server's binlog has another base name than the offset's file {}, so the connector cannot tell if \
+                 the server is restored from a backup. If it is, changes are missing: take a new snapshot",
+                position.file
+            )
+        })
+    }
+
     /// Why the binlog does not continue at the position. `identity` and `server_id` are the server's.
     pub fn conflict(
         &self,
@@ -67,12 +93,7 @@ impl Found {
         identity: &str,
         server_id: Option<u32>,
     ) -> Option<String> {
-        let known = position.known_file()?;
-        // GTIDs hold on other servers, and a restored replica fetches the same transactions again.
-        let is_replicated = server_id.is_none_or(|id| ![0, id].contains(&position.server_id));
-        if by_gtids && (known.server != identity || is_replicated) {
-            return None;
-        }
+        let known = binding_file(position, by_gtids, identity, server_id)?;
         let file = &position.file;
         match self {
             Found::File { id, .. } if id.created_s != known.created_s => {
@@ -82,24 +103,40 @@ impl Found {
                 Some(format!("its {file} has only {size} bytes"))
             }
             Found::NotYetWritten => Some(format!("its binlog ends before {file}")),
-            Found::File { .. } | Found::Unknown => None,
+            Found::File { .. } | Found::Renamed | Found::Unknown => None,
         }
     }
 }
 
-fn is_after(file: &str, other: &str) -> bool {
-    fn parts(name: &str) -> Option<(&str, u64)> {
-        let (stem, number) = name.rsplit_once('.')?;
-        Some((stem, number.parse().ok()?))
-    }
-    parts(file).zip(parts(other)).is_some_and(|(own, others)| own.0 == others.0 && own.1 > others.1)
+/// The position's file, if the position holds only on a server that still has it.
+fn binding_file<'a>(
+    position: &'a Position,
+    by_gtids: bool,
+    identity: &str,
+    server_id: Option<u32>,
+) -> Option<&'a FileId> {
+    let known = position.known_file()?;
+    // GTIDs hold on other servers, and a restored replica fetches the same transactions again.
+    let is_replicated = server_id.is_none_or(|id| ![0, id].contains(&position.server_id));
+    if by_gtids && (known.server != identity || is_replicated) { None } else { Some(known) }
+}
+
+async fn executed(server: &mut Server, facts: &Facts) -> Result<Gtids> {
+    let variable = if facts.is_mariadb { "gtid_binlog_pos" } else { "gtid_executed" };
+    let [executed] = server.row(&format!("SELECT @@global.{variable}")).await?;
+    Gtids::parse(&executed)
+}
+
+/// Whether a MariaDB that lacks some of these transactions may yet replicate them. Waiting for that is safe: MariaDB
+/// accepts a GTID only with the id of its origin, so transactions that the server writes itself cannot pass for them.
+pub async fn may_catch_up(server: &mut Server, facts: &Facts, read: &Gtids) -> Result<bool> {
+    let (true, Some(id)) = (facts.is_mariadb, facts.server_id) else { return Ok(false) };
+    Ok(!executed(server, facts).await?.lacks_last_of(id, read) && server.is_replica(facts).await?)
 }
 
 /// A warning if the server has not executed all of these transactions.
 pub async fn lacking(server: &mut Server, facts: &Facts, read: &Gtids) -> Result<Option<String>> {
-    let variable = if facts.is_mariadb { "gtid_binlog_pos" } else { "gtid_executed" };
-    let [executed] = server.row(&format!("SELECT @@global.{variable}")).await?;
-    let executed = Gtids::parse(&executed)?;
+    let executed = executed(server, facts).await?;
     if executed.contains(read) {
         return Ok(None);
     }
@@ -145,6 +182,19 @@ mod tests {
         assert_eq!(file(40, 5000).conflict(&edited, false, "u", Some(1)), None);
         let at = position(json!({"file": "b.7", "pos": 900, "file_id": "u/50/b.7", "server_id": 1}));
         assert_eq!(file(51, 5000).conflict(&at, true, "u", None), None, "another node of Galera");
-        assert!(is_after("b.1000000", "b.999999") && !is_after("a.2", "b.1"));
+    }
+
+    #[test]
+    fn the_newest_file_tells_why_a_file_is_missing() {
+        assert!(matches!(Found::missing("b.1000000", "b.999999"), Found::NotYetWritten));
+        assert!(matches!(Found::missing("b.1", "b.2"), Found::Unknown));
+        assert!(matches!(Found::missing("a.2", "b.1"), Found::Renamed));
+    }
+
+    #[test]
+    fn a_server_cannot_fetch_its_own_transactions_again() {
+        let read = Gtids::parse("0-1-9,1-2-5").unwrap();
+        let lacks_own = |executed| Gtids::parse(executed).unwrap().lacks_last_of(2, &read);
+        assert_eq!(["0-1-3,1-2-5", "0-1-9,1-2-4", "0-1-3"].map(lacks_own), [false, true, true]);
     }
 }

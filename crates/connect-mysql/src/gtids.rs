@@ -144,6 +144,13 @@ impl Gtids {
         Ok(set)
     }
 
+    /// Whether this set lacks the last transaction of a MariaDB domain in `other` that the server `origin` has written.
+    pub fn lacks_last_of(&self, origin: u32, other: &Gtids) -> bool {
+        other.domains.iter().any(|(domain, &(server, number))| {
+            server == origin && self.domains.get(domain).is_none_or(|own| own.1 < number)
+        })
+    }
+
     pub fn contains(&self, other: &Gtids) -> bool {
         let has_run = |source: &String, &(first, last): &(u64, u64)| {
             let own = self.runs.get(source).map_or(&[][..], Vec::as_slice);

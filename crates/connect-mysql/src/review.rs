@@ -78,6 +78,10 @@ impl Review {
         for (key, message) in findings(server, settings, facts, &tables).await? {
             settings.shared.set_warning(key, message);
         }
+        let columns = catalog
+            .tables()
+            .map(|table| (&table.id, table.columns.iter().map(|column| column.name.as_str()).collect()));
+        settings.shared.set_warning("column patterns", settings.shared.unmatched_columns(columns));
         let lacking = match &self.lacked {
             Some(read) => continuity::lacking(server, facts, read).await?,
             None => None,
@@ -180,25 +184,13 @@ async fn unlogged_replication(
 ) -> Result<Option<String>> {
     let names = ["log_replica_updates", "log_slave_updates"];
     let Some(name) = names.into_iter().find(|name| is(variables, name, "OFF")) else { return Ok(None) };
-    if !is(variables, "wsrep_on", "ON") && !is_replica(server, facts).await? {
+    if !is(variables, "wsrep_on", "ON") && !server.is_replica(facts).await? {
         return Ok(None);
     }
     Ok(Some(format!(
         "The server is a replica with {name}=OFF, so the changes that it replicates are not in its binlog and get no \
          records. Turn that variable on or connect to the primary, and take a new snapshot"
     )))
-}
-
-async fn is_replica(server: &mut Server, facts: &Facts) -> Result<bool> {
-    let first = if facts.is_mariadb { "SHOW ALL SLAVES STATUS" } else { "SHOW REPLICA STATUS" };
-    for sql in [first, "SHOW SLAVE STATUS"] {
-        if let Some(channels) = server.rows_if_allowed::<1>(sql).await? {
-            return Ok(!channels.is_empty());
-        }
-    }
-    // MariaDB asks for the privilege SLAVE MONITOR, but tells every user how many channels run.
-    let status = server.pairs("SHOW GLOBAL STATUS LIKE 'Slave%_running'").await?;
-    Ok(status.values().any(|value| !matches!(value.as_str(), "OFF" | "0")))
 }
 
 async fn filtered_databases(

@@ -1,11 +1,11 @@
 //! A connection for queries, and what the connector asks the server about itself.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use connect_api::{Error, Result};
 use connect_cdc::TableId;
-use connect_db_connections::mysql::{Options, quote_name, within};
+use connect_db_connections::mysql::{Options, quote_name, quote_text, within};
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, Row, Value};
 
@@ -198,12 +198,25 @@ impl Server {
         if !facts.has_gtids {
             position.gtids = None;
         } else if facts.is_mariadb && position.gtids.is_none() {
-            let file = connect_db_connections::mysql::quote_text(&position.file);
+            let file = quote_text(&position.file);
             let sql = format!("SELECT IFNULL(BINLOG_GTID_POS({file}, {}), 'unknown')", position.pos);
             let [gtids] = self.row(&sql).await?;
             position.gtids = Gtids::parse(&gtids).ok();
         }
         Ok(())
+    }
+
+    /// Whether the server is set up to replicate from another one.
+    pub async fn is_replica(&mut self, facts: &Facts) -> Result<bool> {
+        let first = if facts.is_mariadb { "SHOW ALL SLAVES STATUS" } else { "SHOW REPLICA STATUS" };
+        for sql in [first, "SHOW SLAVE STATUS"] {
+            if let Some(channels) = self.rows_if_allowed::<1>(sql).await? {
+                return Ok(!channels.is_empty());
+            }
+        }
+        // MariaDB asks for the privilege SLAVE MONITOR, but tells every user how many channels run.
+        let status = self.pairs("SHOW GLOBAL STATUS LIKE 'Slave%_running'").await?;
+        Ok(status.values().any(|value| !matches!(value.as_str(), "OFF" | "0")))
     }
 
     /// All tables that the user can see, without views.
@@ -215,6 +228,23 @@ impl Server {
             self.rows(sql).await?.into_iter().map(|[namespace, name]| TableId { namespace, name }).collect();
         tables.sort();
         Ok(tables)
+    }
+
+    /// The names of the columns that the user can see in these tables.
+    pub async fn columns(&mut self, tables: &[TableId]) -> Result<BTreeMap<TableId, Vec<String>>> {
+        let mut columns: BTreeMap<_, _> = tables.iter().map(|id| (id.clone(), Vec::new())).collect();
+        for database in tables.iter().map(|id| &id.namespace).collect::<BTreeSet<_>>() {
+            let sql = format!(
+                "SELECT TABLE_NAME, COLUMN_NAME FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = {}",
+                quote_text(database)
+            );
+            for [table, column] in self.rows(&sql).await? {
+                if let Some(names) = columns.get_mut(&TableId::new(database, &table)) {
+                    names.push(column);
+                }
+            }
+        }
+        Ok(columns)
     }
 
     /// The table's `CREATE TABLE`.

@@ -7,7 +7,8 @@
 //! A task skips the phases that it does not need. A snapshot that loses its connection loses its view of the database,
 //! and so goes back to `Starting`. The next attempt has a later position. It first catches up: it writes the changes
 //! between the two positions, since a row of the earlier attempt may have been deleted. If no offset of the earlier
-//! attempt was stored, the schema history has its position.
+//! attempt was stored, the schema history has its position. With `snapshot.mode=always`, a task catches up in the same
+//! way from the offset of the run before.
 
 use std::time::Duration;
 
@@ -49,7 +50,7 @@ pub struct Task {
     has_offset: bool,
     /// Why the binlog does not continue at `stored`. The server may stop saying so, but the changes stay lost.
     lost: Option<Error>,
-    /// A snapshot has opened its view, and has neither ended nor failed.
+    /// A snapshot has opened its view or waited for it in vain, and has neither ended nor been counted as failed.
     is_attempting: bool,
     failed_attempts: u32,
     phase: Phase,
@@ -209,15 +210,22 @@ impl Task {
     async fn snapshot(&mut self, facts: &Facts, plan: Plan) -> Result<Phase> {
         let settings = self.capture.settings.clone();
         sleep(settings.shared.snapshot.delay).await;
-        let mut view = View::open(&settings, facts).await?;
-        self.is_attempting = true;
+        let opened = View::open(&settings, facts).await;
+        // A lock that times out has kept the writers waiting too.
+        self.is_attempting = opened.as_ref().err().is_none_or(Error::is_retriable);
+        let mut view = opened?;
         let definitions = read_definitions(&mut view.server, &settings, facts).await?;
         if settings.locking != Locking::Extended {
             view.unlock().await?;
         }
         tracing::info!("takes a snapshot at {}", view.position);
         let attempt = Attempt { view, definitions, facts: facts.clone(), plan };
-        if let Some(earlier) = self.stored.clone().filter(|stored| stored.is_in_snapshot) {
+        let continues = plan.stream && self.lost.is_none();
+        if let Some(earlier) = self.stored.clone().filter(|stored| stored.is_in_snapshot || continues) {
+            if !attempt.view.position.has_reached(&earlier) {
+                let cause = format!("the server has not reached {earlier}. It was restored, or is behind");
+                self.warn_of_gap(plan, &Error::failed(cause));
+            }
             if self.capture.recover(facts, &earlier).await? {
                 let reader = Reader::new(facts.clone(), earlier).until(attempt.view.position.clone());
                 return Ok(Phase::CatchingUp(Box::new(reader), Box::new(attempt)));
@@ -227,7 +235,7 @@ impl Task {
         self.read_rows(attempt).await
     }
 
-    /// Emits the next changes since the earlier attempt. A retriable error leads back to `Starting`.
+    /// Emits the next changes since the earlier attempt or run. A retriable error leads back to `Starting`.
     async fn catch_up(&mut self) -> Result<()> {
         let Phase::CatchingUp(mut reader, attempt) = std::mem::replace(&mut self.phase, Phase::Starting)
         else {
@@ -265,8 +273,14 @@ impl Task {
     }
 
     fn warn_of_gap(&self, plan: Plan, error: &Error) {
-        let lost = if plan.read_rows { "Deletes" } else { "Changes" };
-        let message = format!("{lost} since the interrupted snapshot may get no records: {error}");
+        let effect = match plan.read_rows {
+            true => "rows that are gone may get no delete record",
+            false => "those changes get no records",
+        };
+        let message = format!(
+            "The task cannot read the binlog from its earlier position up to the new snapshot, so {effect}. The cause: \
+             {error}"
+        );
         self.capture.settings.shared.warn("gap", message);
     }
 }

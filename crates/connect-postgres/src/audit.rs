@@ -33,7 +33,9 @@ pub async fn run(database: &mut Database, moment: Moment) -> Result<Findings> {
     tables.retain(|table| setup.shared.captures(&table.id));
     let ids: Vec<TableId> = tables.iter().map(|table| table.id.clone()).collect();
     let mut findings = vec![("filters", setup.shared.unmatched_filters(&ids))];
-    let tables = publication::readable(tables, publication::is_via_root(database).await?);
+    let via_root = publication::is_via_root(database).await?;
+    let tables = publication::readable(tables, via_root);
+    findings.push(("column_patterns", unmatched_columns(database, &tables).await?));
     if plan.read_rows {
         findings.push(("row_security", hidden_rows(database, &tables).await?));
     }
@@ -45,7 +47,10 @@ pub async fn run(database: &mut Database, moment: Moment) -> Result<Findings> {
             findings.push(("unpublished", unpublished(database, &tables).await?));
         }
         findings.push(("operations", publication.as_ref().and_then(|found| operations(&setup, found))));
+        findings.push(("row_filters", row_filters(database, &tables).await?));
         findings.extend(columns(database, &tables, moment).await?);
+        let weak = if via_root { weak_partitions(database, &tables, moment).await? } else { None };
+        findings.push(("partition_identity", weak));
     }
     Ok(findings)
 }
@@ -63,6 +68,24 @@ async fn query(database: &mut Database, sql: &str) -> Result<Vec<Row>> {
 fn oids<'a>(tables: impl Iterator<Item = &'a Listed>) -> String {
     let oids: Vec<String> = tables.map(|table| table.oid.to_string()).collect();
     format!("'{{{}}}'::oid[]", oids.join(","))
+}
+
+async fn unmatched_columns(database: &mut Database, tables: &[Listed]) -> Result<Option<String>> {
+    if !database.setup.shared.names_columns() {
+        return Ok(None);
+    }
+    let sql = format!(
+        "SELECT attrelid, attname FROM pg_catalog.pg_attribute WHERE attrelid = ANY ({}) AND attnum > 0 \
+         AND NOT attisdropped",
+        oids(tables.iter())
+    );
+    let rows = query(database, &sql).await?;
+    let mut by_table: BTreeMap<u32, Vec<&str>> = BTreeMap::new();
+    for row in &rows {
+        by_table.entry(row.parse(0)?).or_default().extend(row.text(1));
+    }
+    let columns = tables.iter().map(|table| (&table.id, by_table.remove(&table.oid).unwrap_or_default()));
+    Ok(database.setup.shared.unmatched_columns(columns))
 }
 
 async fn hidden_rows(database: &mut Database, tables: &[Listed]) -> Result<Option<String>> {
@@ -95,6 +118,74 @@ async fn unpublished(database: &mut Database, tables: &[Listed]) -> Result<Optio
             "The publication {name} sends no changes of {names}. Add the tables to it and take an incremental \
              snapshot of them, or leave them out with table.include.list. A partitioned table needs \
              publish_via_partition_root, and an unlogged table cannot be published."
+        )
+    }))
+}
+
+/// A user who has given a table its own `SELECT` has chosen its rows on purpose.
+async fn row_filters(database: &mut Database, tables: &[Listed]) -> Result<Option<String>> {
+    if database.connection().await?.server_version() < 150_000 {
+        return Ok(None);
+    }
+    let setup = database.setup.clone();
+    let name = &setup.publication;
+    let sql = format!(
+        "SELECT schemaname, tablename FROM pg_catalog.pg_publication_tables WHERE pubname = {} \
+         AND rowfilter IS NOT NULL",
+        quote_literal(name)
+    );
+    let filtered: BTreeSet<TableId> =
+        query(database, &sql).await?.iter().map(publication::table_id).collect();
+    let is_affected =
+        |id: &&TableId| filtered.contains(id) && setup.shared.snapshot.select_override(id).is_none();
+    let names = listing(tables.iter().map(|table| &table.id).filter(is_affected));
+    Ok(names.map(|names| {
+        format!(
+            "The publication {name} has a row filter for {names}. The other rows get no changes, but snapshots read \
+             them, so a sink keeps their old values. Remove the filter and take an incremental snapshot, or give the \
+             snapshot the same condition in snapshot.select.statement.overrides."
+        )
+    }))
+}
+
+/// A change that comes under the name of the root has the root's identity, but the old values that its partition logs.
+async fn weak_partitions(
+    database: &mut Database,
+    tables: &[Listed],
+    moment: Moment,
+) -> Result<Option<String>> {
+    let roots: Vec<&Listed> = tables.iter().filter(|table| table.is_partitioned).collect();
+    if roots.is_empty() || database.connection().await?.server_version() < 130_000 {
+        return Ok(None);
+    }
+    let identity = |table: &str| {
+        format!(
+            "ARRAY(SELECT a.attname FROM pg_catalog.pg_attribute a WHERE a.attrelid = {table}.oid AND a.attnum > 0 \
+             AND NOT a.attisdropped AND {})",
+            is_in_identity(table)
+        )
+    };
+    let sql = format!(
+        "SELECT n.nspname, leaf.relname FROM pg_catalog.pg_class root \
+         CROSS JOIN pg_catalog.pg_partition_tree(root.oid) tree \
+         JOIN pg_catalog.pg_class leaf ON leaf.oid = tree.relid AND leaf.relkind = 'r' \
+         JOIN pg_catalog.pg_namespace n ON n.oid = leaf.relnamespace \
+         WHERE root.oid = ANY ({}) AND NOT {} <@ {} ORDER BY 1, 2",
+        oids(roots.into_iter()),
+        identity("root"),
+        identity("leaf")
+    );
+    let setup = database.setup.clone();
+    let will_be_set = |id: &TableId| {
+        moment == Moment::BeforeStart && setup.shared.captures(id) && setup.identities_of(id).next().is_some()
+    };
+    let rows = query(database, &sql).await?;
+    let names = listing(rows.iter().map(publication::table_id).filter(|id| !will_be_set(id)));
+    Ok(names.map(|names| {
+        format!(
+            "The partitions {names} have a weaker replica identity than their table. The old row of an update or a \
+             delete has null in place of the values that they do not log, also in a key of message.key.columns. \
+             ALTER TABLE does not pass REPLICA IDENTITY on to partitions, so set it for each of them."
         )
     }))
 }
@@ -177,23 +268,32 @@ fn columns_query(setup: &Setup, version: u32, tables: &[Listed]) -> String {
         150_000..180_000 => "a.attgenerated = '' AND coalesce(a.attname = ANY (p.attnames), true)",
         _ => "a.attgenerated <> 'v' AND coalesce(a.attname = ANY (p.attnames), true)",
     };
-    let is_in_index = |condition: &str| {
-        format!(
-            "EXISTS (SELECT FROM pg_catalog.pg_index WHERE indrelid = c.oid AND a.attnum = ANY (indkey) AND {condition})"
-        )
-    };
     format!(
         "WITH p AS (SELECT * FROM pg_catalog.pg_publication_tables WHERE pubname = {}) \
          SELECT * FROM (SELECT c.oid, a.attname, {is_published} AS is_published, {} AS is_primary, \
-             c.relreplident = 'f' OR {} AS identifies \
+             {} AS identifies \
            FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace \
            JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped \
            LEFT JOIN p ON p.schemaname = n.nspname AND p.tablename = c.relname WHERE c.oid = ANY ({})) found \
          WHERE {} OR NOT is_published OR is_primary AND NOT identifies ORDER BY 1, 2",
         quote_literal(&setup.publication),
-        is_in_index("indisprimary"),
-        is_in_index("CASE c.relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident END"),
+        is_in_index("c", "indisprimary"),
+        is_in_identity("c"),
         oids(tables.iter()),
         setup.config.is_set("message.key.columns"),
     )
+}
+
+/// SQL: whether the column `a` is in an index of `table`, a row of `pg_class`, that meets the condition.
+fn is_in_index(table: &str, condition: &str) -> String {
+    format!(
+        "EXISTS (SELECT FROM pg_catalog.pg_index WHERE indrelid = {table}.oid AND a.attnum = ANY (indkey) AND {condition})"
+    )
+}
+
+/// SQL: whether the column `a` is in the replica identity of `table`.
+fn is_in_identity(table: &str) -> String {
+    let index =
+        format!("CASE {table}.relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident END");
+    format!("({table}.relreplident = 'f' OR {})", is_in_index(table, &index))
 }

@@ -1,7 +1,7 @@
 //! A captured table with one set of columns, and the conversion of its rows.
 
 use connect_api::{Error, Result, Schema, Value};
-use connect_cdc::{Column, Row, Table, TableDefinition};
+use connect_cdc::{Column, READ_AGAIN, Row, Table, TableDefinition};
 
 use crate::catalog::{Attribute, Description};
 use crate::pgoutput::Cell;
@@ -49,7 +49,7 @@ impl Captured {
             } else if setup.shared.includes_column(&description.id, &attribute.name) {
                 let warning = format!(
                     "Columns of unknown types are left out, such as {} of {}. Set include.unknown.datatypes=true to \
-                     get their text, or name them in column.exclude.list.",
+                     get their text. {READ_AGAIN} To accept this, name them in column.exclude.list.",
                     attribute.name, description.id
                 );
                 setup.health.warn("unknown_type", warning);
@@ -102,10 +102,11 @@ impl Captured {
                 Some(Cell::Text(text)) => {
                     let place = || format!("The column {} of {}", column.name, self.description.id);
                     if !field.has_warned.get()
-                        && let Some(loss) = setup.mapping.loss(&field.kind, text)
+                        && let Some((loss, remedy)) = setup.mapping.loss(&field.kind, text)
                     {
                         field.has_warned.set(true);
-                        setup.health.warn(loss, format_args!("{} {loss}", place()));
+                        let remedy = remedy.map(|text| format!(" {text} {READ_AGAIN}")).unwrap_or_default();
+                        setup.health.warn(loss, format_args!("{} {loss}{remedy}", place()));
                     }
                     setup
                         .mapping
@@ -161,8 +162,9 @@ impl Captured {
         let Some(attribute) = missing.and_then(|index| attributes.get(*index)) else { return Ok(()) };
         Err(Error::data(format_args!(
             "A delete of {id} lacks the key column {}, which is not in the table's replica identity, so its record \
-             would remove another row. Give the table REPLICA IDENTITY FULL. To get past the deletes that are in the \
-             log already, change message.key.columns, or skip them with event.processing.failure.handling.mode=warn.",
+             would remove another row. Give the table and its partitions REPLICA IDENTITY FULL. To get past the \
+             deletes that are in the log already, change message.key.columns, or skip them with \
+             event.processing.failure.handling.mode=warn. If no consumer needs deletes, set skipped.operations=d.",
             attribute.name
         ))
         .permanent())

@@ -4,6 +4,7 @@
 //! The table may already have a newer value. The change that wrote it follows in the log, so a sink ends with the same row.
 
 use connect_api::{Error, Result};
+use connect_cdc::READ_AGAIN;
 use connect_db_connections::postgres;
 
 use crate::captured::Captured;
@@ -54,7 +55,8 @@ pub async fn fetch(
     if !table.has_warned.replace(true) {
         let warning = format!(
             "An update of {} lacks an unchanged large value, and the table does not give it: the row or the \
-             column is gone, or the user cannot read it. With REPLICA IDENTITY FULL, the log has all values.",
+             column is gone, or the user cannot read it. With REPLICA IDENTITY FULL, the log has all values. \
+             {READ_AGAIN}",
             table.description.id
         );
         setup.health.warn("large_value", warning);

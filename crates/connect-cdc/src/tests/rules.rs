@@ -107,3 +107,31 @@ fn filters_that_match_nothing_are_named() {
     assert!(warning("a").unwrap().starts_with("No table is captured"));
     assert!(warning("s.a,s.b{1,2}").unwrap().contains("matches s.b{1,2}."));
 }
+
+#[test]
+fn patterns_for_columns_and_snapshots_that_match_nothing_are_named() {
+    let tables = [TableId::new("s", "a"), TableId::new("s", "ignored")];
+    let warning = |key, list| {
+        let settings = settings(&[(key, list), ("table.exclude.list", "s.ignored")]);
+        let columns = tables.iter().map(|table| (table, vec!["id", "mail"]));
+        settings.unmatched_columns(columns).or(settings.unmatched_filters(&tables))
+    };
+    for (key, good, bad, expected) in [
+        ("column.include.list", "s.a.*", "s.a.id,mail", "matches mail in column.include.list."),
+        (
+            "column.exclude.list",
+            "S.A.MAIL",
+            "s.ignored.mail",
+            "matches s.ignored.mail in column.exclude.list.",
+        ),
+        ("column.mask.with.3.chars", ".*mail", "a.mail", "matches a.mail in column.mask.with.3.chars."),
+        ("column.mask.hash.MD5.with.salt.pepper", ".*mail", "mail", "matches mail in column.mask.hash.*."),
+        ("column.truncate.to.5.chars", ".*mail", "mail", "matches mail in column.truncate.to.5.chars."),
+        ("message.key.columns", "s.a:id,mail", "s.a:id,male", "matches s.a.male in message.key.columns."),
+        ("snapshot.include.collection.list", "s.a", "s.a,a", "collection.list, no captured table matches a."),
+    ] {
+        assert_eq!(warning(key, good), None);
+        let text = warning(key, bad).unwrap();
+        assert!(text.contains(expected) && !text.contains("pepper"), "{text}");
+    }
+}

@@ -93,7 +93,7 @@ impl Body {
             2 | 165 => Body::Query(query(input, kind == 165)?),
             4 => Body::Rotate { pos: input.little(8)?, file: lossy(&input.0) },
             15 => Body::Format,
-            16 | 38 => Body::Commit,
+            _ if commits(kind) => Body::Commit,
             19 => Body::TableMap(TableMap::parse(input)?),
             _ if holds_rows(kind) => Body::Rows(rows(kind, input)?),
             26 => return Err(Error::data("the server reports an incident: its binlog lacks some changes")),
@@ -114,6 +114,11 @@ impl Body {
             _ => return Err(Error::data(format!("the event has the unknown type {kind}"))),
         })
     }
+}
+
+/// Whether events of this type are a `COMMIT` or an `XA PREPARE`.
+pub fn commits(kind: u8) -> bool {
+    matches!(kind, 16 | 38)
 }
 
 /// Whether events of this type have rows. Their data starts with the number of the table.

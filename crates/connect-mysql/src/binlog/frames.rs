@@ -7,7 +7,7 @@ use connect_db_connections::mysql::{Piece, server_error};
 
 use super::assembler::{Assembled, Assembler, Frame, IsIgnored};
 use super::events::has_data;
-use super::input::damaged;
+use super::input::{damaged, wrong_checksum};
 use super::payload::Payload;
 
 pub const FORMAT_DESCRIPTION: u8 = 15;
@@ -68,7 +68,7 @@ impl Frames {
                     Some(Assembled::Frame(frame)) => self.packet = Packet::Complete(frame),
                     Some(Assembled::Payload { head, missing }) => {
                         let checksum_bytes = if self.has_checksums { CHECKSUM_BYTES } else { 0 };
-                        let payload = Payload::new(head.data.clone(), missing, checksum_bytes)?;
+                        let payload = Payload::new(&head, missing, checksum_bytes)?;
                         self.packet = Packet::Payload(Box::new(payload));
                         return Ok(Next::Frame(Frame { data: Bytes::new(), ..head }));
                     }
@@ -122,13 +122,13 @@ impl Frames {
         let kind = frame.header.kind;
         if kind == FORMAT_DESCRIPTION {
             self.has_checksums = announces_checksums(&frame.data).ok_or_else(damaged)?;
-        } else if !frame.is_skipped && (self.has_checksums || kind == ROTATE && ends_with_checksum(&frame)) {
+            return Ok(frame);
+        }
+        let has_checksum = if kind == ROTATE { ends_with_checksum(&frame) } else { self.has_checksums };
+        if has_checksum && !frame.is_skipped {
             // By default a server does not check what it reads from its disk. It makes up the other kinds as it sends.
             if has_data(kind) && !ends_with_checksum(&frame) {
-                return Err(Error::failed(
-                    "an event has a wrong checksum, so the server's binlog is damaged. Take a new snapshot",
-                )
-                .permanent());
+                return Err(wrong_checksum());
             }
             frame.data.truncate(frame.data.len().checked_sub(CHECKSUM_BYTES).ok_or_else(damaged)?);
         }
@@ -145,7 +145,8 @@ fn announces_checksums(description: &[u8]) -> Option<bool> {
     Some(version >= vec![5, 6, 1] && *algorithm != 0)
 }
 
-/// The first `Rotate` may have a checksum, although it comes before the event that announces checksums.
+/// Only this tells whether a `Rotate` has a checksum. The first one comes before the event that announces checksums, and
+/// Aurora writes some without one.
 fn ends_with_checksum(frame: &Frame) -> bool {
     let Some((data, checksum)) = frame.data.split_last_chunk() else { return false };
     let mut crc = flate2::Crc::new();

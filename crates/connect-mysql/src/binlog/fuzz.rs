@@ -141,7 +141,21 @@ fn a_changed_bit_in_a_row_is_an_error() {
         let mut damaged = packet(WRITE_ROWS, &rows(1, &[5; 40]), true);
         damaged[32 + random.below(40) as usize] ^= 1 << random.below(8);
         let error = read(&[description(true), damaged], random, drop).unwrap_err();
-        assert!(error.message().contains("checksum"), "{error}");
+        assert!(error.is_permanent() && error.message().contains("checksum"), "{error}");
+    });
+}
+
+#[test]
+fn a_compressed_transaction_with_a_changed_bit_does_not_commit() {
+    const COMMIT: u8 = 16;
+    each_seed(200, |random| {
+        let row = event(WRITE_ROWS, &rows(1, &random_bytes(400, random)), false);
+        let mut damaged = packet(40, &payload(&[row, event(COMMIT, &[0; 8], false)].concat(), 1), true);
+        let at = 20 + random.below(damaged.len() as u64 - 20) as usize;
+        damaged[at] ^= 1 << random.below(8);
+        let mut last = 0;
+        let outcome = read(&[description(true), damaged], random, |frame| last = frame.header.kind);
+        assert!(outcome.is_err() && last != COMMIT, "byte {at}: {outcome:?}");
     });
 }
 
@@ -203,11 +217,14 @@ fn a_compressed_transaction_that_lacks_its_end_is_an_error() {
 }
 
 #[test]
-fn the_first_rotate_loses_its_checksum_if_it_has_one() {
+fn a_rotate_loses_its_checksum_only_if_it_has_one() {
     each_seed(2, |random| {
         let data = b"\x04\0\0\0\0\0\0\0binlog.000001";
-        let packets = [packet(4, data, true), packet(4, data, false)];
-        read(&packets, random, |frame| assert_eq!(frame.data, data[..])).unwrap();
+        let rotates = [packet(4, data, true), packet(4, data, false)];
+        let packets = [&rotates[..], &[description(true)], &rotates].concat();
+        let mut found = Vec::new();
+        read(&packets, random, |frame| found.extend((frame.header.kind == 4).then_some(frame.data))).unwrap();
+        assert_eq!(found, [&data[..]; 4]);
     });
 }
 

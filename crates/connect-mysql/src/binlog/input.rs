@@ -71,3 +71,8 @@ impl Input {
 pub fn lossy(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
+
+pub fn wrong_checksum() -> Error {
+    Error::failed("an event has a wrong checksum, so the server's binlog is damaged. Take a new snapshot")
+        .permanent()
+}

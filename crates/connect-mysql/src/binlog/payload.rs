@@ -1,12 +1,13 @@
 //! A compressed transaction of MySQL (`binlog_transaction_compression`): some fields, and then its events in zstd. Those
-//! events have no checksums.
+//! events have no checksums. The whole has one at its end, so the last event, which commits, waits for that check.
 
-use bytes::{Buf, Bytes};
+use bytes::Bytes;
 use connect_api::{Error, Result};
 use zstd::stream::raw::{Decoder, InBuffer, Operation, OutBuffer};
 
 use super::assembler::{Assembled, Assembler, Frame, IsIgnored};
-use super::input::Input;
+use super::events::commits;
+use super::input::{Input, wrong_checksum};
 
 const END_OF_FIELDS: u64 = 0;
 const COMPRESSION_FIELD: u64 = 2;
@@ -24,6 +25,9 @@ pub struct Payload {
     /// The bytes of the event that are not used yet, with `head` and the checksum.
     unread: usize,
     checksum_bytes: usize,
+    /// The checksum of the used bytes, and what has arrived of the event's own.
+    crc: flate2::Crc,
+    checksum: Vec<u8>,
     /// The unpacked bytes that the fields announce, and those so far.
     announced: Option<u64>,
     unpacked: u64,
@@ -31,16 +35,18 @@ pub struct Payload {
     /// The decoder has filled its last buffer, so it may have more output without more input.
     has_more_output: bool,
     assembler: Assembler,
+    /// An event that may be the last one.
+    held: Option<Frame>,
 }
 
 fn damaged(reason: impl std::fmt::Display) -> Error {
-    Error::failed(format!("a compressed transaction is damaged: {reason}"))
+    Error::failed(format!("a compressed transaction is damaged: {reason}. Take a new snapshot")).permanent()
 }
 
 impl Payload {
-    /// `head` is the start of the event's data, and `missing` the size of the rest.
-    pub fn new(head: Bytes, missing: usize, checksum_bytes: usize) -> Result<Payload> {
-        let mut input = Input(head);
+    /// `head` is the start of the event, and `missing` the size of the rest.
+    pub fn new(head: &Frame, missing: usize, checksum_bytes: usize) -> Result<Payload> {
+        let mut input = Input(head.data.clone());
         let (compression, announced) =
             fields(&mut input).map_err(|_| damaged("its fields are incomplete"))?;
         let decoder = match compression {
@@ -48,16 +54,22 @@ impl Payload {
             Some(NO_COMPRESSION) => None,
             _ => return Err(damaged("its compression is unknown")),
         };
+        let mut crc = flate2::Crc::new();
+        crc.update(&head.header.bytes);
+        crc.update(&head.data.slice(..head.data.len() - input.0.len()));
         Ok(Payload {
             announced: announced.filter(|size| *size > 0),
             decoder,
             unread: input.0.len() + missing,
             head: input.0,
             checksum_bytes,
+            crc,
+            checksum: Vec::new(),
             unpacked: 0,
             plain: Bytes::new(),
             has_more_output: false,
             assembler: Assembler::default(),
+            held: None,
         })
     }
 
@@ -69,25 +81,44 @@ impl Payload {
     /// The next event. `None` if `input` is used up, or the transaction has ended.
     pub fn take(&mut self, input: &mut Bytes, is_ignored: IsIgnored<'_>) -> Result<Option<Frame>> {
         loop {
-            match self.assembler.take(&mut self.plain, is_ignored)? {
-                Some(Assembled::Frame(frame)) => return Ok(Some(frame)),
-                Some(Assembled::Payload { .. }) => return Err(damaged("it contains another one")),
-                None => {}
+            if self.held.is_none() {
+                self.held = match self.assembler.take(&mut self.plain, is_ignored)? {
+                    Some(Assembled::Frame(frame)) => Some(frame),
+                    Some(Assembled::Payload { .. }) => return Err(damaged("it contains another one")),
+                    None => None,
+                };
+            }
+            // The caller must see a table map before the next event is assembled, or `is_ignored` would be outdated.
+            if let Some(frame) = self.held.take_if(|_| !self.plain.is_empty()) {
+                if commits(frame.header.kind) {
+                    return Err(damaged("it goes on after its commit"));
+                }
+                return Ok(Some(frame));
             }
             if !self.unpack(input)? {
                 break;
             }
         }
-        if self.unread <= self.checksum_bytes {
-            if !self.assembler.is_empty() || self.announced.is_some_and(|size| size != self.unpacked) {
-                return Err(damaged("it does not unpack to its events"));
-            }
-            self.unread -= std::mem::take(&mut self.head).len();
-            let count = self.unread.min(input.len());
-            input.advance(count);
-            self.unread -= count;
+        if self.unread <= self.checksum_bytes { self.finish(input) } else { Ok(None) }
+    }
+
+    /// Takes the checksum. Returns the last event once all is checked.
+    fn finish(&mut self, input: &mut Bytes) -> Result<Option<Frame>> {
+        if !self.assembler.is_empty() || self.announced.is_some_and(|size| size != self.unpacked) {
+            return Err(damaged("it does not unpack to its events"));
         }
-        Ok(None)
+        for source in [&mut self.head, input] {
+            let part = source.split_to(self.unread.min(source.len()));
+            self.checksum.extend_from_slice(&part);
+            self.unread -= part.len();
+        }
+        if !self.has_ended() {
+            return Ok(None);
+        }
+        if self.checksum_bytes > 0 && self.checksum != self.crc.sum().to_le_bytes() {
+            return Err(wrong_checksum());
+        }
+        Ok(self.held.take())
     }
 
     /// Refills `plain`. Returns false if nothing has moved.
@@ -109,7 +140,7 @@ impl Payload {
         } else {
             self.plain = packed;
         }
-        source.advance(used);
+        self.crc.update(&source.split_to(used));
         self.unread -= used;
         self.unpacked += self.plain.len() as u64;
         Ok(used > 0 || !self.plain.is_empty())

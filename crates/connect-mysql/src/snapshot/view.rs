@@ -61,8 +61,15 @@ async fn lock(settings: &SourceSettings) -> Result<Option<Server>> {
         }
         outcome => outcome,
     };
-    let advice = "cannot lock the tables for the snapshot, which needs the privilege RELOAD or LOCK TABLES";
-    locked.map(|()| Some(server)).map_err(|error: Error| error.context(advice))
+    let explain = |error: Error| match error.is_retriable() {
+        true => error.context(
+            "cannot lock the tables, for which long statements must end within snapshot.lock.timeout.ms",
+        ),
+        false => error.context(
+            "cannot lock the tables for the snapshot, which needs the privilege RELOAD or LOCK TABLES",
+        ),
+    };
+    locked.map(|()| Some(server)).map_err(explain)
 }
 
 async fn lock_tables(server: &mut Server, settings: &SourceSettings) -> Result<()> {

@@ -124,12 +124,23 @@ impl Reader {
         };
         match Stream::open(settings, self.facts.is_mariadb, &start, by_gtids).await? {
             Opened::Stream(stream) => self.stream = Some(stream),
-            Opened::Lost(reason) => return Ok(Some(refusal(position, &reason, is_lacking))),
+            Opened::Lost(reason) => {
+                // A snapshot that has its view cannot wait.
+                if let Some(gtids) = gtids.as_ref().filter(|_| is_lacking && self.until.is_none())
+                    && continuity::may_catch_up(&mut capture.server, &self.facts, gtids).await?
+                {
+                    return Err(behind(gtids));
+                }
+                return Ok(Some(refusal(position, &reason, is_lacking)));
+            }
+        }
+        if let Some(doubt) = found.doubt(position, gtids.is_some(), &self.facts) {
+            settings.shared.warn("renamed binlog", doubt);
         }
         (position.file_id, self.cursor.file_id) = match found {
             // After a failover, the position may lie beyond the end of this server's file of the same name.
             Found::File { id, size } => ((position.pos <= size).then(|| id.clone()), Some(id)),
-            Found::NotYetWritten | Found::Unknown => (None, None),
+            Found::NotYetWritten | Found::Renamed | Found::Unknown => (None, None),
         };
         capture.review.on_connect(gtids.filter(|_| is_lacking));
         self.lookahead.on_connect();
@@ -288,6 +299,13 @@ impl Reader {
             capture.emitter.close_window(Origin::of_query(position).place(0, position.offset()));
         }
     }
+}
+
+fn behind(read: &Gtids) -> Error {
+    Error::retriable(format!(
+        "the server is a replica that has not reached '{read}' yet. If it never will, because its primary is gone, run \
+         RESET SLAVE ALL on it, and set snapshot.mode=when_needed to take a new snapshot"
+    ))
 }
 
 fn refusal(position: &Position, reason: &str, is_lacking: bool) -> Error {

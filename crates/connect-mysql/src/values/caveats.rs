@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use connect_cdc::{Settings, TableId, logical};
+use connect_cdc::{READ_AGAIN, Settings, TableId, logical};
 
 use super::{Cell, Civil};
 use crate::catalog::{Column, Kind};
@@ -14,6 +14,7 @@ enum Caveat {
     WideBoolean,
     MovedYear,
     ImpossibleDate,
+    ZeroDate,
     NullKey,
     DoubtfulLabel,
 }
@@ -35,6 +36,10 @@ impl Caveat {
             Caveat::ImpossibleDate => {
                 "has a date that no calendar has. With a month or a day of 0 it becomes null or the start of 1970, and a \
                  day after the end of its month moves into the next month. Correct the row"
+            }
+            Caveat::ZeroDate => {
+                "has the zero date and is NOT NULL, so its record has the start of 1970. Correct the row, or allow NULL \
+                 in the column to get null"
             }
             Caveat::NullKey => {
                 "is null in the unique key that stands in for a primary key, so different rows can have the same record \
@@ -74,7 +79,11 @@ impl Caveats {
         let Some(caveat) = find(column, cell, key) else { return };
         let bit = 1 << caveat as u8;
         if self.done.replace(self.done.get() | bit) & bit == 0 {
-            let message = format!("The column {table}.{} {}", column.name, caveat.text());
+            let mut message = format!("The column {table}.{} {}.", column.name, caveat.text());
+            // The only remedy for such a date is an update, which has its own record.
+            if caveat != Caveat::ImpossibleDate {
+                message += &format!(" {READ_AGAIN}");
+            }
             self.settings.warn(&format!("{caveat:?}"), message);
         }
     }
@@ -89,6 +98,7 @@ fn find(column: &Column, cell: &Cell, key: &[String]) -> Option<Caveat> {
             Some(Caveat::WideBoolean)
         }
         Cell::Civil(civil) if is_impossible(*civil) => Some(Caveat::ImpossibleDate),
+        Cell::Civil(Civil { month: 0, .. }) if !column.is_optional => Some(Caveat::ZeroDate),
         Cell::Civil(Civil { year: 1..=99, .. }) => Some(Caveat::MovedYear),
         Cell::Null if key.contains(&column.name) => Some(Caveat::NullKey),
         Cell::Members(_) if column.has_doubtful_members => Some(Caveat::DoubtfulLabel),
@@ -126,6 +136,9 @@ mod tests {
             ("boolean", Cell::Raw(1, 1), None),
             ("date", date([1, 1, 1]), Some(Caveat::MovedYear)),
             ("date", date([0, 0, 0]), None),
+            ("date not null", date([0, 0, 0]), Some(Caveat::ZeroDate)),
+            ("timestamp not null", Cell::instant(0, 0), Some(Caveat::ZeroDate)),
+            ("date not null", date([1970, 1, 1]), None),
             ("date", date([2020, 0, 0]), Some(Caveat::ImpossibleDate)),
             ("date", date([2020, 2, 29]), None),
             ("date", date([2021, 2, 29]), Some(Caveat::ImpossibleDate)),
