@@ -3,6 +3,7 @@
 import contextlib
 import dataclasses
 import random
+import sqlite3
 from collections.abc import Iterator
 from typing import Any
 
@@ -33,6 +34,10 @@ def quote(database: Database, name: str) -> str:
 def session(database: Database) -> Iterator[Any]:
     """A cursor whose time zone is UTC."""
     server: Any = database.server
+    if database.kind == "sqlite":
+        with contextlib.closing(sqlite3.connect(server / f"{database.name}.db", 60, isolation_level=None)) as file:
+            yield file.cursor()
+        return
     with contextlib.closing(server.connect(database.name)) as connection, connection.cursor() as cursor:
         cursor.execute("set time_zone = '+00:00'" if database.kind == "mysql" else "set timezone = 'UTC'")
         yield cursor

@@ -63,6 +63,7 @@ READERS = {
         "interval": "extract(epoch from {0})",
     },
     "mysql": {"": "{0}", "moment": "cast({0} as char)", "float32": "cast({0} as double)"},
+    "sqlite": {"": "{0}"},
 }
 
 

@@ -64,3 +64,12 @@ def with_schema(types: Mapping[str, Any], values: Mapping[str, object] | None) -
 
     schema = {"type": "struct", "fields": [field(name, kind) for name, kind in types.items()]}
     return json.dumps({"schema": schema, "payload": values}, separators=(",", ":"))
+
+
+# A record with a null in a field that has a default, and the converter that keeps that null.
+NULL_WITH_DEFAULT = with_schema({"n": "int32", "unit": {"type": "string", "optional": True, "default": "kg"}}, {"n": 1})
+KEEPS_NULLS = {
+    "value.converter": "JsonConverter",
+    "value.converter.schemas.enable": True,
+    "value.converter.replace.null.with.default": False,
+}

@@ -8,7 +8,7 @@ import psycopg
 import pytest
 
 from harness.process import until
-from systems.postgres import PgBouncer
+from systems.postgres import PgBouncer, Postgres
 from systems.sql import DEBEZIUM_SINK, SINK, SOURCE, Database, with_schema
 
 DATABASES = ["postgres", "mariadb", "sqlite", pytest.param("mysql", marks=pytest.mark.full)]
@@ -253,3 +253,28 @@ def test_a_pooler_in_transaction_mode(database, postgres, folder, kafka, worker,
                 settings = "select current_setting('search_path'), current_setting('transaction_isolation')"
                 assert other.execute(settings, prepare=False).fetchall() == [('"$user", public', "read committed")]
         assert "has failed" not in worker.log()[logged:]
+
+
+@on(["postgres", "mariadb"])
+def test_a_refusal_names_the_column_that_is_too_narrow(database, kafka, worker, name):
+    database.sql("create table t (id integer primary key, wide varchar(9), narrow varchar(3))")
+    kafka.produce(name, [keyed(1, {"wide": "string", "narrow": "string"}, wide="four", narrow="four")])
+    worker.put(name, {**database.config(SINK), **UPSERTS, "topics": name})
+    assert "the column narrow is too narrow" in worker.failure(name)
+
+
+@pytest.mark.full
+def test_an_idle_sink_shows_that_its_database_is_down(folder, kafka, worker, name):
+    def is_retrying():
+        return any("retrying" in job for job in worker.jobs(name))
+
+    kafka.create(name)
+    with Postgres(folder / "postgres") as server:
+        config = {**Database(server, name).config(SINK), "topics": name}
+        server.kill()
+        worker.run_connector(name, config)
+        assert is_retrying()
+        server.start()
+        until("the recovery", lambda: not is_retrying())
+        server.kill()
+        until("the second outage", is_retrying)

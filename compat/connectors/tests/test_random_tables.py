@@ -1,4 +1,4 @@
-"""Random tables go through a source of changes and Debezium's sink, which creates the copies. Both ends must be equal.
+"""Random tables go through a source of changes and a JDBC sink, which creates the copies. Both ends must be equal.
 
 `SEEDS=100-120 pytest tests/test_random_tables.py -k postgres-mariadb` tries other seeds.
 """
@@ -12,14 +12,15 @@ import pytest
 
 from generators.tables import tables
 from harness.process import until
-from systems.sql import DEBEZIUM_SINK, Database
+from systems.sql import DEBEZIUM_SINK, SINK, Database
 
 FIRST, _, LAST = os.environ.get("SEEDS", "1-5").partition("-")
 SEEDS = range(int(FIRST), int(LAST or FIRST) + 1)
 # CI runs one seed on the servers of Debian.
+SERVERS = ["postgres", "mariadb", "mysql"]
 CASES = [
-    pytest.param(*pair, seed, marks=[pytest.mark.full] if seed != SEEDS[0] or "mysql" in pair else [])
-    for pair in itertools.product(["postgres", "mariadb", "mysql"], repeat=2)
+    pytest.param(*pair, seed, marks=[pytest.mark.full] if seed != SEEDS[0] or {"mysql", "sqlite"} & {*pair} else [])
+    for pair in itertools.product(SERVERS, [*SERVERS, "sqlite"])
     for seed in SEEDS
 ]
 
@@ -41,7 +42,18 @@ def source_config(dice, database, kafka, name):
     return config | {"bigint.unsigned.handling.mode": "precise"}
 
 
-def sink_config(copy, topics):
+def confluent_config(copy, topics, names):
+    """The topic's name has lost the table's special characters, so a mapping gives them back."""
+    config = copy.config(SINK) | {"topics": ",".join(topics), "auto.create": True, "auto.evolve": True}
+    config["topics.to.tables.mapping"] = ",".join(map(":".join, zip(topics, names, strict=True)))
+    config |= {"insert.mode": "upsert", "pk.mode": "record_key", "delete.enabled": True}
+    config |= {"transforms": "row", "transforms.row.type": "io.debezium.transforms.ExtractNewRecordState"}
+    config |= {"transforms.row.delete.tombstone.handling.mode": "tombstone"}
+    config |= {"value.converter": "org.apache.kafka.connect.json.JsonConverter"}
+    return config | {f"{part}replace.null.with.default": False for part in ["", "value.converter.", "transforms.row."]}
+
+
+def debezium_config(copy, topics, _):
     config = copy.config(DEBEZIUM_SINK) | {"topics": ",".join(topics), "collection.name.format": "${source.table}"}
     config |= {"insert.mode": "upsert", "primary.key.mode": "record_key", "delete.enabled": True}
     config |= {"value.converter": "org.apache.kafka.connect.json.JsonConverter"}
@@ -49,11 +61,14 @@ def sink_config(copy, topics):
     return config | {"schema.evolution": "basic", "quote.identifiers": True}
 
 
+@pytest.mark.parametrize(
+    "sink_config", [debezium_config, pytest.param(confluent_config, marks=pytest.mark.full)], ids=lambda it: it.__name__
+)
 @pytest.mark.parametrize(("source", "sink", "seed"), CASES)
-def test_the_copy_is_equal(request, source, sink, seed, kafka, worker, name):
+def test_the_copy_is_equal(request, source, sink, seed, sink_config, folder, kafka, worker, name):
     dice = random.Random(f"{source} {sink} {seed}")
     original = Database(request.getfixturevalue(source), name)
-    copy = Database(request.getfixturevalue(sink), f"{name}_copy")
+    copy = Database(folder if sink == "sqlite" else request.getfixturevalue(sink), f"{name}_copy")
     made = tables(dice, original, copy, 4)
     namespace = "public" if original.kind == "postgresql" else name
     topics = [f"{name}.{namespace}.{re.sub('[^a-zA-Z0-9_-]', '_', table.name)}" for table in made]
@@ -61,7 +76,7 @@ def test_the_copy_is_equal(request, source, sink, seed, kafka, worker, name):
         table.fill()
         kafka.create(topic)
     worker.put(name, source_config(dice, original, kafka, name) | {"poll.interval.ms": 50})
-    worker.put(f"{name}-sink", sink_config(copy, topics))
+    worker.put(f"{name}-sink", sink_config(copy, topics, [table.name for table in made]))
 
     def has_reached(stage):
         failures = [job["trace"] for it in [name, f"{name}-sink"] for job in worker.jobs(it) if job.get("trace")]

@@ -8,6 +8,7 @@ import pytest
 from harness.process import free_port, until
 from harness.worker import BYTES, JSON, STRING
 from systems.redis import Redis
+from systems.sql import KEEPS_NULLS, NULL_WITH_DEFAULT
 
 PLAIN_JSON = {"value.converter": JSON, "value.converter.schemas.enable": False}
 PLAIN = {"key.converter": STRING, "value.converter": BYTES, "errors.retry.delay.max.ms": 300}
@@ -45,6 +46,13 @@ def wait_for_offset(redis, name, offset):
 
 def pending(redis, name):
     return redis.xpending(name, "kafka-consumer-group")["pending"]
+
+
+def test_a_null_does_not_become_the_default(worker, kafka, server, redis, name):
+    kafka.produce(name, [("a", NULL_WITH_DEFAULT)])
+    worker.put(name, sink(server, name, "HASH", KEEPS_NULLS))
+    wait_for_offset(redis, name, 1)
+    assert redis.hgetall(f"{name}:a") == {b"n": b"1"}
 
 
 def test_the_cache_sink_sets_and_deletes_in_order(worker, kafka, server, name):

@@ -8,6 +8,7 @@ import pytest
 from harness.process import free_port, until
 from harness.worker import STRING
 from systems.search import PASSWORD, USER, Elasticsearch, OpenSearch
+from systems.sql import KEEPS_NULLS, NULL_WITH_DEFAULT
 from systems.web import OK, Mock
 
 CONFLUENT = {"connector.class": "io.confluent.connect.elasticsearch.ElasticsearchSinkConnector"}
@@ -45,6 +46,14 @@ def test_busy_items_are_repeated_in_order_and_large_requests_are_halved(kafka, w
         assert applied == [2, 3, 1, 3, 6]
         assert [record.key() for record in kafka.records(f"{name}-dead", 2)] == [b"c", b"d"]
         assert mock.requests[-1].headers["authorization"] == "ApiKey a2V5"
+
+
+def test_a_null_does_not_become_the_default(kafka, worker, name):
+    kafka.produce(name, [("a", NULL_WITH_DEFAULT)])
+    with Mock(lambda _: (200, {"items": [{"index": {"status": 201}}]}, {})) as mock:
+        worker.put(name, {"topics": name, "connection.url": mock.url, **CONFLUENT, **JSON, **KEEPS_NULLS})
+        (bulk, *_) = until("the document", lambda: [it for it in mock.requests if it.path == "/_bulk"])
+        assert json.loads(bulk.body.splitlines()[1]) == {"n": 1, "unit": None}
 
 
 def test_an_answer_without_items_commits_nothing(kafka, worker, name):

@@ -12,6 +12,7 @@ import pytest
 
 from harness.process import free_port, until
 from harness.worker import BYTES, STRING, Worker
+from systems.sql import KEEPS_NULLS, NULL_WITH_DEFAULT
 from systems.web import OK, Mock, call
 
 PLAIN = {"key.converter": STRING, "value.converter": STRING}
@@ -29,6 +30,14 @@ def dead_letters(name):
 
 def values(kafka, topic, count):
     return [record.value() for record in kafka.records(topic, count)]
+
+
+def test_a_null_does_not_become_the_default(kafka, worker, name):
+    kafka.produce(name, [("a", NULL_WITH_DEFAULT)])
+    with Mock(lambda _: OK) as mock:
+        config = {"topics": name, "http.api.url": mock.url, "request.body.format": "json", "batch.json.as.array": False}
+        worker.put(name, SINK | PLAIN | KEEPS_NULLS | config)
+        assert json.loads(until("the request", lambda: mock.requests)[0].body) == {"n": 1, "unit": None}
 
 
 def test_the_sink_batches_encodes_deletes_and_reports(kafka, worker, name):

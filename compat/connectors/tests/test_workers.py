@@ -8,6 +8,7 @@ import signal
 import socket
 import socketserver
 import threading
+import time
 import urllib.request
 
 import pytest
@@ -209,3 +210,22 @@ def test_no_answer_and_no_log_has_the_secret_of_a_url(kafka, name, folder):
         answers.append(worker.ask("GET", "/connectors?expand=info&expand=status"))
         texts = [*map(json.dumps, answers), *worker.log().splitlines()]
     assert [text for text in texts if "canary" in text] == []
+
+
+def test_the_metrics_show_progress_retries_and_warnings(kafka, worker, name, folder):
+    def series(metric, connector):
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"{worker.url}/metrics") as response:
+            samples = response.read().decode().splitlines()
+        start = f'barnabas_connect_{metric}{{connector="{connector}"'
+        return [float(line.split()[-1]) for line in samples if line.startswith(start)]
+
+    started = time.time() - 1
+    kafka.produce(name, [(None, "line")])
+    config = {"connector.class": "FileStreamSink", "topics": name, **STRINGS}
+    worker.put("working", config | {"file": folder / "out", "topcis": "t"})
+    worker.put("failing", config | {"file": folder / "absent/out"})
+    assert until("progress", lambda: series("task_last_progress_timestamp_seconds", "working"))[0] >= started
+    assert until("a retry", lambda: series("task_retrying_since_timestamp_seconds", "failing"))[0] >= started
+    assert series("task_retrying_since_timestamp_seconds", "working") == []
+    assert series("task_failed_permanently", "failing") == [0]
+    assert series("connector_tasks", "working") == series("connector_warnings", "working") == [1]

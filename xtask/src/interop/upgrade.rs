@@ -14,6 +14,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 
+use crate::support::connector_programs;
 use crate::support::install::quietly;
 use crate::support::process::Process;
 use crate::support::quorum_nodes::{Node, Nodes, Voters, call, tool};
@@ -116,7 +117,11 @@ impl Upgrade {
         println!(
             "upgrade: {written} records, groups, transactions and a cleaned log survived the upgrade and the way back"
         );
-        Ok(())
+        match old {
+            // The first release has no Connect.
+            Program::Barnabas(old) if self.from != FIRST_RELEASE => connector_programs::test_upgrade(&old),
+            _ => Ok(()),
+        }
     }
 }
 

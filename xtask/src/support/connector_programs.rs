@@ -1,5 +1,6 @@
 //! Runs the Python programs of `compat/connectors`.
 
+use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Result, ensure};
@@ -20,6 +21,13 @@ pub fn run_with_binary(name: &str, options: &[&str], arguments: &[String]) -> Re
     subject::build(Kind::Barnabas)?;
     let binary = std::path::absolute(subject::binary()?)?;
     finish(module(name, options)?.args(arguments).env("BARNABAS_BINARY", binary))
+}
+
+/// Tests that sources go on from what the binary `old` has stored.
+pub fn test_upgrade(old: &Path) -> Result<()> {
+    let mut pytest = module("pytest", &["tests/test_upgrade.py"])?;
+    pytest.env("BARNABAS_BINARY", std::path::absolute(subject::binary()?)?);
+    finish(pytest.env("BARNABAS_OLD_BINARY", std::path::absolute(old)?))
 }
 
 fn module(name: &str, options: &[&str]) -> Result<Command> {
