@@ -54,6 +54,7 @@ pub const STEPS: &[&str] = &[
     "interop kafka-suite",
     "interop library",
     "interop library --macos",
+    "interop library --streams-state",
     "chaos exactly-once streams streams-group connect mirror flink",
     "chaos exactly-once copy",
     "bench connect",

@@ -3,6 +3,7 @@
 
 mod c_libraries;
 mod features;
+mod streams_state;
 
 use std::fs;
 use std::path::Path;
@@ -35,12 +36,18 @@ pub struct Library {
     /// Only check that the client and the tools compile for macOS; installs that target with rustup
     #[arg(long)]
     macos: bool,
+    /// Only check that a Streams application goes on from the state that the last release has written
+    #[arg(long, conflicts_with_all = ["quick", "macos"])]
+    streams_state: bool,
 }
 
 impl Library {
     pub fn run(&self) -> Result<()> {
         if self.macos {
             return check_for_macos();
+        }
+        if self.streams_state {
+            return streams_state::check();
         }
         features::check(self.quick)?;
         let folder = root().join("target/library");
