@@ -17,7 +17,7 @@ use crate::{Decode, Definition, Error, Part, Registry, Written};
 ///     item: String,
 /// }
 ///
-/// async fn item(deserializer: &Deserializer, record: &client::ConsumerRecord) -> Result<Option<String>, Error> {
+/// async fn item(deserializer: &Deserializer, record: &barnabas_client::ConsumerRecord) -> Result<Option<String>, Error> {
 ///     Ok(deserializer.value::<Order>(record).await?.map(|order| order.item))
 /// }
 /// ```

@@ -18,7 +18,7 @@ const TOPICS_MAX: usize = 1000;
 ///
 /// ```
 /// # use barnabas_serdes::*;
-/// # use client::ProducerRecord;
+/// # use barnabas_client::ProducerRecord;
 /// let schema = Definition::new(Format::Avro, r#""long""#);
 /// let serializer = Serializer::new(&Registry::in_memory(), schema, Options::default());
 /// let mut record = ProducerRecord { topic: "sums".into(), ..Default::default() };

@@ -55,7 +55,7 @@ impl<T: DeserializeOwned> Decode for T {
 /// # use barnabas_serdes::*;
 /// let schema = Definition::new(Format::Protobuf, "syntax = 'proto3'; message Name { string value = 1; }");
 /// let serializer = Serializer::new(&Registry::in_memory(), schema, Options::default());
-/// let mut record = client::ProducerRecord { topic: "names".into(), ..Default::default() };
+/// let mut record = barnabas_client::ProducerRecord { topic: "names".into(), ..Default::default() };
 /// // For prost, a `String` is a message with one field.
 /// serializer.set_blocking(&mut record, Part::Value, &Prost("Ada".to_owned()))?;
 /// # Ok::<(), Error>(())

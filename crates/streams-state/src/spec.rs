@@ -117,6 +117,7 @@ impl AsRef<StoreSpec> for StoreSpec {
 }
 
 /// Whether Kafka accepts the name for a topic. Stores and application ids follow the same rule.
+#[doc(hidden)]
 pub fn is_legal_name(name: &str) -> bool {
     (1..=249).contains(&name.len())
         && !matches!(name, "." | "..")

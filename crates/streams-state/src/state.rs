@@ -52,6 +52,7 @@ pub struct StoreSize {
 
 /// All stores of a process. Clones share them.
 #[derive(Clone)]
+#[doc(hidden)]
 pub struct State(Arc<Shared>);
 
 struct Shared {

@@ -35,8 +35,8 @@ pub use task::{
     CustomExtractor, ErrorHandler, Failure, Response, Stage, TaskConfig, TaskMetrics, TimestampExtractor,
 };
 pub use topology::{OffsetReset, Sink, SinkTopic, Source, Topics, Topology};
-// For the runtime and the DSL. `barnabas-streams` re-exports this whole crate, and its users need none of these.
-#[doc(hidden)]
+// For the runtime and the DSL. `barnabas-streams` re-exports this whole crate, and its users need none of these,
+// so their definitions are `doc(hidden)`.
 pub use {
     panic::catch_panic,
     processor::NullPart,

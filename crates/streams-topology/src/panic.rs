@@ -37,6 +37,7 @@ impl From<Box<dyn Any + Send>> for Panic {
 
 /// Runs the application's code. A panic leaves the task as an early return of an error would.
 #[inline]
+#[doc(hidden)]
 pub fn catch_panic<T>(call: impl FnOnce() -> Result<T, BoxError>) -> Result<T, BoxError> {
     catch_unwind(AssertUnwindSafe(call)).unwrap_or_else(|payload| Err(Panic::from(payload).into()))
 }

@@ -100,7 +100,8 @@ fn the_error_of_each_kind_of_joiner_goes_to_the_handler() {
     let join = |value: &String, _: &String| checked(value);
     let key = |_: &String| Some("k".to_owned());
     let windows = JoinWindows::of_time_difference(ms(10));
-    let programs: [&dyn Fn(&StreamsBuilder, Stream) -> Stream; 5] = [
+    type Program<'a> = &'a dyn Fn(&StreamsBuilder, Stream) -> Stream;
+    let programs: [Program; 5] = [
         &|builder, stream| stream.try_join(&builder.stream("other"), join, windows),
         &|builder, stream| stream.try_join_table(&builder.table("other"), join),
         &|builder, stream| stream.try_join_global(&builder.global_table("other"), |key, _| key.clone(), join),

@@ -6,14 +6,13 @@ use streams_topology::*;
 
 type Text = Option<String>;
 type Plain = KStream<String, String>;
+/// The output, the description of the topology, and the number of unseen nulls.
+type Run = (Vec<Record<String, String>>, String, u64);
 
 const INPUTS: [(Option<&str>, Option<&str>); 5] =
     [(Some("k"), Some("v")), (None, Some("v")), (Some("k"), None), (None, None), (Some("j"), None)];
 
-fn run<T: Data>(
-    program: impl Fn(KStream<T, T>) -> KStream<T, T>,
-    mode: &str,
-) -> Result<(Vec<Record<String, String>>, String, u64)> {
+fn run<T: Data>(program: impl Fn(KStream<T, T>) -> KStream<T, T>, mode: &str) -> Result<Run> {
     let builder = StreamsBuilder::new();
     program(builder.stream("in")).to("out");
     let topology = builder.build()?;

@@ -9,6 +9,7 @@ const SETTING: &str = "barnabas.unseen.nulls";
 
 /// The part of a record that is null.
 #[derive(Clone, Copy)]
+#[doc(hidden)]
 pub enum NullPart {
     Key,
     Value,

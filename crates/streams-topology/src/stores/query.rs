@@ -8,6 +8,7 @@ use super::{Attached, Parts, Stores};
 use crate::{Error, Result, State, TaskId};
 
 /// Starts interactive queries.
+#[doc(hidden)]
 pub trait Queries {
     /// A query over the active tasks of this instance.
     fn query(&self) -> Query;

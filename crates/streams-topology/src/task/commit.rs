@@ -11,6 +11,7 @@ const FLUSH_ROUNDS_MAX: usize = 1000;
 
 /// An offset to commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct Commit {
     /// The input partition.
     pub partition: TopicPartition,

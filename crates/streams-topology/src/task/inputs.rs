@@ -12,6 +12,7 @@ use crate::{
 
 /// A partition that a task reads.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct Input {
     /// The partition.
     pub partition: TopicPartition,

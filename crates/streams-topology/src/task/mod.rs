@@ -39,6 +39,7 @@ const OUTPUT_BYTES_MAX: usize = 1 << 20;
 ///
 /// Dropping a task closes it. Its uncommitted writes vanish, and its stores on disk stay at their last checkpoints. After
 /// [`Error::Failed`], take the output if you want the dead letters, and drop the task.
+#[doc(hidden)]
 pub struct Task {
     cx: TaskContext,
     plan: Arc<Plan>,

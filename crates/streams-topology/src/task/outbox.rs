@@ -42,6 +42,7 @@ pub(crate) struct Outbox {
 
 /// A record for the producer.
 #[derive(Clone, Copy)]
+#[doc(hidden)]
 pub struct Output<'a> {
     /// The full name of the topic.
     pub topic: &'a Arc<str>,
@@ -60,6 +61,7 @@ pub struct Output<'a> {
 
 /// The partitions that get a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum Partitions {
     /// The record has no key, and the producer chooses.
     Any,

@@ -7,6 +7,7 @@ use super::{Output, Task};
 use crate::{Result, Stage, TaskContext};
 
 /// The producer, as a task uses it in the middle of a call.
+#[doc(hidden)]
 pub trait Outlet: Any + Send {
     /// How much output a task may hold before it writes to the outlet.
     fn held_bytes_max(&self) -> usize;

@@ -14,6 +14,7 @@ use crate::{
 
 /// The partition from which a store is restored.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct Changelog {
     /// The partition.
     pub partition: TopicPartition,

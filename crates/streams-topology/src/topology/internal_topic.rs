@@ -8,6 +8,7 @@ const DAY_MS: i64 = 86_400_000;
 
 /// A repartition topic or a changelog.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct InternalTopic {
     /// The name, with the application id.
     pub name: String,

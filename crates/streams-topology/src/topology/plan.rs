@@ -8,6 +8,7 @@ use crate::{InternalTopic, OffsetReset, Result, StateError, Topics, is_legal_nam
 
 /// A checked topology with an application id.
 #[derive(Debug)]
+#[doc(hidden)]
 pub struct Plan {
     pub(crate) topology: Topology,
     pub(crate) application_id: Arc<str>,
@@ -19,6 +20,7 @@ pub struct Plan {
 
 /// The topics and stores of one subtopology. Names are complete, and all lists are sorted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct Subtopology {
     /// The number.
     pub id: i32,

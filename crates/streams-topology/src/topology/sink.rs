@@ -79,6 +79,7 @@ impl<K: Item, V: Item> Sink<K, V> {
 
 /// A [`Sink`] without type parameters.
 #[derive(Clone)]
+#[doc(hidden)]
 pub struct SinkNode {
     pub(crate) input: RecordType,
     /// None if an extractor chooses the topic.
