@@ -1,9 +1,11 @@
 //! The brokers of a cluster, the leaders of its partitions and its coordinators.
 
+#![deny(missing_debug_implementations)]
+
+mod cache;
 mod failover;
 mod pool;
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -16,7 +18,8 @@ use protocol::messages::{
 use tokio::time::{Instant, sleep, timeout};
 use types::NodeId;
 
-pub(crate) use failover::CoordinatorRole;
+use cache::State;
+pub(crate) use failover::{CoordinatorRole, Role};
 use pool::{Pool, Purpose};
 
 use crate::connection::LATE_AFTER;
@@ -40,49 +43,8 @@ struct Inner {
     state: Mutex<State>,
 }
 
-#[derive(Debug, Default)]
-struct State {
-    /// Whether the bootstrap servers' host names have been checked. This is done only once, so a later DNS failure is
-    /// treated as retriable.
-    has_checked_names: bool,
-    metadata: Metadata,
-    /// The last metadata of each topic that had no outdated partition, and when it came. `forget` leaves it here.
-    newest: BTreeMap<String, (Instant, Arc<TopicMetadata>)>,
-}
-
-/// For this long, a leader epoch hides lower ones, which come from a broker that lags. It is not for ever, because a
-/// cluster that has lost its metadata starts again with lower epochs.
-const EPOCH_MEMORY: Duration = Duration::from_secs(10);
-
-impl State {
-    fn merge(&mut self, response: &MetadataResponse, now: Instant) {
-        self.metadata.merge(response);
-        for name in response.topics.iter().filter_map(|topic| topic.name.as_deref()) {
-            let Some(topic) = self.metadata.topics.get_mut(name) else {
-                self.newest.remove(name);
-                continue;
-            };
-            let earlier = self
-                .newest
-                .get(name)
-                .filter(|(at, earlier)| earlier.id == topic.id && now < *at + EPOCH_MEMORY);
-            let mut is_outdated = false;
-            for known in earlier.iter().flat_map(|(_, earlier)| &earlier.partitions) {
-                let Ok(index) = topic.partitions.binary_search_by_key(&known.partition, |it| it.partition)
-                else {
-                    continue;
-                };
-                if (0..known.leader_epoch).contains(&topic.partitions[index].leader_epoch) {
-                    Arc::make_mut(topic).partitions[index] = known.clone();
-                    is_outdated = true;
-                }
-            }
-            if !is_outdated && topic.error == ErrorCode::None {
-                self.newest.insert(name.to_owned(), (now, Arc::clone(topic)));
-            }
-        }
-    }
-}
+/// The longest timeout. A program may say `Duration::MAX` for none, which cannot be added to a time.
+pub(crate) const TIMEOUT_MAX: Duration = Duration::from_secs(30 * 365 * 24 * 3600);
 
 /// The `endpoint_type` of a DescribeCluster request that asks for controllers.
 const CONTROLLERS: i8 = 2;
@@ -129,6 +91,10 @@ impl Cluster {
     /// Like `new`, with all settings. Warnings about certificates go to `ClientConfig::warn`.
     pub fn with_options(mut options: ClusterOptions) -> Cluster {
         options.security.warnings.drain(..).for_each(|warning| (options.config.warn)(&warning));
+        let ClientConfig { request_timeout, metadata_max_age, .. } = &mut options.config;
+        for time in [request_timeout, metadata_max_age] {
+            *time = TIMEOUT_MAX.min(*time);
+        }
         Cluster { inner: Arc::new(Inner { options, state: Mutex::default() }), pool: Arc::default() }
     }
 
@@ -289,6 +255,9 @@ impl Cluster {
         let response = self.ask_any(|connection| async move { connection.call(request).await }).await?;
         Error::check(response.error_code, None)?;
         self.state().merge(&response, Instant::now());
+        if request.topics.is_none() {
+            self.state().remove_unlisted(&response);
+        }
         for topic in response.topics.iter().filter(|topic| topic.error_code != 0) {
             let name = topic.name.as_deref().unwrap_or_default();
             let code = ErrorCode::from(topic.error_code);
@@ -297,12 +266,12 @@ impl Cluster {
         Ok(response)
     }
 
-    /// The topic with all its partitions. Fetched from the cluster if it is not known. If the cluster reports an error
-    /// for the topic, returns that error.
+    /// The topic with all its partitions. Fetched from the cluster if it is not known, or older than
+    /// `metadata.max.age.ms`. If the cluster reports an error for the topic, returns that error.
     pub async fn topic(&self, name: &str) -> Result<Arc<TopicMetadata>, Error> {
-        let known = self.state().metadata.topics.get(name).cloned();
-        if let Some(topic) = known
-            && topic.error == ErrorCode::None
+        let expiry = self.expiry_of(name, self.config().metadata_max_age);
+        if let Some(topic) = self.known_topic(name)
+            && expiry.is_none_or(|expiry| Instant::now() < expiry)
         {
             return Ok(topic);
         }
@@ -330,7 +299,7 @@ impl Cluster {
                 return Err(error);
             }
             sleep(self.config().backoff(tries)).await;
-            self.forget(topic);
+            self.forget_leaders(topic);
         }
         unreachable!("the loop ends by returning")
     }
@@ -338,7 +307,11 @@ impl Cluster {
     /// Drops the cached metadata of a topic because its leader information may be stale. The metadata is fetched again
     /// when it is next needed.
     pub fn forget(&self, topic: &str) {
-        self.state().metadata.topics.remove(topic);
+        let mut state = self.state();
+        state.metadata.topics.remove(topic);
+        if let Some(newest) = state.newest.get_mut(topic) {
+            newest.is_forgotten = true;
+        }
     }
 
     /// A connection to the coordinator of a group or a transactional id. While there is no coordinator, retries with
@@ -359,12 +332,28 @@ impl Cluster {
     async fn connect_to_coordinator(&self, kind: CoordinatorKind, key: &str) -> Result<Connection, Error> {
         let address = self.find_coordinator(kind, key).await?;
         let role = CoordinatorRole { cluster: self.clone(), kind, key: key.to_owned() };
+        self.open_coordinator(&address, role, Purpose::Coordinator).await
+    }
+
+    /// A second connection to a group's coordinator, for requests that must not wait behind a join on the first.
+    pub(crate) async fn beside_join(&self, address: &str, group: &str) -> Result<Connection, Error> {
+        let role =
+            CoordinatorRole { cluster: self.clone(), kind: CoordinatorKind::Group, key: group.to_owned() };
+        self.open_coordinator(address, role, Purpose::BesideJoin).await
+    }
+
+    async fn open_coordinator(
+        &self,
+        address: &str,
+        role: CoordinatorRole,
+        purpose: Purpose,
+    ) -> Result<Connection, Error> {
         let moved = async {
             sleep(LATE_AFTER).await;
-            role.moved(&address).await;
+            role.moved(address).await;
         };
         let connection = tokio::select! {
-            opened = self.pool.connect(&address, Purpose::Coordinator, self.options()) => opened?,
+            opened = self.pool.connect(address, purpose, self.options()) => opened?,
             () = moved => return Err(Error::Broker(ErrorCode::NotCoordinator, None)),
         };
         Ok(connection.of_coordinator(role))
@@ -399,7 +388,6 @@ impl Cluster {
 #[cfg(test)]
 mod tests {
     use protocol::ApiKey;
-    use protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
     use tokio::net::TcpSocket;
 
     use super::*;
@@ -418,31 +406,6 @@ mod tests {
         let outcome = cluster.any().await;
         let connections = bootstrap.state().requests[&ApiKey::ApiVersions];
         (outcome, connections)
-    }
-
-    #[test]
-    fn a_lower_leader_epoch_is_ignored_for_a_while() {
-        let mut state = State::default();
-        let start = Instant::now();
-        // The columns are: seconds, topic id, leader epoch and leader of a response, and the leader that is then known.
-        for (seconds, id, leader_epoch, leader_id, expected) in [
-            (0, 1, 5, 1, 1),
-            (1, 1, 4, 2, 1),
-            (2, 1, 6, 3, 3),
-            (11, 1, 5, 1, 3),
-            (12, 1, 5, 1, 1),
-            (13, 2, 0, 2, 2),
-        ] {
-            let partitions =
-                vec![MetadataResponsePartition { leader_epoch, leader_id, ..Default::default() }];
-            let topic_id = types::Uuid::from_halves(0, id);
-            let topic =
-                MetadataResponseTopic { name: Some("t".into()), topic_id, partitions, ..Default::default() };
-            let response = MetadataResponse { topics: vec![topic], ..Default::default() };
-            state.metadata.topics.clear();
-            state.merge(&response, start + Duration::from_secs(seconds));
-            assert_eq!(state.metadata.topics["t"].partitions[0].leader, Some(NodeId(expected)), "{seconds}");
-        }
     }
 
     #[tokio::test]

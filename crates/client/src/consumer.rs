@@ -2,7 +2,10 @@
 //! of its work happens inside `poll`; only heartbeats, fetches, offset lookups and joins continue in the background.
 //! `poll` is cancel-safe: its future can be dropped at any time, and the next poll resumes the work in progress.
 
+#![deny(missing_debug_implementations)]
+
 mod assignor;
+mod closing;
 mod commits;
 mod config;
 pub(crate) mod fetched;
@@ -26,7 +29,7 @@ mod tests;
 mod transactions;
 mod validation;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -47,7 +50,7 @@ pub use stream::RecordStream;
 pub use subscription::Pattern;
 pub use transactions::GroupMetadata;
 
-use crate::{ClientKind, Cluster, ConsumerRecord, Error, Properties, check_properties};
+use crate::{ClientKind, Cluster, ConsumerMetrics, ConsumerRecord, Error, Properties, check_properties};
 use fetcher::{FetchPosition, Fetcher, PartitionError};
 use group::{Group, Identity, Joined};
 use positions::{Lookup, LookupResult, Position};
@@ -61,6 +64,20 @@ use subscription::Subscription;
 /// the consumer also leaves the group but does not commit, so the records read since the last commit are redelivered to
 /// the partitions' next owner. If the runtime shuts down at the same time, the group only notices that the member is
 /// gone after `session.timeout.ms`.
+///
+/// ```
+/// # use client::*;
+/// # async fn example(cluster: Cluster) -> Result<(), Error> {
+/// let config = ConsumerConfig { group_id: Some("billing".to_owned()), ..Default::default() };
+/// let mut consumer = Consumer::new(cluster, config);
+/// consumer.subscribe(vec!["orders".to_owned()])?;
+/// for record in consumer.poll(std::time::Duration::from_secs(5)).await? {
+///     println!("{:?}", record.value);
+/// }
+/// consumer.try_close().await?;
+/// # Ok(())
+/// # }
+/// ```
 pub struct Consumer {
     cluster: Cluster,
     config: ConsumerConfig,
@@ -72,7 +89,7 @@ pub struct Consumer {
     positions: BTreeMap<TopicPartition, Position>,
     lookups: JoinSet<LookupResult>,
     group: Option<Arc<Group>>,
-    /// The task that prepares a join. It commits the consumed offsets and then determines which topics to subscribe to.
+    /// The task that prepares a join. It determines which topics to subscribe to.
     preparing: Option<JoinHandle<Result<Vec<String>, Error>>>,
     joining: Option<JoinHandle<Result<Joined, Error>>>,
     /// The tokio runtime on which the group's background tasks run.
@@ -87,13 +104,13 @@ pub struct Consumer {
     /// The current group membership. Only used with `group.protocol=consumer`.
     membership: Option<RunningMembership>,
     fetcher: Fetcher,
-    /// Records left over from a batch because the previous poll reached `max.poll.records`.
-    rest: VecDeque<ConsumerRecord>,
+    /// When `poll` last let the runtime's other tasks run.
+    yielded: Instant,
     /// Partitions that were revoked since the last poll started. Their offsets can still be committed.
     revoked: BTreeMap<TopicPartition, Position>,
     rebalances: Rebalances,
     last_commit: Instant,
-    committing: Option<JoinHandle<Result<(), Error>>>,
+    committing: Option<JoinHandle<()>>,
     /// The offsets of `commit_async` that wait for the commit in progress.
     unsent_offsets: Arc<Mutex<BTreeMap<TopicPartition, Committed>>>,
     refreshed: Instant,
@@ -107,6 +124,9 @@ pub struct Consumer {
 
 /// How long `poll` waits for an event before it checks the group, the positions and the fetched records again.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// How often a consumer with records at hand lets other tasks run. Its own heartbeats may need the thread.
+const YIELD_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Time between two checks for partitions without a leader.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(700);
@@ -151,7 +171,7 @@ impl Consumer {
             assigned_as: None,
             member_tasks: JoinSet::new(),
             membership: None,
-            rest: VecDeque::new(),
+            yielded: Instant::now(),
             revoked: BTreeMap::new(),
             rebalances: Rebalances::default(),
             last_commit: Instant::now(),
@@ -164,19 +184,39 @@ impl Consumer {
         }
     }
 
-    /// Reads these partitions. The consumer does not join a group for them.
+    /// Reads these partitions. The consumer does not join a group for them. If it is a member, it leaves the group
+    /// without a commit.
     pub fn assign(&mut self, partitions: impl IntoIterator<Item = TopicPartition>) {
-        self.subscription = Subscription::Assigned;
-        self.membership = None;
-        self.positions = partitions.into_iter().map(|p| (p, Position::default())).collect();
+        self.positions.clear();
+        self.fetcher.forget_all();
+        self.reassign(partitions);
     }
 
     /// Like `assign`, but partitions that stay keep their positions, also one that `seek_to_time` has not found yet.
     pub fn reassign(&mut self, partitions: impl IntoIterator<Item = TopicPartition>) {
-        let before = std::mem::take(&mut self.positions);
-        self.assign(partitions);
-        for (partition, position) in before {
-            self.positions.entry(partition).and_modify(|new| *new = position);
+        if let Some(runtime) = self.runtime.take() {
+            let options = self.options();
+            // The next commit is not that of a member, so it must wait until the consumer has left.
+            self.committing =
+                self.leave("the consumer has assigned partitions itself").map(|it| runtime.spawn(it));
+            self.group = self
+                .config
+                .group_id
+                .as_deref()
+                .map(|id| Arc::new(Group::new(self.cluster.clone(), options, id)));
+            self.unsent_offsets = Arc::default();
+            self.joined = false;
+            self.assigned_as = None;
+            self.revoked.clear();
+        }
+        self.subscription = Subscription::Assigned;
+        let mut before = std::mem::take(&mut self.positions);
+        for partition in partitions {
+            let position = before.remove(&partition).unwrap_or_default();
+            self.positions.entry(partition).or_insert(position);
+        }
+        for partition in before.keys() {
+            self.fetcher.forget(partition);
         }
     }
 
@@ -215,6 +255,12 @@ impl Consumer {
 
     fn subscribe_to(&mut self, subscription: Subscription) -> Result<(), Error> {
         let group = self.group()?;
+        match (&self.subscription, &subscription) {
+            (Subscription::Topics(old), Subscription::Topics(new)) if old == new => return Ok(()),
+            // The group has not given these partitions to the consumer.
+            (Subscription::Assigned, _) => self.assign([]),
+            _ => {}
+        }
         if self.group_protocol == GroupProtocol::Classic {
             group.request_rejoin();
         }
@@ -265,7 +311,10 @@ impl Consumer {
 
     /// Makes `poll` continue at this offset. Does nothing if the partition is not assigned.
     pub fn seek(&mut self, partition: &TopicPartition, offset: i64) {
-        self.move_to(partition, |position| position.offset = Some(offset));
+        self.move_to(partition, |position| {
+            position.offset = Some(offset);
+            position.reset = None;
+        });
     }
 
     /// Moves to the first record at or after this time, or to `LATEST` or `EARLIEST`. The next `poll` looks
@@ -283,15 +332,11 @@ impl Consumer {
             position.leader_epoch = None;
             position.lookup = Lookup::Due;
         }
-        self.drop_buffered(partition);
+        self.fetcher.forget(partition);
     }
 
-    fn drop_buffered(&mut self, partition: &TopicPartition) {
-        self.fetcher.buffered.retain(|fetched| fetched.partition != *partition);
-        self.rest.retain(|record| record.partition != partition.partition || record.topic != partition.topic);
-    }
-
-    /// Pauses or resumes fetching from an assigned partition. A paused partition stays assigned.
+    /// Pauses or resumes an assigned partition. A paused partition stays assigned, and `poll` returns none of its
+    /// records. Those that are already fetched are kept for later.
     pub fn pause(&mut self, partition: &TopicPartition, paused: bool) {
         if let Some(position) = self.positions.get_mut(partition) {
             position.paused = paused;
@@ -301,12 +346,17 @@ impl Consumer {
     /// Returns up to `max.poll.records` records as soon as any are available, or an empty list once `wait` has elapsed.
     /// If the application uses `take_rebalances`, this also returns early with no records when the assignment changes.
     ///
-    /// This method is cancel safe: if its future is dropped, as in `tokio::select!`, no record is skipped.
+    /// This method is cancel safe: if its future is dropped, as in `tokio::select!`, no record is skipped or repeated,
+    /// and a rebalance continues at the next call.
     pub async fn poll(&mut self, wait: Duration) -> Result<Vec<ConsumerRecord>, Error> {
         self.poll_at_most(self.config.max_poll_records, wait).await
     }
 
     async fn poll_at_most(&mut self, count_max: usize, wait: Duration) -> Result<Vec<ConsumerRecord>, Error> {
+        if self.yielded.elapsed() >= YIELD_INTERVAL {
+            self.yielded = Instant::now();
+            tokio::task::yield_now().await;
+        }
         self.revoked.clear();
         let outcome = timeout(wait, self.next_records(count_max)).await;
         self.rebalances.on_poll_end();
@@ -335,6 +385,7 @@ impl Consumer {
             // Prefetch the next records while the application processes the ones returned now.
             self.fetch();
             if !records.is_empty() {
+                self.count_consumed(&records);
                 return Ok(records);
             }
             let changes = self.group.clone();
@@ -348,6 +399,7 @@ impl Consumer {
             tokio::select! {
                 errors = self.fetcher.wait(&self.config) => self.handle_errors(errors?)?,
                 Some(ended) = self.lookups.join_next_with_id() => self.handle_lookup(ended)?,
+                Some(outcome) = self.refreshing.join_next() => outcome.unwrap_or(Ok(()))?,
                 () = changes => {}
                 () = sleep(interval) => {}
             }
@@ -368,15 +420,12 @@ impl Consumer {
                 last_epoch: position.leader_epoch,
             })
         });
-        // Do not fetch a partition that still has leftover records from a batch, because those records have to be
-        // returned first.
-        let rest = self.rest.front();
-        let ready = ready.filter(|FetchPosition { partition, .. }| {
-            !rest.is_some_and(|r| r.partition == partition.partition && r.topic == partition.topic)
-        });
         let missing = self.fetcher.send(ready, &self.config);
         let due = self.refreshed.elapsed() > self.cluster.config().metadata_max_age;
-        if (missing.is_empty() && !due) || self.refreshed.elapsed() < CHECK_INTERVAL {
+        if (missing.is_empty() && !due)
+            || !self.refreshing.is_empty()
+            || self.refreshed.elapsed() < CHECK_INTERVAL
+        {
             return;
         }
         self.refreshed = Instant::now();
@@ -384,7 +433,8 @@ impl Consumer {
             true => self.positions.keys().map(|partition| Arc::clone(&partition.topic)).collect(),
             false => missing,
         };
-        let (cluster, create) = (self.cluster.clone(), self.config.allow_auto_create_topics);
+        let cluster = self.cluster.clone();
+        let create = self.config.allow_auto_create_topics && self.subscription.is_by_name();
         self.refreshing.spawn(async move {
             let names: Vec<&str> = topics.iter().map(|topic| &**topic).collect();
             subscription::check_topics(&names, &cluster, create).await
@@ -401,156 +451,75 @@ impl Consumer {
 
     fn take_records(&mut self, count_max: usize) -> Result<Vec<ConsumerRecord>, Error> {
         let mut out = Vec::new();
-        let mut kept = VecDeque::new();
         let mut unpacked_bytes = 0;
-        while out.len() < count_max && (out.is_empty() || unpacked_bytes < self.unpacked_bytes_max) {
-            if let Some(record) = self.rest.pop_front() {
-                let partition =
-                    TopicPartition { topic: Arc::clone(&record.topic), partition: record.partition };
-                if let Some(position) = self.positions.get_mut(&partition) {
-                    position.leader_epoch = record.leader_epoch;
-                    position.offset = Some(record.offset + 1);
-                    out.push(record);
-                }
+        // The buffers before this index belong to paused partitions.
+        let mut index = 0;
+        while out.len() < count_max
+            && (out.is_empty() || unpacked_bytes < self.unpacked_bytes_max)
+            && let Some(fetched) = self.fetcher.buffered.get_mut(index)
+        {
+            let position = self.positions.get_mut(&fetched.partition);
+            let Some(position) = position.filter(|position| position.offset == Some(fetched.fetch_offset))
+            else {
+                self.fetcher.buffered.remove(index);
                 continue;
-            }
-            let Some(mut fetched) = self.fetcher.buffered.pop_front() else { break };
-            let Some(position) = self.positions.get_mut(&fetched.partition) else { continue };
-            if position.offset != Some(fetched.fetch_offset) {
-                continue;
-            }
+            };
             if position.paused {
-                kept.push_back(fetched);
+                index += 1;
                 continue;
             }
             fetched.batch_bytes_max = self.unpacked_bytes_max;
-            let (records, next) = match fetched.next(fetched.fetch_offset) {
-                Ok(Some(batch)) => batch,
-                Ok(None) => continue,
-                // The positions are already past the records in `out`, so the application must get them. The next poll
-                // fails.
-                Err(_) if !out.is_empty() => {
-                    self.fetcher.buffered.push_front(fetched);
-                    break;
+            let taken = fetched.take(count_max - out.len(), &mut out);
+            if let Ok(Some(bytes)) = taken {
+                unpacked_bytes += bytes;
+                position.offset = Some(fetched.fetch_offset);
+                position.leader_epoch = fetched.leader_epoch;
+                if !fetched.is_used_up() {
+                    continue;
                 }
-                Err(error) => return Err(error),
-            };
-            unpacked_bytes += fetched.unpacked_bytes;
-            match records.is_empty() {
-                // The batch has no records that are visible to the application, but the position must still move past
-                // it.
-                true => {
-                    position.offset = Some(next);
-                    position.leader_epoch = fetched.leader_epoch;
-                }
-                false => self.add_records(records, next, count_max, &mut out),
             }
-            fetched.fetch_offset = next;
-            self.fetcher.buffered.push_front(fetched);
+            // The positions are already past the records in `out`, so the application must get them. The next poll fails.
+            if taken.is_err() && !out.is_empty() {
+                break;
+            }
+            self.fetcher.buffered.remove(index);
+            taken?;
         }
-        self.fetcher.buffered.extend(kept);
         Ok(out)
     }
 
-    /// Adds as many records of a batch to `out` as `count_max` allows. The next poll starts with the rest.
-    fn add_records(
-        &mut self,
-        mut records: Vec<ConsumerRecord>,
-        next: i64,
-        count_max: usize,
-        out: &mut Vec<ConsumerRecord>,
-    ) {
-        let capacity = count_max.saturating_sub(out.len());
-        if records.len() > capacity {
-            self.rest.extend(records.drain(capacity..));
+    /// What the consumer has done so far, and what it holds now. `unsubscribe` keeps the counts.
+    pub fn metrics(&self) -> ConsumerMetrics {
+        ConsumerMetrics {
+            records_lag_max: self.positions.keys().filter_map(|partition| self.lag(partition)).max(),
+            buffered_bytes: self.fetcher.buffered.iter().map(fetched::Fetched::size).sum(),
+            assigned_partitions: self.positions.len(),
+            ..self.fetcher.meter.counts().clone()
         }
-        let Some(last) = records.last() else { return };
-        let partition = TopicPartition { topic: Arc::clone(&last.topic), partition: last.partition };
-        if let Some(position) = self.positions.get_mut(&partition) {
-            position.leader_epoch = last.leader_epoch;
-            position.offset = Some(if self.rest.is_empty() { next } else { last.offset + 1 });
-        }
-        out.append(&mut records);
+    }
+
+    fn count_consumed(&self, records: &[ConsumerRecord]) {
+        let parts = records.iter().flat_map(|record| record.key.iter().chain(&record.value));
+        let mut counts = self.fetcher.meter.counts();
+        counts.records_consumed_total += records.len() as u64;
+        counts.bytes_consumed_total += parts.map(|bytes| bytes.len() as u64).sum::<u64>();
     }
 
     fn handle_errors(&mut self, errors: Vec<PartitionError>) -> Result<(), Error> {
-        for PartitionError { partition, fetch_offset, code, truncated_to } in errors {
+        for PartitionError { partition, fetch_offset, code, divergence } in errors {
             if self.position(&partition) != Some(fetch_offset) {
                 continue;
             }
             match code {
-                ErrorCode::OffsetOutOfRange => self.reset(&partition, fetch_offset, truncated_to)?,
+                ErrorCode::OffsetOutOfRange => self.reset(&partition, fetch_offset, divergence)?,
                 ErrorCode::TopicAuthorizationFailed => {
                     return Err(Error::Broker(code, None).naming_topic(&partition.topic));
                 }
                 ErrorCode::CorruptMessage => return Err(Error::Broker(code, None)),
-                _ => self.cluster.forget(&partition.topic),
+                _ => self.fetcher.retry(&partition, code),
             }
         }
         Ok(())
-    }
-
-    /// Commits if auto-commit is on, leaves the group, and stops all work in progress. A failed commit is a warning.
-    pub async fn close(self) {
-        let warn = self.cluster.config().warn;
-        if let Err(error) = self.try_close().await {
-            warn(&format!("Synchronous auto-commit of offsets failed: {error}"));
-        }
-    }
-
-    /// Like `close`, but returns the error of the last commit. The records since the commit before it are then
-    /// delivered again. The consumer leaves its group either way.
-    pub async fn try_close(mut self) -> Result<(), Error> {
-        let _ = timeout(self.cluster.config().request_timeout, self.finish_commit()).await;
-        let mut outcome = Ok(());
-        if self.config.auto_commit && self.group.is_some() && (self.joined || !self.subscription.is_group()) {
-            let offsets = committable(&self.positions);
-            let committed = timeout(self.cluster.config().request_timeout, self.commit(&offsets)).await;
-            let late =
-                || Error::TimedOut("the last commit has not ended within request.timeout.ms".to_owned());
-            outcome = committed.unwrap_or_else(|_| Err(late()));
-        }
-        if let Some(leaving) = self.leave("the consumer is being closed") {
-            leaving.await;
-        }
-        outcome
-    }
-
-    /// Does what `try_close` does, and leaves a consumer without partitions, which can subscribe or be assigned again.
-    pub async fn unsubscribe(&mut self) -> Result<(), Error> {
-        self.set_idle(false);
-        let options = ConsumerOptions {
-            config: self.config.clone(),
-            group_protocol: self.group.as_ref().map_or(self.group_protocol, |group| group.protocol),
-            remote_assignor: self.group.as_ref().and_then(|group| group.remote_assignor.clone()),
-            unpacked_bytes_max: self.unpacked_bytes_max,
-        };
-        let mut fresh = Consumer::with_options(self.cluster.clone(), options);
-        fresh.rebalances = std::mem::take(&mut self.rebalances);
-        std::mem::replace(self, fresh).try_close().await
-    }
-
-    /// Stops all work in progress. If the consumer is a group member, returns a future that leaves the group.
-    fn leave(&mut self, reason: &'static str) -> Option<impl Future<Output = ()> + Send + use<>> {
-        let group = self.group.take()?;
-        if let Some(task) = self.preparing.take() {
-            task.abort();
-        }
-        if let Some(task) = self.joining.take() {
-            task.abort();
-            group.abandon_join();
-        }
-        self.member_tasks = JoinSet::new();
-        let time_limit = self.cluster.config().request_timeout;
-        let is_member = self.subscription.is_group();
-        let membership = self.membership.take().map(|running| Arc::clone(&running.shared));
-        is_member.then_some(async move {
-            if let Some(membership) = membership {
-                let _ = membership.leave().await;
-            } else if group.protocol == GroupProtocol::Classic {
-                let _ = timeout(time_limit, group.leave(reason)).await;
-            }
-        })
     }
 }
 
@@ -561,15 +530,6 @@ impl fmt::Debug for Consumer {
             .field("subscription", &self.subscription)
             .field("assignment", &self.positions.keys())
             .finish_non_exhaustive()
-    }
-}
-
-impl Drop for Consumer {
-    fn drop(&mut self) {
-        let runtime = self.runtime.take();
-        if let (Some(runtime), Some(leaving)) = (runtime, self.leave("the consumer was dropped")) {
-            runtime.spawn(leaving);
-        }
     }
 }
 

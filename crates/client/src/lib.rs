@@ -21,6 +21,7 @@ mod error;
 mod fuzz;
 mod keys;
 mod metadata;
+mod metrics;
 mod producer;
 mod properties;
 mod random;
@@ -49,6 +50,7 @@ pub use duration::iso_duration;
 pub use error::Error;
 pub use keys::{ClientKind, check_properties, property_names};
 pub use metadata::{Broker, Metadata, PartitionMetadata, TopicMetadata};
+pub use metrics::{ConsumerMetrics, ProducerMetrics, Timing};
 pub use producer::{
     AbortableError, Acks, BatchCompletion, BatchOutcome, Completion, Delivery, FatalError, Partitioning,
     Producer, ProducerBatch, ProducerConfig, Transaction, TransactionError, TransactionalConfig,

@@ -69,7 +69,10 @@ pub struct TopicMetadata {
 impl TopicMetadata {
     /// The partition with this number, if the topic has it.
     pub fn partition(&self, partition: i32) -> Option<&PartitionMetadata> {
-        self.partitions.iter().find(|p| p.partition == partition)
+        // Partitions are numbered without gaps, unless a program has built the list itself.
+        let at_index = usize::try_from(partition).ok().and_then(|index| self.partitions.get(index));
+        let is_it = |one: &&PartitionMetadata| one.partition == partition;
+        at_index.filter(is_it).or_else(|| self.partitions.iter().find(is_it))
     }
 }
 

@@ -1,9 +1,12 @@
 //! The producer. Records are collected in one batch per partition. One task sends the batches in order, and sends a
 //! batch again after an error that may be temporary.
 
+#![deny(missing_debug_implementations)]
+
 mod accumulator;
 mod batch;
 mod config;
+mod leaders;
 mod outcomes;
 mod partitioner;
 mod sender;
@@ -21,24 +24,27 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use protocol::ErrorCode;
 use records::record_size;
 use tokio::sync::{Notify, Semaphore};
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 use types::NodeId;
 
 use accumulator::{Accumulator, Rules};
 pub use batch::Completion;
 pub use config::{Acks, Partitioning, ProducerConfig};
+use leaders::Node;
 pub use outcomes::Delivery;
 use outcomes::Failures;
 pub use partitioner::{murmur2, partition_of_key};
-use sender::Node;
 use shutdown::Handle;
 pub use transactional::{
     AbortableError, FatalError, Transaction, TransactionError, TransactionalConfig, TransactionalProducer,
 };
 pub use whole_batch::{BatchCompletion, BatchOutcome, ProducerBatch};
 
+use crate::metrics::Meter;
 use crate::random::Random;
-use crate::{ClientKind, Cluster, Error, ProducerRecord, Properties, TopicMetadata, check_properties};
+use crate::{
+    ClientKind, Cluster, Error, ProducerMetrics, ProducerRecord, Properties, TopicMetadata, check_properties,
+};
 
 /// Sends records. Clones are handles to the same producer.
 ///
@@ -49,6 +55,17 @@ use crate::{ClientKind, Cluster, Error, ProducerRecord, Properties, TopicMetadat
 /// runtime has already shut down blocks in the same way. Records are lost if the process ends first (through `exit`, a
 /// signal or `Runtime::shutdown_background`), so call `close` or `flush` beforehand. With `acks=0`, a record counts as
 /// sent once it has been handed to the operating system.
+///
+/// ```
+/// # use client::*;
+/// # async fn example(cluster: Cluster) -> Result<(), Error> {
+/// let producer = Producer::new(cluster, ProducerConfig::default());
+/// let delivery = producer.send(ProducerRecord::to("orders").key("7").value("tea")).await?;
+/// println!("written at offset {}", delivery.wait().await?.offset);
+/// producer.try_close().await?;
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Clone)]
 pub struct Producer {
     handle: Arc<Handle>,
@@ -72,11 +89,12 @@ struct Inner {
     /// Whether unsent records are dropped when the runtime ends.
     ends_with_runtime: AtomicBool,
     random: Random,
+    meter: Meter<ProducerMetrics>,
 }
 
 impl std::fmt::Debug for Producer {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Producer").finish_non_exhaustive()
+        f.debug_struct("Producer").field("config", &self.inner().config).finish_non_exhaustive()
     }
 }
 
@@ -85,7 +103,7 @@ impl Producer {
     /// or `flush` moves the task to the caller's runtime.
     pub fn new(cluster: Cluster, config: ProducerConfig) -> Producer {
         let free = config.buffer_bytes_max.min(Semaphore::MAX_PERMITS);
-        let inner = Arc::new(Inner::new(cluster, config, free));
+        let inner = Arc::new(Inner::new(cluster, config.workable(), free));
         inner.keep_sending();
         Producer { handle: Arc::new(Handle(inner)) }
     }
@@ -106,6 +124,9 @@ impl Producer {
 
     /// Queues the record. Waits for missing metadata or memory, for `max.block.ms` at most. `Delivery::wait`
     /// returns whether the record was acknowledged.
+    ///
+    /// If the future is dropped before it is ready, the record is not sent, and is dropped with it. Keep a clone to try
+    /// again. The same holds for `send_with` and `send_batch`, whose completion is then not called.
     pub async fn send(&self, record: ProducerRecord) -> Result<Delivery, Error> {
         let (completion, delivery) = Delivery::channel(&record.topic, self.inner().cluster.config().warn);
         self.send_with(record, completion).await.map(|()| delivery)
@@ -117,7 +138,7 @@ impl Producer {
         let inner = self.inner();
         inner.keep_sending();
         let deadline = Instant::now() + inner.config.max_block;
-        let topic = match inner.cluster.known_topic(&record.topic) {
+        let topic = match inner.cluster.last_known_topic(&record.topic) {
             Some(topic) => topic,
             None => inner.find_topic(&record.topic, deadline).await?,
         };
@@ -142,6 +163,9 @@ impl Producer {
     }
 
     /// Sends all queued records and waits for their outcomes. `try_flush` also tells whether one has failed.
+    ///
+    /// This method is cancel safe, like `try_flush`, `close` and `try_close`: the records are still sent, and the next
+    /// `try_flush` returns the failures.
     pub async fn flush(&self) {
         let inner = self.inner();
         inner.keep_sending();
@@ -168,12 +192,26 @@ impl Producer {
         self.inner().take_failures()
     }
 
+    /// What the producer and its clones have done so far, and what they hold now.
+    pub fn metrics(&self) -> ProducerMetrics {
+        let inner = self.inner();
+        let counts = inner.meter.counts().clone();
+        ProducerMetrics {
+            requests_in_flight: inner.nodes().values().map(|node| node.in_flight).sum(),
+            buffer_total_bytes: inner.config.buffer_bytes_max,
+            buffer_available_bytes: inner.memory.available_permits(),
+            ..counts
+        }
+    }
+
     /// The partitions of the topic. Fetched from the cluster if they are not known; the broker may create the
     /// topic.
     pub async fn partitions_for(&self, topic: &str) -> Result<Arc<TopicMetadata>, Error> {
-        match self.inner().cluster.known_topic(topic) {
-            Some(known) => Ok(known),
-            None => self.inner().find_topic(topic, Instant::now() + self.inner().config.max_block).await,
+        let cluster = &self.inner().cluster;
+        let expiry = cluster.expiry_of(topic, cluster.config().metadata_max_age);
+        match cluster.known_topic(topic) {
+            Some(known) if expiry.is_none_or(|expiry| Instant::now() < expiry) => Ok(known),
+            _ => self.inner().find_topic(topic, Instant::now() + self.inner().config.max_block).await,
         }
     }
 }
@@ -204,6 +242,7 @@ impl Inner {
             failures: Mutex::default(),
             ends_with_runtime: AtomicBool::new(false),
             random: Random::new(),
+            meter: Meter::default(),
         }
     }
 
@@ -297,9 +336,12 @@ impl Inner {
         partition: i32,
         deadline: Instant,
     ) -> Result<Arc<TopicMetadata>, Error> {
+        if partition < 0 {
+            let text = format!("Invalid partition: {partition}. Partition numbers begin at 0.");
+            return Err(Error::Unwritable(text));
+        }
         let mut tries = 0;
         loop {
-            self.cluster.forget(name);
             let topic = self.find_topic(name, deadline).await?;
             if topic.partition(partition).is_some() {
                 return Ok(topic);
@@ -324,8 +366,9 @@ impl Inner {
             return Ok(());
         }
         let _skip_linger = self.skip_linger();
-        let acquired =
-            timeout(deadline.duration_since(Instant::now()), self.memory.acquire_many(permits)).await;
+        let start = Instant::now();
+        let acquired = timeout_at(deadline, self.memory.acquire_many(permits)).await;
+        self.meter.counts().bufferpool_wait_time.add(start.elapsed());
         match acquired {
             Ok(Ok(taken)) => {
                 taken.forget();
@@ -384,12 +427,17 @@ impl Inner {
         if partitions == 1 {
             return 0;
         }
-        let with_leader = topic.partitions.iter().filter(|p| p.leader.is_some()).map(|p| p.partition);
-        let mut available: Vec<i32> = with_leader.collect();
+        let sticky = &mut state.topics.entry(Arc::clone(&record.topic)).or_default().sticky;
+        let has_leader = |partition| topic.partition(partition).is_some_and(|one| one.leader.is_some());
+        if self.config.partitioning == Partitioning::Default
+            && let Some(current) = sticky.stay(self.config.batch_bytes, size, has_leader)
+        {
+            return current;
+        }
+        let mut available: Vec<i32> = (0..partitions).filter(|partition| has_leader(*partition)).collect();
         if available.is_empty() {
             available = (0..partitions).collect();
         }
-        let sticky = &mut state.topics.entry(Arc::clone(&record.topic)).or_default().sticky;
         match self.config.partitioning {
             Partitioning::RoundRobin => sticky.round_robin(&available),
             Partitioning::Default => sticky.next(&available, self.config.batch_bytes, size, &self.random),

@@ -2,7 +2,9 @@
 //! member. It runs in its own thread, so that it continues when a client's runtime ends, and it counts
 //! requests.
 
+mod group;
 mod guard;
+mod topic;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -18,20 +20,19 @@ use tokio::time::sleep;
 
 use guard::{Guard, Stage, Verdict};
 
-use crate::consumer::fuzzed::assignment;
-use crate::{ClientConfig, Cluster};
+use crate::{ClientConfig, Cluster, Uuid};
 
-/// The supported APIs with their highest versions. The versions are kept low enough that requests identify topics by
-/// name rather than by id.
+/// The supported APIs with their highest versions. Only Fetch can identify a topic by its id, and it does so only
+/// if `State::topic_id` is set.
 const SERVED: [(ApiKey, i16); 18] = [
     (ApiKey::SaslHandshake, 1),
     (ApiKey::SaslAuthenticate, 2),
     (ApiKey::AddPartitionsToTxn, 3),
     (ApiKey::EndTxn, 4),
     (ApiKey::Produce, 9),
-    (ApiKey::Fetch, 12),
+    (ApiKey::Fetch, 13),
     (ApiKey::ListOffsets, 6),
-    (ApiKey::Metadata, 9),
+    (ApiKey::Metadata, 12),
     (ApiKey::OffsetCommit, 8),
     (ApiKey::OffsetFetch, 8),
     (ApiKey::FindCoordinator, 4),
@@ -53,8 +54,33 @@ const REQUEST_BYTES_MAX: u32 = 100 << 20;
 #[derive(Default)]
 pub struct State {
     pub guard: Guard,
-    /// The port of the only node in the metadata.
+    /// The port that this node has in the metadata.
     pub port: i32,
+    /// The port of the other node of a `pair`.
+    other_port: Option<i32>,
+    /// Whether this is node 2. Node 1 names it as the replica for consumers that have a rack.
+    is_second: bool,
+    pub second_leads: bool,
+    /// Only the leader is in sync.
+    pub follower_lags: bool,
+    pub topic_id: Uuid,
+    pub leader_epoch: i32,
+    pub is_deleted: bool,
+    /// A request has allowed the broker to create the deleted topic.
+    pub is_asked_to_create: bool,
+    /// The partition of each batch that has arrived.
+    pub produced: Vec<i32>,
+    /// The partitions of each fetch, in the order of the request.
+    pub fetched: Vec<Vec<i32>>,
+    pub refuses_fetches: Option<ErrorCode>,
+    pub refuses_heartbeats: Option<ErrorCode>,
+    /// The errors for the next OffsetCommit requests.
+    pub refuses_commits: VecDeque<ErrorCode>,
+    /// Requests of this API wait before they are executed, and so do those behind them.
+    pub holds: Option<ApiKey>,
+    /// The group has a second member, which subscribes to this topic.
+    pub topic_of_other_member: Option<&'static str>,
+    pub other_member_leads: bool,
     /// Number of requests by API.
     pub requests: BTreeMap<ApiKey, usize>,
     /// The stored batches, each with the offset that follows its last record.
@@ -122,6 +148,20 @@ impl State {
         self.log.push((self.end() + 1, Bytes::new()));
     }
 
+    /// Replaces the topic with an empty one.
+    pub fn recreate(&mut self) {
+        self.topic_id.0[0] += 1;
+        self.leader_epoch = 0;
+        self.log.clear();
+        self.sequences.clear();
+        self.committed = None;
+    }
+
+    /// How many requests of this API have arrived.
+    pub fn count(&self, api_key: ApiKey) -> usize {
+        self.requests.get(&api_key).copied().unwrap_or(0)
+    }
+
     /// Removes the last batch, as after a power cut.
     pub fn lose_last(&mut self) {
         self.log.pop();
@@ -156,6 +196,7 @@ impl State {
         let base = self.end();
         let mut bytes = bytes.to_vec();
         bytes[..8].copy_from_slice(&base.to_be_bytes());
+        bytes[12..16].copy_from_slice(&self.leader_epoch.to_be_bytes());
         self.log.push((base + i64::from(batch.record_count()), bytes.into()));
         ErrorCode::None
     }
@@ -183,6 +224,15 @@ impl TestBroker {
             });
         });
         broker
+    }
+
+    /// The nodes 1 and 2 of one cluster. Each has its own state, and nothing is replicated.
+    pub fn pair() -> [TestBroker; 2] {
+        let [first, second] = [TestBroker::start(), TestBroker::start()];
+        first.state().other_port = Some(second.state().port);
+        second.state().other_port = Some(first.state().port);
+        second.state().is_second = true;
+        [first, second]
     }
 
     pub fn state(&self) -> MutexGuard<'_, State> {
@@ -251,7 +301,17 @@ impl TestBroker {
             if hangs {
                 std::future::pending::<()>().await;
             }
+            while self.state().holds == Some(api_key) {
+                sleep(Duration::from_millis(5)).await;
+            }
+            // Without a response, closing the connection is the only way to tell of an error.
+            if matches!(&request, Request::Produce(produce) if produce.acks == 0) && !self.state().is_leader()
+            {
+                return;
+            }
             if let Request::Fetch(fetch) = &request {
+                let partitions = fetch.topics.iter().flat_map(|topic| &topic.partitions);
+                self.state().fetched.push(partitions.map(|wanted| wanted.partition).collect());
                 self.hold(fetch).await;
             }
             if let Request::OffsetCommit(commit) = &request {
@@ -293,7 +353,10 @@ impl TestBroker {
         let mut partitions = fetch.topics.iter().flat_map(|topic| &topic.partitions);
         let from = partitions.find(|p| p.partition == 0).map_or(i64::MAX, |p| p.fetch_offset);
         let time_limit = Duration::from_millis(fetch.max_wait_ms.unsigned_abs().into());
-        let _ = tokio::time::timeout(time_limit, self.until(|state| state.end() > from)).await;
+        let has_answer = |state: &State| {
+            state.end() > from || fetch.topics.iter().any(|topic| state.fetch_error(topic).is_some())
+        };
+        let _ = tokio::time::timeout(time_limit, self.until(has_answer)).await;
     }
 }
 
@@ -310,7 +373,7 @@ impl State {
                 let api_keys = SERVED.map(row).into();
                 Response::ApiVersions(ApiVersionsResponse { api_keys, ..Default::default() })
             }
-            Request::Metadata(_) => Response::Metadata(self.metadata()),
+            Request::Metadata(request) => Response::Metadata(self.metadata(&request)),
             Request::InitProducerId(_) => {
                 self.producers += 1;
                 let producer_id = self.producers;
@@ -326,23 +389,11 @@ impl State {
                 Response::EndTxn(EndTxnResponse { error_code, ..Default::default() })
             }
             Request::Produce(request) => {
-                let base_offset = self.end();
-                let data = &request.topic_data[0].partition_data[0];
-                let error_code = self.append(data.records.as_ref().unwrap()).code();
+                let response = self.produce(&request);
                 if self.keeps_answers || request.acks == 0 {
                     return None;
                 }
-                let partition = produce_response::PartitionProduceResponse {
-                    error_code,
-                    base_offset,
-                    ..Default::default()
-                };
-                let topic = produce_response::TopicProduceResponse {
-                    name: name(),
-                    partition_responses: vec![partition],
-                    ..Default::default()
-                };
-                Response::Produce(ProduceResponse { responses: vec![topic], ..Default::default() })
+                Response::Produce(response)
             }
             Request::Fetch(request) => Response::Fetch(self.fetch(&request)),
             Request::ListOffsets(request) => {
@@ -359,131 +410,6 @@ impl State {
                 Response::ListOffsets(ListOffsetsResponse { topics: vec![topic], ..Default::default() })
             }
             request => return self.answer_member(request),
-        })
-    }
-
-    fn metadata(&self) -> MetadataResponse {
-        let broker = metadata_response::MetadataResponseBroker {
-            node_id: 1,
-            host: "127.0.0.1".into(),
-            port: self.port,
-            rack: None,
-        };
-        let partition = |partition_index| metadata_response::MetadataResponsePartition {
-            partition_index,
-            leader_id: if self.lacks_leaders && partition_index > 0 { -1 } else { 1 },
-            ..Default::default()
-        };
-        let topic = metadata_response::MetadataResponseTopic {
-            name: Some("t".into()),
-            partitions: (0..=self.partitions_added).map(partition).collect(),
-            ..Default::default()
-        };
-        MetadataResponse {
-            throttle_time_ms: self.throttle_time_ms,
-            brokers: vec![broker],
-            topics: vec![topic],
-            ..Default::default()
-        }
-    }
-
-    fn fetch(&self, request: &FetchRequest) -> FetchResponse {
-        let Some(topic) = request.topics.first() else { return FetchResponse::default() };
-        let data = |requests: &fetch_request::FetchPartition| {
-            let log = if requests.partition == 0 { &self.log[..] } else { &[] };
-            let batches = log.iter().filter(|(end, _)| *end > requests.fetch_offset);
-            let batches: Vec<u8> = batches.flat_map(|(_, bytes)| bytes.to_vec()).collect();
-            fetch_response::PartitionData {
-                partition_index: requests.partition,
-                high_watermark: self.end(),
-                preferred_read_replica: -1,
-                records: Bytes::from(batches).into(),
-                ..Default::default()
-            }
-        };
-        let topic = fetch_response::FetchableTopicResponse {
-            topic: "t".into(),
-            partitions: topic.partitions.iter().map(data).collect(),
-            ..Default::default()
-        };
-        FetchResponse { responses: vec![topic], ..Default::default() }
-    }
-
-    fn answer_member(&mut self, request: Request) -> Option<Response> {
-        let name = || Str::from("t");
-        Some(match request {
-            Request::FindCoordinator(_) => {
-                let found = find_coordinator_response::Coordinator {
-                    key: "g".into(),
-                    node_id: 1,
-                    host: "127.0.0.1".into(),
-                    port: self.port,
-                    ..Default::default()
-                };
-                Response::FindCoordinator(FindCoordinatorResponse {
-                    coordinators: vec![found],
-                    ..Default::default()
-                })
-            }
-            Request::JoinGroup(request) => {
-                self.group.push("join".to_owned());
-                self.rebalances = false;
-                self.generation += 1;
-                let protocol = &request.protocols[0];
-                let member = join_group_response::JoinGroupResponseMember {
-                    member_id: "m".into(),
-                    metadata: protocol.metadata.clone(),
-                    ..Default::default()
-                };
-                Response::JoinGroup(JoinGroupResponse {
-                    generation_id: self.generation,
-                    protocol_type: Some("consumer".into()),
-                    protocol_name: Some(protocol.name.clone()),
-                    leader: "m".into(),
-                    member_id: "m".into(),
-                    members: vec![member],
-                    ..Default::default()
-                })
-            }
-            Request::SyncGroup(request) => {
-                let assignment = match self.gives_nothing {
-                    true => assignment(&[]).unwrap(),
-                    false => request.assignments[0].assignment.clone(),
-                };
-                Response::SyncGroup(SyncGroupResponse { assignment, ..Default::default() })
-            }
-            Request::Heartbeat(_) => {
-                let error = if self.rebalances { ErrorCode::RebalanceInProgress } else { ErrorCode::None };
-                Response::Heartbeat(HeartbeatResponse { error_code: error.code(), ..Default::default() })
-            }
-            Request::OffsetFetch(request) => {
-                let partition = |offset| offset_fetch_response::OffsetFetchResponsePartitions {
-                    committed_offset: offset,
-                    ..Default::default()
-                };
-                let topic = offset_fetch_response::OffsetFetchResponseTopics {
-                    name: name(),
-                    partitions: self.committed.map(partition).into_iter().collect(),
-                    ..Default::default()
-                };
-                let group = offset_fetch_response::OffsetFetchResponseGroup {
-                    group_id: request.groups[0].group_id.clone(),
-                    topics: vec![topic],
-                    ..Default::default()
-                };
-                Response::OffsetFetch(OffsetFetchResponse { groups: vec![group], ..Default::default() })
-            }
-            Request::OffsetCommit(request) => {
-                let offset = request.topics[0].partitions[0].committed_offset;
-                self.group.push(format!("commit {offset}"));
-                self.committed = Some(offset);
-                Response::OffsetCommit(OffsetCommitResponse::default())
-            }
-            Request::LeaveGroup(_) => {
-                self.group.push("leave".to_owned());
-                Response::LeaveGroup(LeaveGroupResponse::default())
-            }
-            other => panic!("{other:?} is not served"),
         })
     }
 }

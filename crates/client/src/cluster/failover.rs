@@ -20,6 +20,14 @@ const OTHER_BROKERS_MAX: usize = 2;
 const LOOKUP_BACKOFF: Duration = Duration::from_millis(250);
 const LOOKUP_BACKOFF_MAX: Duration = Duration::from_secs(4);
 
+/// Why a broker gets the requests about a partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Role {
+    Leader,
+    /// It is an in-sync replica that is close to the consumer (KIP-392).
+    Follower,
+}
+
 /// The group or transactional id for which a connection was handed out.
 #[derive(Debug)]
 pub struct CoordinatorRole {
@@ -99,13 +107,37 @@ impl Cluster {
         None
     }
 
-    /// Resolves when another broker than `node` leads one of the partitions. Call it once a response is late.
-    pub(crate) async fn leader_moved(&self, node: NodeId, partitions: &[TopicPartition]) {
-        let topics: BTreeSet<&str> = partitions.iter().map(|partition| &*partition.topic).collect();
+    /// Sends a request about partitions that `node` leads or follows, and that it may hold for the time `held`. Gives
+    /// the request up if it is late, and the node has lost its role for one of them.
+    pub(crate) async fn ask_replica<T, F: Future<Output = Result<T, Error>>>(
+        &self,
+        node: NodeId,
+        replicas: Vec<(TopicPartition, Role)>,
+        held: Duration,
+        ask: impl FnOnce(Connection) -> F,
+    ) -> Result<T, Error> {
+        let moved = async {
+            sleep(held + LATE_AFTER).await;
+            Box::pin(self.role_lost(node, &replicas)).await;
+        };
+        tokio::select! {
+            biased;
+            outcome = async { ask(self.node(node).await?).await } => outcome,
+            () = moved => Err(self.abandon(node, self.open_node(node).as_ref())),
+        }
+    }
+
+    /// Resolves when `node` has lost its role for one of the partitions. Call it once a response is late.
+    pub(crate) async fn role_lost(&self, node: NodeId, partitions: &[(TopicPartition, Role)]) {
+        let topics: BTreeSet<&str> = partitions.iter().map(|(partition, _)| &*partition.topic).collect();
         let topics: Vec<&str> = topics.into_iter().collect();
-        let has_moved = |partition: &TopicPartition| {
+        let has_moved = |(partition, role): &(TopicPartition, Role)| {
             let topic = self.known_topic(&partition.topic);
-            topic.and_then(|topic| topic.partition(partition.partition)?.leader).is_some_and(|id| id != node)
+            let Some(found) = topic.as_ref().and_then(|topic| topic.partition(partition.partition)) else {
+                return false;
+            };
+            let has_other_leader = found.leader.is_some_and(|id| id != node);
+            has_other_leader && (*role == Role::Leader || !found.in_sync_replicas.contains(&node))
         };
         if self.state().metadata.brokers.len() == 1 && self.state().metadata.brokers.contains_key(&node) {
             return std::future::pending().await;

@@ -20,12 +20,13 @@ const RECONNECT_BACKOFF_MAX: Duration = Duration::from_secs(1);
 pub enum Purpose {
     General,
     Coordinator,
+    BesideJoin,
 }
 
 #[derive(Debug, Default)]
 pub struct Pool {
     /// For each purpose, the slots by address.
-    slots: Mutex<[BTreeMap<String, Slot>; 2]>,
+    slots: Mutex<[BTreeMap<String, Slot>; 3]>,
 }
 
 #[derive(Debug, Default)]
@@ -45,7 +46,7 @@ struct Failure {
 }
 
 impl Pool {
-    fn slots(&self) -> MutexGuard<'_, [BTreeMap<String, Slot>; 2]> {
+    fn slots(&self) -> MutexGuard<'_, [BTreeMap<String, Slot>; 3]> {
         self.slots.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

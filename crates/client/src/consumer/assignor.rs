@@ -15,6 +15,12 @@ use super::sticky;
 use crate::Error;
 
 /// How the leader of a group assigns partitions.
+///
+/// ```
+/// # use client::*;
+/// let config = ConsumerConfig { assignors: vec![Assignor::CooperativeSticky], ..Default::default() };
+/// assert!(config.is_cooperative());
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Assignor {
     /// Each member gets consecutive partitions of each topic.
@@ -27,6 +33,14 @@ pub enum Assignor {
 }
 
 /// A member as the leader of its group sees it.
+///
+/// ```
+/// # use client::*;
+/// let topics = vec!["orders".to_owned()];
+/// let member = Member { id: "a".into(), instance_id: None, topics, owned: Vec::new(), generation: -1 };
+/// let assignments = Assignor::Range.assign(vec![member], &[("orders".to_owned(), 3)].into());
+/// assert_eq!(assignments[&Str::from("a")].len(), 3);
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
     /// The id that the coordinator gave to the member.
@@ -42,6 +56,13 @@ pub struct Member {
 }
 
 /// Partitions of members, by member id.
+///
+/// ```
+/// # use client::*;
+/// fn largest_share(assignments: &Assignments) -> Option<usize> {
+///     assignments.values().map(Vec::len).max()
+/// }
+/// ```
 pub type Assignments = BTreeMap<Str, Vec<TopicPartition>>;
 
 const ALL: [Assignor; 3] = [Assignor::Range, Assignor::RoundRobin, Assignor::CooperativeSticky];

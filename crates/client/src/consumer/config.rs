@@ -8,6 +8,12 @@ use crate::keys::{ClientKind, check};
 use crate::properties::{Properties, PropertyReader, invalid, resolved};
 
 /// Where the consumer starts reading if a partition has no committed offset, or if its offset is out of range.
+///
+/// ```
+/// # use client::*;
+/// let last_hour = OffsetReset::By(std::time::Duration::from_secs(3600));
+/// let config = ConsumerConfig { offset_reset: last_hour, ..Default::default() };
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OffsetReset {
     /// At the oldest record.
@@ -21,6 +27,11 @@ pub enum OffsetReset {
 }
 
 /// Which records of transactions a consumer reads.
+///
+/// ```
+/// # use client::*;
+/// let config = ConsumerConfig { isolation_level: IsolationLevel::ReadCommitted, ..Default::default() };
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IsolationLevel {
     /// All records, including those of open and aborted transactions.
@@ -30,6 +41,12 @@ pub enum IsolationLevel {
 }
 
 /// How the members of a group get their partitions.
+///
+/// ```
+/// # use client::*;
+/// let mut options = ConsumerOptions::from(ConsumerConfig::default());
+/// options.group_protocol = GroupProtocol::Consumer;
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GroupProtocol {
     /// All members rejoin in every rebalance, and one of them computes the assignment.
@@ -42,6 +59,11 @@ pub enum GroupProtocol {
 /// The settings of a `Consumer`. The defaults are those of Kafka's Java client.
 ///
 /// Programs may list all fields, so this struct gets no new ones: `ConsumerOptions` has the later settings.
+///
+/// ```
+/// # use client::*;
+/// let config = ConsumerConfig { group_id: Some("billing".to_owned()), auto_commit: false, ..Default::default() };
+/// ```
 #[derive(Clone, Debug)]
 pub struct ConsumerConfig {
     /// `group.id`: required to subscribe and to commit.
@@ -120,6 +142,16 @@ const PROTOCOLS: &[(&str, GroupProtocol)] =
 
 /// All settings of a `Consumer`. Create the value with `from_properties` or from a `ConsumerConfig`, then change its
 /// fields.
+///
+/// ```
+/// # use client::*;
+/// # async fn example(cluster: Cluster) -> Result<(), Error> {
+/// let mut options = ConsumerOptions::from_properties(&parse_properties(b"group.protocol=consumer")?)?;
+/// options.config.group_id = Some("billing".to_owned());
+/// let consumer = Consumer::with_options(cluster, options);
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct ConsumerOptions {

@@ -35,6 +35,9 @@ pub struct Fetched {
     pub unpacked_bytes: usize,
     /// The leader epoch of the last batch that `next` has passed, also of one without visible records.
     pub leader_epoch: Option<i32>,
+    /// The records of that batch that `take` has not handed out, and the offset after the batch.
+    rest: std::vec::IntoIter<ConsumerRecord>,
+    after_rest: i64,
 }
 
 impl Fetched {
@@ -61,6 +64,8 @@ impl Fetched {
             last_offset: i64::MAX,
             unpacked_bytes: 0,
             leader_epoch: None,
+            rest: Vec::new().into_iter(),
+            after_rest: fetch_offset,
         }
     }
 
@@ -101,6 +106,30 @@ impl Fetched {
         (self.bytes, self.unpacked_bytes) = (buffer.slice(batch.bytes().len()..), unpacked_bytes);
         self.leader_epoch = epoch_of(&batch);
         Ok(Some((records, next)))
+    }
+
+    /// Moves up to `count_max` records of one batch to `out`, and `fetch_offset` past them. Returns how many bytes it
+    /// has unpacked for that, or `None` when no complete batch is left.
+    pub fn take(&mut self, count_max: usize, out: &mut Vec<ConsumerRecord>) -> Result<Option<usize>, Error> {
+        let mut unpacked_bytes = 0;
+        if self.rest.len() == 0 {
+            let Some((records, next)) = self.next(self.fetch_offset)? else { return Ok(None) };
+            self.rest = records.into_iter();
+            self.after_rest = next;
+            unpacked_bytes = self.unpacked_bytes;
+        }
+        out.extend(self.rest.by_ref().take(count_max));
+        self.fetch_offset = match out.last() {
+            Some(last) if self.rest.len() > 0 => last.offset + 1,
+            // Compaction or a transaction may have left no record at the last offsets of the batch.
+            _ => self.after_rest,
+        };
+        Ok(Some(unpacked_bytes))
+    }
+
+    /// Whether `take` has handed out everything.
+    pub fn is_used_up(&self) -> bool {
+        self.rest.len() == 0 && self.bytes.is_empty()
     }
 
     /// Whether the batch must be hidden from the application, because it is a control batch or belongs to an aborted

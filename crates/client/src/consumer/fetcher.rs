@@ -6,19 +6,21 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use protocol::messages::fetch_response::PartitionData;
 use protocol::messages::{FetchRequest, FetchResponse};
 use protocol::{ApiKey, ErrorCode};
 use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
-use tokio::time::{Instant, sleep};
-use types::{NodeId, TopicPartition};
+use tokio::time::Instant;
+use types::{NodeId, TopicPartition, Uuid};
 
 use super::config::{ConsumerConfig, IsolationLevel};
 use super::fetched::Fetched;
 use super::session::{Session, Wanted};
-use super::validation::{self, Unvalidated, Verdict};
-use crate::connection::LATE_AFTER;
-use crate::{Cluster, Connection, Error};
+use super::validation::{self, Divergence, Unvalidated, Verdict};
+use crate::cluster::Role;
+use crate::metrics::Meter;
+use crate::{Cluster, Connection, ConsumerMetrics, Error};
 
 /// An error that a broker returned for a partition.
 #[derive(Debug)]
@@ -26,8 +28,8 @@ pub struct PartitionError {
     pub partition: TopicPartition,
     pub fetch_offset: i64,
     pub code: ErrorCode,
-    /// With `OffsetOutOfRange`: the offset from which a new leader's log differs from what this client has read.
-    pub truncated_to: Option<i64>,
+    /// With `OffsetOutOfRange`: how the log differs from what this client has read.
+    pub divergence: Option<Divergence>,
 }
 
 /// Where the next fetch of a partition begins.
@@ -55,6 +57,7 @@ struct Answer {
     interruptions: u64,
     fetch_offsets: BTreeMap<TopicPartition, i64>,
     outcome: Result<FetchResponse, Error>,
+    latency: Duration,
 }
 
 pub struct Fetcher {
@@ -70,6 +73,9 @@ pub struct Fetcher {
     preferred_replica: BTreeMap<TopicPartition, (NodeId, Instant)>,
     /// For each partition, the leader epoch in which its position is known to be in the log.
     validated: BTreeMap<TopicPartition, i32>,
+    /// For each partition, the topic to which its position belongs.
+    topic_ids: BTreeMap<TopicPartition, Uuid>,
+    pub meter: Meter<ConsumerMetrics>,
 }
 
 #[derive(Default)]
@@ -82,6 +88,8 @@ struct Node {
     /// The task of the last request, and how long the broker may hold that request.
     request: Option<(AbortHandle, Duration)>,
     interruptions: u64,
+    /// The partitions that were forgotten since the last fetch was sent.
+    outdated: BTreeSet<TopicPartition>,
 }
 
 impl Fetcher {
@@ -96,12 +104,42 @@ impl Fetcher {
             end_offsets: BTreeMap::new(),
             preferred_replica: BTreeMap::new(),
             validated: BTreeMap::new(),
+            topic_ids: BTreeMap::new(),
+            meter: Meter::default(),
         }
     }
 
     /// Called when the position comes from elsewhere than this client's own fetches.
     pub fn validate_again(&mut self, partition: &TopicPartition) {
         self.validated.remove(partition);
+    }
+
+    /// Drops what was fetched or is being fetched of a partition, because its position has moved or is gone.
+    pub fn forget(&mut self, partition: &TopicPartition) {
+        self.buffered.retain(|fetched| fetched.partition != *partition);
+        self.topic_ids.remove(partition);
+        for node in self.nodes.values_mut().filter(|node| node.session.partitions.contains_key(partition)) {
+            node.outdated.insert(partition.clone());
+        }
+    }
+
+    /// Like `forget`, for all partitions.
+    pub fn forget_all(&mut self) {
+        self.buffered.clear();
+        self.topic_ids.clear();
+        for node in self.nodes.values_mut() {
+            node.outdated = node.session.partitions.keys().cloned().collect();
+        }
+    }
+
+    /// Frees the brokers whose requests have ended with the runtime of an earlier poll.
+    fn drop_cancelled(&mut self) {
+        for node in self.nodes.values_mut().filter(|node| node.busy) {
+            // A task sends its answer before it finishes, so the order of the two checks matters.
+            if node.request.as_ref().is_some_and(|(task, _)| task.is_finished()) && self.answers.is_empty() {
+                *node = Node { interruptions: node.interruptions + 1, ..Node::default() };
+            }
+        }
     }
 
     /// Gives up the requests that brokers may hold for longer than `wait`. The next requests use new connections,
@@ -132,11 +170,18 @@ impl Fetcher {
         config: &ConsumerConfig,
     ) -> BTreeSet<Arc<str>> {
         let now = Instant::now();
+        self.drop_cancelled();
         let mut missing = BTreeSet::new();
+        let buffered: BTreeSet<_> = self.buffered.iter().map(|fetched| fetched.partition.clone()).collect();
+        // The brokers with a partition that cannot be fetched before the application has taken its records.
+        let mut draining = BTreeSet::new();
         let mut by_node: BTreeMap<NodeId, BTreeMap<TopicPartition, Wanted>> = BTreeMap::new();
         let mut to_validate: BTreeMap<NodeId, BTreeMap<TopicPartition, Unvalidated>> = BTreeMap::new();
         for FetchPosition { partition, offset, last_epoch } in positions {
-            if self.buffered.iter().any(|fetched| fetched.partition == partition) {
+            if buffered.contains(&partition) {
+                draining.extend(
+                    self.preferred_replica(&partition, now).or_else(|| self.cluster.known_leader(&partition)),
+                );
                 continue;
             }
             let topic = self.cluster.known_topic(&partition.topic);
@@ -148,7 +193,10 @@ impl Fetcher {
                 missing.insert(Arc::clone(&partition.topic));
                 continue;
             };
-            if self.validated.get(&partition) != Some(&leader_epoch) {
+            // The epochs of another topic say nothing about the position.
+            if self.validated.get(&partition) != Some(&leader_epoch)
+                && !self.is_recreated(&partition, topic_id)
+            {
                 if let Some(last_epoch) = last_epoch.filter(|last| *last < leader_epoch) {
                     let position = Unvalidated { offset, last_epoch, current_epoch: leader_epoch };
                     to_validate.entry(leader).or_default().insert(partition, position);
@@ -169,6 +217,12 @@ impl Fetcher {
             }
         }
         for (id, wanted) in by_node {
+            let has_records =
+                |(partition, wanted): (_, &Wanted)| self.end_offsets.get(partition) > Some(&wanted.offset);
+            // The broker would hold a fetch of empty partitions, and the busy ones would have to wait for it.
+            if draining.contains(&id) && !wanted.iter().any(has_records) {
+                continue;
+            }
             let node = self.nodes.entry(id).or_default();
             if !node.busy && node.not_before.is_none_or(|time| time <= now) {
                 self.fetch(id, wanted, config);
@@ -180,15 +234,16 @@ impl Fetcher {
     fn validate(&mut self, id: NodeId, positions: BTreeMap<TopicPartition, Unvalidated>) {
         let node = self.nodes.entry(id).or_default();
         node.busy = true;
-        node.request = None;
         let cluster = self.cluster.clone();
         let sender = self.sender.clone();
-        tokio::spawn(async move {
+        let task = tokio::spawn(async move {
             let wanted = &positions;
             let ask = |connection: Connection| async move { validation::validate(&connection, wanted).await };
-            let outcome = ask_leader(&cluster, id, wanted, Duration::ZERO, ask).await;
+            let roles = wanted.keys().map(|partition| (partition.clone(), Role::Leader)).collect();
+            let outcome = cluster.ask_replica(id, roles, Duration::ZERO, ask).await;
             let _ = sender.send(Reply::Validated(Validated { node: id, positions, outcome }));
         });
+        node.request = Some((task.abort_handle(), Duration::ZERO));
     }
 
     fn handle_validation(&mut self, validated: Validated) -> Result<Vec<PartitionError>, Error> {
@@ -207,9 +262,9 @@ impl Fetcher {
                     partition,
                     fetch_offset: position.offset,
                     code: ErrorCode::OffsetOutOfRange,
-                    truncated_to: Some(end_offset),
+                    divergence: Some(Divergence::Truncated(end_offset)),
                 }),
-                Verdict::Retry => self.cluster.forget(&partition.topic),
+                Verdict::Retry => self.cluster.forget_leaders(&partition.topic),
             }
             node.validates_not_before = Some(Instant::now() + self.cluster.config().retry_backoff);
         }
@@ -234,6 +289,12 @@ impl Fetcher {
     fn fetch(&mut self, id: NodeId, wanted: BTreeMap<TopicPartition, Wanted>, config: &ConsumerConfig) {
         let fetch_offsets: BTreeMap<TopicPartition, i64> =
             wanted.iter().map(|(partition, wanted)| (partition.clone(), wanted.offset)).collect();
+        let role = |partition: &TopicPartition| match self.preferred_replica.contains_key(partition) {
+            true => (partition.clone(), Role::Follower),
+            false => (partition.clone(), Role::Leader),
+        };
+        let roles = wanted.keys().map(role).collect();
+        self.meter.counts().fetch_total += 1;
         let by_name = wanted.values().any(|wanted| wanted.topic_id.is_zero());
         let mut request = FetchRequest {
             replica_id: -1,
@@ -246,6 +307,7 @@ impl Fetcher {
         };
         let node = self.nodes.entry(id).or_default();
         node.busy = true;
+        node.outdated.clear();
         node.session.fill(&mut request, wanted);
         let (cluster, sender) = (self.cluster.clone(), self.sender.clone());
         let time_limit = cluster.config().request_timeout.max(config.fetch_max_wait + Duration::from_secs(5));
@@ -258,8 +320,16 @@ impl Fetcher {
                 let version = if by_name { version.min(12) } else { version };
                 connection.call_within(request, version, time_limit).await
             };
-            let outcome = ask_leader(&cluster, id, &fetch_offsets, held, ask).await;
-            let _ = sender.send(Reply::Fetched(Answer { node: id, interruptions, fetch_offsets, outcome }));
+            let start = Instant::now();
+            let outcome = cluster.ask_replica(id, roles, held, ask).await;
+            let latency = start.elapsed();
+            let _ = sender.send(Reply::Fetched(Answer {
+                node: id,
+                interruptions,
+                fetch_offsets,
+                outcome,
+                latency,
+            }));
         });
         node.request = Some((task.abort_handle(), config.fetch_max_wait));
     }
@@ -298,105 +368,148 @@ impl Fetcher {
             return Vec::new();
         }
         node.busy = false;
-        let outcome = answer.outcome.and_then(|answer| {
-            Error::check(answer.error_code, None)?;
-            Ok(answer)
-        });
+        let outcome =
+            answer.outcome.and_then(|response| Error::check(response.error_code, None).map(|()| response));
         let response = match outcome {
             Ok(response) => response,
             Err(error) => {
-                node.session.reset();
-                let is_session_lost = matches!(
-                    error.code(),
-                    Some(ErrorCode::FetchSessionIdNotFound | ErrorCode::InvalidFetchSessionEpoch)
-                );
-                if !is_session_lost {
-                    node.not_before = Some(Instant::now() + self.cluster.config().retry_backoff);
-                    for partition in answer.fetch_offsets.keys() {
-                        self.cluster.forget(&partition.topic);
-                        self.return_to_leader(partition, answer.node);
-                    }
-                }
+                self.handle_failure(answer.node, answer.fetch_offsets.keys(), &error);
                 return Vec::new();
             }
         };
-        let mut errors = Vec::new();
+        self.meter.counts().fetch_latency.add(answer.latency);
+        let mut answered = BTreeMap::new();
         for topic in response.responses {
-            let session = self.nodes.get(&answer.node).map(|node| &node.session);
             let name: Option<Arc<str>> = match topic.topic.is_empty() {
-                true => {
-                    let known = session.and_then(|session| session.topic(topic.topic_id));
-                    known.map(|known| Arc::clone(&known.topic))
-                }
+                true => node.session.topic(topic.topic_id).map(|known| Arc::clone(&known.topic)),
                 false => Some(topic.topic.as_str().into()),
             };
             let Some(name) = name else { continue };
             for data in topic.partitions {
-                let partition = TopicPartition { topic: Arc::clone(&name), partition: data.partition_index };
-                let Some(fetch_offset) = answer.fetch_offsets.get(&partition).copied() else { continue };
-                let code = ErrorCode::from(data.error_code);
-                if code.is_error() {
-                    let was_replica = self.return_to_leader(&partition, answer.node);
-                    // A follower may not have all of the leader's records, so do not report OFFSET_OUT_OF_RANGE from a
-                    // follower. The next fetch goes to the leader instead.
-                    if !(was_replica && code == ErrorCode::OffsetOutOfRange) {
-                        errors.push(PartitionError { partition, fetch_offset, code, truncated_to: None });
-                    }
-                    continue;
-                }
-                if data.preferred_read_replica >= 0 {
-                    let until = Instant::now() + self.cluster.config().metadata_max_age;
-                    self.preferred_replica.insert(partition, (NodeId(data.preferred_read_replica), until));
-                    continue;
-                }
-                let committed = config.isolation_level == IsolationLevel::ReadCommitted;
-                let end = if committed { data.last_stable_offset } else { data.high_watermark };
-                self.end_offsets.insert(partition.clone(), end);
-                let bytes = data.records.bytes().unwrap_or_default();
-                if bytes.is_empty() {
-                    continue;
-                }
-                let aborted = committed.then(|| data.aborted_transactions.unwrap_or_default());
-                self.buffered.push_back(Fetched::new(
-                    partition,
-                    fetch_offset,
-                    bytes,
-                    aborted,
-                    config.check_crcs,
-                ));
+                answered.insert(
+                    TopicPartition { topic: Arc::clone(&name), partition: data.partition_index },
+                    data,
+                );
             }
         }
-        if let Some(node) = self.nodes.get_mut(&answer.node) {
-            node.session.on_response(response.session_id);
+        if answered.values().any(|data| data.error_code != 0) {
+            self.meter.counts().fetch_error_total += 1;
         }
+        let mut errors = Vec::new();
+        // In the order of the request, so that the partitions take turns.
+        let mut asked: Vec<_> = answer.fetch_offsets.into_iter().collect();
+        let served =
+            asked.partition_point(|(partition, _)| Some(partition) <= node.session.last_served.as_ref());
+        asked.rotate_left(served);
+        for (partition, fetch_offset) in asked {
+            let data = answered.remove(&partition);
+            errors.extend(self.handle_partition(answer.node, (partition, fetch_offset), data, config));
+        }
+        self.nodes.entry(answer.node).or_default().session.on_response(response.session_id);
         errors
     }
-}
 
-/// Sends a request that the broker may hold for the time `held`. Gives it up if it is late, and another broker leads one
-/// of the partitions.
-async fn ask_leader<V, T, F: Future<Output = Result<T, Error>>>(
-    cluster: &Cluster,
-    id: NodeId,
-    partitions: &BTreeMap<TopicPartition, V>,
-    held: Duration,
-    ask: impl FnOnce(Connection) -> F,
-) -> Result<T, Error> {
-    let moved = async {
-        sleep(held + LATE_AFTER).await;
-        let partitions: Vec<TopicPartition> = partitions.keys().cloned().collect();
-        Box::pin(cluster.leader_moved(id, &partitions)).await;
-    };
-    tokio::select! {
-        biased;
-        outcome = async { ask(cluster.node(id).await?).await } => outcome,
-        () = moved => Err(cluster.abandon(id, cluster.open_node(id).as_ref())),
+    fn handle_failure<'a>(
+        &mut self,
+        id: NodeId,
+        partitions: impl Iterator<Item = &'a TopicPartition>,
+        error: &Error,
+    ) {
+        let node = self.nodes.entry(id).or_default();
+        node.session.reset();
+        if matches!(
+            error.code(),
+            Some(ErrorCode::FetchSessionIdNotFound | ErrorCode::InvalidFetchSessionEpoch)
+        ) {
+            return;
+        }
+        node.not_before = Some(Instant::now() + self.cluster.config().retry_backoff);
+        self.meter.counts().fetch_error_total += 1;
+        if !error.is_retriable() && !error.prevents_connecting() {
+            (self.cluster.config().warn)(&format!(
+                "A fetch from broker {id} has failed, and is repeated: {error}"
+            ));
+        }
+        for partition in partitions {
+            self.cluster.forget_leaders(&partition.topic);
+            self.return_to_leader(partition, id);
+        }
+    }
+
+    /// `data` is None if the session has left the partition out, because it has neither news nor an error.
+    fn handle_partition(
+        &mut self,
+        id: NodeId,
+        (partition, fetch_offset): (TopicPartition, i64),
+        data: Option<PartitionData>,
+        config: &ConsumerConfig,
+    ) -> Option<PartitionError> {
+        let code = data.as_ref().map_or(ErrorCode::None, |data| data.error_code.into());
+        let committed = config.isolation_level == IsolationLevel::ReadCommitted;
+        if let Some(data) = data.as_ref().filter(|data| !code.is_error() && data.preferred_read_replica < 0) {
+            let end = if committed { data.last_stable_offset } else { data.high_watermark };
+            self.end_offsets.insert(partition.clone(), end);
+        }
+        let node = self.nodes.get(&id)?;
+        if node.outdated.contains(&partition) {
+            return None;
+        }
+        // Metadata may come from a broker that lags, so only the answer to a fetch proves which topic exists.
+        if matches!(code, ErrorCode::None | ErrorCode::OffsetOutOfRange)
+            && let Some(Wanted { topic_id, .. }) = node.session.partitions.get(&partition).copied()
+        {
+            if fetch_offset > 0 && self.is_recreated(&partition, topic_id) {
+                let divergence = Some(Divergence::Recreated);
+                return Some(PartitionError {
+                    partition,
+                    fetch_offset,
+                    code: ErrorCode::OffsetOutOfRange,
+                    divergence,
+                });
+            }
+            self.topic_ids.insert(partition.clone(), topic_id);
+        }
+        if code.is_error() {
+            // A follower may not have all of the leader's records, so do not report OFFSET_OUT_OF_RANGE from a
+            // follower. The next fetch goes to the leader instead.
+            if self.return_to_leader(&partition, id) && code == ErrorCode::OffsetOutOfRange {
+                return None;
+            }
+            return Some(PartitionError { partition, fetch_offset, code, divergence: None });
+        }
+        let data = data?;
+        if data.preferred_read_replica >= 0 {
+            let until = Instant::now() + self.cluster.config().metadata_max_age;
+            self.preferred_replica.insert(partition, (NodeId(data.preferred_read_replica), until));
+            return None;
+        }
+        let bytes = data.records.bytes().filter(|bytes| !bytes.is_empty())?;
+        self.nodes.get_mut(&id)?.session.last_served = Some(partition.clone());
+        let aborted = committed.then(|| data.aborted_transactions.unwrap_or_default());
+        self.buffered.push_back(Fetched::new(partition, fetch_offset, bytes, aborted, config.check_crcs));
+        None
+    }
+
+    fn is_recreated(&self, partition: &TopicPartition, topic_id: Uuid) -> bool {
+        self.topic_ids
+            .get(partition)
+            .is_some_and(|known| *known != topic_id && !known.is_zero() && !topic_id.is_zero())
+    }
+
+    /// Prepares another fetch after an error that the caller does not handle.
+    pub fn retry(&self, partition: &TopicPartition, code: ErrorCode) {
+        if !code.is_retriable() {
+            (self.cluster.config().warn)(&format!(
+                "A fetch of partition {partition} has failed, and is repeated: {code}"
+            ));
+        }
+        self.cluster.forget_leaders(&partition.topic);
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
+    use protocol::messages::fetch_response::FetchableTopicResponse;
 
     use super::*;
     use crate::ClientConfig;
@@ -415,6 +528,7 @@ mod tests {
             interruptions: 0,
             fetch_offsets: BTreeMap::from([(partition(), 7)]),
             outcome: Ok(response),
+            latency: Duration::ZERO,
         }
     }
 

@@ -16,14 +16,18 @@ use protocol::messages::{
     HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, SyncGroupRequest,
 };
 use protocol::{ApiKey, ErrorCode, Str};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep};
 use types::{TopicPartition, Uuid};
 
 use super::assignor::{self, Assignor, Claim, Member};
 use super::config::{ConsumerConfig, ConsumerOptions, GroupProtocol};
+use crate::cluster::TIMEOUT_MAX;
 use crate::random::SHARED;
 use crate::{Cluster, Connection, CoordinatorKind, Error};
+
+pub const POLL_TIMEOUT_WARNING: &str =
+    "The consumer leaves its group: it was not polled for max.poll.interval.ms.";
 
 /// The member id and the generation that this consumer sends to the coordinator.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -38,8 +42,22 @@ pub struct Identity {
 pub struct Joined {
     pub identity: Identity,
     pub partitions: Vec<TopicPartition>,
-    /// If this member is the group leader, the partition count of every topic that any member subscribes to.
-    pub leading: Option<BTreeMap<String, i32>>,
+    /// The topics with which this member has joined.
+    pub topics: Vec<String>,
+    /// If this member is the group leader, the topics that any member subscribes to. Empty otherwise.
+    pub leading: Counts,
+}
+
+/// The number of partitions of each topic. None for a topic that does not exist.
+pub type Counts = BTreeMap<String, Option<i32>>;
+
+/// Exists while a join runs.
+pub struct Joining(Arc<Group>);
+
+impl Drop for Joining {
+    fn drop(&mut self) {
+        self.0.joins.send_modify(|count| *count -= 1);
+    }
 }
 
 /// Group state shared by the consumer and its background tasks.
@@ -58,6 +76,8 @@ pub struct Group {
     pub changes: Notify,
     /// Makes a member of the consumer protocol send its next heartbeat at once.
     pub heartbeat_is_due: Notify,
+    /// The number of `Joining` values.
+    joins: watch::Sender<u32>,
 }
 
 #[derive(Debug)]
@@ -65,8 +85,12 @@ struct State {
     identity: Identity,
     /// The next poll must start a join.
     must_join: bool,
-    /// The membership was lost, so the partitions may belong to another member by now.
-    lost: bool,
+    /// How often the membership was lost. The partitions may then belong to another member.
+    losses: u64,
+    /// The value of `losses` when the consumer last dropped its partitions because of them.
+    known_losses: u64,
+    /// The value of `losses` when the coordinator confirmed `identity`.
+    losses_before_identity: u64,
     failure: Option<Error>,
     last_poll: Instant,
     coordinator: Option<Connection>,
@@ -79,7 +103,9 @@ impl Group {
         let state = State {
             identity,
             must_join: true,
-            lost: false,
+            losses: 0,
+            known_losses: 0,
+            losses_before_identity: 0,
             failure: None,
             last_poll: Instant::now(),
             coordinator: None,
@@ -94,6 +120,7 @@ impl Group {
             state: Mutex::new(state),
             changes: Notify::new(),
             heartbeat_is_due: Notify::new(),
+            joins: watch::Sender::new(0),
             own_member_id: Uuid::from_halves(SHARED.next() as i64, SHARED.next() as i64).to_string().into(),
         }
     }
@@ -104,6 +131,40 @@ impl Group {
 
     pub fn identity(&self) -> Identity {
         self.state().identity.clone()
+    }
+
+    pub fn known_losses(&self) -> u64 {
+        self.state().known_losses
+    }
+
+    /// The identity for a commit that was started at this value of `known_losses`. A later membership must not send
+    /// it, because that could overwrite the offsets of a member that had the partitions in between.
+    pub fn identity_since(&self, losses: u64) -> Result<Identity, Error> {
+        let state = self.state();
+        if state.losses_before_identity > losses {
+            let text = "The offsets were not committed, because the consumer has lost its partitions since it read them.";
+            return Err(Error::Broker(ErrorCode::UnknownMemberId, Some(text.to_owned())));
+        }
+        Ok(state.identity.clone())
+    }
+
+    fn set_identity(&self, identity: Identity) {
+        let mut state = self.state();
+        state.identity = identity;
+        state.losses_before_identity = state.losses;
+    }
+
+    pub fn begin_join(self: &Arc<Self>) -> Joining {
+        self.joins.send_modify(|count| *count += 1);
+        Joining(Arc::clone(self))
+    }
+
+    pub fn is_joining(&self) -> bool {
+        *self.joins.borrow() > 0
+    }
+
+    pub async fn wait_for_join(&self) {
+        let _ = self.joins.subscribe().wait_for(|count| *count == 0).await;
     }
 
     pub fn instance_id(&self) -> Option<Str> {
@@ -145,15 +206,16 @@ impl Group {
 
     /// Stores the member id and epoch confirmed by a ConsumerGroupHeartbeat response.
     pub fn on_member_epoch(&self, identity: Identity) {
-        let mut state = self.state();
-        (state.identity, state.must_join) = (identity, false);
+        self.set_identity(identity);
+        self.state().must_join = false;
     }
 
     /// Marks the membership as lost (consumer protocol only). The old member id and epoch are kept so that the
     /// coordinator rejects late commits. Without them, it would accept such a commit if the group is empty.
     pub fn on_membership_lost(&self) {
         let mut state = self.state();
-        (state.lost, state.must_join) = (true, true);
+        state.losses += 1;
+        state.must_join = true;
         self.changes.notify_one();
     }
 
@@ -168,7 +230,8 @@ impl Group {
 
     /// Whether membership was lost since the last call.
     pub fn take_lost(&self) -> bool {
-        std::mem::take(&mut self.state().lost)
+        let state = &mut *self.state();
+        std::mem::replace(&mut state.known_losses, state.losses) != state.losses
     }
 
     /// Makes the next poll return this error.
@@ -199,11 +262,11 @@ impl Group {
                 }
                 state.identity.generation = -1;
                 state.must_join = true;
-                state.lost = true;
+                state.losses += 1;
             }
             ErrorCode::FencedInstanceId => {
                 state.failure = Some(Error::Broker(code, None));
-                state.lost = true;
+                state.losses += 1;
             }
             _ => {}
         }
@@ -213,7 +276,7 @@ impl Group {
     pub async fn join(&self, topics: Vec<String>, owned: Vec<TopicPartition>) -> Result<Joined, Error> {
         let mut claim = Claim { topics, owned, generation: self.identity().generation };
         for tries in 0.. {
-            if self.state().lost {
+            if self.identity().generation < 0 {
                 claim.owned.clear();
                 claim.generation = -1;
             }
@@ -271,14 +334,14 @@ impl Group {
         };
         let version = connection.version(ApiKey::JoinGroup)?;
         // The broker delays the JoinGroup response until all other members have joined, so allow a longer timeout.
-        let time_limit = self.config.max_poll_interval + Duration::from_secs(5);
+        let time_limit = self.config.max_poll_interval.min(TIMEOUT_MAX) + Duration::from_secs(5);
         let answer = connection.call_within(&request, version, time_limit).await?;
         if answer.error_code == ErrorCode::MemberIdRequired.code() {
             self.state().identity.member_id = answer.member_id.detached();
         }
         Error::check(answer.error_code, None)?;
         let identity = Identity { member_id: answer.member_id.detached(), generation: answer.generation_id };
-        self.state().identity = identity.clone();
+        self.set_identity(identity.clone());
         let (assignments, leading) = self.assign_partitions(&answer).await?;
         let request = SyncGroupRequest {
             group_id: self.id.clone(),
@@ -292,7 +355,12 @@ impl Group {
         let version = connection.version(ApiKey::SyncGroup)?;
         let answer = connection.call_within(&request, version, time_limit).await?;
         Error::check(answer.error_code, None)?;
-        Ok(Joined { identity, partitions: assignor::assigned(answer.assignment)?, leading })
+        Ok(Joined {
+            identity,
+            partitions: assignor::assigned(answer.assignment)?,
+            topics: claim.topics.clone(),
+            leading,
+        })
     }
 
     /// If this member leads the group, assigns the partitions of all members. Returns the assignments for SyncGroup,
@@ -300,9 +368,9 @@ impl Group {
     async fn assign_partitions(
         &self,
         answer: &JoinGroupResponse,
-    ) -> Result<(Vec<SyncGroupRequestAssignment>, Option<BTreeMap<String, i32>>), Error> {
+    ) -> Result<(Vec<SyncGroupRequestAssignment>, Counts), Error> {
         if answer.leader != answer.member_id {
-            return Ok((Vec::new(), None));
+            return Ok((Vec::new(), Counts::new()));
         }
         let mut members = Vec::new();
         for member in &answer.members {
@@ -320,58 +388,64 @@ impl Group {
         let topics: Vec<&str> = topics.into_iter().collect();
         let counts = self.partition_counts(&topics).await?;
         if answer.skip_assignment {
-            return Ok((Vec::new(), Some(counts)));
+            return Ok((Vec::new(), counts));
         }
         let chosen = answer.protocol_name.as_deref().and_then(Assignor::named).unwrap_or(Assignor::Range);
         let mut assignments = Vec::new();
-        for (member_id, partitions) in chosen.assign(members, &counts) {
+        let existing = counts.iter().filter_map(|(name, count)| Some((name.clone(), (*count)?))).collect();
+        for (member_id, partitions) in chosen.assign(members, &existing) {
             assignments.push(SyncGroupRequestAssignment {
                 member_id,
                 assignment: assignor::assignment(&partitions)?,
             });
         }
-        Ok((assignments, Some(counts)))
+        Ok((assignments, counts))
     }
 
-    /// The number of partitions of each existing topic.
-    pub async fn partition_counts(&self, topics: &[&str]) -> Result<BTreeMap<String, i32>, Error> {
-        let answer = match self.config.allow_auto_create_topics {
-            true => self.cluster.refresh_or_create(topics).await?,
-            false => self.cluster.refresh(Some(topics)).await?,
-        };
-        let known = answer.topics.iter().filter(|topic| topic.error_code == 0);
-        let counts = known.filter_map(|topic| {
-            Some((topic.name.as_ref()?.to_string(), i32::try_from(topic.partitions.len()).ok()?))
-        });
-        Ok(counts.collect())
+    /// Creates no topic, because a member may have found the name with a pattern.
+    pub async fn partition_counts(&self, topics: &[&str]) -> Result<Counts, Error> {
+        let mut counts: Counts = topics.iter().map(|name| ((*name).to_owned(), None)).collect();
+        for topic in
+            self.cluster.refresh(Some(topics)).await?.topics.iter().filter(|topic| topic.error_code == 0)
+        {
+            if let Some(count) = topic.name.as_deref().and_then(|name| counts.get_mut(name)) {
+                *count = i32::try_from(topic.partitions.len()).ok();
+            }
+        }
+        Ok(counts)
     }
 
     /// Sends heartbeats until the membership ends. The caller aborts this task when the member joins again or leaves.
     pub async fn send_heartbeats(self: Arc<Self>) {
+        self.wait_for_join().await;
+        let config = self.cluster.config();
+        let mut delay = self.config.heartbeat_interval;
         loop {
-            sleep(self.config.heartbeat_interval).await;
+            sleep(delay).await;
             let identity = self.identity();
             if identity.generation < 0 {
                 return;
             }
             if self.time_left_to_poll().is_none() {
+                (config.warn)(POLL_TIMEOUT_WARNING);
                 self.leave("consumer poll timeout has expired.").await;
                 self.on_error(ErrorCode::UnknownMemberId);
                 self.changes.notify_one();
                 return;
             }
-            match self.heartbeat(identity).await {
-                Err(error)
-                    if error.prevents_connecting()
-                        || error.code() == Some(ErrorCode::GroupAuthorizationFailed) =>
-                {
-                    self.fail(error.naming_group(&self.id));
-                }
-                Err(Error::Broker(code, _)) => {
-                    self.on_error(code);
-                    self.changes.notify_one();
-                }
-                _ => {}
+            delay = self.config.heartbeat_interval;
+            let Err(error) = self.heartbeat(identity).await else { continue };
+            if error.prevents_connecting() || error.code() == Some(ErrorCode::GroupAuthorizationFailed) {
+                self.fail(error.naming_group(&self.id));
+                continue;
+            }
+            if let Some(code) = error.code() {
+                self.on_error(code);
+                self.changes.notify_one();
+            }
+            // The session runs while the coordinator moves.
+            if error.is_retriable() {
+                delay = delay.min(config.backoff(0));
             }
         }
     }

@@ -10,6 +10,14 @@ use super::{Committed, ConsumerConfig, GroupMetadata, offsets};
 use crate::{Cluster, Error};
 
 /// Reads and commits the offsets of one group. Each call makes one attempt; the caller decides about retries.
+///
+/// ```
+/// # use client::*;
+/// # async fn example(cluster: Cluster, partition: TopicPartition) -> Result<(), Error> {
+/// let committed = GroupOffsets::new(cluster, "billing").committed(&[partition]).await?;
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Debug)]
 pub struct GroupOffsets(Group);
 
@@ -46,6 +54,6 @@ impl GroupOffsets {
         member: &GroupMetadata,
     ) -> Result<(), Error> {
         let identity = Identity { member_id: member.member_id.clone(), generation: member.generation };
-        offsets::commit_as(&self.0, identity, member.instance_id.clone(), offsets).await
+        offsets::commit_as(&self.0, identity, false, member.instance_id.clone(), offsets).await
     }
 }

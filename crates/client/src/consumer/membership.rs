@@ -13,7 +13,7 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 use super::CHECK_INTERVAL;
-use super::group::{Group, Identity, millis};
+use super::group::{Group, Identity, POLL_TIMEOUT_WARNING, millis};
 use super::ownership::{Ownership, PartitionId};
 use super::subscription::Subscription;
 use crate::{Error, retry};
@@ -155,9 +155,7 @@ impl Membership {
             sleep(group.cluster.config().backoff(tries)).await;
             tries = tries.saturating_add(1);
         }
-        (group.cluster.config().warn)(
-            "The consumer leaves its group: it was not polled for max.poll.interval.ms.",
-        );
+        (group.cluster.config().warn)(POLL_TIMEOUT_WARNING);
         Ok(())
     }
 

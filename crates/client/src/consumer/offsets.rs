@@ -1,8 +1,9 @@
 //! Requests for the offsets stored on brokers: log start and end offsets, offsets by timestamp, and the committed
 //! offsets of groups.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -16,7 +17,8 @@ use types::{NodeId, TopicPartition};
 
 use super::config::IsolationLevel;
 use super::group::{Group, Identity};
-use crate::{ClientConfig, Cluster, Error};
+use crate::cluster::Role;
+use crate::{Cluster, Connection, Error, Metadata};
 
 /// The sentinel timestamp that requests the end of the log.
 pub const LATEST: i64 = -1;
@@ -24,6 +26,18 @@ pub const LATEST: i64 = -1;
 pub const EARLIEST: i64 = -2;
 
 /// A result of ListOffsets.
+///
+/// ```
+/// # use client::*;
+/// # async fn example(cluster: Cluster, partition: TopicPartition) -> Result<(), Error> {
+/// let wanted = [(partition.clone(), 1_700_000_000_000)];
+/// let listed = list_offsets(&cluster, IsolationLevel::ReadCommitted, &wanted).await;
+/// if let Ok(ListedOffset { offset: offset @ 0.., .. }) = listed[&partition] {
+///     println!("the first record since then has the offset {offset}");
+/// }
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ListedOffset {
     /// -1 if no record matches.
@@ -35,6 +49,16 @@ pub struct ListedOffset {
 }
 
 /// A committed offset.
+///
+/// ```
+/// # use client::*;
+/// # async fn example(mut consumer: Consumer, record: ConsumerRecord) -> Result<(), Error> {
+/// let partition = TopicPartition { topic: record.topic, partition: record.partition };
+/// let next = Committed { offset: record.offset + 1, leader_epoch: record.leader_epoch, metadata: String::new() };
+/// consumer.commit(&[(partition, next)].into()).await?;
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Committed {
     /// The offset of the next record to read: that of the last processed record plus one.
@@ -46,28 +70,88 @@ pub struct Committed {
 }
 
 /// The outcome of `list_offsets` for each partition.
+///
+/// ```
+/// # use client::*;
+/// # async fn example(cluster: Cluster, partition: TopicPartition) -> Result<(), Error> {
+/// let listed: Listed = list_offsets(&cluster, IsolationLevel::ReadCommitted, &[(partition, LATEST)]).await;
+/// for (partition, outcome) in listed {
+///     println!("{partition} ends at {}", outcome?.offset);
+/// }
+/// # Ok(())
+/// # }
+/// ```
 pub type Listed = BTreeMap<TopicPartition, Result<ListedOffset, Error>>;
 
 /// Looks up offsets by timestamp, or by a sentinel such as `LATEST` or `EARLIEST`. The result has an entry for every
 /// requested partition.
 pub async fn list(cluster: &Cluster, isolation: IsolationLevel, wanted: &[(TopicPartition, i64)]) -> Listed {
+    list_within(cluster, isolation, wanted, cluster.config().request_timeout).await
+}
+
+/// Like `list`, but waits only this long for partitions to get leaders.
+pub async fn list_within(
+    cluster: &Cluster,
+    isolation: IsolationLevel,
+    wanted: &[(TopicPartition, i64)],
+    leader_wait: Duration,
+) -> Listed {
+    let deadline = Instant::now() + leader_wait;
+    let mut leaders = find_leaders(cluster, wanted).await;
+    for tries in 0.. {
+        if !leaders.iter().any(|leader| leader.as_ref().is_err_and(Error::is_retriable))
+            || Instant::now() >= deadline
+        {
+            break;
+        }
+        sleep(cluster.config().backoff(tries)).await;
+        leaders = find_leaders(cluster, wanted).await;
+    }
     let mut listed = Listed::new();
     let mut by_node: BTreeMap<NodeId, Vec<&(TopicPartition, i64)>> = BTreeMap::new();
-    for row in wanted {
-        match cluster.leader(&row.0.topic, row.0.partition).await {
+    for (row, leader) in wanted.iter().zip(leaders) {
+        match leader {
             Ok(leader) => by_node.entry(leader).or_default().push(row),
             Err(error) => drop(listed.insert(row.0.clone(), Err(error))),
         }
     }
     for (node, rows) in by_node {
-        if let Err(error) = list_from_leader(cluster, isolation, node, &rows, &mut listed).await {
-            for (partition, _) in rows {
-                cluster.forget(&partition.topic);
-                listed.insert(partition.clone(), Err(error.clone()));
+        let outcome = list_from_leader(cluster, isolation, node, &rows, &mut listed).await;
+        let error =
+            outcome.err().unwrap_or_else(|| Error::Malformed("the response lacks a partition".to_owned()));
+        for (partition, _) in rows {
+            if listed.entry(partition.clone()).or_insert_with(|| Err(error.clone())).is_err() {
+                cluster.forget_leaders(&partition.topic);
             }
         }
     }
     listed
+}
+
+/// The leader of each partition, with at most one request.
+async fn find_leaders(cluster: &Cluster, wanted: &[(TopicPartition, i64)]) -> Vec<Result<NodeId, Error>> {
+    let known: Vec<_> =
+        wanted.iter().map(|(partition, _)| (partition, cluster.known_leader(partition))).collect();
+    let lacking = known.iter().filter(|(_, leader)| leader.is_none());
+    let topics: BTreeSet<&str> = lacking.map(|(partition, _)| &*partition.topic).collect();
+    let mut fresh = Metadata::default();
+    let mut outcome = Ok(());
+    if !topics.is_empty() {
+        outcome = cluster.refresh(Some(&Vec::from_iter(topics))).await.map(|response| fresh.merge(&response));
+    }
+    let leader = |(partition, known): (&TopicPartition, Option<NodeId>)| {
+        if let Some(leader) = known.or_else(|| cluster.known_leader(partition)) {
+            return Ok(leader);
+        }
+        outcome.clone()?;
+        let unknown = || Error::Broker(ErrorCode::UnknownTopicOrPartition, None);
+        let topic = fresh.topics.get(&*partition.topic).ok_or_else(unknown)?;
+        Error::check(topic.error.code(), None)?;
+        let found = topic.partition(partition.partition).ok_or_else(unknown)?;
+        let code = if found.error.is_error() { found.error } else { ErrorCode::LeaderNotAvailable };
+        found.leader.ok_or(Error::Broker(code, None))
+    };
+    known.into_iter().map(leader).collect()
 }
 
 async fn list_from_leader(
@@ -92,7 +176,9 @@ async fn list_from_leader(
         .collect();
     let timeout_ms = i32::try_from(cluster.config().request_timeout.as_millis()).unwrap_or(i32::MAX);
     let request = ListOffsetsRequest { replica_id: -1, isolation_level: isolation as i8, topics, timeout_ms };
-    let answer = cluster.node(node).await?.call(&request).await?;
+    let roles = rows.iter().map(|(partition, _)| (partition.clone(), Role::Leader)).collect();
+    let ask = |connection: Connection| async move { connection.call(&request).await };
+    let answer = cluster.ask_replica(node, roles, Duration::ZERO, ask).await?;
     for topic in answer.topics {
         let name: Arc<str> = topic.name.as_str().into();
         for row in topic.partitions {
@@ -102,9 +188,6 @@ async fn list_from_leader(
                 timestamp: row.timestamp,
                 leader_epoch: row.leader_epoch,
             });
-            if found.is_err() {
-                cluster.forget(&name);
-            }
             listed.insert(partition, found);
         }
     }
@@ -179,14 +262,11 @@ pub async fn committed(
     Ok(found)
 }
 
-/// Commits as the current member, or without a membership if the group was never joined.
-pub async fn commit(group: &Group, offsets: &BTreeMap<TopicPartition, Committed>) -> Result<(), Error> {
-    commit_as(group, group.identity(), group.instance_id(), offsets).await
-}
-
+/// Makes one attempt.
 pub async fn commit_as(
     group: &Group,
     identity: Identity,
+    is_joining: bool,
     group_instance_id: Option<Str>,
     offsets: &BTreeMap<TopicPartition, Committed>,
 ) -> Result<(), Error> {
@@ -212,38 +292,29 @@ pub async fn commit_as(
         topics: topics.into_iter().map(topic).collect(),
         ..Default::default()
     };
-    let connection = group.coordinator().await?;
+    let mut connection = group.coordinator().await?;
+    if is_joining {
+        connection = group.cluster.beside_join(connection.address(), &group.id).await?;
+    }
     let version = connection.version(ApiKey::OffsetCommit)?.min(9);
     let answer = connection.call_version(&request, version).await?;
     for topic in &answer.topics {
         for row in &topic.partitions {
+            // The join may have begun a new generation, which says nothing against the membership.
+            if is_joining
+                && matches!(
+                    row.error_code.into(),
+                    ErrorCode::IllegalGeneration
+                        | ErrorCode::RebalanceInProgress
+                        | ErrorCode::UnknownMemberId
+                )
+            {
+                return Err(Error::Broker(ErrorCode::RebalanceInProgress, None));
+            }
             check(group, row.error_code).map_err(|error| error.naming_topic(&topic.name))?;
         }
     }
     Ok(())
-}
-
-/// Like `commit`, but retriable errors are retried for `request.timeout.ms`.
-pub async fn commit_with_retries(
-    group: &Group,
-    config: &ClientConfig,
-    offsets: &BTreeMap<TopicPartition, Committed>,
-) -> Result<(), Error> {
-    let deadline = Instant::now() + config.request_timeout;
-    for tries in 0.. {
-        match commit(group, offsets).await {
-            Err(error) if can_retry(&error) && !group.needs_join() && Instant::now() < deadline => {}
-            outcome => return outcome,
-        }
-        sleep(config.backoff(tries)).await;
-    }
-    unreachable!("the loop ends by returning")
-}
-
-/// Whether a failed commit may succeed on retry. This includes STALE_MEMBER_EPOCH: a heartbeat raised the epoch while
-/// the commit was in flight, and the retry will use the new epoch.
-pub fn can_retry(error: &Error) -> bool {
-    error.is_retriable() || error.code() == Some(ErrorCode::StaleMemberEpoch)
 }
 
 fn check(group: &Group, code: i16) -> Result<(), Error> {

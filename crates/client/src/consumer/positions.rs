@@ -3,15 +3,16 @@
 //! partitions.
 
 use std::collections::BTreeMap;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use protocol::ErrorCode;
 use tokio::task::{Id, JoinError};
 use tokio::time::Instant;
-use types::TopicPartition;
+use types::{NodeId, TopicPartition};
 
 use super::offsets::{self, Committed, EARLIEST, LATEST, Listed};
-use super::{Consumer, OffsetReset, validation};
+use super::validation::Divergence;
+use super::{Consumer, OffsetReset};
 use crate::Error;
 
 #[derive(Clone, Debug, Default)]
@@ -26,6 +27,8 @@ pub struct Position {
     pub lookup: Lookup,
     /// Number of consecutive checks by `warn_leaderless` that found no leader.
     leaderless: u32,
+    /// Number of consecutive lookups by time that have failed.
+    failed_lookups: u32,
 }
 
 /// The progress of looking up the offset at which to start reading a partition.
@@ -53,26 +56,26 @@ impl Consumer {
             self.handle_lookup(ended)?;
         }
         let now = Instant::now();
-        let (mut without_reset, mut with_leader, mut leaderless) = (Vec::new(), Vec::new(), Vec::new());
+        let mut without_reset = Vec::new();
+        let mut by_leader: BTreeMap<Option<NodeId>, Vec<_>> = BTreeMap::new();
         for (partition, position) in self.positions.iter().filter(|(_, position)| position.offset.is_none()) {
             match (position.lookup, position.reset) {
                 (Lookup::Running(_), _) => {}
                 (Lookup::DueAt(time), _) if time > now => {}
                 (_, None) => without_reset.push(partition.clone()),
                 (_, Some(time)) => {
-                    let topic = self.cluster.known_topic(&partition.topic);
-                    let leader = topic.and_then(|topic| topic.partition(partition.partition)?.leader);
-                    let list = if leader.is_some() { &mut with_leader } else { &mut leaderless };
-                    list.push((partition.clone(), time));
+                    by_leader
+                        .entry(self.cluster.known_leader(partition))
+                        .or_default()
+                        .push((partition.clone(), time));
                 }
             }
         }
         if !without_reset.is_empty() {
             self.look_up_committed(without_reset);
         }
-        // Look up leaderless partitions in a separate task, because they can block it for up to `request.timeout.ms`
-        // and would delay the other partitions.
-        for wanted in [with_leader, leaderless].into_iter().filter(|wanted| !wanted.is_empty()) {
+        // A task for each leader, so that a slow one does not delay the others.
+        for wanted in by_leader.into_values() {
             self.look_up_listed(wanted);
         }
         Ok(())
@@ -98,21 +101,26 @@ impl Consumer {
         &mut self,
         partition: &TopicPartition,
         offset: i64,
-        truncated_to: Option<i64>,
+        divergence: Option<Divergence>,
     ) -> Result<(), Error> {
+        let truncated_to = divergence.map(Divergence::offset);
         let Some(position) = self.positions.get_mut(partition) else { return Ok(()) };
-        let cause = match truncated_to {
-            Some(end_offset) => validation::describe(partition, offset, end_offset),
+        let cause = match divergence {
+            Some(divergence) => divergence.describe(partition, offset),
             None => format!("Fetch position {offset} is out of range for partition {partition}"),
         };
         let Some(reset) = reset_of(self.config.offset_reset) else {
             // After a truncation the position stays, so that each poll fails until the application seeks.
             position.offset = truncated_to.map(|_| offset);
+            if divergence.is_none() {
+                self.fetcher.forget(partition);
+            }
             let text = format!("{cause}, and no reset policy is configured");
             return Err(Error::Broker(ErrorCode::OffsetOutOfRange, Some(text)));
         };
         position.offset = truncated_to;
         position.leader_epoch = None;
+        self.fetcher.forget(partition);
         let remedy = match truncated_to {
             Some(_) => "Reading continues there",
             None => {
@@ -138,7 +146,9 @@ impl Consumer {
     fn look_up_listed(&mut self, wanted: Vec<(TopicPartition, i64)>) {
         let (cluster, isolation) = (self.cluster.clone(), self.config.isolation_level);
         let partitions: Vec<TopicPartition> = wanted.iter().map(|(partition, _)| partition.clone()).collect();
-        let task = async move { LookupResult::Listed(offsets::list(&cluster, isolation, &wanted).await) };
+        let task = async move {
+            LookupResult::Listed(offsets::list_within(&cluster, isolation, &wanted, Duration::ZERO).await)
+        };
         let task = self.lookups.spawn(task);
         self.set_running(task.id(), &partitions);
     }
@@ -200,7 +210,7 @@ impl Consumer {
     fn retry_later(&mut self, task: Id, error: Error) -> Result<(), Error> {
         let is_rejoining =
             self.subscription.is_group() && self.group.as_ref().is_some_and(|group| group.needs_join());
-        let due_again = self.due_again();
+        let due_again = Lookup::DueAt(Instant::now() + self.cluster.config().retry_backoff);
         let mut is_awaited = false;
         for (_, position) in awaiting(&mut self.positions, task) {
             position.lookup = due_again;
@@ -212,12 +222,7 @@ impl Consumer {
         }
     }
 
-    fn due_again(&self) -> Lookup {
-        Lookup::DueAt(Instant::now() + self.cluster.config().retry_backoff)
-    }
-
     fn handle_listed(&mut self, task: Id, mut listed: Listed) -> Result<(), Error> {
-        let due_again = self.due_again();
         let mut outcome = Ok(());
         for (partition, position) in awaiting(&mut self.positions, task) {
             position.lookup = Lookup::Due;
@@ -226,12 +231,20 @@ impl Consumer {
                 Some(Ok(listed)) if listed.offset < 0 => position.reset = Some(LATEST),
                 Some(Ok(listed)) => {
                     position.offset = Some(listed.offset);
-                    position.reset = None;
+                    position.failed_lookups = 0;
+                    // The end of a log can be lost before the first record arrives.
+                    if position.reset.take() == Some(LATEST) && listed.leader_epoch >= 0 {
+                        position.leader_epoch = Some(listed.leader_epoch);
+                    }
                 }
                 Some(Err(error)) if !error.is_retriable() => {
                     outcome = Err(error.naming_topic(&partition.topic))
                 }
-                _ => position.lookup = due_again,
+                _ => {
+                    let backoff = self.cluster.config().backoff(position.failed_lookups);
+                    position.lookup = Lookup::DueAt(Instant::now() + backoff);
+                    position.failed_lookups = position.failed_lookups.saturating_add(1);
+                }
             }
         }
         outcome

@@ -12,7 +12,8 @@ use types::TopicPartition;
 
 use super::fetched::Fetched;
 use super::fetcher::{FetchPosition, Fetcher, PartitionError};
-use super::{CHECK_INTERVAL, ConsumerConfig, subscription, validation};
+use super::validation::Divergence;
+use super::{CHECK_INTERVAL, ConsumerConfig, subscription};
 use crate::{Cluster, ConsumerRecord, Error};
 
 /// How long a broker may hold a fetch that lacks some partitions. Those partitions can only be fetched after it.
@@ -23,6 +24,21 @@ const SHORT_WAIT: Duration = Duration::from_millis(5);
 /// If a new leader has lost records that were read, the reader warns and continues with the records that replace them.
 ///
 /// Call `poll` regularly, `next_records` for the partitions that you want, and `wait` when they have nothing.
+///
+/// ```
+/// # use client::*;
+/// # async fn example(cluster: Cluster, partition: TopicPartition) -> Result<(), Error> {
+/// let mut reader = PartitionReader::new(&cluster, ConsumerConfig::default());
+/// reader.read_from(&partition, 0);
+/// while reader.poll()?.is_empty() {
+///     match reader.next_records(&partition)?.len() {
+///         0 => reader.wait().await,
+///         count => println!("{count} records"),
+///     }
+/// }
+/// # Ok(())
+/// # }
+/// ```
 pub struct PartitionReader {
     cluster: Cluster,
     /// `fetch_max_wait` changes from request to request.
@@ -50,7 +66,7 @@ struct Cursor {
 
 impl std::fmt::Debug for PartitionReader {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("PartitionReader").finish_non_exhaustive()
+        f.debug_struct("PartitionReader").field("partitions", &self.cursors.keys()).finish_non_exhaustive()
     }
 }
 
@@ -77,6 +93,7 @@ impl PartitionReader {
     pub fn read_from(&mut self, partition: &TopicPartition, offset: i64) {
         let cursor = Cursor { position: offset, fetch_offset: offset, ..Cursor::default() };
         self.cursors.insert(partition.clone(), cursor);
+        self.fetcher.forget(partition);
         self.fetcher.interrupt(SHORT_WAIT);
         self.refreshed = None;
     }
@@ -84,6 +101,7 @@ impl PartitionReader {
     /// Stops reading a partition, and drops what was fetched of it.
     pub fn remove(&mut self, partition: &TopicPartition) {
         self.cursors.remove(partition);
+        self.fetcher.forget(partition);
     }
 
     /// Stops or resumes the fetches for a partition. What was fetched before stays readable.
@@ -136,7 +154,8 @@ impl PartitionReader {
     }
 
     /// Takes in the responses that have arrived, and sends the next fetches. Returns the partitions whose offset is out
-    /// of range; the reader has removed them. Must be called inside a tokio runtime.
+    /// of range, or whose topic was deleted and created again; the reader has removed them. Must be called inside a
+    /// tokio runtime.
     pub fn poll(&mut self) -> Result<Vec<TopicPartition>, Error> {
         self.failure.take().map_or(Ok(()), Err)?;
         while let Some(outcome) = self.refreshing.try_join_next() {
@@ -174,30 +193,29 @@ impl PartitionReader {
 
     fn handle_errors(&mut self) -> Result<Vec<TopicPartition>, Error> {
         let mut out_of_range = Vec::new();
-        for PartitionError { partition, fetch_offset, code, truncated_to } in std::mem::take(&mut self.errors)
-        {
+        for PartitionError { partition, fetch_offset, code, divergence } in std::mem::take(&mut self.errors) {
             let Some(cursor) = self.cursors.get_mut(&partition) else { continue };
             match code {
                 _ if cursor.fetch_offset != fetch_offset => {}
                 // The application first gets the records that were fetched before. The error then comes again.
                 ErrorCode::OffsetOutOfRange if !cursor.queue.is_empty() => {}
-                ErrorCode::OffsetOutOfRange => match truncated_to {
-                    Some(end) => {
+                ErrorCode::OffsetOutOfRange => match divergence {
+                    Some(truncation @ Divergence::Truncated(end)) => {
                         *cursor = Cursor {
                             position: end,
                             fetch_offset: end,
                             is_paused: cursor.is_paused,
                             ..Cursor::default()
                         };
-                        let cause = validation::describe(&partition, fetch_offset, end);
+                        let cause = truncation.describe(&partition, fetch_offset);
                         (self.cluster.config().warn)(&format!("{cause}. Reading continues there."));
                     }
-                    None => out_of_range.push(partition),
+                    Some(Divergence::Recreated) | None => out_of_range.push(partition),
                 },
                 ErrorCode::TopicAuthorizationFailed | ErrorCode::CorruptMessage => {
                     return Err(Error::Broker(code, None).naming_topic(&partition.topic));
                 }
-                _ => self.cluster.forget(&partition.topic),
+                _ => self.fetcher.retry(&partition, code),
             }
         }
         out_of_range.iter().for_each(|partition| self.remove(partition));

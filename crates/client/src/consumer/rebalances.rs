@@ -6,6 +6,20 @@ use std::collections::VecDeque;
 use types::TopicPartition;
 
 /// A change of the consumer's assignment.
+///
+/// ```
+/// # use client::*;
+/// # async fn example(mut consumer: Consumer) -> Result<(), Error> {
+/// for rebalance in consumer.take_rebalances() {
+///     match rebalance {
+///         Rebalance::Assigned(partitions) => println!("reading {partitions:?} too"),
+///         Rebalance::Revoked(_) => consumer.commit(&consumer.positions()).await?,
+///         Rebalance::Lost(partitions) => println!("too late to commit {partitions:?}"),
+///     }
+/// }
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Rebalance {
     /// These partitions were added to the consumer's assignment. The list can be empty.

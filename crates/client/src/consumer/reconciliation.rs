@@ -6,13 +6,12 @@ use std::sync::Arc;
 use protocol::ApiKey;
 use tokio::runtime::Handle;
 use tokio::task::AbortHandle;
-use types::TopicPartition;
 
 use super::group::Group;
 use super::membership::Membership;
 use super::ownership::Step;
 use super::subscription::Subscription;
-use super::{Consumer, GroupProtocol, Position, Rebalance, committable, offsets};
+use super::{Consumer, GroupProtocol, Position, Rebalance, committable};
 use crate::Error;
 
 /// A group membership with its background tasks. Dropping this aborts the tasks.
@@ -71,11 +70,15 @@ impl Consumer {
                 group.heartbeat_is_due.notify_one();
             }
             match state.ownership.next_step(|topic| self.subscription.may_include(topic)) {
-                Some(Step::Revoke(partitions)) => self.revoke_and_commit(group, partitions),
+                Some(Step::Revoke(partitions)) => {
+                    self.revoke(partitions);
+                    self.commit_released(group, committable(&self.revoked));
+                }
                 Some(Step::Add(partitions)) => {
                     self.positions.extend(partitions.iter().map(|one| (one.clone(), Position::default())));
                     self.rebalances.push(Rebalance::Assigned(partitions));
                     self.joined = true;
+                    self.fetcher.meter.counts().rebalance_total += 1;
                 }
                 None => return Ok(()),
             }
@@ -97,11 +100,6 @@ impl Consumer {
     }
 
     fn lose_partitions(&mut self) {
-        // Abort any commit in progress. A retry would use the epoch of the next membership, and could overwrite the
-        // offsets of a member that owned the partitions in between.
-        if let Some(commit) = self.committing.take() {
-            commit.abort();
-        }
         self.revoke_all(true);
         self.positions.clear();
         self.revoked.clear();
@@ -122,25 +120,5 @@ impl Consumer {
         self.group_protocol = GroupProtocol::Classic;
         self.group = Some(Arc::new(Group::new(self.cluster.clone(), self.config.clone().into(), &group.id)));
         Ok(())
-    }
-
-    fn revoke_and_commit(&mut self, group: &Arc<Group>, partitions: Vec<TopicPartition>) {
-        self.revoke(partitions);
-        let offsets = committable(&self.revoked);
-        if !self.config.auto_commit || offsets.is_empty() {
-            return;
-        }
-        let (group, earlier) = (Arc::clone(group), self.committing.take());
-        self.committing = Some(tokio::spawn(async move {
-            if let Some(earlier) = earlier {
-                let _ = earlier.await;
-            }
-            let config = group.cluster.config();
-            let outcome = offsets::commit_with_retries(&group, config, &offsets).await;
-            group.changes.notify_one();
-            outcome.inspect_err(|error| {
-                (config.warn)(&format!("Auto-commit of revoked partitions failed: {error}"))
-            })
-        }));
     }
 }

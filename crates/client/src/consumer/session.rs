@@ -24,7 +24,9 @@ pub struct Wanted {
 pub struct Session {
     id: i32,
     epoch: i32,
-    partitions: BTreeMap<TopicPartition, Wanted>,
+    pub partitions: BTreeMap<TopicPartition, Wanted>,
+    /// The last partition that got records. It outlasts the session.
+    pub last_served: Option<TopicPartition>,
 }
 
 impl Session {
@@ -43,7 +45,12 @@ impl Session {
                 }
             }
         }
-        for (partition, wanted) in &wanted {
+        // A broker fills `fetch.max.bytes` in the order of the request, so partitions must take turns to be first.
+        let is_served =
+            |(partition, _): &(&TopicPartition, &Wanted)| Some(*partition) <= self.last_served.as_ref();
+        for (partition, wanted) in
+            wanted.iter().skip_while(is_served).chain(wanted.iter().take_while(is_served))
+        {
             if full || self.partitions.get(partition) != Some(wanted) {
                 add(request, partition, wanted);
             }
@@ -62,7 +69,7 @@ impl Session {
 
     /// Makes the next request ask for a new session.
     pub fn reset(&mut self) {
-        *self = Session::default();
+        *self = Session { last_served: self.last_served.take(), ..Session::default() };
     }
 
     /// Returns any partition of the topic with this id. It provides the topic name for responses that identify topics
@@ -76,7 +83,7 @@ fn next_epoch(epoch: i32) -> i32 {
     epoch.checked_add(1).unwrap_or(1)
 }
 
-/// Adds a partition to the request. Must be called in sorted order, so that the partitions of a topic are adjacent.
+/// Adds a partition to the request. Adjacent partitions of a topic share its entry.
 fn add(request: &mut FetchRequest, partition: &TopicPartition, wanted: &Wanted) {
     let of_partition = FetchPartition {
         partition: partition.partition,

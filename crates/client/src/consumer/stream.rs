@@ -17,6 +17,16 @@ const POLL_TIME: Duration = Duration::from_secs(60);
 type Next<'a> = Pin<Box<dyn Future<Output = (&'a mut Consumer, Result<ConsumerRecord, Error>)> + Send + 'a>>;
 
 /// The records of a consumer as a `futures::Stream`, which never ends. [`Consumer::stream`] returns it.
+///
+/// ```
+/// # use client::*;
+/// # async fn example(mut consumer: Consumer) -> Result<(), Error> {
+/// // The application's own code takes any stream.
+/// fn process(records: impl futures_core::Stream<Item = Result<ConsumerRecord, Error>>) {}
+/// process(consumer.stream());
+/// # Ok(())
+/// # }
+/// ```
 pub struct RecordStream<'a>(Next<'a>);
 
 impl Consumer {

@@ -1,6 +1,6 @@
 //! The topics that a consumer reads as a member of a group, and how it joins the group in the classic protocol.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,13 +11,20 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use types::TopicPartition;
 
-use super::group::{Group, Joined};
-use super::{
-    CHECK_INTERVAL, Consumer, ConsumerConfig, GroupProtocol, Position, Rebalance, committable, offsets,
-};
+use super::commits::finish;
+use super::group::{Counts, Group, Joined};
+use super::{CHECK_INTERVAL, Consumer, ConsumerConfig, GroupProtocol, Position, Rebalance, committable};
 use crate::{Cluster, Error};
 
 /// Selects topics by their names.
+///
+/// ```
+/// # use client::*;
+/// # async fn example(mut consumer: Consumer) -> Result<(), Error> {
+/// consumer.subscribe_pattern(Pattern::new(|topic| topic.starts_with("orders-")))?;
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Clone)]
 pub struct Pattern(Arc<dyn Fn(&str) -> bool + Send + Sync>);
 
@@ -64,6 +71,11 @@ impl Subscription {
         }
     }
 
+    /// Whether the application has named the topics. Only then may the broker create them.
+    pub fn is_by_name(&self) -> bool {
+        matches!(self, Subscription::Assigned | Subscription::Topics(_))
+    }
+
     /// The names of the subscribed topics at the moment.
     pub async fn topics(&self, cluster: &Cluster, config: &ConsumerConfig) -> Result<Vec<String>, Error> {
         match self {
@@ -99,6 +111,15 @@ impl Consumer {
         if self.group_protocol == GroupProtocol::Consumer {
             return self.reconcile(&group);
         }
+        if group.take_lost() {
+            self.revoke_all(true);
+        }
+        while let Some(ended) = self.member_tasks.try_join_next() {
+            // The runtime of an earlier poll has ended, and the heartbeats with it.
+            if ended.is_err() {
+                group.request_rejoin();
+            }
+        }
         if let Some(failure) = group.take_failure() {
             return Err(failure);
         }
@@ -128,17 +149,19 @@ impl Consumer {
     /// Commits, and revokes the partitions that may not be kept during a join. Returns the topics to
     /// subscribe to.
     async fn prepare_to_join(&mut self, group: &Arc<Group>) -> Result<Vec<String>, Error> {
-        if group.take_lost() {
-            self.revoke_all(true);
+        if self.preparing.is_none() {
+            self.commit_released(group, committable(&self.positions));
         }
-        let preparing = match self.preparing.take() {
-            Some(running) => running,
-            None => {
-                self.finish_commit().await;
-                tokio::spawn(self.preparation(group))
-            }
-        };
-        let outcome = self.preparing.insert(preparing).await;
+        // A task, so that the lookup continues after `poll` returns.
+        let preparing = self.preparing.take().unwrap_or_else(|| {
+            let cluster = self.cluster.clone();
+            let config = self.config.clone();
+            let subscription = self.subscription.clone();
+            tokio::spawn(async move { subscription.topics(&cluster, &config).await })
+        });
+        let preparing = self.preparing.insert(preparing);
+        finish(&mut self.committing).await;
+        let outcome = preparing.await;
         self.preparing = None;
         let topics = outcome.map_err(|error| Error::Disconnected(error.to_string()))??;
         if self.config.is_cooperative() {
@@ -153,26 +176,6 @@ impl Consumer {
         Ok(topics)
     }
 
-    /// The slow part of `prepare_to_join`. The future does not borrow the consumer, so it can keep running after `poll`
-    /// returns.
-    fn preparation(
-        &self,
-        group: &Arc<Group>,
-    ) -> impl Future<Output = Result<Vec<String>, Error>> + Send + use<> {
-        let offsets = match self.config.auto_commit && self.joined {
-            true => committable(&self.positions),
-            false => BTreeMap::new(),
-        };
-        let (group, cluster, config) = (Arc::clone(group), self.cluster.clone(), self.config.clone());
-        let subscription = self.subscription.clone();
-        async move {
-            if !offsets.is_empty() {
-                let _ = offsets::commit_with_retries(&group, cluster.config(), &offsets).await;
-            }
-            subscription.topics(&cluster, &config).await
-        }
-    }
-
     fn start_join(&mut self, group: &Arc<Group>, topics: Vec<String>) {
         self.member_tasks = JoinSet::new();
         self.subscription_is_new = false;
@@ -181,11 +184,15 @@ impl Consumer {
         self.runtime = Some(Handle::current());
         // Once the join starts, other members may get the revoked partitions, so stop committing their offsets.
         self.revoked.clear();
+        let joining = group.begin_join();
         self.joining = Some(tokio::spawn(async move {
             let joined = joiner.join(topics, owned).await;
+            drop(joining);
             joiner.changes.notify_one();
             joined
         }));
+        // The session runs from the end of the join, however late the next poll comes.
+        self.member_tasks.spawn(Arc::clone(group).send_heartbeats());
     }
 
     /// Applies the new assignment by first revoking the partitions that were taken away and then adding the new
@@ -199,7 +206,11 @@ impl Consumer {
             // The previous membership expired during the join, so treat the partitions it owned as lost.
             self.revoke_all(true);
         }
-        let Joined { identity, partitions, leading } = joined;
+        let Joined { identity, partitions, topics, leading } = joined;
+        if identity != group.identity() {
+            // The new membership has ended too before the application polled again.
+            return;
+        }
         self.assigned_as = Some(identity);
         let taken: Vec<TopicPartition> =
             self.positions.keys().filter(|partition| !partitions.contains(partition)).cloned().collect();
@@ -212,10 +223,11 @@ impl Consumer {
         self.rebalances.push(Rebalance::Assigned(added));
         self.joined = true;
         self.last_commit = Instant::now();
-        self.member_tasks.spawn(Arc::clone(group).send_heartbeats());
-        if let Some(counts) = leading {
-            let (cluster, config) = (self.cluster.clone(), self.config.clone());
-            let watched = Watched { subscription: self.subscription.clone(), cluster, config, counts };
+        self.fetcher.meter.counts().rebalance_total += 1;
+        // The leader knows only the topics that a pattern has matched at the join.
+        if !leading.is_empty() || matches!(self.subscription, Subscription::Pattern(_)) {
+            let topics = topics.into_iter().collect();
+            let watched = Watched { subscription: self.subscription.clone(), topics, counts: leading };
             self.member_tasks.spawn(watched.watch(Arc::clone(group)));
         }
         if self.subscription_is_new {
@@ -226,18 +238,9 @@ impl Consumer {
     /// Revokes the partitions that the group has taken away from this member. Their new owner only gets them after
     /// another rebalance, which this member requests once the offsets are committed.
     fn hand_over(&mut self, group: &Arc<Group>, taken: Vec<TopicPartition>) {
-        let mut offsets = committable(&self.positions);
-        offsets.retain(|partition, _| taken.contains(partition));
         self.revoke(taken);
-        if !self.config.auto_commit || offsets.is_empty() {
-            return group.request_rejoin();
-        }
-        let (group, cluster) = (Arc::clone(group), self.cluster.clone());
-        self.committing = Some(tokio::spawn(async move {
-            let outcome = offsets::commit_with_retries(&group, cluster.config(), &offsets).await;
-            group.request_rejoin();
-            outcome
-        }));
+        self.commit_released(group, committable(&self.revoked));
+        group.request_rejoin();
     }
 
     /// Stops reading these partitions.
@@ -249,7 +252,7 @@ impl Consumer {
             if let Some((partition, position)) = self.positions.remove_entry(partition) {
                 self.revoked.insert(partition, position);
             }
-            self.drop_buffered(partition);
+            self.fetcher.forget(partition);
         }
         self.rebalances.push(Rebalance::Revoked(partitions));
     }
@@ -265,8 +268,8 @@ impl Consumer {
         if !lost {
             self.revoked = revoked;
         }
-        self.fetcher.buffered.clear();
-        self.rest.clear();
+        self.fetcher.forget_all();
+        self.fetcher.meter.counts().lost_membership_total += u64::from(lost);
         self.rebalances.push(match lost {
             true => Rebalance::Lost(partitions),
             false => Rebalance::Revoked(partitions),
@@ -277,45 +280,44 @@ impl Consumer {
 /// The longest time between two looks at a subscribed topic that does not exist.
 const MISSING_TOPIC_BACKOFF_MAX: Duration = Duration::from_secs(5);
 
-/// The subscribed topics and their partition counts, which the group leader watches for changes during its generation.
+/// What a member watches during its generation: its own topics and, as the leader, the partitions of all members' topics.
 struct Watched {
     subscription: Subscription,
-    cluster: Cluster,
-    config: ConsumerConfig,
-    /// Number of partitions of each topic that the members subscribe to.
-    counts: BTreeMap<String, i32>,
+    topics: BTreeSet<String>,
+    counts: Counts,
 }
 
 impl Watched {
     /// Waits until topics or partitions are added or removed, then triggers a rebalance and returns.
     async fn watch(self, group: Arc<Group>) {
+        let config = group.cluster.config();
         // Enforce a minimum interval, because Kafka allows `metadata.max.age.ms=0`, which would make this a busy loop.
-        let age = self.cluster.config().metadata_max_age.max(CHECK_INTERVAL);
+        let age = config.metadata_max_age.max(CHECK_INTERVAL);
         // A missing topic is often being created, so look again soon.
-        let lacks_topic = matches!(&self.subscription, Subscription::Topics(names) if names.iter().any(|name| !self.counts.contains_key(name)));
+        let lacks_topic = self.counts.values().any(Option::is_none);
         let (mut delay, age) =
             if lacks_topic { (CHECK_INTERVAL, age.min(MISSING_TOPIC_BACKOFF_MAX)) } else { (age, age) };
         loop {
             sleep(delay).await;
-            delay = match self.partition_counts(&group).await {
-                Ok(counts) if counts != self.counts => return group.request_rejoin(),
-                Err(error) if error.is_retriable() => self.cluster.config().retry_backoff.max(CHECK_INTERVAL),
+            delay = match self.has_changed(&group).await {
+                Ok(true) => return group.request_rejoin(),
+                Ok(false) => backoff::exponential(delay, age, 1),
+                Err(error) if error.is_retriable() => config.retry_backoff.max(CHECK_INTERVAL),
                 Err(error) => {
                     group.fail(error);
                     age
                 }
-                Ok(_) => backoff::exponential(delay, age, 1),
             };
         }
     }
 
-    async fn partition_counts(&self, group: &Group) -> Result<BTreeMap<String, i32>, Error> {
-        let mut names: Vec<String> = self.counts.keys().cloned().collect();
-        names.extend(self.subscription.topics(&self.cluster, &self.config).await?);
-        names.sort();
-        names.dedup();
-        let names: Vec<&str> = names.iter().map(String::as_str).collect();
-        group.partition_counts(&names).await
+    async fn has_changed(&self, group: &Group) -> Result<bool, Error> {
+        if BTreeSet::from_iter(self.subscription.topics(&group.cluster, &group.config).await?) != self.topics
+        {
+            return Ok(true);
+        }
+        let names: Vec<&str> = self.counts.keys().map(String::as_str).collect();
+        Ok(!names.is_empty() && group.partition_counts(&names).await? != self.counts)
     }
 }
 

@@ -1,6 +1,11 @@
 //! Tests of consumers in a group. Records must arrive whether or not the application calls `take_rebalances`, and the
 //! offsets of revoked partitions can be committed before other members take the partitions over.
 
+mod cancellation;
+mod commits;
+mod fetches;
+mod membership;
+
 use protocol::ApiKey;
 
 use super::*;
@@ -28,9 +33,42 @@ fn consumer(broker: &TestBroker, assignor: Assignor) -> Consumer {
 
 async fn produce(broker: &TestBroker, value: &str) {
     let producer = Producer::new(broker.cluster(), ProducerConfig::default());
-    let value = Some(value.to_owned().into());
-    drop(producer.send(ProducerRecord { topic: "t".into(), value, ..Default::default() }).await.unwrap());
+    drop(producer.send(ProducerRecord::to("t").partition(0).value(value.to_owned())).await.unwrap());
     producer.close().await;
+}
+
+/// Writes the values as one batch.
+async fn produce_batch(broker: &TestBroker, values: &[&str]) {
+    let producer = Producer::new(broker.cluster(), ProducerConfig { linger: TIMEOUT, ..Default::default() });
+    for value in values {
+        drop(producer.send(ProducerRecord::to("t").value(value.to_string())).await.unwrap());
+    }
+    producer.try_close().await.unwrap();
+}
+
+/// A consumer that reads partition 0 from its start, without joining a group.
+fn assigned(cluster: Cluster, config: ConsumerConfig) -> Consumer {
+    let mut consumer = Consumer::new(cluster, config);
+    consumer.assign([partition()]);
+    consumer.seek(&partition(), 0);
+    consumer
+}
+
+/// The time limit is below `request.timeout.ms`, so a consumer that waits for that fails the test.
+async fn next_value(consumer: &mut Consumer) -> String {
+    let record = timeout(TIMEOUT / 3, consumer.recv()).await.unwrap().unwrap();
+    String::from_utf8(record.value.unwrap().to_vec()).unwrap()
+}
+
+/// Polls until the condition holds, and expects no records.
+async fn poll_until(consumer: &mut Consumer, condition: impl Fn(&Consumer) -> bool) {
+    let mut values = Vec::new();
+    poll_without_waiting(consumer, &mut values, |consumer, _| condition(consumer)).await;
+    assert_eq!(values, [""; 0]);
+}
+
+fn at(offset: i64) -> BTreeMap<TopicPartition, Committed> {
+    BTreeMap::from([(partition(), Committed { offset, leader_epoch: None, metadata: String::new() })])
 }
 
 fn partition() -> TopicPartition {

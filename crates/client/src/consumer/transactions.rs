@@ -7,6 +7,15 @@ use crate::Error;
 
 /// Identifies the group membership under which a consumer read its records. The group coordinator uses it to reject
 /// offset commits from a member that has since lost its partitions (KIP-447).
+///
+/// ```
+/// # use client::*;
+/// # async fn example(consumer: Consumer, mut transaction: Transaction<'_>) -> Result<(), Box<dyn std::error::Error>> {
+/// let member: GroupMetadata = consumer.group_metadata()?;
+/// transaction.send_offsets(&consumer.positions(), &member).await?;
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupMetadata {
     pub(crate) group_id: Str,
@@ -60,7 +69,6 @@ impl Consumer {
             position.paused = paused;
         }
         self.revoked.clear();
-        self.fetcher.buffered.clear();
-        self.rest.clear();
+        self.fetcher.forget_all();
     }
 }

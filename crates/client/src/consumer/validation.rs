@@ -69,8 +69,32 @@ pub async fn validate(
     Ok(verdicts)
 }
 
-pub fn describe(partition: &TopicPartition, offset: i64, end_offset: i64) -> String {
-    format!(
-        "Truncation detected for partition {partition} at offset {offset}: the new leader has lost the records from offset {end_offset} on"
-    )
+/// Why a position is not in the leader's log, although the log may have that offset.
+#[derive(Clone, Copy, Debug)]
+pub enum Divergence {
+    /// A new leader's log differs from this offset on.
+    Truncated(i64),
+    /// The topic has a new id.
+    Recreated,
+}
+
+impl Divergence {
+    /// The offset of the first record that the client has not seen.
+    pub fn offset(self) -> i64 {
+        match self {
+            Divergence::Truncated(end_offset) => end_offset,
+            Divergence::Recreated => 0,
+        }
+    }
+
+    pub fn describe(self, partition: &TopicPartition, offset: i64) -> String {
+        let cause = match self {
+            Divergence::Truncated(_) => "the new leader has lost",
+            Divergence::Recreated => "the topic was deleted and created again, which has replaced",
+        };
+        let first = self.offset();
+        format!(
+            "Truncation detected for partition {partition} at offset {offset}: {cause} the records from offset {first} on"
+        )
+    }
 }

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use records::{BatchOptions, Compression};
 use tokio::time::Instant;
-use types::ProducerEpoch;
+use types::{ProducerEpoch, Uuid};
 
 use super::batch::{Identity, NUMBERS, PendingBatch};
 use super::partitioner::Sticky;
@@ -38,6 +38,17 @@ pub struct Accumulator {
 pub struct TopicQueues {
     pub sticky: Sticky,
     pub queues: BTreeMap<i32, Queue>,
+    /// The topic id under which batches are sent.
+    pub id: Uuid,
+}
+
+impl TopicQueues {
+    /// A topic that was deleted and created again has a new id, and knows nothing of this producer.
+    pub fn set_id(&mut self, id: Uuid) {
+        if std::mem::replace(&mut self.id, id) != id {
+            self.queues.values_mut().for_each(|queue| queue.acknowledged = None);
+        }
+    }
 }
 
 #[derive(Default)]
@@ -137,7 +148,8 @@ impl Accumulator {
         self.remove(|_, _, batch| now >= batch.created + age)
     }
 
-    /// Removes batches from the front of each queue while `is_chosen` accepts their topic, partition and batch.
+    /// Removes batches from the front of each queue while `is_chosen` accepts their topic, partition and batch. They
+    /// stay `incomplete` until their callbacks have run.
     pub fn remove(
         &mut self,
         is_chosen: impl Fn(&str, i32, &PendingBatch) -> bool,
@@ -149,7 +161,6 @@ impl Accumulator {
                     && let Some(batch) = queue.batches.pop_front()
                 {
                     queue.is_broken |= batch.numbering.is_some();
-                    self.incomplete.remove(&batch.number);
                     removed.push((Arc::clone(topic), *partition, batch));
                 }
             }

@@ -10,6 +10,15 @@ use super::whole_batch::Whole;
 use crate::{Error, ProducerRecord, RecordMetadata};
 
 /// Called once with the outcome of a record, in the producer's task. It must not block. A panic in it is ignored.
+///
+/// ```
+/// # use client::*;
+/// # async fn example(producer: Producer) -> Result<(), Error> {
+/// let completion: Completion = Box::new(|outcome| println!("{outcome:?}"));
+/// producer.send_with(ProducerRecord::to("orders").value("tea"), completion).await?;
+/// # Ok(())
+/// # }
+/// ```
 pub type Completion = Box<dyn FnOnce(Result<RecordMetadata, Error>) + Send>;
 
 /// The producer id and epoch under which an idempotent producer numbers its batches.
@@ -112,6 +121,11 @@ impl PendingBatch {
 
     pub fn count(&self) -> i32 {
         self.count
+    }
+
+    /// The size of what `bytes` has returned.
+    pub fn built_bytes(&self) -> usize {
+        self.built.len()
     }
 
     /// The bytes to send. If the batch has a `numbering`, they contain the producer id, the epoch and the sequence.

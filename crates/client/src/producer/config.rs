@@ -5,10 +5,16 @@ use std::time::Duration;
 use records::{Codec, Compression};
 
 use crate::Error;
+use crate::cluster::TIMEOUT_MAX;
 use crate::keys::{ClientKind, check};
 use crate::properties::{Properties, PropertyReader, invalid, resolved};
 
 /// How many replicas must have a record before it counts as sent.
+///
+/// ```
+/// # use client::*;
+/// let config = ProducerConfig { acks: Acks::Leader, idempotence: false, ..Default::default() };
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Acks {
     /// `acks=0`: the broker does not answer, so records can be lost without an error.
@@ -20,6 +26,11 @@ pub enum Acks {
 }
 
 /// How to choose the partition for a record that does not specify one.
+///
+/// ```
+/// # use client::*;
+/// let config = ProducerConfig { partitioning: Partitioning::RoundRobin, ..Default::default() };
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Partitioning {
     /// By the murmur2 hash of the key. Records without a key go to one partition until a batch is full.
@@ -30,6 +41,13 @@ pub enum Partitioning {
 
 /// The settings of a `Producer`. The defaults are those of Kafka's Java client. Programs may list all fields, so this
 /// struct gets no new ones.
+///
+/// ```
+/// # use client::*;
+/// let config = ProducerConfig::from_properties(&parse_properties(b"batch.size=65536")?)?;
+/// assert_eq!(config.batch_bytes, 65536);
+/// # Ok::<(), Error>(())
+/// ```
 #[derive(Clone, Debug)]
 pub struct ProducerConfig {
     /// `acks`: when a record counts as delivered.
@@ -44,7 +62,8 @@ pub struct ProducerConfig {
     pub max_block: Duration,
     /// `max.request.size`: a larger record is refused.
     pub max_request_bytes: usize,
-    /// `max.in.flight.requests.per.connection`: the maximum number of unanswered requests per broker.
+    /// `max.in.flight.requests.per.connection`: the maximum number of unanswered requests per broker. With
+    /// idempotence it is at most 5.
     pub max_in_flight: usize,
     /// `retries`: how many times a batch is resent after retriable errors.
     pub retries: u32,
@@ -54,7 +73,7 @@ pub struct ProducerConfig {
     pub request_timeout: Duration,
     /// `compression.type`, with the level of the codec.
     pub compression: Compression,
-    /// `enable.idempotence`: retries neither duplicate nor reorder records.
+    /// `enable.idempotence`: retries neither duplicate nor reorder records. It has no effect with `Acks::None`.
     pub idempotence: bool,
     /// `partitioner.class`: how a record without a partition gets one.
     pub partitioning: Partitioning,
@@ -82,6 +101,9 @@ impl Default for ProducerConfig {
         }
     }
 }
+
+/// A broker recognizes the repetition of only this many batches.
+const IDEMPOTENT_IN_FLIGHT_MAX: usize = 5;
 
 const ACKS: &[(&str, Acks)] =
     &[("all", Acks::All), ("-1", Acks::All), ("0", Acks::None), ("1", Acks::Leader)];
@@ -143,7 +165,7 @@ impl ProducerConfig {
             ),
             (self.retries == 0, "Must set retries to non-zero when using the idempotent producer."),
             (
-                self.max_in_flight > 5,
+                self.max_in_flight > IDEMPOTENT_IN_FLIGHT_MAX,
                 "Must set max.in.flight.requests.per.connection to at most 5 to use the idempotent producer.",
             ),
         ];
@@ -167,6 +189,18 @@ impl ProducerConfig {
             self.delivery_timeout = min;
         }
         Ok(())
+    }
+
+    /// Replaces values with which a producer cannot work. A program may have set the fields itself.
+    pub(super) fn workable(mut self) -> ProducerConfig {
+        // Without responses, one lost batch would make the broker refuse all later sequence numbers unnoticed.
+        self.idempotence &= self.acks != Acks::None;
+        let in_flight_max = if self.idempotence { IDEMPOTENT_IN_FLIGHT_MAX } else { usize::MAX };
+        self.max_in_flight = self.max_in_flight.clamp(1, in_flight_max);
+        for time in [&mut self.linger, &mut self.max_block, &mut self.delivery_timeout] {
+            *time = TIMEOUT_MAX.min(*time);
+        }
+        self
     }
 
     pub(crate) fn acks_number(&self) -> i16 {

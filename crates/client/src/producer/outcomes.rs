@@ -12,6 +12,21 @@ use crate::{Error, RecordMetadata};
 /// fails with `Error::TimedOut` after it was sent may still have been written.
 ///
 /// If the record fails and nobody waits for it, the error goes to `ClientConfig::warn`.
+///
+/// ```
+/// # use client::*;
+/// # async fn example(producer: Producer) -> Result<(), Error> {
+/// // Queue all records before waiting, so that they share a request.
+/// let mut deliveries = Vec::new();
+/// for value in ["tea", "milk"] {
+///     deliveries.push(producer.send(ProducerRecord::to("orders").value(value)).await?);
+/// }
+/// for delivery in deliveries {
+///     delivery.wait().await?;
+/// }
+/// # Ok(())
+/// # }
+/// ```
 pub struct Delivery(oneshot::Receiver<Unread>);
 
 /// An outcome that warns about a failure if it is dropped.
@@ -43,7 +58,8 @@ impl Delivery {
         (Box::new(complete), Delivery(receiver))
     }
 
-    /// Waits until the record is acknowledged, or has failed after all retries.
+    /// Waits until the record is acknowledged, or has failed after all retries. Dropping the future does not stop the
+    /// record.
     pub async fn wait(self) -> Result<RecordMetadata, Error> {
         let outcome = self.0.await.ok().and_then(|mut unread| unread.outcome.take());
         outcome.unwrap_or_else(|| Err(Error::Disconnected("the producer is closed".to_owned())))
@@ -62,6 +78,7 @@ impl Inner {
         if batch.is_reported() {
             return;
         }
+        self.meter.counts().record_error_total += u64::from(batch.count().unsigned_abs());
         let mut failures = self.failures.lock().unwrap_or_else(PoisonError::into_inner);
         let failures = failures.get_or_insert_with(|| Failures { first: error.clone(), records: 0 });
         failures.records += u64::from(batch.count().unsigned_abs());

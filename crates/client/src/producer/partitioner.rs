@@ -38,19 +38,24 @@ impl Sticky {
     /// Keeps returning the same partition until `batch_bytes` have been assigned to it, so that batches fill up
     /// (KIP-794). `available` lists the partitions that have a leader, or all partitions if none of them has a leader.
     pub fn next(&mut self, available: &[i32], batch_bytes: usize, size: usize, random: &Random) -> i32 {
-        if self.bytes >= batch_bytes {
-            self.partition = None;
-        }
-        let partition = match self.partition.filter(|partition| available.contains(partition)) {
-            Some(partition) => partition,
-            None => {
-                self.bytes = 0;
-                available.get(random.below(available.len())).copied().unwrap_or(0)
-            }
-        };
-        self.partition = Some(partition);
+        self.stay(batch_bytes, size, |partition| available.contains(&partition)).unwrap_or_else(|| {
+            let partition = available.get(random.below(available.len())).copied().unwrap_or(0);
+            self.partition = Some(partition);
+            self.bytes = size;
+            partition
+        })
+    }
+
+    /// The part of `next` that most records need, and that does not look at all partitions.
+    pub fn stay(
+        &mut self,
+        batch_bytes: usize,
+        size: usize,
+        is_available: impl Fn(i32) -> bool,
+    ) -> Option<i32> {
+        let partition = self.partition.filter(|it| self.bytes < batch_bytes && is_available(*it))?;
         self.bytes += size;
-        partition
+        Some(partition)
     }
 
     /// The next partition in turn.

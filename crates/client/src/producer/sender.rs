@@ -3,21 +3,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::{Pin, pin};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, MutexGuard};
+use std::time::Duration;
 
 use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use protocol::messages::produce_response::PartitionProduceResponse;
-use protocol::messages::{InitProducerIdRequest, MetadataResponse, ProduceRequest, ProduceResponse};
+use protocol::messages::{InitProducerIdRequest, ProduceRequest, ProduceResponse};
 use protocol::{ApiKey, ErrorCode, Str};
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use types::{NodeId, ProducerEpoch, ProducerId, TopicPartition, Uuid};
 
 use super::Inner;
-use super::accumulator::{Accumulator, Ready};
+use super::accumulator::{Accumulator, Queue, Ready};
 use super::batch::{Identity, PendingBatch};
 use super::config::Acks;
 use super::shutdown::InFlight;
+use crate::cluster::Role;
 use crate::connection::LATE_AFTER;
 use crate::{Connection, Error, retry};
 
@@ -29,13 +31,23 @@ pub(super) struct Sent {
     batch: PendingBatch,
 }
 
-/// The state of the connection to one broker.
+/// A queue whose first batch is ready.
+struct Candidate<'a> {
+    topic: &'a Arc<str>,
+    topic_id: Uuid,
+    partition: i32,
+    queue: &'a mut Queue,
+}
+
+/// What one look at all queues has found.
 #[derive(Default)]
-pub struct Node {
-    pub in_flight: usize,
-    pub connecting: bool,
-    not_before: Option<Instant>,
-    failures: u32,
+struct Round {
+    /// When to look again.
+    next: Option<Instant>,
+    leaderless: Vec<TopicPartition>,
+    /// The brokers that have batches ready but are not connected yet.
+    unconnected: BTreeSet<NodeId>,
+    by_node: BTreeMap<NodeId, Vec<Sent>>,
 }
 
 pub async fn run(inner: &Arc<Inner>) {
@@ -65,20 +77,18 @@ impl Inner {
         let now = Instant::now();
         self.expire(now);
         self.fail_all(|state| state.transaction.as_ref()?.failure().cloned());
-        if !self.has_identity() {
-            return self.next_expiry(now);
+        self.check_connections();
+        let mut round = Round { next: self.next_expiry(now), ..Round::default() };
+        if self.has_identity() {
+            self.collect(now, &mut round);
         }
-        let mut next = self.next_expiry(now);
-        let mut missing = BTreeSet::new();
-        let mut by_node: BTreeMap<NodeId, Vec<Sent>> = BTreeMap::new();
-        let unconnected = self.collect(now, &mut next, &mut missing, &mut by_node);
-        for id in unconnected {
+        for id in round.unconnected {
             self.connect(id);
         }
-        if !missing.is_empty() {
-            self.refresh(missing.into_iter().collect());
+        if let Some(time) = self.refresh(round.leaderless, now) {
+            soonest(&mut round.next, time);
         }
-        for (id, sent) in by_node {
+        for (id, sent) in round.by_node {
             match self.cluster.open_node(id) {
                 Some(connection) => self.send(id, &connection, sent),
                 None => {
@@ -87,28 +97,22 @@ impl Inner {
                 }
             }
         }
-        next
+        round.next
     }
 
-    /// Takes the ready batches out of their queues, for each broker that can accept another request. Returns the
-    /// brokers that have batches ready but are not connected yet.
-    fn collect(
-        &self,
-        now: Instant,
-        next: &mut Option<Instant>,
-        missing: &mut BTreeSet<Arc<str>>,
-        by_node: &mut BTreeMap<NodeId, Vec<Sent>>,
-    ) -> BTreeSet<NodeId> {
-        let mut unconnected = BTreeSet::new();
+    /// Takes the ready batches out of their queues, for each broker that can accept another request.
+    fn collect(&self, now: Instant, round: &mut Round) {
         let mut state = self.state();
-        let mut nodes = self.nodes();
         let skip_linger = state.skip_linger > 0 || state.closed;
         let rules = self.rules();
-        let mut sizes: BTreeMap<NodeId, usize> = BTreeMap::new();
+        let mut candidates: BTreeMap<NodeId, Vec<Candidate<'_>>> = BTreeMap::new();
         let Accumulator { topics, identity, transaction, .. } = &mut *state;
         for (name, topic) in topics {
             let known = self.cluster.known_topic(name);
-            for (partition, queue) in &mut topic.queues {
+            if let Some(known) = &known {
+                topic.set_id(known.id);
+            }
+            for (&partition, queue) in &mut topic.queues {
                 if transaction.as_ref().is_some_and(|transaction| !transaction.admits(queue)) {
                     continue;
                 }
@@ -117,21 +121,19 @@ impl Inner {
                     if identity.is_none() {
                         // The epochs of this producer id are exhausted. Wake the sending task again, so that its next
                         // round requests a new producer id.
-                        self.wake.notify_one();
-                        return unconnected;
+                        return self.wake.notify_one();
                     }
                 }
                 match queue.ready(now, skip_linger, rules, self.config.max_in_flight) {
                     Ready::Never => continue,
                     Ready::At(time) => {
-                        soonest(next, time);
+                        soonest(&mut round.next, time);
                         continue;
                     }
                     Ready::Now => {}
                 }
-                let leader = known.as_ref().and_then(|topic| topic.partition(*partition)?.leader);
-                let (Some(known), Some(leader)) = (&known, leader) else {
-                    missing.insert(Arc::clone(name));
+                let Some(leader) = known.as_ref().and_then(|topic| topic.partition(partition)?.leader) else {
+                    round.leaderless.push(TopicPartition { topic: Arc::clone(name), partition });
                     if known.is_some() && queue.needs_leaderless_warning(now) {
                         let text = format!(
                             "[Producer] partition {name}-{partition} has no leader, so its records have to wait"
@@ -140,30 +142,56 @@ impl Inner {
                     }
                     continue;
                 };
-                let node = nodes.entry(leader).or_default();
-                if let Some(time) = node.not_before.filter(|time| *time > now) {
-                    soonest(next, time);
-                    continue;
-                }
-                if node.connecting || node.in_flight >= self.config.max_in_flight {
-                    continue;
-                }
-                if self.cluster.open_node(leader).is_none() {
-                    unconnected.insert(leader);
-                    continue;
-                }
-                let size = sizes.entry(leader).or_default();
-                let first = queue.batches.front().map_or(0, |batch| batch.reserved);
-                if *size > 0 && *size + first > self.config.max_request_bytes {
-                    continue;
-                }
-                *size += first;
-                let Some(batch) = queue.take() else { continue };
-                let sent = Sent { topic: Arc::clone(name), topic_id: known.id, partition: *partition, batch };
-                by_node.entry(leader).or_default().push(sent);
+                let candidate = Candidate { topic: name, topic_id: topic.id, partition, queue };
+                candidates.entry(leader).or_default().push(candidate);
             }
         }
-        unconnected
+        for (leader, candidates) in candidates {
+            if self.can_send_to(leader, now, round) {
+                round.by_node.insert(leader, self.fill_request(candidates));
+            }
+        }
+    }
+
+    fn can_send_to(&self, leader: NodeId, now: Instant, round: &mut Round) -> bool {
+        let mut nodes = self.nodes();
+        let node = nodes.entry(leader).or_default();
+        if let Some(time) = node.not_before.filter(|time| *time > now) {
+            soonest(&mut round.next, time);
+            return false;
+        }
+        if node.connecting || node.in_flight >= self.config.max_in_flight {
+            return false;
+        }
+        if self.cluster.open_node(leader).is_none() {
+            round.unconnected.insert(leader);
+            return false;
+        }
+        true
+    }
+
+    /// Takes as many batches as `max.request.size` allows. The oldest come first, so that no partition starves.
+    fn fill_request(&self, mut candidates: Vec<Candidate<'_>>) -> Vec<Sent> {
+        candidates.sort_by_key(|candidate| candidate.queue.batches.front().map(|batch| batch.number));
+        let mut sent = Vec::new();
+        let mut size = 0;
+        let mut has_more = false;
+        for Candidate { topic, topic_id, partition, queue } in candidates {
+            let first = queue.batches.front().map_or(0, |batch| batch.reserved);
+            if (sent.is_empty() || size + first <= self.config.max_request_bytes)
+                && let Some(batch) = queue.take()
+            {
+                size += first;
+                sent.push(Sent { topic: Arc::clone(topic), topic_id, partition, batch });
+            }
+            has_more |= !queue.batches.is_empty();
+        }
+        if has_more {
+            // The next request need not wait for the response to this one.
+            self.wake.notify_one();
+        }
+        sent.sort_by(|a, b| a.topic.cmp(&b.topic));
+        sent
     }
 
     /// Sends all these batches in one request.
@@ -179,6 +207,10 @@ impl Inner {
             request.transactional_id = Some(transaction.transactional_id.clone());
             version = version.min(transaction.protocol.produce_version_max());
         }
+        self.count_request(&sent);
+        if self.config.acks == Acks::None {
+            self.nodes().entry(id).or_default().unanswered_on = Some(connection.clone());
+        }
         match self.config.acks {
             // With acks=0 there is no response. The batches count as written once the operating system has the request.
             Acks::None => match connection.start_unanswered(&request, version) {
@@ -191,6 +223,23 @@ impl Inner {
                 Ok(answer) => self.handle_later(id, connection, sent, async move { answer.await.map(Some) }),
                 Err(error) => self.failed(sent, &error),
             },
+        }
+    }
+
+    fn count_request(&self, sent: &[Sent]) {
+        let now = Instant::now();
+        let mut counts = self.meter.counts();
+        counts.request_total += 1;
+        for Sent { batch, .. } in sent.iter().filter(|sent| sent.batch.tries == 0) {
+            counts.record_queue_time.add(now - batch.created);
+        }
+    }
+
+    fn count_response(&self, response: &ProduceResponse, latency: Duration) {
+        let mut counts = self.meter.counts();
+        counts.request_latency.add(latency);
+        if let Ok(ms @ 1..) = u64::try_from(response.throttle_time_ms) {
+            counts.produce_throttle_time.add(Duration::from_millis(ms));
         }
     }
 
@@ -208,7 +257,8 @@ impl Inner {
         tokio::spawn(async move {
             let inner = Arc::clone(&in_flight.inner);
             let mut answer = pin!(answer);
-            let late_at = Instant::now() + LATE_AFTER;
+            let start = Instant::now();
+            let late_at = start + LATE_AFTER;
             let first_check = inner.next_expiry_of(&in_flight.sent).map_or(late_at, |at| at.min(late_at));
             let answer = match timeout_at(first_check, &mut answer).await {
                 Ok(answer) => answer,
@@ -216,7 +266,10 @@ impl Inner {
             };
             let sent = in_flight.finish();
             match answer {
-                Ok(Some(answer)) => inner.handle_response(sent, answer),
+                Ok(Some(answer)) => {
+                    inner.count_response(&answer, start.elapsed());
+                    inner.handle_response(sent, answer);
+                }
                 Ok(None) => sent.into_iter().for_each(|sent| inner.succeed(sent, None)),
                 Err(error) => inner.failed(sent, &error),
             }
@@ -233,8 +286,8 @@ impl Inner {
     ) -> Result<T, Error> {
         let partition =
             |sent: &Sent| TopicPartition { topic: Arc::clone(&sent.topic), partition: sent.partition };
-        let partitions: Vec<TopicPartition> = sent.iter().map(partition).collect();
-        let mut moved = pin!(self.cluster.leader_moved(id, &partitions));
+        let partitions: Vec<_> = sent.iter().map(|sent| (partition(sent), Role::Leader)).collect();
+        let mut moved = pin!(self.cluster.role_lost(id, &partitions));
         loop {
             let expiry = self.next_expiry_of(sent);
             tokio::select! {
@@ -329,6 +382,7 @@ impl Inner {
             batch.tries += 1;
         }
         self.state().incomplete.insert(other.number);
+        self.meter.counts().batch_split_total += 1;
         let (topic, topic_id, partition) = (Arc::clone(&sent.topic), sent.topic_id, sent.partition);
         // Requeue the second half first. The first half still counts as in flight until it is requeued, which stops
         // newer batches from being sent ahead of it.
@@ -337,10 +391,20 @@ impl Inner {
     }
 
     fn succeed(&self, sent: Sent, answer: Option<&PartitionProduceResponse>) {
-        let Sent { topic, partition, batch, .. } = sent;
+        let Sent { topic, topic_id, partition, batch } = sent;
         let number = batch.number;
-        if let Some(queue) = self.state().topics.get_mut(&topic).and_then(|t| t.queues.get_mut(&partition)) {
-            queue.acknowledge(number);
+        if let Some(topic) = self.state().topics.get_mut(&topic)
+            && let Some(queue) = topic.queues.get_mut(&partition)
+        {
+            match topic.id == topic_id {
+                true => queue.acknowledge(number),
+                false => drop(queue.in_flight.remove(&number)),
+            }
+        }
+        if !batch.is_reported() {
+            let mut counts = self.meter.counts();
+            counts.record_send_total += u64::from(batch.count().unsigned_abs());
+            counts.byte_total += batch.built_bytes() as u64;
         }
         self.memory.add_permits(batch.reserved);
         let append_time = answer.map(|a| a.log_append_time_ms).filter(|time| *time >= 0);
@@ -359,7 +423,7 @@ impl Inner {
         if error.is_retriable() && error.code() != Some(ErrorCode::ConcurrentTransactions) {
             // Drop the topic's cached metadata, so that the next attempt looks it up again. The leader may have
             // changed, or the topic may have been deleted.
-            self.cluster.forget(&sent.topic);
+            self.cluster.forget_leaders(&sent.topic);
         }
         // Hold the lock until the batch has been either requeued or failed. No other task may send a newer batch or
         // handle a response in the meantime, because both depend on what happens to this batch.
@@ -392,14 +456,12 @@ impl Inner {
             sent.batch.not_before =
                 Some(now + retry::backoff(self.cluster.config(), error, sent.batch.tries));
             sent.batch.tries += 1;
+            self.meter.counts().record_retry_total += u64::from(sent.batch.count().unsigned_abs());
             return queue.put_back(sent.batch);
         }
         queue.in_flight.remove(&number);
         drop(state);
-        self.memory.add_permits(sent.batch.reserved);
-        self.count_failure(&sent.batch, error);
-        sent.batch.fail(of_record);
-        self.finish(number);
+        self.fail(sent.batch, error, of_record);
     }
 
     fn requeue(&self, sent: Sent) {
@@ -414,19 +476,20 @@ impl Inner {
     }
 
     fn expire(&self, now: Instant) {
-        let age = self.config.delivery_timeout;
-        let mut state = self.state();
-        let expired = state.expired(now, age);
-        for (topic, partition, batch) in &expired {
-            self.count_failure(batch, &expiry(topic, *partition, batch, now));
-        }
-        drop(state);
+        let expired = self.state().expired(now, self.config.delivery_timeout);
         for (topic, partition, batch) in expired {
-            self.memory.add_permits(batch.reserved);
             let error = expiry(&topic, partition, &batch, now);
-            batch.fail(|_| error.clone());
-            self.idle.notify_waiters();
+            self.fail(batch, &error, |_| error.clone());
         }
+    }
+
+    /// Reports a batch that is neither queued nor in flight any more. A flush ends only after its callbacks.
+    fn fail(&self, batch: PendingBatch, error: &Error, of_record: impl Fn(usize) -> Error) {
+        let number = batch.number;
+        self.memory.add_permits(batch.reserved);
+        self.count_failure(&batch, error);
+        batch.fail(of_record);
+        self.finish(number);
     }
 
     /// Returns the earliest expiry time among these batches, ignoring batches whose outcome has already been reported.
@@ -506,139 +569,19 @@ impl Inner {
     fn fail_all(&self, reason: impl FnOnce(&Accumulator) -> Option<Error>) {
         let mut state = self.state();
         let Some(error) = reason(&state) else { return };
-        let batches = state.expired(Instant::now(), std::time::Duration::ZERO);
-        self.fail_batches(state, batches, &error);
+        let batches = state.expired(Instant::now(), Duration::ZERO);
+        drop(state);
+        for (_, _, batch) in batches {
+            self.fail(batch, &error, |_| error.clone());
+        }
     }
 
     /// Fails the queued batches of the partitions that `is_chosen` accepts.
-    fn fail_partitions(&self, error: &Error, is_chosen: impl Fn(&str, i32) -> bool) {
-        let mut state = self.state();
-        let batches = state.remove(|topic, partition, _| is_chosen(topic, partition));
-        self.fail_batches(state, batches, error);
-    }
-
-    /// The batches were removed under the lock `state`, which keeps a flush from ending before they are counted.
-    fn fail_batches(
-        &self,
-        state: MutexGuard<'_, Accumulator>,
-        batches: Vec<(Arc<str>, i32, PendingBatch)>,
-        error: &Error,
-    ) {
-        for (_, _, batch) in &batches {
-            self.count_failure(batch, error);
-        }
-        drop(state);
+    pub(super) fn fail_partitions(&self, error: &Error, is_chosen: impl Fn(&str, i32) -> bool) {
+        let batches = self.state().remove(|topic, partition, _| is_chosen(topic, partition));
         for (_, _, batch) in batches {
-            self.memory.add_permits(batch.reserved);
-            batch.fail(|_| error.clone());
+            self.fail(batch, error, |_| error.clone());
         }
-        self.idle.notify_waiters();
-    }
-
-    fn connect(self: &Arc<Self>, id: NodeId) {
-        self.nodes().entry(id).or_default().connecting = true;
-        let inner = Arc::clone(self);
-        tokio::spawn(async move {
-            let moved = async {
-                sleep(LATE_AFTER).await;
-                let partitions = inner.partitions_led_by(id);
-                inner.cluster.leader_moved(id, &partitions).await;
-            };
-            let outcome = tokio::select! {
-                outcome = inner.cluster.node(id) => outcome,
-                () = moved => Err(inner.cluster.abandon(id, None)),
-            };
-            {
-                let mut nodes = inner.nodes();
-                let node = nodes.entry(id).or_default();
-                node.connecting = false;
-                node.not_before = match outcome {
-                    Ok(_) => None,
-                    Err(_) => Some(Instant::now() + inner.cluster.config().backoff(node.failures)),
-                };
-                node.failures = if outcome.is_ok() { 0 } else { node.failures.saturating_add(1) };
-            }
-            if let Err(error) = outcome {
-                if error.prevents_connecting() {
-                    let leader = |topic: &str, partition| {
-                        inner.cluster.known_topic(topic)?.partition(partition)?.leader
-                    };
-                    inner.fail_partitions(&error, |topic, partition| leader(topic, partition) == Some(id));
-                }
-                inner.forget_topics_of(id);
-            }
-            inner.wake.notify_one();
-        });
-    }
-
-    /// The partitions with queued batches that this broker leads.
-    fn partitions_led_by(&self, id: NodeId) -> Vec<TopicPartition> {
-        let mut partitions = Vec::new();
-        for (name, topic) in &self.state().topics {
-            let known = self.cluster.known_topic(name);
-            for (&partition, queue) in &topic.queues {
-                let leader = known.as_ref().and_then(|known| known.partition(partition)?.leader);
-                if !queue.batches.is_empty() && leader == Some(id) {
-                    partitions.push(TopicPartition { topic: Arc::clone(name), partition });
-                }
-            }
-        }
-        partitions
-    }
-
-    /// Drops the cached metadata of every topic that has a partition led by this broker, because the broker's address
-    /// or the leadership may have changed.
-    fn forget_topics_of(&self, id: NodeId) {
-        let names: Vec<Arc<str>> = self.state().topics.keys().cloned().collect();
-        for name in names {
-            let known = self.cluster.known_topic(&name);
-            if known.is_some_and(|topic| topic.partitions.iter().any(|one| one.leader == Some(id))) {
-                self.cluster.forget(&name);
-            }
-        }
-    }
-
-    /// Fails the batches of those topics whose metadata the client is not allowed to get.
-    fn fail_refused(&self, topics: &[&str], outcome: &Result<MetadataResponse, Error>) {
-        match outcome {
-            Ok(response) => {
-                let code = ErrorCode::TopicAuthorizationFailed;
-                let refused = response.topics.iter().filter(|topic| topic.error_code == code.code());
-                for name in refused.filter_map(|topic| topic.name.as_deref()) {
-                    self.fail_partitions(&Error::Broker(code, None).naming_topic(name), |topic, _| {
-                        topic == name
-                    });
-                }
-            }
-            Err(error) if error.prevents_connecting() => {
-                self.fail_partitions(error, |topic, _| topics.contains(&topic))
-            }
-            Err(_) => {}
-        }
-    }
-
-    /// Refreshes the metadata of topics without a leader, with one request at a time and a backoff after each.
-    fn refresh(self: &Arc<Self>, topics: Vec<Arc<str>>) {
-        if self.refreshing.swap(true, Ordering::AcqRel) {
-            return;
-        }
-        let inner = Arc::clone(self);
-        tokio::spawn(async move {
-            let names: Vec<&str> = topics.iter().map(|topic| &**topic).collect();
-            let outcome = inner.cluster.refresh_or_create(&names).await;
-            inner.fail_refused(&names, &outcome);
-            let has_leaders = |name: &&str| {
-                let topic = inner.cluster.known_topic(name);
-                topic.is_some_and(|topic| topic.partitions.iter().all(|partition| partition.leader.is_some()))
-            };
-            if outcome.is_err() || !names.iter().all(has_leaders) {
-                // Wake the sending task before backing off, because some of the partitions may have a leader now.
-                inner.wake.notify_one();
-                sleep(inner.cluster.config().retry_backoff).await;
-            }
-            inner.refreshing.store(false, Ordering::Release);
-            inner.wake.notify_one();
-        });
     }
 }
 

@@ -1,5 +1,9 @@
 //! Records that `send` has accepted arrive, even if the producer is dropped or its runtime ends.
 
+mod cancellation;
+mod metadata;
+mod sending;
+
 use std::time::Duration;
 
 use protocol::ApiKey;
@@ -291,7 +295,7 @@ async fn partition_without_a_leader_is_reported_once() {
     let requests = broker.state().requests.get(&ApiKey::Metadata).copied().unwrap_or(0);
     assert!(requests < 30, "{requests}");
     broker.state().lacks_leaders = false;
-    // The broker refuses the record, because it only has partition 0. This shows that the record was sent.
+    // The broker refuses the record, because it stores only partition 0. This shows that the record was sent.
     assert!(timeout(TIMEOUT, delivery.wait()).await.unwrap().is_err());
     assert_eq!(broker.state().requests.get(&ApiKey::Produce), Some(&1));
     assert_eq!(*WARNINGS.lock().unwrap(), expected);

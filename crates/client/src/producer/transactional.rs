@@ -26,7 +26,7 @@ use requests::Registration;
 use crate::coordinator::Coordinator;
 use crate::{
     BatchCompletion, Cluster, ClusterOptions, Committed, Completion, CoordinatorKind, Delivery, Error,
-    GroupMetadata, Producer, ProducerBatch, ProducerRecord,
+    GroupMetadata, Producer, ProducerBatch, ProducerMetrics, ProducerRecord,
 };
 
 /// Writes records in transactions, one transaction at a time.
@@ -62,6 +62,16 @@ enum State {
 /// An open transaction. If it is dropped, its unsent records fail, and the producer aborts it in the next call to
 /// `begin` or `close`. If neither is called, the transaction blocks `read_committed` consumers until
 /// `transaction.timeout.ms` expires.
+///
+/// ```
+/// # use client::*;
+/// # async fn example(mut producer: TransactionalProducer, is_paid: bool) -> Result<(), TransactionError> {
+/// let mut transaction = producer.begin().await?;
+/// transaction.send(ProducerRecord::to("orders").value("tea")).await?;
+/// if is_paid { transaction.commit().await? } else { transaction.abort().await? }
+/// # Ok(())
+/// # }
+/// ```
 #[must_use = "a transaction takes effect only with `commit`"]
 pub struct Transaction<'a> {
     owner: &'a mut TransactionalProducer,
@@ -77,7 +87,9 @@ pub struct Transaction<'a> {
 
 impl std::fmt::Debug for TransactionalProducer {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("TransactionalProducer").finish_non_exhaustive()
+        f.debug_struct("TransactionalProducer")
+            .field("transactional_id", &self.registration.coordinator.key)
+            .finish_non_exhaustive()
     }
 }
 
@@ -119,6 +131,11 @@ impl TransactionalProducer {
         Ok(Transaction { owner: self, ongoing, records: 0, offsets_in_doubt: 0, refused_offsets: None })
     }
 
+    /// As `Producer::metrics`. Records of aborted transactions count too.
+    pub fn metrics(&self) -> ProducerMetrics {
+        self.producer.metrics()
+    }
+
     /// Closes the producer. Aborts the last `Transaction` if it was dropped unfinished.
     pub async fn close(mut self) -> Result<(), FatalError> {
         self.abort_started().await
@@ -154,7 +171,7 @@ impl TransactionalProducer {
 
 impl std::fmt::Debug for Transaction<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Transaction").finish_non_exhaustive()
+        f.debug_struct("Transaction").field("records", &self.records).finish_non_exhaustive()
     }
 }
 
@@ -242,7 +259,7 @@ impl Transaction<'_> {
         Ok(self.refused_offsets.clone())
     }
 
-    /// Sends all queued records, and waits until they are acknowledged or one has failed.
+    /// Sends all queued records, and waits until they are acknowledged or one has failed. This method is cancel safe.
     pub async fn flush(&mut self) -> Result<(), TransactionError> {
         let skip_linger = self.owner.producer.inner().skip_linger();
         self.ongoing.wait_for(self.records).await;

@@ -13,6 +13,17 @@ use super::batch::PendingBatch;
 use crate::{Error, Header, ProducerRecord};
 
 /// Records for one partition, already encoded. `Producer::send_batch` sends them.
+///
+/// ```
+/// # use client::*;
+/// # async fn example(producer: Producer, completion: BatchCompletion) -> Result<(), Error> {
+/// let partition = TopicPartition { topic: "orders".into(), partition: 0 };
+/// let mut batch = ProducerBatch::new(partition, Compression::NONE, false, 16384);
+/// batch.append(1_700_000_000_000, None, Some(b"tea"), &[])?;
+/// producer.send_batch(batch, completion).await?;
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Debug)]
 pub struct ProducerBatch {
     partition: TopicPartition,
@@ -21,6 +32,16 @@ pub struct ProducerBatch {
 }
 
 /// What became of the records of a `ProducerBatch`.
+///
+/// ```
+/// # use client::*;
+/// fn report(outcome: BatchOutcome) {
+///     match outcome {
+///         BatchOutcome::Written { records, .. } => println!("{records} written"),
+///         BatchOutcome::Failed { error, records } => eprintln!("{} lost: {error}", records.len()),
+///     }
+/// }
+/// ```
 #[derive(Debug)]
 pub enum BatchOutcome {
     /// The broker has acknowledged the records.
@@ -41,6 +62,11 @@ pub enum BatchOutcome {
 
 /// Called with the outcome of a batch. If the broker finds the batch too large, the producer splits it, and calls
 /// this once for each part.
+///
+/// ```
+/// # use client::*;
+/// let completion: BatchCompletion = std::sync::Arc::new(|outcome| println!("{outcome:?}"));
+/// ```
 pub type BatchCompletion = Arc<dyn Fn(BatchOutcome) + Send + Sync>;
 
 impl ProducerBatch {
@@ -113,7 +139,7 @@ impl Producer {
         }
         inner.check_size(size - records::HEADER_SIZE)?;
         let deadline = Instant::now() + inner.config.max_block;
-        let known = inner.cluster.known_topic(&partition.topic);
+        let known = inner.cluster.last_known_topic(&partition.topic);
         if known.is_none_or(|topic| topic.partition(partition.partition).is_none()) {
             inner.find_partition(&partition.topic, partition.partition, deadline).await?;
         }

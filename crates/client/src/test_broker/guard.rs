@@ -68,7 +68,9 @@ impl Guard {
         let (topic, group) =
             (ErrorCode::TopicAuthorizationFailed.code(), ErrorCode::GroupAuthorizationFailed.code());
         match &mut response {
-            Response::Metadata(all) if self.refuses_topic => all.topics[0].error_code = topic,
+            Response::Metadata(all) if self.refuses_topic => {
+                all.topics.iter_mut().for_each(|one| one.error_code = topic)
+            }
             Response::Produce(all) if self.refuses_topic => {
                 all.responses[0].partition_responses[0].error_code = topic
             }

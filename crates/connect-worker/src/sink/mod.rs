@@ -267,12 +267,7 @@ impl<'a> Sink<'a> {
             false => self.paused_by_sink.iter().filter(|one| self.progress.has(one)).cloned().collect(),
         };
         for partition in self.paused.symmetric_difference(&wanted) {
-            let is_paused = wanted.contains(partition);
-            self.consumer.pause(partition, is_paused);
-            // The consumer would still return the rest of the batch that it has begun to read.
-            if let Some(position) = self.consumer.position(partition).filter(|_| is_paused) {
-                self.consumer.seek(partition, position);
-            }
+            self.consumer.pause(partition, wanted.contains(partition));
         }
         self.paused = wanted;
     }

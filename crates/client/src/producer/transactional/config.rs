@@ -6,6 +6,12 @@ use crate::properties::{PropertyReader, resolved};
 use crate::{Acks, ClientKind, Error, ProducerConfig, Properties, check_properties};
 
 /// The settings of a `TransactionalProducer`.
+///
+/// ```
+/// # use client::*;
+/// let mut config = TransactionalConfig::new("payments-1");
+/// config.transaction_timeout = std::time::Duration::from_secs(10);
+/// ```
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct TransactionalConfig {

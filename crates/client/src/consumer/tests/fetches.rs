@@ -1,0 +1,242 @@
+//! Which records a consumer returns after the application or the cluster has changed something.
+
+use protocol::ErrorCode;
+
+use super::*;
+use crate::Uuid;
+
+fn second_partition() -> TopicPartition {
+    TopicPartition { partition: 1, ..partition() }
+}
+
+#[tokio::test]
+async fn a_pause_holds_back_the_rest_of_a_batch() {
+    let broker = TestBroker::start();
+    produce_batch(&broker, &["a", "b", "c"]).await;
+    let mut consumer = assigned(broker.cluster(), config(Assignor::Range));
+    assert_eq!(next_value(&mut consumer).await, "a");
+    consumer.pause(&partition(), true);
+    assert!(consumer.poll(Duration::from_millis(20)).await.unwrap().is_empty());
+    assert_eq!(consumer.position(&partition()), Some(1));
+    // The rest is not fetched again.
+    broker.state().is_frozen = true;
+    for value in ["b", "c"] {
+        consumer.pause(&partition(), false);
+        assert_eq!(next_value(&mut consumer).await, value);
+    }
+}
+
+#[tokio::test]
+async fn a_new_assignment_drops_the_rest_of_a_batch() {
+    type Change = fn(&mut Consumer);
+    let changes: [(Change, &str); 3] = [
+        (|consumer| consumer.assign([partition()]), "a"),
+        (|consumer| consumer.subscribe(vec!["t".to_owned()]).unwrap(), "a"),
+        (|consumer| consumer.reassign([partition()]), "b"),
+    ];
+    for (change, expected) in changes {
+        let broker = TestBroker::start();
+        produce_batch(&broker, &["a", "b", "c"]).await;
+        let mut consumer = assigned(broker.cluster(), config(Assignor::CooperativeSticky));
+        assert_eq!(next_value(&mut consumer).await, "a");
+        change(&mut consumer);
+        assert_eq!(next_value(&mut consumer).await, expected);
+    }
+}
+
+/// The broker would hold a fetch for the empty partition, and the next fetch of the busy one would wait behind it.
+#[tokio::test]
+async fn an_empty_partition_does_not_slow_a_busy_one() {
+    let broker = TestBroker::start();
+    broker.state().partitions_added = 1;
+    let producer = Producer::new(broker.cluster(), ProducerConfig::default());
+    let write = async |value| producer.send(ProducerRecord::to("t").partition(0).value(value)).await.unwrap();
+    drop(write("a").await);
+    write("b").await.wait().await.unwrap();
+    let mut consumer = Consumer::new(
+        broker.cluster(),
+        ConsumerConfig { fetch_max_wait: TIMEOUT, ..config(Assignor::Range) },
+    );
+    consumer.assign([partition(), second_partition()]);
+    consumer.seek(&partition(), 0);
+    consumer.seek(&second_partition(), 0);
+    assert_eq!(next_value(&mut consumer).await, "a");
+    write("c").await.wait().await.unwrap();
+    for value in ["b", "c"] {
+        assert_eq!(next_value(&mut consumer).await, value);
+    }
+    // A broker fills `fetch.max.bytes` in the order of the request, so the partition that had records goes last.
+    assert_eq!(broker.state().fetched[..2], [[0, 1], [1, 0]]);
+}
+
+async fn reader_of_a_follower() -> ([TestBroker; 2], Consumer) {
+    let brokers = TestBroker::pair();
+    for (broker, value) in brokers.iter().zip(["of the leader", "of the follower"]) {
+        brokers.iter().for_each(|one| one.state().second_leads = value == "of the follower");
+        produce(broker, value).await;
+    }
+    brokers.iter().for_each(|broker| broker.state().second_leads = false);
+    brokers[1].state().holds = Some(ApiKey::Fetch);
+    let config = ConsumerConfig {
+        client_rack: "near".to_owned(),
+        fetch_max_wait: Duration::from_millis(10),
+        ..config(Assignor::Range)
+    };
+    let mut consumer = assigned(brokers[0].cluster(), config);
+    poll_until(&mut consumer, |_| brokers[1].state().count(ApiKey::Fetch) > 0).await;
+    (brokers, consumer)
+}
+
+#[tokio::test]
+async fn a_slow_follower_is_left_only_when_it_is_out_of_sync() {
+    let (brokers, mut consumer) = reader_of_a_follower().await;
+    assert!(consumer.poll(Duration::from_millis(1600)).await.unwrap().is_empty());
+    brokers[1].state().holds = None;
+    assert_eq!(next_value(&mut consumer).await, "of the follower");
+    assert_eq!(brokers[0].state().count(ApiKey::Fetch), 1);
+
+    let (brokers, mut consumer) = reader_of_a_follower().await;
+    brokers.iter().for_each(|broker| broker.state().follower_lags = true);
+    assert_eq!(next_value(&mut consumer).await, "of the leader");
+}
+
+#[tokio::test]
+async fn an_offset_lookup_leaves_a_frozen_leader() {
+    let brokers = TestBroker::pair();
+    brokers[0].state().holds = Some(ApiKey::ListOffsets);
+    let mut consumer = Consumer::new(brokers[0].cluster(), config(Assignor::Range));
+    consumer.assign([partition()]);
+    poll_until(&mut consumer, |_| brokers[0].state().count(ApiKey::ListOffsets) > 0).await;
+    brokers.iter().for_each(|broker| broker.state().second_leads = true);
+    poll_until(&mut consumer, |consumer| consumer.position(&partition()).is_some()).await;
+}
+
+#[tokio::test]
+async fn a_partition_without_a_leader_does_not_delay_other_assigned_ones() {
+    let (broker, cluster) = TestBroker::without_a_leader(|_| ());
+    produce(&broker, "a").await;
+    let mut consumer = Consumer::new(cluster, config(Assignor::Range));
+    consumer.assign([partition(), second_partition()]);
+    assert_eq!(next_value(&mut consumer).await, "a");
+    broker.state().lacks_leaders = false;
+    poll_until(&mut consumer, |consumer| consumer.position(&second_partition()).is_some()).await;
+}
+
+#[tokio::test]
+async fn partitions_without_leaders_share_one_timeout() {
+    let (broker, cluster) = TestBroker::without_a_leader(|_| ());
+    broker.state().partitions_added = 100;
+    let request_timeout = Duration::from_millis(500);
+    let cluster = Cluster::new(ClientConfig { request_timeout, ..cluster.config().clone() });
+    let wanted: Vec<_> =
+        (1..=100).map(|number| (TopicPartition { partition: number, ..partition() }, LATEST)).collect();
+    let listed =
+        timeout(TIMEOUT / 3, list_offsets(&cluster, IsolationLevel::ReadCommitted, &wanted)).await.unwrap();
+    assert_eq!(listed.values().filter(|outcome| outcome.is_err()).count(), 100);
+}
+
+/// The new topic has a lower leader epoch, and more records than the old one, so the old position is valid in it.
+#[tokio::test]
+async fn a_recreated_topic_is_read_from_its_start() {
+    let broker = TestBroker::start();
+    broker.state().topic_id = Uuid([1; 16]);
+    broker.state().leader_epoch = 5;
+    produce(&broker, "old").await;
+    let reading =
+        |offset_reset| assigned(broker.cluster(), ConsumerConfig { offset_reset, ..config(Assignor::Range) });
+    let mut consumers = [OffsetReset::Latest, OffsetReset::None, OffsetReset::None].map(reading);
+    for consumer in &mut consumers {
+        assert_eq!(next_value(consumer).await, "old");
+    }
+    let mut reader = PartitionReader::new(&broker.cluster(), ConsumerConfig::default());
+    reader.read_from(&partition(), 0);
+    while reader.poll().unwrap().is_empty() && reader.next_records(&partition()).unwrap().is_empty() {
+        reader.wait().await;
+    }
+    broker.state().recreate();
+    produce_batch(&broker, &["a", "b", "c"]).await;
+
+    let [continuing, strict, informed] = &mut consumers;
+    assert_eq!(next_value(continuing).await, "a");
+    assert_eq!(continuing.positions()[&partition()].leader_epoch, Some(0));
+    let error = timeout(TIMEOUT, strict.recv()).await.unwrap().unwrap_err();
+    assert!(error.to_string().contains("deleted and created again"), "{error}");
+    for consumer in [strict, informed] {
+        consumer.seek(&partition(), 2);
+        assert_eq!(next_value(consumer).await, "c");
+    }
+    while reader.poll().unwrap() != [partition()] {
+        assert!(reader.next_records(&partition()).unwrap().is_empty());
+        reader.wait().await;
+    }
+}
+
+#[tokio::test]
+async fn an_unexpected_fetch_error_is_a_warning() {
+    static WARNINGS: Mutex<Vec<String>> = Mutex::new(Vec::new());
+    let broker = TestBroker::start();
+    produce(&broker, "a").await;
+    broker.state().refuses_fetches = Some(ErrorCode::UnknownServerError);
+    let warn = |text: &str| WARNINGS.lock().unwrap().push(text.to_owned());
+    let cluster = Cluster::new(ClientConfig { warn, ..broker.cluster().config().clone() });
+    let mut consumer = assigned(cluster, config(Assignor::Range));
+    poll_until(&mut consumer, |_| WARNINGS.lock().unwrap().iter().any(|text| text.contains("t-0"))).await;
+    broker.state().refuses_fetches = None;
+    assert_eq!(next_value(&mut consumer).await, "a");
+}
+
+#[tokio::test]
+async fn metadata_requests_do_not_pile_up() {
+    let broker = TestBroker::start();
+    broker.state().holds = Some(ApiKey::Metadata);
+    let mut consumer = assigned(broker.cluster(), config(Assignor::Range));
+    consumer.poll(6 * CHECK_INTERVAL).await.unwrap();
+    assert!(consumer.refreshing.len() <= 1);
+}
+
+#[test]
+fn a_consumer_continues_on_another_runtime() {
+    let runtime = || tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let broker = TestBroker::start();
+    let mut consumer = consumer(&broker, Assignor::CooperativeSticky);
+    runtime().block_on(async {
+        produce(&broker, "a").await;
+        assert_eq!(next_value(&mut consumer).await, "a");
+    });
+    runtime().block_on(async {
+        let heartbeats = broker.state().count(ApiKey::Heartbeat);
+        produce(&broker, "b").await;
+        assert_eq!(next_value(&mut consumer).await, "b");
+        poll_until(&mut consumer, |_| broker.state().count(ApiKey::Heartbeat) > heartbeats + 1).await;
+    });
+}
+
+#[tokio::test]
+async fn metrics_count_records_commits_and_rebalances() {
+    let broker = TestBroker::start();
+    produce_batch(&broker, &["a", "bc", "d"]).await;
+    produce(&broker, "e").await;
+    let mut consumer = consumer(&broker, Assignor::Range);
+    assert_eq!(consumer.metrics(), ConsumerMetrics::default());
+    for _ in 0..2 {
+        consumer.recv().await.unwrap();
+    }
+    broker.state().refuses_commits.extend([ErrorCode::NotCoordinator, ErrorCode::OffsetMetadataTooLarge]);
+    consumer.commit(&at(2)).await.unwrap_err();
+    consumer.commit(&at(2)).await.unwrap();
+    let metrics = consumer.metrics();
+    assert_eq!([metrics.records_consumed_total, metrics.bytes_consumed_total], [2, 3]);
+    assert_eq!([metrics.fetch_total, metrics.fetch_latency.count, metrics.fetch_error_total], [1, 1, 0]);
+    assert_eq!([metrics.commit_total, metrics.commit_retry_total, metrics.commit_error_total], [1, 1, 1]);
+    assert_eq!((metrics.records_lag_max, metrics.buffered_bytes), (Some(2), 69));
+    assert_eq!((metrics.rebalance_total, metrics.assigned_partitions), (1, 1));
+    broker.state().refuses_commits.push_back(ErrorCode::UnknownMemberId);
+    consumer.commit(&at(2)).await.unwrap_err();
+    consumer.recv().await.unwrap();
+    consumer.unsubscribe().await.unwrap();
+    let metrics = consumer.metrics();
+    assert_eq!(
+        (metrics.lost_membership_total, metrics.rebalance_total, metrics.assigned_partitions),
+        (1, 2, 0)
+    );
+}
