@@ -74,6 +74,7 @@ pub struct State {
     pub fetched: Vec<Vec<i32>>,
     pub refuses_fetches: Option<ErrorCode>,
     pub refuses_heartbeats: Option<ErrorCode>,
+    pub refuses_next_join: Option<ErrorCode>,
     /// The errors for the next OffsetCommit requests.
     pub refuses_commits: VecDeque<ErrorCode>,
     /// Requests of this API wait before they are executed, and so do those behind them.
@@ -402,6 +403,8 @@ impl State {
                     list_offsets_response::ListOffsetsPartitionResponse {
                         partition_index: requests.partition_index,
                         offset: if is_end { self.end() } else { 0 },
+                        leader_epoch: self.leader_epoch,
+                        error_code: if self.is_leader() { 0 } else { ErrorCode::NotLeaderOrFollower.code() },
                         ..Default::default()
                     }
                 };

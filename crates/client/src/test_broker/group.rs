@@ -24,6 +24,12 @@ impl State {
                 })
             }
             Request::JoinGroup(request) => {
+                if let Some(code) = self.refuses_next_join.take() {
+                    return Some(Response::JoinGroup(JoinGroupResponse {
+                        error_code: code.code(),
+                        ..Default::default()
+                    }));
+                }
                 self.group.push("join".to_owned());
                 self.rebalances = false;
                 self.generation += 1;

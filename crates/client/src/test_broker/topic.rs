@@ -78,7 +78,10 @@ impl State {
     /// The error for all partitions of this topic of a fetch.
     pub(super) fn fetch_error(&self, topic: &fetch_request::FetchTopic) -> Option<ErrorCode> {
         let is_unknown = self.is_deleted || topic.topic_id != self.topic_id;
-        self.refuses_fetches.or(is_unknown.then_some(ErrorCode::UnknownTopicId))
+        let has_moved = !self.is_leader() && !self.is_second;
+        self.refuses_fetches
+            .or(has_moved.then_some(ErrorCode::NotLeaderOrFollower))
+            .or(is_unknown.then_some(ErrorCode::UnknownTopicId))
     }
 
     pub(super) fn fetch(&self, request: &FetchRequest) -> FetchResponse {

@@ -117,3 +117,21 @@ async fn a_dropped_consumer_leaves_after_its_commit() {
     broker.until(|state| state.group.len() == 3).await;
     assert_eq!(broker.state().group, ["join", "commit 1", "leave"]);
 }
+
+/// Another member may have had the partition in between, and its offset must stay.
+#[tokio::test]
+async fn a_later_membership_does_not_commit_the_offsets_of_a_lost_one() {
+    let (broker, mut consumer) = joining_member(Assignor::CooperativeSticky, ApiKey::JoinGroup).await;
+    broker.state().refuses_commits.push_back(ErrorCode::UnknownMemberId);
+    broker.state().refuses_next_join = Some(ErrorCode::UnknownMemberId);
+    let release = async {
+        broker.until(|state| state.refuses_commits.is_empty()).await;
+        broker.state().holds = None;
+    };
+    let offsets = consumer.positions();
+    let error = tokio::join!(consumer.commit(&offsets), release).0.unwrap_err();
+    assert_eq!(error.code(), Some(ErrorCode::UnknownMemberId));
+    assert_eq!(next_value(&mut consumer).await, "a");
+    assert!(consumer.take_rebalances().contains(&Rebalance::Lost(vec![partition()])));
+    assert_eq!(broker.state().group, ["join", "join"]);
+}

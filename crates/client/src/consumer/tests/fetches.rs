@@ -240,3 +240,40 @@ async fn metrics_count_records_commits_and_rebalances() {
         (1, 2, 0)
     );
 }
+
+/// Brokers that are older than KIP-320 send no epoch, and some others never raise it.
+#[tokio::test]
+async fn a_new_leader_is_followed_whatever_its_epoch() {
+    for epoch in [-1, 5, 6] {
+        let brokers = TestBroker::pair();
+        brokers[0].state().leader_epoch = 5;
+        let mut consumer = assigned(brokers[0].cluster(), config(Assignor::Range));
+        poll_until(&mut consumer, |consumer| consumer.lag(&partition()).is_some()).await;
+        let of_lookups = brokers[0].cluster();
+        of_lookups.topic("t").await.unwrap();
+        for broker in &brokers {
+            let mut state = broker.state();
+            state.second_leads = true;
+            state.leader_epoch = epoch;
+        }
+        produce(&brokers[1], "a").await;
+        assert_eq!(next_value(&mut consumer).await, "a", "{epoch}");
+        let wanted = [(partition(), LATEST)];
+        let end = async || {
+            list_offsets(&of_lookups, IsolationLevel::ReadUncommitted, &wanted).await.remove(&partition())
+        };
+        assert_eq!(end().await.unwrap().unwrap_err().code(), Some(ErrorCode::NotLeaderOrFollower));
+        assert_eq!(end().await.unwrap().unwrap().offset, 1);
+    }
+}
+
+/// Without the epoch, the consumer could not notice that the next leader has a shorter log.
+#[tokio::test]
+async fn a_position_at_the_end_has_a_leader_epoch() {
+    let broker = TestBroker::start();
+    broker.state().leader_epoch = 5;
+    let mut consumer = Consumer::new(broker.cluster(), ConsumerConfig::default());
+    consumer.assign([partition()]);
+    poll_until(&mut consumer, |consumer| consumer.position(&partition()).is_some()).await;
+    assert_eq!(consumer.positions()[&partition()].leader_epoch, Some(5));
+}

@@ -121,3 +121,17 @@ async fn a_pattern_does_not_bring_a_deleted_topic_back() {
     poll_until(&mut consumer, |_| broker.state().count(ApiKey::SyncGroup) == 2).await;
     assert!(!broker.state().is_asked_to_create);
 }
+
+#[tokio::test]
+async fn a_failed_heartbeat_is_repeated_before_the_next_interval() {
+    let broker = TestBroker::start();
+    broker.state().refuses_heartbeats = Some(ErrorCode::NotCoordinator);
+    let cluster = Cluster::new(ClientConfig {
+        retry_backoff: Duration::from_millis(1),
+        ..broker.cluster().config().clone()
+    });
+    let config = ConsumerConfig { heartbeat_interval: Duration::from_secs(1), ..config(Assignor::Range) };
+    let mut consumer = Consumer::new(cluster, config);
+    consumer.subscribe(vec!["t".to_owned()]).unwrap();
+    poll_until(&mut consumer, |_| broker.state().count(ApiKey::Heartbeat) > 20).await;
+}
