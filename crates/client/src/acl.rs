@@ -47,6 +47,10 @@ macro_rules! codes {
 
 codes! {
     /// The kind of thing that a rule protects.
+    ///
+    /// ```
+    /// assert_eq!(client::ResourceType::TransactionalId.name(), "TRANSACTIONAL_ID");
+    /// ```
     ResourceType {
         /// A topic.
         Topic = 2 "TOPIC",
@@ -65,6 +69,13 @@ codes! {
 
 codes! {
     /// How the name in a rule is compared with the name of a resource.
+    ///
+    /// ```
+    /// use client::{AclFilter, PatternType};
+    ///
+    /// // Also finds the rules for `*` and for the prefix `ord`.
+    /// let filter = AclFilter { name: Some("orders".into()), pattern_type: PatternType::Match, ..Default::default() };
+    /// ```
     PatternType {
         /// In a filter: every rule that applies to the resource with this name.
         Match = 2 "MATCH",
@@ -77,6 +88,10 @@ codes! {
 
 codes! {
     /// What a rule allows or denies.
+    ///
+    /// ```
+    /// assert_eq!(client::AclOperation::from_code(3), client::AclOperation::Read);
+    /// ```
     AclOperation {
         /// Every operation.
         All = 2 "ALL",
@@ -111,6 +126,10 @@ codes! {
 
 codes! {
     /// Whether a rule allows or denies. A rule that denies wins.
+    ///
+    /// ```
+    /// let denials = client::AclFilter { permission: client::AclPermission::Deny, ..Default::default() };
+    /// ```
     AclPermission {
         /// The operation is refused.
         Deny = 2 "DENY",
@@ -120,6 +139,10 @@ codes! {
 }
 
 /// The resources that a rule applies to.
+///
+/// ```
+/// let billing_topics = client::ResourcePattern::prefixed(client::ResourceType::Topic, "billing.");
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ResourcePattern {
     /// The kind of the resources.
@@ -148,6 +171,15 @@ impl ResourcePattern {
 }
 
 /// One rule.
+///
+/// ```
+/// # async fn example(admin: client::Admin) -> Result<(), client::Error> {
+/// use client::{Acl, AclOperation, ResourcePattern, ResourceType};
+///
+/// let orders = ResourcePattern::literal(ResourceType::Topic, "orders");
+/// admin.create_acls(&[Acl::allow("User:alice", AclOperation::Write, orders)]).await?;
+/// # Ok(()) }
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Acl {
     /// The resources.
@@ -176,6 +208,13 @@ impl Acl {
 }
 
 /// Selects the rules that have all the given values. The default selects every rule.
+///
+/// ```
+/// # async fn example(admin: client::Admin) -> Result<(), client::Error> {
+/// let of_alice = client::AclFilter { principal: Some("User:alice".into()), ..Default::default() };
+/// println!("{:?}", admin.acls(&of_alice).await?);
+/// # Ok(()) }
+/// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AclFilter {
     /// The kind of the resources.

@@ -1,7 +1,10 @@
-//! Cluster administration: topics, configs, offsets and ACLs. For operations that have no method here, pass a raw protocol
-//! request to `call`.
+//! Cluster administration: topics, groups, configs, offsets and ACLs. For operations that have no method here, pass a raw
+//! protocol request to `call`.
 
 mod acls;
+mod configs;
+mod group_offsets;
+mod groups;
 mod share_groups;
 mod streams_groups;
 mod transactions;
@@ -24,6 +27,9 @@ use protocol::{ApiKey, ApiRequest, ErrorCode, Str};
 use tokio::time::{Instant, sleep};
 use types::{NodeId, TopicPartition};
 
+pub use configs::{ConfigChange, ConfigEntry, ConfigResource, ConfigSource};
+pub use group_offsets::PartitionLag;
+pub use groups::{GroupDescription, GroupFilter, GroupListing, MemberDescription};
 pub use share_groups::ShareOffset;
 
 use crate::{Cluster, Error};
@@ -35,6 +41,16 @@ const TIMEOUT_MS: i32 = 30_000;
 const BROKER_RESOURCES: [i8; 2] = [4, 8];
 
 /// An admin client. Clones share the same `Cluster`.
+///
+/// ```
+/// # async fn example() -> Result<(), client::Error> {
+/// use client::{Admin, ClientConfig, Cluster};
+///
+/// let admin = Admin::new(Cluster::new(ClientConfig::default()));
+/// println!("brokers: {:?}", admin.brokers().await?);
+/// println!("offsets: {:?}", admin.group_offsets("billing").await?);
+/// # Ok(()) }
+/// ```
 #[derive(Clone, Debug)]
 pub struct Admin {
     /// The cluster that requests are sent to.
@@ -117,7 +133,8 @@ impl Admin {
         Error::check(result.error_code, None).map(|()| result.low_watermark)
     }
 
-    /// The configs of resources of one type. The configs of a broker and its loggers come from that broker itself.
+    /// The configs of resources of one type, as the protocol has them; `describe_configs` is the typed form. The configs
+    /// of a broker and its loggers come from that broker itself.
     pub async fn configs(
         &self,
         resource_type: i8,

@@ -9,6 +9,11 @@ use crate::{Error, Security};
 
 /// How a `Cluster` connects to brokers. The defaults are those of Kafka's Java client. Programs may list all
 /// fields, so this struct gets no new ones: `ClusterOptions` has the later settings.
+///
+/// ```
+/// let config = client::ClientConfig { bootstrap_servers: vec!["broker:9092".into()], ..Default::default() };
+/// let cluster = client::Cluster::new(config);
+/// ```
 #[derive(Clone, Debug)]
 pub struct ClientConfig {
     /// `bootstrap.servers`: `host:port`, tried in order until one answers.
@@ -55,6 +60,12 @@ impl Default for ClientConfig {
 }
 
 /// All settings of a `Cluster`. Create the value with `from_properties` or from a `ClientConfig`, then change its fields.
+///
+/// ```
+/// let mut options = client::ClusterOptions::from(client::ClientConfig::default());
+/// options.rebootstraps = false;
+/// let cluster = client::Cluster::with_options(options);
+/// ```
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct ClusterOptions {

@@ -4,7 +4,7 @@
 
 #![deny(missing_debug_implementations)]
 
-mod assignor;
+pub(crate) mod assignor;
 mod closing;
 mod commits;
 mod config;

@@ -16,13 +16,16 @@ pub use letter::{DeadLetter, LetterId};
 pub use originals::Original;
 pub use resend::Resent;
 
-use crate::{Admin, Cluster, Error, IsolationLevel};
+use crate::{Admin, Cluster, ConfigResource, Error, IsolationLevel};
 use scanner::Scanner;
 
-/// The `resource_type` of a group's configs.
-const GROUP_RESOURCE: i8 = 32;
-
 /// Which letters `DeadLetters::list` returns. Start with `default()`, then change the fields.
+///
+/// ```
+/// let mut filter = client::LetterFilter::default();
+/// filter.group = Some("workers".into());
+/// filter.skips_resent = true;
+/// ```
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct LetterFilter {
@@ -57,6 +60,13 @@ impl Default for LetterFilter {
 }
 
 /// The result of `DeadLetters::list`.
+///
+/// ```
+/// # async fn example(letters: client::DeadLetters) -> Result<(), client::Error> {
+/// let page = letters.list(&client::LetterFilter::default()).await?;
+/// println!("{} of {} letters", page.letters.len(), page.total);
+/// # Ok(()) }
+/// ```
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct LetterPage {
@@ -67,6 +77,16 @@ pub struct LetterPage {
 }
 
 /// One topic with dead letters.
+///
+/// ```
+/// # async fn example(cluster: client::Cluster) -> Result<(), client::Error> {
+/// if let Some(letters) = client::DeadLetters::of_group(&cluster, "workers").await? {
+///     let page = letters.list(&client::LetterFilter::default()).await?;
+///     let ids: Vec<_> = page.letters.iter().map(|letter| letter.id).collect();
+///     println!("{:?}", letters.resend(&ids, None).await?);
+/// }
+/// # Ok(()) }
+/// ```
 #[derive(Clone, Debug)]
 pub struct DeadLetters {
     cluster: Cluster,
@@ -88,9 +108,9 @@ impl DeadLetters {
 
     /// The topic in the group's config `errors.deadletterqueue.topic.name`, if that is set.
     pub async fn of_group(cluster: &Cluster, group: &str) -> Result<Option<DeadLetters>, Error> {
-        let results = Admin::new(cluster.clone()).configs(GROUP_RESOURCE, &[group.to_owned()], false).await?;
-        let mut configs = results.iter().flat_map(|result| &result.configs);
-        let config = configs.find(|config| config.name.as_str() == "errors.deadletterqueue.topic.name");
+        let resource = ConfigResource::Group(group.to_owned());
+        let configs = Admin::new(cluster.clone()).describe_configs(&resource).await?;
+        let config = configs.get("errors.deadletterqueue.topic.name");
         let topic = config.and_then(|config| config.value.as_deref()).map(str::trim);
         Ok(topic.filter(|topic| !topic.is_empty()).map(|topic| DeadLetters::new(cluster, topic)))
     }

@@ -5,6 +5,16 @@ use protocol::{ApiKey, DecodeError, EncodeError, ErrorCode};
 use crate::connection::TLS_FAILURE;
 
 /// Why a call has failed. `is_retriable` says whether another attempt may succeed.
+///
+/// ```
+/// # async fn example(admin: client::Admin) -> Result<(), client::Error> {
+/// match admin.delete_group("billing").await {
+///     Err(error) if error.code() == Some(client::ErrorCode::GroupIdNotFound) => println!("already deleted"),
+///     Err(error) if error.is_retriable() => println!("try again later: {error}"),
+///     outcome => outcome?,
+/// }
+/// # Ok(()) }
+/// ```
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Error {
     /// The configuration is invalid, or does not suit the listener: the security protocols differ, or one side does

@@ -11,6 +11,10 @@ use crate::tables::{
 use crate::{Error, Properties};
 
 /// The kind of client that settings are for.
+///
+/// ```
+/// assert!(client::property_names(client::ClientKind::Producer).any(|name| name == "linger.ms"));
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClientKind {
     /// A `Producer` or a `TransactionalProducer`.

@@ -36,7 +36,10 @@ mod throttle;
 mod warnings;
 
 pub use acl::{Acl, AclFilter, AclOperation, AclPermission, PatternType, ResourcePattern, ResourceType};
-pub use admin::{Admin, ShareOffset};
+pub use admin::{
+    Admin, ConfigChange, ConfigEntry, ConfigResource, ConfigSource, GroupDescription, GroupFilter,
+    GroupListing, MemberDescription, PartitionLag, ShareOffset,
+};
 pub use cluster::{Cluster, CoordinatorKind};
 pub use config::{ClientConfig, ClusterOptions};
 pub use connection::Connection;

@@ -9,6 +9,11 @@ use protocol::messages::{DescribeClusterResponse, MetadataResponse};
 use types::{NodeId, Uuid};
 
 /// A broker, with the address that it advertises to this client.
+///
+/// ```
+/// let broker = client::Broker { id: client::NodeId(1), host: "::1".into(), port: 9092, rack: None };
+/// assert_eq!(broker.address(), "[::1]:9092");
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Broker {
     /// The broker's `node.id`.
@@ -33,6 +38,16 @@ impl Broker {
 }
 
 /// The leader and the replicas of a partition.
+///
+/// ```
+/// # async fn example(cluster: client::Cluster) -> Result<(), client::Error> {
+/// for partition in &cluster.topic("orders").await?.partitions {
+///     if partition.in_sync_replicas.len() < partition.replicas.len() {
+///         println!("partition {} is under-replicated", partition.partition);
+///     }
+/// }
+/// # Ok(()) }
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionMetadata {
     /// The partition index, starting at 0.
@@ -52,6 +67,13 @@ pub struct PartitionMetadata {
 }
 
 /// A topic with its partitions.
+///
+/// ```
+/// # async fn example(cluster: client::Cluster) -> Result<(), client::Error> {
+/// let topic = cluster.topic("orders").await?;
+/// println!("{} has {} partitions", topic.name, topic.partitions.len());
+/// # Ok(()) }
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TopicMetadata {
     /// The name of the topic.
@@ -77,6 +99,14 @@ impl TopicMetadata {
 }
 
 /// What a `Cluster` has learned from the brokers so far.
+///
+/// ```
+/// # async fn example(cluster: client::Cluster) -> Result<(), client::Error> {
+/// cluster.refresh(None).await?;
+/// let metadata = cluster.metadata();
+/// println!("{} brokers, {} topics", metadata.brokers.len(), metadata.topics.len());
+/// # Ok(()) }
+/// ```
 #[derive(Clone, Debug, Default)]
 pub struct Metadata {
     /// None before the first response.

@@ -12,6 +12,13 @@ use text::variables::{self, Environment};
 use crate::Error;
 
 /// Settings under Kafka's names, with their values as text.
+///
+/// ```
+/// let mut properties = client::parse_properties(b"bootstrap.servers=broker:9092")?;
+/// properties.insert("client.id".into(), "billing".into());
+/// let cluster = client::Cluster::from_properties(&properties)?;
+/// # Ok::<(), client::Error>(())
+/// ```
 pub type Properties = BTreeMap<String, String>;
 
 /// Parses a properties file with `text::properties`. If a key occurs twice, its last value counts.

@@ -6,6 +6,11 @@ use bytes::Bytes;
 use records::TimestampType;
 
 /// A record header. A record can have several headers with the same name.
+///
+/// ```
+/// let mut record = client::ProducerRecord::to("orders").header("source", "shop");
+/// record.headers.push(client::Header { key: "urgent".into(), value: None });
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Header {
     /// The name.
@@ -71,6 +76,13 @@ impl ProducerRecord {
 }
 
 /// Where a record was written.
+///
+/// ```
+/// # async fn example(producer: client::Producer) -> Result<(), client::Error> {
+/// let written = producer.send(client::ProducerRecord::to("orders").value("tea")).await?.wait().await?;
+/// println!("partition {}, offset {}", written.partition, written.offset);
+/// # Ok(()) }
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecordMetadata {
     /// The partition that has the record.
@@ -82,6 +94,16 @@ pub struct RecordMetadata {
 }
 
 /// A record that was read.
+///
+/// ```
+/// # async fn example(mut consumer: client::Consumer) -> Result<(), client::Error> {
+/// let record = consumer.recv().await?;
+/// match &record.value {
+///     Some(value) => println!("{}: {}", record.offset, String::from_utf8_lossy(value)),
+///     None => println!("{}: deletes {:?}", record.offset, record.key),
+/// }
+/// # Ok(()) }
+/// ```
 #[derive(Clone, Debug)]
 pub struct ConsumerRecord {
     /// The name of the topic.

@@ -13,6 +13,15 @@ use crate::properties::resolved;
 use crate::{Error, Properties};
 
 /// The certificates and credentials of a client. The default is `PLAINTEXT`. Clones share TLS sessions and tokens.
+///
+/// ```
+/// # async fn example(cluster: client::Cluster, password: &str) -> Result<(), client::Error> {
+/// // The same listener and certificates, as another user.
+/// let mut options = cluster.options().clone();
+/// options.security = options.security.with_password("SCRAM-SHA-512", "alice", password)?;
+/// let as_alice = client::Cluster::with_options(options);
+/// # Ok(()) }
+/// ```
 #[derive(Clone, Default)]
 pub struct Security {
     pub(crate) tls: Option<Connector>,

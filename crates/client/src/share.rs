@@ -36,6 +36,19 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 ///
 /// All futures can be dropped at any time. Dropping the consumer releases its records and leaves the group, but does
 /// not send the remaining acknowledgements: call `close` for that.
+///
+/// ```
+/// # async fn example(cluster: client::Cluster) -> Result<(), client::Error> {
+/// let mut consumer = client::ShareConsumer::new(cluster, client::ShareConsumerConfig::new("workers"))?;
+/// consumer.subscribe(vec!["tasks".into()])?;
+/// for record in consumer.poll(std::time::Duration::from_secs(10)).await? {
+///     println!("{:?}", record.value);
+/// }
+/// // By default, this accepts the records of the last poll.
+/// consumer.commit().await.into_values().collect::<Result<(), _>>()?;
+/// consumer.close().await;
+/// # Ok(()) }
+/// ```
 pub struct ShareConsumer {
     mode: AcknowledgementMode,
     membership: Membership,

@@ -2,9 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use barnabas_client::messages::IncrementalAlterConfigsRequest;
 use barnabas_client::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use barnabas_client::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use barnabas_client::*;
 use testkit::TestNode;
 
@@ -47,17 +45,9 @@ impl Queue {
         };
         let cluster = Cluster::new(ClientConfig { bootstrap_servers: vec![server], ..Default::default() });
         let queue = Queue { admin: Admin::new(cluster), name: name.to_owned(), node };
-        let config = |(name, value): &(&str, &str)| AlterableConfig {
-            name: (*name).into(),
-            config_operation: 0,
-            value: Some((*value).into()),
-        };
-        let configs =
-            [("share.auto.offset.reset", "earliest")].iter().chain(group_configs).map(config).collect();
-        let resources = vec![AlterConfigsResource { resource_type: 32, resource_name: name.into(), configs }];
-        let response =
-            queue.admin.call(&IncrementalAlterConfigsRequest { resources, validate_only: false }).await;
-        assert_eq!(response.unwrap().responses[0].error_message, None);
+        let configs = [("share.auto.offset.reset", "earliest")].iter().chain(group_configs);
+        let changes: Vec<_> = configs.map(|(key, value)| ConfigChange::set(*key, *value)).collect();
+        queue.admin.alter_configs(&ConfigResource::Group(name.to_owned()), &changes).await.unwrap();
         queue.create_topic(name, partitions, &[]).await;
         queue
     }

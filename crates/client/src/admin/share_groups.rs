@@ -10,15 +10,23 @@ use protocol::messages::delete_share_group_offsets_request::DeleteShareGroupOffs
 use protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use protocol::messages::share_group_describe_response::DescribedGroup;
 use protocol::messages::{
-    AlterShareGroupOffsetsRequest, DeleteGroupsRequest, DeleteShareGroupOffsetsRequest,
-    DescribeShareGroupOffsetsRequest, ShareGroupDescribeRequest,
+    AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest,
+    ShareGroupDescribeRequest,
 };
-use protocol::{ApiRequest, ErrorCode};
 use types::TopicPartition;
 
-use crate::{Admin, CoordinatorKind, Error, retry};
+use super::groups::no_result;
+use crate::{Admin, Error};
 
 /// Where a share group stands in a partition.
+///
+/// ```
+/// # async fn example(admin: client::Admin) -> Result<(), client::Error> {
+/// for (partition, offset) in admin.share_group_offsets("workers").await? {
+///     println!("{partition}: {:?} records are not finished", offset.lag);
+/// }
+/// # Ok(()) }
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ShareOffset {
@@ -28,10 +36,6 @@ pub struct ShareOffset {
     pub leader_epoch: Option<i32>,
     /// The number of records that are not finished, if it is known.
     pub lag: Option<i64>,
-}
-
-fn no_result() -> Error {
-    Error::Malformed("the response lacks the group".to_owned())
 }
 
 impl Admin {
@@ -136,29 +140,6 @@ impl Admin {
     /// Deletes a share group that has no members. A group of another type stays, and gives the code `GroupIdNotFound`.
     pub async fn delete_share_group(&self, group: &str) -> Result<(), Error> {
         self.describe_share_group(group).await?;
-        let request = DeleteGroupsRequest { groups_names: vec![group.into()] };
-        let answer = self.ask_coordinator(group, &request, |response| {
-            Error::check(response.results.first().ok_or_else(no_result)?.error_code, None)
-        });
-        answer.await.map(drop)
-    }
-
-    /// Returns the coordinator's address, and what `read` makes of its response.
-    pub(super) async fn ask_coordinator<R: ApiRequest, T>(
-        &self,
-        group: &str,
-        request: &R,
-        read: fn(R::Response) -> Result<T, Error>,
-    ) -> Result<(String, T), Error> {
-        let attempt = || async {
-            let connection = self.cluster.coordinator(CoordinatorKind::Group, group).await?;
-            Ok(match read(connection.call(request).await?) {
-                // Waiting does not bring the topic back.
-                Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => Err(error),
-                outcome => Ok((connection.address().to_owned(), outcome?)),
-            })
-        };
-        let config = self.cluster.config();
-        retry::within(config, config.request_timeout, attempt).await?
+        self.delete_group(group).await
     }
 }

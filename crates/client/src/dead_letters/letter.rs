@@ -13,6 +13,11 @@ use crate::{ConsumerRecord, Error, Header, ProducerRecord};
 const RESENT_OFFSET: &str = "barnabas.resent.offset";
 
 /// The place of a letter in the dead letter topic. As text it is `PARTITION:OFFSET`.
+///
+/// ```
+/// let id: client::LetterId = "2:17".parse().unwrap();
+/// assert_eq!((id.partition, id.offset), (2, 17));
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LetterId {
     /// The partition of the dead letter topic.
@@ -43,6 +48,14 @@ impl FromStr for LetterId {
 }
 
 /// What a share group has written about a record that it has given up.
+///
+/// ```
+/// # async fn example(letters: client::DeadLetters) -> Result<(), client::Error> {
+/// for letter in letters.list(&client::LetterFilter::default()).await?.letters {
+///     println!("offset {} of {}: {}", letter.source_offset, letter.source, letter.reason);
+/// }
+/// # Ok(()) }
+/// ```
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct DeadLetter {

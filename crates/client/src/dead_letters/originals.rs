@@ -12,6 +12,16 @@ use crate::{Cluster, ConsumerRecord, Error};
 const FUTURE_MS_MAX: i64 = 3_600_000;
 
 /// The record that a dead letter names.
+///
+/// ```
+/// # async fn example(letters: client::DeadLetters, page: client::LetterPage) -> Result<(), client::Error> {
+/// for original in letters.originals(&page.letters).await? {
+///     if let client::Original::Found(record) = original {
+///         println!("{:?}", record.value);
+///     }
+/// }
+/// # Ok(()) }
+/// ```
 #[derive(Clone, Debug)]
 pub enum Original {
     /// The record, with its headers.

@@ -29,6 +29,16 @@ const QUIET_MS: usize = 500;
 const WAIT_MAX: Duration = Duration::from_secs(600);
 
 /// What `DeadLetters::resend` has done with a letter.
+///
+/// ```
+/// # async fn example(letters: client::DeadLetters, ids: &[client::LetterId]) -> Result<(), client::Error> {
+/// for (id, outcome) in letters.resend(ids, None).await? {
+///     if let client::Resent::Failed(error) = outcome {
+///         eprintln!("{id}: {error}");
+///     }
+/// }
+/// # Ok(()) }
+/// ```
 #[derive(Clone, Debug)]
 pub enum Resent {
     /// The original is written again.

@@ -8,6 +8,14 @@ use types::TopicPartition;
 use crate::Error;
 
 /// What happens to a record that a share consumer holds.
+///
+/// ```
+/// # async fn example(mut consumer: client::ShareConsumer, record: client::ShareRecord) -> Result<(), client::Error> {
+/// use client::AcknowledgeType::{Accept, Reject};
+///
+/// consumer.acknowledge(&record, if record.value.is_some() { Accept } else { Reject })?;
+/// # Ok(()) }
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AcknowledgeType {
     /// The record is processed, and is not delivered again.
@@ -21,9 +29,25 @@ pub enum AcknowledgeType {
 }
 
 /// The outcome of the acknowledgements of each partition. The first error of a partition hides later outcomes.
+///
+/// ```
+/// # async fn example(mut consumer: client::ShareConsumer) -> Result<(), client::Error> {
+/// for (partition, outcome) in consumer.commit().await {
+///     if let Err(error) = outcome {
+///         eprintln!("records of {partition} may come again: {error}");
+///     }
+/// }
+/// # Ok(()) }
+/// ```
 pub type CommitResults = BTreeMap<TopicPartition, Result<(), Error>>;
 
 /// The acknowledgements of one partition in one request. They succeed or fail together.
+///
+/// ```
+/// # async fn example(mut consumer: client::ShareConsumer) -> Result<(), client::Error> {
+/// consumer.on_acknowledged(|done| println!("{}: {:?}", done.partition, done.result));
+/// # Ok(()) }
+/// ```
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Acknowledged {

@@ -8,6 +8,14 @@ use crate::consumer::fetched::Fetched;
 use crate::{ConsumerRecord, Error};
 
 /// A record that a share consumer holds. It dereferences to the `ConsumerRecord`.
+///
+/// ```
+/// # async fn example(mut consumer: client::ShareConsumer) -> Result<(), client::Error> {
+/// for record in consumer.poll(std::time::Duration::from_secs(1)).await? {
+///     println!("delivery {} of offset {}", record.delivery_count, record.offset);
+/// }
+/// # Ok(()) }
+/// ```
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct ShareRecord {

@@ -27,6 +27,11 @@ const REFUSED: [(&str, Option<&str>); 10] = [
 const UNUSED: [&str; 3] = ["auto.commit.interval.ms", "exclude.internal.topics", "max.partition.fetch.bytes"];
 
 /// How records are acknowledged.
+///
+/// ```
+/// let mut config = client::ShareConsumerConfig::new("workers");
+/// config.acknowledgement_mode = client::AcknowledgementMode::Explicit;
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AcknowledgementMode {
     /// The next `poll` or `commit` accepts all records of a poll.
@@ -36,6 +41,13 @@ pub enum AcknowledgementMode {
 }
 
 /// How many records a consumer acquires (KIP-1206).
+///
+/// ```
+/// // One record at a time, for long tasks.
+/// let mut config = client::ShareConsumerConfig::new("workers");
+/// config.acquire_mode = client::AcquireMode::RecordLimit;
+/// config.max_poll_records = 1;
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AcquireMode {
     /// Whole batches, from all leaders at the same time. A poll can return more than `max.poll.records`.
@@ -46,6 +58,11 @@ pub enum AcquireMode {
 
 /// The settings of a `ShareConsumer`. Create the value with `new` or `from_properties`, then change its fields. Where
 /// the group starts, its isolation level and the time of its locks are configs of the group.
+///
+/// ```
+/// let mut config = client::ShareConsumerConfig::new("workers");
+/// config.max_poll_records = 10;
+/// ```
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct ShareConsumerConfig {
