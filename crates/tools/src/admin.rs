@@ -56,19 +56,23 @@ pub async fn connect_to(cluster: Cluster, call: &str) -> Result<Admin, ToolExit>
     Ok(Admin::new(cluster))
 }
 
+pub fn to_client((topic, partition): &TopicAndPartition) -> TopicPartition {
+    TopicPartition { topic: topic.as_str().into(), partition: *partition }
+}
+
+pub fn from_client(partition: &TopicPartition) -> TopicAndPartition {
+    (partition.topic.to_string(), partition.partition)
+}
+
 /// Calls `Admin::offsets` with partitions in the form that the tools use.
 pub async fn offsets(
     admin: &Admin,
     wanted: &[(TopicAndPartition, i64)],
 ) -> Result<BTreeMap<TopicAndPartition, Result<i64, Error>>, Error> {
-    let partition = |(topic, partition): &TopicAndPartition| TopicPartition {
-        topic: topic.as_str().into(),
-        partition: *partition,
-    };
     let wanted: Vec<_> =
-        wanted.iter().map(|(topic_partition, time)| (partition(topic_partition), *time)).collect();
+        wanted.iter().map(|(topic_partition, time)| (to_client(topic_partition), *time)).collect();
     let found = admin.offsets(&wanted).await?;
-    Ok(found.into_iter().map(|(one, outcome)| ((one.topic.to_string(), one.partition), outcome)).collect())
+    Ok(found.into_iter().map(|(one, outcome)| (from_client(&one), outcome)).collect())
 }
 
 /// An error as Java's `toString` shows it: the exception's name, then its message.

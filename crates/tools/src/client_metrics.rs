@@ -9,7 +9,7 @@ use types::Uuid;
 
 use crate::ToolExit;
 use crate::admin::Admin;
-use crate::configs::{Change, resources, send_change};
+use crate::configs::{Change, resources};
 use crate::connecting::block_on;
 use crate::options::{CommandLine, OptionDefinition, Parsed, flag, text};
 use crate::output::say;
@@ -64,7 +64,8 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
         let admin = crate::admin::connect(parsed, "listConfigResources").await?;
         match name {
             Some(name) if !parsed.has("describe") => {
-                send_change(&admin, None, RESOURCE, &name, &change(parsed)).await?;
+                let resource = client::ConfigResource::ClientMetrics(name.clone());
+                admin.alter_configs(&resource, &change(parsed).operations()).await?;
                 let done = if parsed.has("delete") { "Deleted" } else { "Altered" };
                 say!("{done} client metrics config for {name}.");
                 Ok(())

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use protocol::messages::list_groups_response::ListedGroup;
+use client::GroupListing;
 
 use crate::ToolExit;
 use crate::connecting::block_on;
@@ -38,7 +38,7 @@ pub fn main(arguments: Vec<String>) -> ExitCode {
 }
 
 /// Validates the command line, and returns a predicate for the groups that it selects.
-pub fn filter(parsed: &Parsed) -> Result<impl Fn(&ListedGroup) -> bool, ToolExit> {
+pub fn filter(parsed: &Parsed) -> Result<impl Fn(&GroupListing) -> bool, ToolExit> {
     if !parsed.has("list") {
         return Err(ToolExit::usage("Command must include exactly one action: --list."));
     }
@@ -50,7 +50,7 @@ pub fn filter(parsed: &Parsed) -> Result<impl Fn(&ListedGroup) -> bool, ToolExit
     parsed.check_invalid("share", &["consumer", "group-type", "protocol", "streams"])?;
     parsed.check_invalid("streams", &["consumer", "group-type", "protocol", "share"])?;
     let protocol = parsed.value("protocol")?;
-    Ok(move |group: &ListedGroup| {
+    Ok(move |group: &GroupListing| {
         let kind = group.group_type.to_ascii_lowercase();
         wanted.as_ref().is_none_or(|wanted| *wanted == kind)
             && protocol.is_none_or(|protocol| group.protocol_type == protocol)
@@ -79,11 +79,11 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     Ok(())
 }
 
-fn is_consumer_group(group: &ListedGroup, kind: &str) -> bool {
+fn is_consumer_group(group: &GroupListing, kind: &str) -> bool {
     kind == "consumer" || (kind == "classic" && matches!(group.protocol_type.as_str(), "" | "consumer"))
 }
 
-fn show(groups: &[ListedGroup]) {
+fn show(groups: &[GroupListing]) {
     let width = groups.iter().map(|group| group.group_id.chars().count()).max().unwrap_or(0).max(20);
     say!("{:width$} {:width$} {:width$}", "GROUP", "TYPE", "PROTOCOL");
     for group in groups {

@@ -115,7 +115,7 @@ const TOPIC_CONFIG: i8 = 1;
 async fn list_groups(admin: &Admin, parsed: &Parsed) -> Result<Value, ToolExit> {
     let mut groups = consumer_groups::list_groups(admin, &[], &[]).await?;
     groups.retain(groups::filter(parsed)?);
-    let row = |group: &protocol::messages::list_groups_response::ListedGroup| {
+    let row = |group: &client::GroupListing| {
         json!({
             "group": group.group_id.as_str(),
             "type": consumer_groups::kind(group),

@@ -2,10 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::Error;
-use protocol::Str;
-use protocol::messages::IncrementalAlterConfigsRequest;
-use protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use client::{ConfigChange, ConfigResource, NodeId};
 
 use super::entity::{Entity, Kind};
 use super::{credentials, failed, quotas, refused};
@@ -14,13 +11,17 @@ use crate::admin::Admin;
 use crate::options::Parsed;
 use crate::output::say;
 
-const SET: i8 = 0;
-const DELETE: i8 = 1;
-
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Change {
     pub set: BTreeMap<String, String>,
     pub delete: Vec<String>,
+}
+
+impl Change {
+    pub fn operations(&self) -> Vec<ConfigChange> {
+        let set = self.set.iter().map(|(key, value)| ConfigChange::set(key, value));
+        set.chain(self.delete.iter().map(ConfigChange::delete)).collect()
+    }
 }
 
 pub fn read(parsed: &Parsed, entities: &[Entity]) -> Result<Change, ToolExit> {
@@ -75,7 +76,7 @@ fn additions(text: &str) -> Option<BTreeMap<String, String>> {
 
 pub async fn run(admin: &Admin, entities: &[Entity], change: &Change) -> Result<(), ToolExit> {
     let Some(Entity { kind, name: Some(name) }) = entities.first() else { return Ok(()) };
-    let Some(resource_type) = kind.resource_type() else {
+    let Some(resource) = resource(*kind, name)? else {
         match *kind == Kind::Users && entities.len() == 1 && !quotas::changes_quotas(change) {
             true => credentials::alter(admin, name, change).await?,
             false => quotas::alter(admin, entities, change).await?,
@@ -86,37 +87,27 @@ pub async fn run(admin: &Admin, entities: &[Entity], change: &Change) -> Result<
     if *kind == Kind::BrokerLoggers {
         check_loggers(admin, name, change).await?;
     }
-    let node = name.parse().ok().filter(|_| matches!(kind, Kind::Brokers | Kind::BrokerLoggers));
-    send_change(admin, node, resource_type, name, change).await.map_err(refused)?;
+    admin.alter_configs(&resource, &change.operations()).await.map_err(refused)?;
     print_completion(*kind, name);
     Ok(())
 }
 
-/// Changes the configs of one resource. The request goes to `node`, or to any broker.
-pub async fn send_change(
-    admin: &Admin,
-    node: Option<i32>,
-    resource_type: i8,
-    name: &str,
-    change: &Change,
-) -> Result<(), Error> {
-    let row = |name: &String, config_operation, value: Option<&String>| AlterableConfig {
-        name: Str::from(name.as_str()),
-        config_operation,
-        value: value.map(|value| Str::from(value.as_str())),
+/// `None` for the entities that have quotas and credentials instead of configs.
+fn resource(kind: Kind, name: &str) -> Result<Option<ConfigResource>, ToolExit> {
+    let node = || {
+        let invalid =
+            |_| ToolExit::error(format!("The entity name for {} must be a broker id.", kind.plural()));
+        name.parse().map(NodeId).map_err(invalid)
     };
-    let mut configs: Vec<_> = change.set.iter().map(|(key, value)| row(key, SET, Some(value))).collect();
-    configs.extend(change.delete.iter().map(|key| row(key, DELETE, None)));
-    let resource = AlterConfigsResource { resource_type, resource_name: Str::from(name), configs };
-    let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
-    let response = match node {
-        Some(id) => admin.call_node(id, &request).await?,
-        None => admin.call(&request).await?,
-    };
-    response
-        .responses
-        .iter()
-        .try_for_each(|result| Error::check(result.error_code, result.error_message.as_ref()))
+    Ok(Some(match kind {
+        Kind::Topics => ConfigResource::Topic(name.to_owned()),
+        Kind::Brokers if name.is_empty() => ConfigResource::BrokerDefaults,
+        Kind::Brokers => ConfigResource::Broker(node()?),
+        Kind::BrokerLoggers => ConfigResource::BrokerLoggers(node()?),
+        Kind::ClientMetrics => ConfigResource::ClientMetrics(name.to_owned()),
+        Kind::Groups => ConfigResource::Group(name.to_owned()),
+        Kind::Clients | Kind::Users | Kind::Ips => return Ok(None),
+    }))
 }
 
 fn print_completion(kind: Kind, name: &str) {

@@ -2,20 +2,19 @@
 
 use std::sync::Mutex;
 
-use client::{CoordinatorKind, Error};
-use protocol::messages::DeleteGroupsRequest;
-use protocol::{ErrorCode, Str};
+use client::Error;
+use protocol::ErrorCode;
 
-use super::{java_error, offsets, print_error, selected_groups, topic_partitions};
+use super::{java_error, print_error, selected_groups, topic_partitions};
 use crate::ToolExit;
-use crate::admin::{Admin, java_text};
+use crate::admin::{Admin, java_text, to_client};
 use crate::options::Parsed;
 use crate::output::say;
 
 pub async fn groups(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
     let (mut deleted, mut failed) = (Vec::new(), Vec::new());
     for group in selected_groups(admin, parsed).await? {
-        match delete(admin, &group).await {
+        match admin.delete_group(&group).await {
             Ok(()) => deleted.push(group),
             Err(error) => failed.push((group, error)),
         }
@@ -35,15 +34,6 @@ pub async fn groups(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
     Ok(())
 }
 
-pub async fn delete(admin: &Admin, group: &str) -> Result<(), Error> {
-    let connection = admin.cluster.coordinator(CoordinatorKind::Group, group).await?;
-    let response = connection.call(&DeleteGroupsRequest { groups_names: vec![Str::from(group)] }).await?;
-    response
-        .results
-        .iter()
-        .try_for_each(|result| Error::check(result.error_code, result.error_message.as_ref()))
-}
-
 pub async fn offsets(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
     offsets_of(admin, parsed.required("group")?, &parsed.values("topic")).await
 }
@@ -57,8 +47,12 @@ pub async fn offsets_of(admin: &Admin, group: &str, topics: &[&str]) -> Result<(
         Ok(())
     };
     let topic_partitions = topic_partitions(admin, topics, on_missing).await?;
-    let (group_outcome, mut outcomes) =
-        offsets::delete(admin, group, &topic_partitions).await.map_err(|error| java_error(&error))?;
+    let wanted: Vec<_> = topic_partitions.iter().map(to_client).collect();
+    let (group_outcome, mut outcomes) = match admin.delete_group_offsets(group, &wanted).await {
+        Ok(outcomes) => (Ok(()), outcomes),
+        Err(error @ Error::Broker(..)) => (Err(error), Default::default()),
+        Err(error) => return Err(java_error(&error)),
+    };
     let some_failed = outcomes.values().any(Result::is_err);
     match &group_outcome {
         Err(error) => match error.code() {
@@ -79,7 +73,7 @@ pub async fn offsets_of(admin: &Admin, group: &str, topics: &[&str]) -> Result<(
     for topic_partition in topic_partitions {
         let outcome = match &group_outcome {
             Err(error) => Err(error.clone()),
-            Ok(()) => outcomes.remove(&topic_partition).unwrap_or(Ok(())),
+            Ok(()) => outcomes.remove(&to_client(&topic_partition)).unwrap_or(Ok(())),
         };
         let status = match outcome {
             Ok(()) => "Successful".to_owned(),

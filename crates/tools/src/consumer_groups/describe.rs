@@ -78,7 +78,7 @@ pub async fn rows(admin: &Admin, name: &str, group: &Group) -> Result<Vec<Row>, 
     let ends = crate::admin::offsets(admin, &wanted).await.map_err(|error| java_error(&error))?;
     let row = |topic_partition: &TopicAndPartition, consumer: Option<(String, String, String)>| Row {
         topic_partition: topic_partition.clone(),
-        leader_epoch: committed.get(topic_partition).map(|row| row.leader_epoch).filter(|epoch| *epoch >= 0),
+        leader_epoch: committed.get(topic_partition).and_then(|row| row.leader_epoch),
         committed: committed.get(topic_partition).map(|row| row.offset),
         end: ends.get(topic_partition).and_then(|end| end.as_ref().ok().copied()),
         consumer,

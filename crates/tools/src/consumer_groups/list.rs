@@ -1,9 +1,6 @@
 //! `--list`: prints consumer groups, with their states and types on request.
 
-use client::Error;
-use protocol::Str;
-use protocol::messages::ListGroupsRequest;
-use protocol::messages::list_groups_response::ListedGroup;
+use client::{Error, GroupFilter, GroupListing};
 
 use super::java_error;
 use crate::ToolExit;
@@ -72,13 +69,13 @@ pub async fn run(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
     Ok(())
 }
 
-pub fn kind(group: &ListedGroup) -> String {
+pub fn kind(group: &GroupListing) -> String {
     if group.group_type.is_empty() { "Unknown".to_owned() } else { capitalized(&group.group_type) }
 }
 
 /// Names of all consumer groups.
 pub async fn names(admin: &Admin) -> Result<Vec<String>, ToolExit> {
-    Ok(consumer_groups(admin, &[], &[]).await?.into_iter().map(|group| group.group_id.to_string()).collect())
+    Ok(consumer_groups(admin, &[], &[]).await?.into_iter().map(|group| group.group_id).collect())
 }
 
 /// Consumer groups of all brokers, sorted by name.
@@ -86,34 +83,16 @@ async fn consumer_groups(
     admin: &Admin,
     states: &[&str],
     types: &[&str],
-) -> Result<Vec<ListedGroup>, ToolExit> {
+) -> Result<Vec<GroupListing>, ToolExit> {
     let types = if types.is_empty() { &TYPES[..] } else { types };
     let mut groups = list_groups(admin, states, types).await.map_err(|error| java_error(&error))?;
     groups.retain(|group| matches!(group.protocol_type.as_str(), "" | "consumer"));
     Ok(groups)
 }
 
-/// Groups with these states and types on all brokers, sorted by name. If a broker does not support a filter, its groups
-/// are filtered here.
-pub async fn list_groups(admin: &Admin, states: &[&str], types: &[&str]) -> Result<Vec<ListedGroup>, Error> {
-    let mut groups: Vec<ListedGroup> = Vec::new();
-    for broker in admin.brokers().await? {
-        let connection = admin.cluster.node(types::NodeId(broker)).await?;
-        let version = connection.version(protocol::ApiKey::ListGroups)?;
-        let words = |words: &[&str]| words.iter().map(|word| Str::from(*word)).collect();
-        let request = ListGroupsRequest {
-            states_filter: if version >= 4 { words(states) } else { Vec::new() },
-            types_filter: if version >= 5 { words(types) } else { Vec::new() },
-        };
-        let response = connection.call_version(&request, version).await?;
-        Error::check(response.error_code, None)?;
-        groups.extend(response.groups);
-    }
-    let fits = |list: &[&str], word: &str| {
-        word.is_empty() || list.is_empty() || list.iter().any(|of| of.eq_ignore_ascii_case(word))
-    };
-    groups.retain(|group| fits(states, &group.group_state) && fits(types, &group.group_type));
-    groups.sort_by(|a, b| a.group_id.cmp(&b.group_id));
-    groups.dedup_by(|a, b| a.group_id == b.group_id);
-    Ok(groups)
+/// Groups with these states and types on all brokers, sorted by name.
+pub async fn list_groups(admin: &Admin, states: &[&str], types: &[&str]) -> Result<Vec<GroupListing>, Error> {
+    admin
+        .list_groups(&GroupFilter::default().states(states.iter().copied()).types(types.iter().copied()))
+        .await
 }

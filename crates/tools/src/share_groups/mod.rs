@@ -8,7 +8,7 @@ mod options;
 
 use std::process::ExitCode;
 
-use protocol::messages::list_groups_response::ListedGroup;
+use client::GroupListing;
 
 use crate::ToolExit;
 use crate::admin::Admin;
@@ -48,7 +48,7 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
 }
 
 /// The share groups whose state matches --state.
-async fn listed(admin: &Admin, parsed: &Parsed) -> Result<Vec<ListedGroup>, ToolExit> {
+async fn listed(admin: &Admin, parsed: &Parsed) -> Result<Vec<GroupListing>, ToolExit> {
     let groups = list_groups(admin, &options::states(parsed)?, &["Share"]).await;
     let mut groups = groups.map_err(|error| java_error(&error))?;
     // Drop groups without a type. They are classic groups listed by an old broker.
@@ -59,7 +59,7 @@ async fn listed(admin: &Admin, parsed: &Parsed) -> Result<Vec<ListedGroup>, Tool
 /// The groups given with --group, or every share group for --all-groups. They are sorted.
 async fn selected(admin: &Admin, parsed: &Parsed) -> Result<Vec<String>, ToolExit> {
     let mut names = match parsed.has("all-groups") {
-        true => listed(admin, parsed).await?.into_iter().map(|group| group.group_id.into()).collect(),
+        true => listed(admin, parsed).await?.into_iter().map(|group| group.group_id).collect(),
         false => selected_groups(admin, parsed).await?,
     };
     names.sort_unstable();

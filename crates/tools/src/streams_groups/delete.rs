@@ -1,13 +1,13 @@
 //! `--delete` and `--delete-offsets`: deletes groups with their internal topics, or the offsets of input topics.
 
 use client::Error;
+use client::GroupListing;
 use protocol::ErrorCode;
-use protocol::messages::list_groups_response::ListedGroup;
 
 use super::{group, list};
 use crate::ToolExit;
 use crate::admin::{Admin, java_text};
-use crate::consumer_groups::delete::{delete, offsets_of};
+use crate::consumer_groups::delete::offsets_of;
 use crate::consumer_groups::print_error;
 use crate::options::Parsed;
 use crate::output::say;
@@ -38,7 +38,7 @@ pub async fn groups(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
 }
 
 /// Deletes a group, and returns the internal topics that are to be deleted with it.
-async fn delete_group(admin: &Admin, group: &ListedGroup, with_topics: bool) -> Result<Vec<String>, Error> {
+async fn delete_group(admin: &Admin, group: &GroupListing, with_topics: bool) -> Result<Vec<String>, Error> {
     let name = &group.group_id;
     if group.group_state != "Empty" {
         return Err(Error::Broker(
@@ -50,7 +50,7 @@ async fn delete_group(admin: &Admin, group: &ListedGroup, with_topics: bool) -> 
         true => group::deletable_topics(&admin.describe_streams_group(name).await?.1),
         false => Vec::new(),
     };
-    delete(admin, name).await.map(|()| topics)
+    admin.delete_group(name).await.map(|()| topics)
 }
 
 async fn delete_topics(admin: &Admin, topics: &[String]) -> Result<(), Error> {

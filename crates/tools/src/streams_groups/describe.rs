@@ -115,7 +115,7 @@ fn print_offsets(name: &str, rows: &[Progress], verbose: bool) {
     let cell = |number: i64| if number < 0 { "-".to_owned() } else { number.to_string() };
     for Progress { topic, partition, committed, end, lag } in rows {
         let (offset, epoch) =
-            committed.as_ref().map_or((-1, -1), |one| (one.offset, one.leader_epoch.into()));
+            committed.as_ref().map_or((-1, -1), |one| (one.offset, one.leader_epoch.map_or(-1, i64::from)));
         print([
             name,
             topic,

@@ -1,6 +1,6 @@
 //! Implements `--list`, and selects the groups that the other actions work on.
 
-use protocol::messages::list_groups_response::ListedGroup;
+use client::GroupListing;
 
 use super::options;
 use crate::ToolExit;
@@ -13,7 +13,7 @@ pub async fn run(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
     listed(admin, parsed).await.map(|groups| print_list(&groups, parsed.has("state")))
 }
 
-pub fn print_list(groups: &[ListedGroup], with_states: bool) {
+pub fn print_list(groups: &[GroupListing], with_states: bool) {
     if !with_states {
         return groups.iter().for_each(|group| say!("{}", group.group_id));
     }
@@ -24,7 +24,7 @@ pub fn print_list(groups: &[ListedGroup], with_states: bool) {
 
 /// The streams groups whose state matches --state. The tool does the filtering itself, because Kafka's brokers do not
 /// understand `NotReady` in a state filter.
-pub async fn listed(admin: &Admin, parsed: &Parsed) -> Result<Vec<ListedGroup>, ToolExit> {
+pub async fn listed(admin: &Admin, parsed: &Parsed) -> Result<Vec<GroupListing>, ToolExit> {
     let states = options::states(parsed)?;
     let mut groups = list_groups(admin, &[], &["Streams"]).await.map_err(|error| java_error(&error))?;
     // Drop groups without a type. They are classic groups listed by an old broker.
@@ -38,5 +38,5 @@ pub async fn selected(admin: &Admin, parsed: &Parsed) -> Result<Vec<String>, Too
     if !parsed.has("all-groups") {
         return selected_groups(admin, parsed).await;
     }
-    Ok(listed(admin, parsed).await?.into_iter().map(|group| group.group_id.into()).collect())
+    Ok(listed(admin, parsed).await?.into_iter().map(|group| group.group_id).collect())
 }
