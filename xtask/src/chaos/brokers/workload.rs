@@ -11,7 +11,7 @@ use anyhow::{Result, bail};
 use super::network::Network;
 use crate::support::install;
 use crate::support::process::Process;
-use crate::support::shell::root;
+use crate::support::shell::{build_as_tests, cargo, root};
 
 /// The name and partition count of each topic.
 pub const TOPICS: &[(&str, usize)] = &[("letters", 6), ("orders", 3), ("single", 1)];
@@ -21,6 +21,8 @@ pub const THROTTLED_WRITER: &str = "throttled-writer";
 /// The group that has both classic and consumer-protocol members. Its name is also the command passed to the client
 /// program that runs it.
 pub const MIXED_GROUP: &str = "mixed-group";
+/// The group whose members all use the consumer protocol. Its name is also a command of the client program.
+const CONSUMER_GROUP: &str = "consumer-group";
 
 /// Writers: name, language, index of the topic, records per second.
 const WRITERS: &[(&str, Language, usize, u64)] = &[
@@ -28,6 +30,7 @@ const WRITERS: &[(&str, Language, usize, u64)] = &[
     ("python-writer", Language::Python, 1, 400),
     ("go-writer", Language::Go, 2, 500),
     ("go-second", Language::Go, 0, 300),
+    ("rust-writer", Language::Rust, 0, 300),
     (THROTTLED_WRITER, Language::Java, 2, 300),
 ];
 /// Readers: name, language, index of the topic.
@@ -35,12 +38,15 @@ const READERS: &[(&str, Language, usize)] = &[
     ("java-reader", Language::Java, 1),
     ("python-reader", Language::Python, 2),
     ("go-reader", Language::Go, 0),
+    ("rust-reader", Language::Rust, 1),
 ];
 /// Members of groups: name, language, index of the topic.
 const GROUPS: &[(&str, Language, usize)] = &[
     ("java-group", Language::Java, 2),
     ("python-group", Language::Python, 0),
     ("go-group", Language::Go, 1),
+    ("rust-group", Language::Rust, 1),
+    (CONSUMER_GROUP, Language::Rust, 1),
     (MIXED_GROUP, Language::Java, 0),
 ];
 
@@ -49,6 +55,7 @@ enum Language {
     Java,
     Python,
     Go,
+    Rust,
 }
 
 /// The installed client program for each language.
@@ -56,14 +63,17 @@ pub struct Programs {
     java: String,
     python: PathBuf,
     go: PathBuf,
+    rust: PathBuf,
 }
 
 impl Programs {
     pub fn install() -> Result<Programs> {
+        cargo(&build_as_tests("under_faults"))?;
         Ok(Programs {
             java: install::java("java", &[])?,
             python: install::python()?,
             go: install::go("compat/go", "chaos")?,
+            rust: root().join("target/debug/examples/under_faults"),
         })
     }
 
@@ -71,6 +81,7 @@ impl Programs {
         let in_tree = |path: &str| root().join("compat").join(path).display().to_string();
         match language {
             Language::Go => network.inside(0, &self.go.to_string_lossy()),
+            Language::Rust => network.inside(0, &self.rust.to_string_lossy()),
             Language::Python => {
                 let mut command = network.inside(0, &self.python.to_string_lossy());
                 command.arg(in_tree("python/chaos.py"));
@@ -142,7 +153,7 @@ impl ClientSetup<'_> {
             )?);
         }
         for (name, language, at) in GROUPS {
-            let command = if *name == MIXED_GROUP { MIXED_GROUP } else { "group" };
+            let command = if [MIXED_GROUP, CONSUMER_GROUP].contains(name) { name } else { "group" };
             all.groups.push(self.start(name, *language, *at, &[command, name, TOPICS[*at].0])?);
         }
         Ok(all)
