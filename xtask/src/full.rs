@@ -35,6 +35,7 @@ pub const STEPS: &[&str] = &[
     "interop schema-registry --broker kafka",
     "interop connect-cluster",
     "interop quotas",
+    "bench client",
     "bench queues",
     "chaos queues",
     "chaos torture",

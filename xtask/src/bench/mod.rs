@@ -2,6 +2,7 @@
 //! packages have it, built with the profile `dist`.
 
 mod broker;
+mod client;
 mod connect;
 mod connectors;
 mod console;
@@ -32,6 +33,8 @@ pub struct Bench {
 
 #[derive(Subcommand)]
 enum Command {
+    /// Compare the Rust client with rdkafka, in records per CPU-second of the client: docs/RUST-CLIENT.md
+    Client(client::ClientBench),
     /// Compare Connect with Kafka's own: records, processor time, memory and start: docs/CONNECT-TASKS.md
     Connect(connect::ConnectBench),
     /// Measure the delay of PostgreSQL's changes, or the database sink beside Debezium's
@@ -51,6 +54,7 @@ impl Bench {
         subject::use_dist_profile();
         match self.command {
             None => self.broker.run(),
+            Some(Command::Client(command)) => command.run(),
             Some(Command::Connect(command)) => command.run(),
             Some(Command::Connectors(command)) => command.run(),
             Some(Command::Console(command)) => command.run(),
