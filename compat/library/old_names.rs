@@ -19,6 +19,17 @@ pub fn consumer(cluster: Cluster, partition: types::TopicPartition) -> Consumer 
     consumer
 }
 
+pub fn versions_before(key: protocol::ApiKey) -> protocol::Versions {
+    key.versions_before()
+}
+
+pub fn is_partial(text: records::RecordText) -> bool {
+    match text {
+        records::RecordText::Default => false,
+        records::RecordText::Partial => true,
+    }
+}
+
 /// This match has no wildcard, so a new kind of error would break it.
 pub fn code(error: Error) -> Option<protocol::ErrorCode> {
     match error {

@@ -10,7 +10,7 @@ mod members;
 mod own_producer;
 mod programs;
 mod report;
-mod secure;
+pub mod secure;
 mod session;
 mod transactions;
 

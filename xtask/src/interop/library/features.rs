@@ -8,24 +8,24 @@ use anyhow::{Result, ensure};
 use crate::support::install::quietly;
 use crate::support::shell::{cargo, root};
 
+const CLIENT: &str = "barnabas-client";
 const PLAINTEXT_CRATES_MAX: usize = 55;
 const PLAINTEXT: &[&str] = &["--no-default-features"];
 const RING: &[&str] = &["--no-default-features", "--features=ring,oauth,legacy-key-stores"];
 const ONLY_SASL: &[&str] = &["--no-default-features", "--features=ring,sasl"];
 
 pub fn check(is_quick: bool) -> Result<()> {
-    let plaintext = tree(PLAINTEXT, "{p}")?;
+    let plaintext = tree(CLIENT, PLAINTEXT, "{p}")?;
     let crates: BTreeSet<&str> = plaintext.lines().map(|line| line.trim_end_matches(" (*)")).collect();
     ensure!(crates.len() <= PLAINTEXT_CRATES_MAX, "a plaintext client needs {} crates", crates.len());
-    let has_feature = |features: &[&str], package: &str, feature: &str| -> Result<bool> {
-        Ok(tree(features, "{p} {f}")?.lines().any(|line| line.starts_with(package) && line.contains(feature)))
-    };
-    ensure!(
-        !has_feature(&[], "serde_json ", "preserve_order")?,
-        "the client turns on serde_json/preserve_order"
-    );
-    ensure!(has_feature(&[], "rustls ", "aws_lc_rs")?, "the default provider of rustls is not aws-lc");
-    ensure!(!has_feature(RING, "rustls ", "aws_lc_rs")?, "the feature ring leaves aws-lc on in rustls");
+    ensure!(!keeps_json_order(CLIENT)?, "the client turns on serde_json/preserve_order");
+    // The keys and the state that these have written depend on it.
+    for library in ["barnabas-streams", "barnabas-serdes", "connect-api", "connect"] {
+        ensure!(keeps_json_order(library)?, "{library} no longer turns on serde_json/preserve_order");
+    }
+    let has_aws_lc = |features| has_feature(CLIENT, features, "rustls ", "aws_lc_rs");
+    ensure!(has_aws_lc(&[])?, "the default provider of rustls is not aws-lc");
+    ensure!(!has_aws_lc(RING)?, "the feature ring leaves aws-lc on in rustls");
     // The provider ring has C code to compile.
     for features in if is_quick { &[PLAINTEXT][..] } else { &[PLAINTEXT, RING, ONLY_SASL] } {
         cargo(
@@ -35,12 +35,23 @@ pub fn check(is_quick: bool) -> Result<()> {
     Ok(())
 }
 
-fn tree(features: &[&str], format: &str) -> Result<String> {
+fn keeps_json_order(library: &str) -> Result<bool> {
+    has_feature(library, &[], "serde_json ", "preserve_order")
+}
+
+/// Whether `library`, with these `features`, turns on `feature` of `dependency`.
+fn has_feature(library: &str, features: &[&str], dependency: &str, feature: &str) -> Result<bool> {
+    let tree = tree(library, features, "{p} {f}")?;
+    Ok(tree.lines().any(|line| line.starts_with(dependency) && line.contains(feature)))
+}
+
+fn tree(library: &str, features: &[&str], format: &str) -> Result<String> {
     let mut command = Command::new("cargo");
     command.current_dir(root()).args([
         "tree",
         "--quiet",
-        "--package=barnabas-client",
+        "--package",
+        library,
         "--edges=normal",
         "--prefix=none",
     ]);

@@ -3,6 +3,8 @@
 
 mod c_libraries;
 mod features;
+mod ring;
+mod shutdown;
 mod streams_state;
 
 use std::fs;
@@ -16,12 +18,12 @@ use crate::support::install::quietly;
 use crate::support::shell::{self, cargo, root};
 use crate::support::subject::{self, Kind, Settings};
 
-const EXAMPLES: [&str; 3] = ["administer", "produce", "consume"];
+const EXAMPLES: [&str; 4] = ["administer", "produce", "consume", "graceful_shutdown"];
 const MACOS: &str = "x86_64-apple-darwin";
 
 const WORKSPACE: &str = r#"[workspace]
 resolver = "3"
-members = ["by-path", "by-git", "old-by-path", "old-by-git"]
+members = ["by-path", "by-git", "old-by-path", "old-by-git", "with-ring"]
 
 [profile.dev]
 debug = false
@@ -58,17 +60,23 @@ impl Library {
             compile(&folder, &["build", &libraries, "--package=by-git", "--package=old-by-git"])?;
             &["by-git"]
         } else {
-            compile(&folder, &["build"])?;
+            compile(&folder, &["build", "--workspace", "--exclude=with-ring"])?;
             &["by-path", "by-git"]
         };
         subject::build(Kind::Barnabas)?;
         let _ = fs::remove_dir_all(folder.join("broker"));
         let settings = Settings::new(Kind::Barnabas, folder.join("broker"))?;
-        let broker = settings.property("offsets.topic.num.partitions", 1).start()?;
+        let broker = settings
+            .property("offsets.topic.num.partitions", 1)
+            .property("group.initial.rebalance.delay.ms", 0)
+            .start()?;
         for package in packages {
             run_examples(&folder, package, &broker.settings.bootstrap())?;
         }
-        broker.stop()
+        shutdown::check(&folder, &broker.settings.bootstrap())?;
+        broker.stop()?;
+        // The provider ring has C code to compile.
+        if self.quick { Ok(()) } else { ring::check(&folder) }
     }
 }
 
@@ -82,7 +90,9 @@ fn write_project(folder: &Path) -> Result<()> {
             _ => format!("{name} = {{ git = {url:?} }}\n"),
         };
         let mut rest = dependency("barnabas-client");
-        rest.push_str("tokio = { version = \"1\", features = [\"macros\", \"rt\"] }\n");
+        rest.push_str(
+            "tokio = { version = \"1\", features = [\"macros\", \"rt\", \"signal\", \"sync\", \"time\"] }\n",
+        );
         for example in EXAMPLES {
             let path = root().join(format!("crates/barnabas-client/examples/{example}.rs"));
             rest.push_str(&format!("[[bin]]\nname = \"by-{way}-{example}\"\npath = {path:?}\n"));
@@ -92,6 +102,7 @@ fn write_project(folder: &Path) -> Result<()> {
         let path = root().join("compat/library/old_names.rs");
         write_package(folder, &format!("old-by-{way}"), &format!("{dependencies}[lib]\npath = {path:?}\n"))?;
     }
+    ring::write(folder)?;
     fs::write(folder.join("Cargo.toml"), WORKSPACE)?;
     // Copy the lock file, so that the test project uses the dependency versions that are already downloaded.
     fs::copy(root().join("Cargo.lock"), folder.join("Cargo.lock"))?;

@@ -1,7 +1,7 @@
 //! `cargo xtask interop clients --secure`: each client logs in in every way that it supports, produces, and consumes in a group.
 //! It must be refused with a wrong secret, and without an ACL for its topic or its group.
 
-mod credentials;
+pub mod credentials;
 mod nodes;
 
 use std::fs;
