@@ -32,7 +32,7 @@ use gateway::Routes;
 use utoipa_axum::routes;
 
 pub(crate) use groups::GroupLags;
-pub use sample::{DiskSample, GroupSample, Sample, TopicSample, sample};
+pub use sample::{DiskSample, GroupSample, LeaderSample, Sample, TopicSample, sample};
 
 /// The paths below `/api/clusters/{cluster_id}` that this module serves.
 pub fn routes() -> Routes {

@@ -10,9 +10,10 @@ mod events;
 mod history;
 mod messages;
 mod pages;
-mod recent_names;
+mod recent;
 mod rights;
 mod schemas;
+mod setup;
 mod tree;
 mod watch;
 
@@ -20,6 +21,7 @@ use gateway::Routes;
 
 pub use alerts::Alerts;
 pub use events::{EventRow, NodeEvents};
+pub use setup::Setup;
 pub use watch::{Watching, record_history, watch};
 
 /// The pages, their API and the REST API.
@@ -36,6 +38,7 @@ pub fn routes() -> Routes {
         access::routes(),
         schemas::routes(),
         connect::routes(),
+        setup::routes(),
         tree::routes(),
     ];
     areas.into_iter().fold(Routes::new(), Routes::merge)

@@ -1,6 +1,7 @@
 //! The work that nobody has asked for: a thread for each cluster takes samples for the history and the alerts.
 
 use std::collections::BTreeMap;
+use std::os::unix::process::parent_id;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
@@ -10,9 +11,9 @@ use std::{io, thread};
 use client::Cluster;
 use gateway::{ApiError, Gateway, Target};
 
-use crate::alerts::{Alerts, Notifier};
+use crate::alerts::{Alerts, Current, Notifier};
 use crate::cluster::{Sample, sample};
-use crate::history::{History, Recorder};
+use crate::history::{History, OwnNode, Recorder};
 
 const MINUTE: Duration = Duration::from_secs(60);
 /// Each further step of this many partitions makes the interval between two samples a minute longer.
@@ -36,7 +37,8 @@ pub struct Watching {
 pub(crate) struct Watched {
     /// By the name of the cluster.
     pub histories: OnceLock<BTreeMap<String, Arc<History>>>,
-    pub alerts: OnceLock<Arc<Alerts>>,
+    pub node_id: OnceLock<i32>,
+    pub alerts: OnceLock<Arc<Current>>,
 }
 
 /// Starts the threads. Each sleeps until its first sample.
@@ -45,21 +47,26 @@ pub fn watch(
     Watching { history_folder, records_history, alerts, node_id }: Watching,
 ) -> io::Result<()> {
     let watched = gateway.shared::<Watched>();
-    let alerts = alerts.map(|alerts| Arc::clone(watched.alerts.get_or_init(|| Arc::new(alerts))));
+    let current =
+        alerts.map(|alerts| Arc::clone(watched.alerts.get_or_init(|| Arc::new(Current::new(alerts)))));
+    let alerts = current.as_ref().map(|current| current.refresh().alerts);
     let has_connect = gateway.targets().iter().any(|target| target.connect.is_some());
     if alerts.as_ref().is_some_and(|alerts| alerts.needs_connect) && !has_connect {
         tracing::warn!(
             "the alerts of the type connector have no effect, because the console knows no Connect"
         );
     }
+    // A node's console runs in a child of the node's process.
+    let own = node_id.map(|id| OwnNode { id: *watched.node_id.get_or_init(|| id), process_id: parent_id() });
     let mut histories = BTreeMap::new();
     for target in gateway.targets().iter().filter(|it| it.own_login.is_some() || !it.needs_login()) {
         let history = history_folder.as_ref().map(|folder| Arc::new(History::new(folder, &target.name)));
         histories.extend(history.clone().map(|history| (target.name.clone(), history)));
         let watcher = Watcher {
             target: Arc::clone(target),
-            recorder: history.filter(|_| records_history).map(Recorder::new),
+            recorder: history.filter(|_| records_history).map(|history| Recorder::new(history, own)),
             notifier: alerts.clone().map(|alerts| Notifier::new(alerts, target, gateway, node_id)),
+            alerts: current.clone(),
             brokers: Vec::new(),
             is_node: node_id.is_some(),
         };
@@ -73,10 +80,18 @@ pub fn watch(
 }
 
 /// Starts the thread that writes the history of a node's cluster for a console in another process.
-pub fn record_history(target: Target, folder: &Path) -> io::Result<()> {
-    let recorder = Some(Recorder::new(Arc::new(History::new(folder, &target.name))));
-    Watcher { target: Arc::new(target), recorder, notifier: None, brokers: Vec::new(), is_node: true }
-        .start(MINUTE)
+pub fn record_history(target: Target, folder: &Path, node_id: i32) -> io::Result<()> {
+    let own = OwnNode { id: node_id, process_id: std::process::id() };
+    let recorder = Some(Recorder::new(Arc::new(History::new(folder, &target.name)), Some(own)));
+    Watcher {
+        target: Arc::new(target),
+        recorder,
+        notifier: None,
+        alerts: None,
+        brokers: Vec::new(),
+        is_node: true,
+    }
+    .start(MINUTE)
 }
 
 pub(crate) fn now_ms() -> i64 {
@@ -87,6 +102,7 @@ struct Watcher {
     target: Arc<Target>,
     recorder: Option<Recorder>,
     notifier: Option<Notifier>,
+    alerts: Option<Arc<Current>>,
     /// The addresses of the brokers in the last round, for the time when the configured ones are down.
     brokers: Vec<String>,
     is_node: bool,
@@ -97,11 +113,16 @@ impl Watcher {
         thread::Builder::new().name("samples".to_owned()).spawn(move || self.run(interval)).map(drop)
     }
 
-    fn run(mut self, interval: Duration) {
+    fn run(mut self, mut interval: Duration) {
         let mut next = Instant::now() + interval.min(MINUTE);
         loop {
             thread::sleep(next.saturating_duration_since(Instant::now()));
             let began = Instant::now();
+            if let (Some(current), Some(notifier)) = (&self.alerts, &mut self.notifier) {
+                let alerts = current.refresh().alerts;
+                interval = alerts.interval;
+                notifier.follow(&alerts);
+            }
             // Connections and buffers end with the runtime, so a sleeping thread holds nothing.
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
             let round = || runtime.map_or(0, |runtime| runtime.block_on(self.round()));

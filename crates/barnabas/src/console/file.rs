@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result, bail, ensure};
 use client::{ClientKind, Properties};
-use console::Alerts;
+use console::{Alerts, Setup};
 use gateway::{Target, TargetConnect, TargetRegistry};
 
 use super::{AUTO, Plan, read_properties};
@@ -62,6 +62,7 @@ pub fn plan(mut all: Properties) -> Result<(Plan, Vec<String>)> {
         history_folder: history_folder(history),
         alerts: alerts.map_err(anyhow::Error::msg)?,
         records_history: true,
+        setup: Setup::Alone,
         events: None,
     };
     if plan.alerts.is_some() {

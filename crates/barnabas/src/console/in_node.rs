@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use anyhow::{Context, Result, bail, ensure};
 use barnabas_http::{Certificates, Security};
 use client::Properties;
-use console::{Alerts, NodeEvents};
+use console::{Alerts, NodeEvents, Setup};
 use gateway::{Target, TargetRegistry};
 use metadata::configs::{Listener, StaticConfig};
 use serde::{Deserialize, Serialize};
@@ -33,6 +33,7 @@ pub struct NodeConsole {
     socket: Mutex<Option<TcpListener>>,
     /// Whether nobody has asked for the console. A node whose listeners do not suit it then starts without it.
     is_default: bool,
+    pub setup: Setup,
 }
 
 /// The node's other services, which the console shows.
@@ -41,12 +42,20 @@ pub struct Links {
     /// The `schema.registry.*` properties. Empty without a registry.
     pub registry: Properties,
     pub connect: Option<NodeConnect>,
+    pub setup: Setup,
 }
 
 impl NodeConsole {
     pub fn reserve(given: &mut ConfigurationValues) -> Result<NodeConsole> {
         let is_default = given.place(LISTENER) == Some(&ValueSource::Default);
-        Ok(NodeConsole { socket: Mutex::new(services::reserve(given, LISTENER, FIRST_PORT)?), is_default })
+        let has_file =
+            given.values().keys().any(|key| matches!(given.place(key), Some(ValueSource::File(..))));
+        let setup = if has_file { Setup::NodeWithFile } else { Setup::NodeWithoutFile };
+        Ok(NodeConsole {
+            socket: Mutex::new(services::reserve(given, LISTENER, FIRST_PORT)?),
+            is_default,
+            setup,
+        })
     }
 
     /// Fails as the start would, and returns the warnings.
@@ -80,7 +89,7 @@ impl NodeConsole {
         // console that nobody opens needs no process.
         let is_eager = plan.alerts.is_some();
         if let Some(folder) = plan.history_folder.as_ref().filter(|_| !is_eager) {
-            console::record_history(plan.targets.remove(0), folder)?;
+            console::record_history(plan.targets.remove(0), folder, node.config.node_id)?;
         }
         Ok(Some((line, Service { role: Role::Console(links), listeners: vec![socket], is_eager })))
     }
@@ -111,6 +120,7 @@ pub fn serve_for_node(
         Response::Events(_) => None,
     }));
     plan.events = Some(events(node.config.node_id, Arc::clone(parent)));
+    plan.setup = links.setup;
     plan.records_history = plan.alerts.is_some();
     let keys = plan.keys.clone();
     let (server, _) = plan.start(sockets.pop().context(LISTENER)?)?;
@@ -172,6 +182,7 @@ fn plan(node: &Arc<NodeHandle>, own_connect: Option<&NodeConnect>) -> Result<Opt
         alerts: alerts.map_err(anyhow::Error::msg).context(ALERTS_FILE)?,
         records_history: false,
         events: None,
+        setup: Setup::NodeWithFile,
     }))
 }
 

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use anyhow::{Result, ensure};
 use barnabas_http::{Certificates, Security, Server, Service};
 use client::Properties;
-use console::{Alerts, NodeEvents, Watching};
+use console::{Alerts, NodeEvents, Setup, Watching};
 use gateway::{Gateway, Options, Target};
 
 use crate::services::{self, AUTO, check_address, is_loopback, read_properties};
@@ -42,6 +42,7 @@ struct Plan {
     alerts: Option<Alerts>,
     /// `None` outside a node.
     events: Option<NodeEvents>,
+    setup: Setup,
 }
 
 impl Plan {
@@ -115,6 +116,7 @@ impl Plan {
         hosts.extend(self.hosts.into_iter().chain(self.own_host.clone()));
         let options = Options { own_url: url.clone(), peers: self.peers, is_read_only: self.is_read_only };
         let gateway = Gateway::new(self.targets, options);
+        self.setup.show_in(&gateway);
         let Plan { history_folder, records_history, alerts, events, .. } = self;
         let node_id = events.as_ref().map(|events| events.node_id);
         if let Some(events) = events {

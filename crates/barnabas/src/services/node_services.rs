@@ -57,7 +57,7 @@ impl NodeServices {
         let registry = self.registry.prepare(node)?;
         let (connect, connect_service) = NodeConnect::prepare(node)?.unzip();
         let connect_line = connect.as_ref().map(|connect| format!("Kafka Connect: {}", connect.url));
-        let links = Links { registry: registry.for_console, connect };
+        let links = Links { registry: registry.for_console, connect, setup: self.console.setup };
         let (console_line, console_service) = self.console.prepare(node, links)?.unzip();
         // They stop in this order, because Connect's converters may need the registry until the end.
         for service in [connect_service, registry.service, console_service].into_iter().flatten() {

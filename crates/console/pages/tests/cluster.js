@@ -209,11 +209,11 @@ export class Cluster {
     return this.tool(`kafka-console-producer --topic ${topic} --reader-property parse.key=true --timeout 0`, { input });
   }
 
-  /** Makes a group without members that has read nothing of the topic. */
+  /** Makes a group without members that has read nothing of the topic, or of `topic:partition`. */
   async addIdleGroup(group, topic) {
     const reset = `kafka-consumer-groups --reset-offsets --topic ${topic} --to-earliest --execute`;
     await until(`the group ${group}`, async () =>
-      (await this.tool(reset, { more: ["--group", group] })).includes(topic),
+      (await this.tool(reset, { more: ["--group", group] })).includes(topic.split(":")[0]),
     );
   }
 }

@@ -11,6 +11,7 @@ use lettre::message::Mailbox;
 use text::variables::{self, Environment};
 
 use super::Alerts;
+use super::current::Source;
 use super::receivers::{Mail, Receiver, VARIABLES, Way, Webhook, usual_body};
 use super::rules::{Kind, Rule};
 use super::wording::Language;
@@ -34,8 +35,10 @@ type Result<T> = std::result::Result<T, String>;
 impl Alerts {
     /// The error names the file and the setting, and quotes no secret.
     pub fn read(path: &Path) -> Result<Alerts> {
-        let bytes = std::fs::read(path).map_err(|error| error.to_string());
-        bytes.and_then(|bytes| Alerts::parse(&bytes)).map_err(|error| format!("{}: {error}", path.display()))
+        let in_file = |error: String| format!("{}: {error}", path.display());
+        let bytes = std::fs::read(path).map_err(|error| in_file(error.to_string()))?;
+        let alerts = Alerts::parse(&bytes).map_err(in_file)?;
+        Ok(Alerts { source: Some(Source { path: path.to_owned(), bytes }), ..alerts })
     }
 
     /// Like `read`, from the bytes of a file.
@@ -69,7 +72,7 @@ impl Alerts {
         let rules: Vec<Rule> =
             sections.into_iter().map(|section| rule(section, &receivers)).collect::<Result<_>>()?;
         let needs_connect = has_own_rules && rules.iter().any(|rule| rule.kind.is_of_connect());
-        Ok(Alerts { interval, needs_connect, language, rules, receivers })
+        Ok(Alerts { interval, needs_connect, source: None, language, rules, receivers })
     }
 }
 

@@ -1,8 +1,10 @@
 //! Alerts: rules that are held against each sample, and receivers that are told when an alert begins and when it ends.
 //!
-//! `file` reads the configuration. `rules` finds what is wrong in a sample, and `ledger` decides who has to be told.
+//! `file` reads the configuration, and `current` follows its changes. `rules` finds what is wrong in a sample, and
+//! `ledger` decides who has to be told.
 //! `notifier` runs both for one cluster, sends through `receivers`, and keeps the ledger in a topic (`stored`).
 
+mod current;
 mod file;
 #[cfg(test)]
 mod fuzz;
@@ -16,6 +18,7 @@ mod wording;
 
 use std::time::Duration;
 
+pub(crate) use current::Current;
 pub(crate) use notifier::Notifier;
 pub(crate) use routes::routes;
 
@@ -25,6 +28,7 @@ pub struct Alerts {
     pub(crate) interval: Duration,
     /// Whether the file itself has a rule for connectors.
     pub(crate) needs_connect: bool,
+    source: Option<current::Source>,
     language: wording::Language,
     rules: Vec<rules::Rule>,
     receivers: Vec<receivers::Receiver>,

@@ -65,6 +65,21 @@ impl Notifier {
         }
     }
 
+    /// Goes on with other alerts. An alert stays as it is if its rule has kept its name and its type.
+    pub fn follow(&mut self, alerts: &Arc<Alerts>) {
+        if Arc::ptr_eq(&self.alerts, alerts) {
+            return;
+        }
+        let mut kept = alerts.rules.clone();
+        kept.retain(|rule| {
+            self.alerts.rules.iter().any(|old| old.name == rule.name && old.kind == rule.kind)
+        });
+        self.of_cluster.ledger.keep_known(&kept);
+        self.of_node.ledger.keep_known(&kept);
+        self.certificates_due_ms = 0;
+        self.alerts = Arc::clone(alerts);
+    }
+
     /// Returns whether this process has to check the cluster now.
     pub async fn prepare(&mut self, cluster: &Cluster) -> bool {
         if let Some(own) = self.node_id {
@@ -91,9 +106,10 @@ impl Notifier {
             self.of_cluster.save(cluster).await;
         }
         let has_rule = self.alerts.rules.iter().any(|rule| rule.kind == Kind::Certificate);
-        if let Some(node) = self.node_id.filter(|_| has_rule) {
+        // The ledger of a rule that was removed has to be stored once more.
+        if let Some(node) = self.node_id.filter(|_| has_rule || self.of_node.stored.is_some()) {
             self.of_node.load(cluster, &self.alerts).await;
-            if now_ms >= self.certificates_due_ms || !self.of_node.ledger.entries.is_empty() {
+            if has_rule && (now_ms >= self.certificates_due_ms || !self.of_node.ledger.entries.is_empty()) {
                 self.check_certificates(node, now_ms);
             }
             self.of_node.tell(&self.alerts, &self.target, &self.url, now_ms).await;

@@ -156,7 +156,12 @@ fn fill(body: &mut Value, values: [&str; 5]) {
 impl Mail {
     /// Blocks.
     fn send(self, title: String, text: String) -> Result<(), Box<dyn std::error::Error>> {
-        let head = lettre::Message::builder().from(self.from).subject(title).header(ContentType::TEXT_PLAIN);
+        // Gmail refuses a mail without an id, and relays do not add one. The library's own id would end in localhost.
+        let mut random = [0; 16];
+        aws_lc_rs::rand::fill(&mut random).map_err(|_| "the system gives no random numbers")?;
+        let id = format!("<{:032x}@{}>", u128::from_le_bytes(random), self.from.email.domain());
+        let head = lettre::Message::builder().message_id(Some(id)).from(self.from).subject(title);
+        let head = head.header(ContentType::TEXT_PLAIN);
         let message = self.to.into_iter().fold(head, |head, to| head.to(to)).body(text)?;
         let mut transport = match self.tls {
             "tls" => SmtpTransport::relay(&self.host)?,

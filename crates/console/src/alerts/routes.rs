@@ -11,9 +11,10 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::routes;
 
+use super::current::InForce;
 use super::rules::{Finding, Rule};
 use super::wording::{Language, Message, sentence};
-use super::{Alerts, ledger, stored};
+use super::{ledger, stored};
 use crate::list::{Answer, List, ListQuery};
 use crate::rights::{check_group, check_topic};
 use crate::watch::{Watched, now_ms};
@@ -27,11 +28,13 @@ async fn configured(
     gateway: &Gateway,
     access: &Access,
     needed: AclOperation,
-) -> Result<Option<Arc<Alerts>>, ApiError> {
+) -> Result<Option<InForce>, ApiError> {
     if !access.may(needed).await? {
         return Err(ApiError::forbidden(format!("This needs the permission {needed} on the cluster.")));
     }
-    Ok(gateway.shared::<Watched>().alerts.get().cloned())
+    let Some(current) = gateway.shared::<Watched>().alerts.get().cloned() else { return Ok(None) };
+    let in_force = tokio::task::spawn_blocking(move || current.refresh()).await;
+    in_force.map(Some).map_err(|error| ApiError::new(500, format!("The alerts cannot be read: {error}")))
 }
 
 async fn ledgers(access: &Access) -> Result<Vec<ledger::Ledger>, ApiError> {
@@ -94,6 +97,9 @@ struct AlertSettings {
     /// Both lists are empty if no file of alerts is configured.
     rules: Vec<Rule>,
     receivers: Vec<AlertReceiver>,
+    /// Why the file's present content is not in force. Only for a caller who may describe the cluster's configs.
+    file_error: Option<String>,
+    is_file_refused: bool,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -111,7 +117,7 @@ async fn settings(
     State(gateway): State<Arc<Gateway>>,
     access: Access,
 ) -> Result<Json<AlertSettings>, ApiError> {
-    let Some(alerts) = configured(&gateway, &access, AclOperation::Describe).await? else {
+    let Some(InForce { alerts, error }) = configured(&gateway, &access, AclOperation::Describe).await? else {
         return Ok(Json(AlertSettings::default()));
     };
     // The rules and the test button are of use also while the topic cannot be read.
@@ -120,7 +126,15 @@ async fn settings(
         let failure = ledgers.iter().find_map(|ledger| ledger.failures.get(&it.name)).cloned();
         AlertReceiver { name: it.name.clone(), kind: it.kind, failure }
     });
-    Ok(Json(AlertSettings { rules: alerts.rules.clone(), receivers: receivers.collect() }))
+    let is_file_refused = error.is_some();
+    let file_error =
+        if is_file_refused && access.may(AclOperation::DescribeConfigs).await? { error } else { None };
+    Ok(Json(AlertSettings {
+        rules: alerts.rules.clone(),
+        receivers: receivers.collect(),
+        file_error,
+        is_file_refused,
+    }))
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -137,7 +151,7 @@ async fn test(
     Body(AlertTest { receiver }): Body<AlertTest>,
 ) -> Result<StatusCode, ApiError> {
     let unknown = || ApiError::not_found(format!("No receiver has the name {receiver}."));
-    let alerts = configured(&gateway, &access, AclOperation::Alter).await?.ok_or_else(unknown)?;
+    let alerts = configured(&gateway, &access, AclOperation::Alter).await?.ok_or_else(unknown)?.alerts;
     let found = alerts.receivers.iter().find(|known| known.name == receiver).ok_or_else(unknown)?;
     let message = Message::test(alerts.language, &access.target().name, &gateway.options().own_url);
     match found.send(&message, now_ms()).await {

@@ -295,7 +295,7 @@ mod tests {
             },
             "b": status("FAILED", "FAILED"),
         }));
-        let statuses = Statuses { by_name: statuses.unwrap(), omission: None };
+        let statuses = Statuses { by_name: statuses.unwrap(), ..Statuses::default() };
         assert_eq!(
             rule(Kind::ConnectorWarning, "*", 0).check_connectors(&statuses),
             Findings::from([("connector a-idle".to_owned(), Some(Finding::ConnectorWarnings(1)))])

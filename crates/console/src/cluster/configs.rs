@@ -4,8 +4,8 @@ use axum::extract::Path;
 use client::messages::describe_configs_response::DescribeConfigsResourceResult as Config;
 use gateway::{Access, ApiError, Params};
 use metadata::configs::{Scope, lookup};
-use serde::Serialize;
-use utoipa::ToSchema;
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
 
 use super::brokers::BrokerPath;
 use super::read::brokers::Brokers;
@@ -19,6 +19,35 @@ const SOURCES: [&str; 6] = ["unknown", "topic", "broker", "cluster", "file", "de
 /// The names of the values of `config_type`.
 const TYPES: [&str; 10] =
     ["unknown", "boolean", "string", "int", "short", "long", "double", "list", "class", "password"];
+
+/// The configs that people change most, of topics and then of brokers.
+const COMMON: [&str; 17] = [
+    "cleanup.policy",
+    "retention.ms",
+    "retention.bytes",
+    "max.message.bytes",
+    "log.retention.ms",
+    "log.retention.hours",
+    "log.retention.bytes",
+    "log.cleanup.policy",
+    "message.max.bytes",
+    "num.partitions",
+    "default.replication.factor",
+    "auto.create.topics.enable",
+    "min.insync.replicas",
+    "compression.type",
+    "segment.bytes",
+    "segment.ms",
+    "delete.retention.ms",
+];
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct ConfigOrder {
+    /// The common configs come before the others that are not set.
+    #[serde(default)]
+    common_first: bool,
+}
 
 #[derive(Serialize, ToSchema)]
 pub struct ConfigRow {
@@ -50,23 +79,25 @@ impl Row for ConfigRow {
 
 /// The configs of a topic. Those that are set for it come first.
 #[utoipa::path(get, path = "/api/clusters/{cluster_id}/topics/{topic}/configs", tag = "console",
-    params(("cluster_id" = String, Path), TopicPath, ListQuery), responses((status = 200, body = List<ConfigRow>)))]
+    params(("cluster_id" = String, Path), TopicPath, ListQuery, ConfigOrder), responses((status = 200, body = List<ConfigRow>)))]
 pub async fn topic_config_rows(
     access: Access,
     Path(path): Path<TopicPath>,
+    Params(order): Params<ConfigOrder>,
     Params(query): Params<ListQuery>,
 ) -> Result<Answer<ConfigRow>, ApiError> {
     let topic = topics::one(&access.cluster, &path.topic).await?;
     let configs = configs::of_topic(&access.cluster, &topic.name, true).await?;
-    query.answer("configs", rows(configs, Scope::Topic, SET_FOR_TOPIC))
+    query.answer("configs", rows(configs, Scope::Topic, SET_FOR_TOPIC, &order))
 }
 
 /// The configs of a broker. Those that are set for it while it runs come first.
 #[utoipa::path(get, path = "/api/clusters/{cluster_id}/brokers/{broker_id}/configs", tag = "console",
-    params(("cluster_id" = String, Path), BrokerPath, ListQuery), responses((status = 200, body = List<ConfigRow>)))]
+    params(("cluster_id" = String, Path), BrokerPath, ListQuery, ConfigOrder), responses((status = 200, body = List<ConfigRow>)))]
 pub async fn broker_config_rows(
     access: Access,
     Path(path): Path<BrokerPath>,
+    Params(order): Params<ConfigOrder>,
     Params(query): Params<ListQuery>,
 ) -> Result<Answer<ConfigRow>, ApiError> {
     let online = Brokers::read(&access.cluster).await?.online();
@@ -75,13 +106,15 @@ pub async fn broker_config_rows(
         id.ok_or_else(|| ApiError::not_found(format!("The broker {} is not online.", path.broker_id)))?;
     query.answer(
         "configs",
-        rows(configs::of_broker(&access.cluster, id, None).await?, Scope::Broker, SET_FOR_BROKER),
+        rows(configs::of_broker(&access.cluster, id, None).await?, Scope::Broker, SET_FOR_BROKER, &order),
     )
 }
 
 /// `own` is the source of the values that are set for this topic or broker.
-fn rows(mut configs: Vec<Config>, scope: Scope, own: i8) -> Vec<ConfigRow> {
-    configs.sort_by_key(|config| (config.config_source != own, config.name.clone()));
+fn rows(mut configs: Vec<Config>, scope: Scope, own: i8, order: &ConfigOrder) -> Vec<ConfigRow> {
+    let common = if order.common_first { &COMMON[..] } else { &[] };
+    let rank = |config: &Config| common.iter().position(|name| config.name == **name).unwrap_or(common.len());
+    configs.sort_by_cached_key(|config| (config.config_source != own, rank(config), config.name.clone()));
     let name_in = |names: &[&'static str], code: i8| names.get(code as usize).copied().unwrap_or("unknown");
     Vec::from_iter(configs.iter().map(|config| {
         let value = config.value.as_ref().map(|value| value.to_string());

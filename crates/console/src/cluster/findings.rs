@@ -8,6 +8,7 @@ use utoipa::ToSchema;
 use super::groups::{GroupRow, GroupStatus};
 use super::read::topics::Topic;
 use super::snapshot::Snapshot;
+use crate::connect::{Condition, Status, Statuses};
 
 /// Something that an operator should know. Lists of names have at most five examples.
 #[derive(Debug, Serialize, ToSchema)]
@@ -31,6 +32,9 @@ enum Advice {
     LeadersNotPreferred { count: usize },
     GroupsLagging { count: usize, groups: Vec<String> },
     TransactionsOpenLong { count: usize, ids: Vec<String> },
+    ConnectorsFailed { count: usize, connectors: Vec<String> },
+    ConnectorsRetrying { count: usize, connectors: Vec<String> },
+    ConnectorsUnchecked { reason: String },
     ReassignmentRunning { count: usize },
     TopicsNotReplicated { count: usize, topics: Vec<String> },
 }
@@ -48,11 +52,14 @@ struct Findings<'a> {
 }
 
 /// The findings, the worst first.
-pub fn findings(snapshot: &Snapshot, groups: &[GroupRow]) -> Vec<Finding> {
+pub fn findings(snapshot: &Snapshot, groups: &[GroupRow], connect: Option<&Statuses>) -> Vec<Finding> {
     let finding =
         |problem: Problem| Finding { severity: problem.severity(), kind: FindingKind::Problem(problem) };
     let all = facts(snapshot).problems().into_iter().map(finding).collect();
     let mut findings = Findings { snapshot, all };
+    if let Some(connect) = connect {
+        findings.check_connectors(connect);
+    }
     findings.check_clients(groups);
     findings.check_placement();
     findings.all.sort_by_key(|finding| finding.severity);
@@ -100,6 +107,20 @@ impl Findings<'_> {
     fn add_if(&mut self, holds: bool, severity: Severity, advice: Advice) {
         if holds {
             self.all.push(Finding { severity, kind: FindingKind::Advice(advice) });
+        }
+    }
+
+    fn check_connectors(&mut self, connect: &Statuses) {
+        let matching = |matches: fn(&Status) -> bool| {
+            let names = connect.by_name.iter().filter(|(_, status)| matches(status)).map(|(name, _)| name);
+            (names.clone().count(), names.take(EXAMPLES_MAX).cloned().collect())
+        };
+        let (count, connectors) = matching(|status| status.has_failed() == Some(true));
+        self.add_if(count > 0, Severity::Warning, Advice::ConnectorsFailed { count, connectors });
+        let (count, connectors) = matching(|status| status.condition() == Some(Condition::Retrying));
+        self.add_if(count > 0, Severity::Warning, Advice::ConnectorsRetrying { count, connectors });
+        if let Some(reason) = connect.omission.clone() {
+            self.add_if(true, Severity::Warning, Advice::ConnectorsUnchecked { reason });
         }
     }
 
@@ -159,7 +180,8 @@ mod tests {
         let (layout, sizes) = (Arc::new(Layout::new(brokers, topics)), Some(Arc::new(Sizes::example(disks))));
         json!(findings(
             &Snapshot { layout, traffic: None, sizes, lags: None, control: Arc::new(control) },
-            &[]
+            &[],
+            None
         ))
     }
 

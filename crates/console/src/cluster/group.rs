@@ -1,7 +1,8 @@
-//! One group: its members, and its place in each partition that it owns or has an offset in.
+//! One group: its members, and its place in each partition that it owns, and in all partitions of the topics in which
+//! it has offsets.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use axum::Json;
@@ -20,6 +21,7 @@ use super::read::topics::{self, Topic};
 use super::read::transactions::PartitionsOfTopic;
 use super::read::{grouped, offsets, sum};
 use super::watch::Watch;
+use crate::connect::recent_statuses;
 use crate::list::{Answer, Cell, List, ListQuery, ToCell};
 
 /// The most records whose age one request fetches.
@@ -45,6 +47,8 @@ pub struct GroupDetail {
     /// Why the group lags.
     findings: Vec<LagFinding>,
     topic_lags: Vec<TopicLag>,
+    /// The sink connector that reads with this group.
+    connector: Option<String>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -103,6 +107,10 @@ impl Reading {
         for one in committed::of_group(cluster, &group.listed).await? {
             places.insert((one.topic.clone(), one.partition), (Some(one), None));
         }
+        let mut counted = BTreeSet::new();
+        if group.listed.kind.counts_uncommitted() {
+            counted.extend(places.keys().map(|(topic, _)| topic.clone()));
+        }
         for (index, member) in group.members.iter().enumerate() {
             for (topic, partitions) in &member.assignment {
                 partitions
@@ -112,6 +120,11 @@ impl Reading {
         }
         let topics =
             topics::existing(cluster, places.keys().map(|(topic, _)| topic.clone()).collect()).await?;
+        for topic in topics.iter().filter(|topic| counted.contains(&topic.name)) {
+            for partition in topic.partitions() {
+                places.entry((topic.name.clone(), partition.index)).or_default();
+            }
+        }
         let ends = offsets::ends(cluster, &topics).await;
         let starts = offsets::starts(cluster, &topics, &ends).await;
         let positions = places.into_iter().filter_map(|((topic, partition), (committed, owner))| {
@@ -124,7 +137,11 @@ impl Reading {
                 committed: committed.as_ref().map(|one| one.offset),
                 start: starts[at].get(partition),
                 end,
-                lag: committed.and_then(|one| one.lag(end)),
+                lag: match committed {
+                    Some(committed) => committed.lag(end),
+                    None if counted.contains(&topic) => ends[at].records(&starts[at], partition),
+                    None => None,
+                },
                 lag_seconds: None,
                 owner,
             })
@@ -175,7 +192,9 @@ pub async fn group_detail(
     access: Access,
     Path(path): Path<GroupPath>,
 ) -> Result<Json<GroupDetail>, ApiError> {
-    let mut reading = Reading::new(&access.cluster, &path.group_id).await?;
+    let (reading, connect) =
+        tokio::join!(Reading::new(&access.cluster, &path.group_id), recent_statuses(&access));
+    let mut reading = reading?;
     reading.add_seconds(&access).await;
     let (rates, findings) =
         access.shared::<Courses>().observe(&reading.group, &reading.positions, Instant::now());
@@ -193,6 +212,7 @@ pub async fn group_detail(
         written_per_second: rates.map(|Rates { written, .. }| written),
         findings,
         topic_lags: topic_lags.collect(),
+        connector: Option::as_ref(&connect).and_then(|connect| connect.by_group.get(&path.group_id).cloned()),
     }))
 }
 

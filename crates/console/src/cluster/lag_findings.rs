@@ -110,7 +110,9 @@ impl Position {
 
     /// Lag of a few seconds is normal. Lag of unknown age may not be.
     fn is_far_behind(&self) -> bool {
-        self.is_behind() && self.lag_seconds.is_none_or(|seconds| seconds > SLOW_SECONDS)
+        self.is_behind()
+            && self.committed.is_some()
+            && self.lag_seconds.is_none_or(|seconds| seconds > SLOW_SECONDS)
     }
 }
 
@@ -197,10 +199,11 @@ fn at_one_look(group: &Described, positions: &[Position]) -> Vec<LagFinding> {
     } else {
         let unassigned = matching(positions, |one| one.is_behind() && one.owner.is_none());
         findings.extend(unassigned.map(|(count, topics)| LagFinding::PartitionsUnassigned { count, topics }));
-        let silent =
-            matching(positions, |one| one.owner.is_some() && one.committed.is_none() && one.end > one.start);
-        findings.extend(silent.map(|(count, topics)| LagFinding::NoCommits { count, topics }));
     }
+    // A member that has just joined has had no time to commit.
+    let is_read = |one: &Position| one.lag.is_some() || (one.owner.is_some() && state == "Stable");
+    let silent = matching(positions, |one| is_read(one) && one.committed.is_none() && one.end > one.start);
+    findings.extend(silent.map(|(count, topics)| LagFinding::NoCommits { count, topics }));
     let offline = matching(positions, |one| one.is_offline);
     findings.extend(offline.map(|(count, topics)| LagFinding::PartitionsOffline { count, topics }));
     let lost =

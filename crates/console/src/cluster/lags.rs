@@ -35,6 +35,9 @@ pub struct GroupLag {
     pub topics: Vec<(Str, Option<i64>)>,
     pub seconds: Option<f64>,
     worst: Option<Worst>,
+    /// Whether some of the lag is in partitions without an offset. Its age says nothing, because a consumer may have
+    /// started at their end.
+    has_uncommitted: bool,
 }
 
 /// The partition in which a group has its largest lag.
@@ -52,20 +55,27 @@ pub struct Readers {
     pub largest_lag: Option<i64>,
 }
 
-/// Finds a topic by its name, with its end offsets.
-pub type Ends<'a> = dyn Fn(&str) -> Option<(&'a Topic, &'a Offsets)> + Sync + 'a;
+/// Finds a topic by its name, with its start and end offsets.
+pub type Ends<'a> = dyn Fn(&str) -> Option<(&'a Topic, &'a Offsets, &'a Offsets)> + Sync + 'a;
 
 impl GroupLag {
     pub fn total(&self) -> Option<i64> {
         if self.topics.is_empty() { Some(0) } else { sum(self.topics.iter().map(|(_, lag)| *lag)) }
     }
 
-    fn new(committed: &[Committed], ends: &Ends<'_>) -> GroupLag {
+    fn new(kind: GroupKind, committed: &[Committed], ends: &Ends<'_>) -> GroupLag {
         let mut group = GroupLag::default();
         for of_topic in committed.chunk_by(|a, b| a.topic == b.topic) {
-            let Some((topic, ends)) = ends(&of_topic[0].topic) else { continue };
+            let Some((topic, starts, ends)) = ends(&of_topic[0].topic) else { continue };
             let lags = || of_topic.iter().map(|one| (one.lag(ends.get(one.partition)), one));
-            group.topics.push((topic.name.clone(), sum(lags().map(|(lag, _)| lag))));
+            let mut uncommitted = None;
+            if kind.counts_uncommitted() && of_topic.len() < topic.partition_count() {
+                let known: HashSet<i32> = of_topic.iter().map(|one| one.partition).collect();
+                let others = topic.partitions().filter(|one| !known.contains(&one.index));
+                uncommitted = sum(others.map(|one| ends.records(starts, one.index)));
+            }
+            group.has_uncommitted |= uncommitted > Some(0);
+            group.topics.push((topic.name.clone(), sum(lags().map(|(lag, _)| lag).chain([uncommitted]))));
             if let Some((Some(lag), one)) = lags().max_by_key(|(lag, _)| *lag)
                 && lag > group.worst.as_ref().map_or(0, |worst| worst.lag)
             {
@@ -81,7 +91,8 @@ impl GroupLag {
 impl Lags {
     pub async fn read(cluster: &Cluster, layout: &Layout, traffic: &Traffic, ages: &Ages) -> Lags {
         let ends = |name: &str| {
-            topics::find(&layout.topics, name).and_then(|topic| Some((topic, &traffic.of(topic)?.ends)))
+            let topic = topics::find(&layout.topics, name)?;
+            traffic.of(topic).map(|offsets| (topic, &offsets.starts, &offsets.ends))
         };
         let mut lags = Lags { groups: of_groups(cluster, &layout.groups, &ends).await, ..Default::default() };
         (lags.members, lags.classic_applications) = members(cluster, &layout.groups).await;
@@ -90,6 +101,10 @@ impl Lags {
             *readers = Readers { groups: readers.groups + 1, largest_lag: readers.largest_lag.max(*lag) };
         }
         lags.add_seconds(cluster, layout, traffic, ages).await;
+        for group in lags.groups.values_mut().filter(|group| group.has_uncommitted) {
+            // 0 would mean that nothing is left to read.
+            group.seconds = group.seconds.filter(|seconds| *seconds > 0.0);
+        }
         lags
     }
 
@@ -107,6 +122,8 @@ impl Lags {
             let Some(topic) = topics::find(&layout.topics, &worst.topic) else { continue };
             let rate = traffic.of(topic).and_then(|one| one.records_per_second).filter(|rate| *rate > 0.0);
             let lag = group.topics.iter().find(|(name, _)| *name == topic.name).and_then(|(_, lag)| *lag);
+            // The rate would make an age of the records in partitions without an offset.
+            let rate = if group.has_uncommitted { None } else { rate };
             let estimate = lag.zip(rate).map(|(lag, rate)| (lag as f64 / rate * 10.0).ceil() / 10.0);
             let start = traffic.of(topic).and_then(|one| one.starts.get(worst.partition));
             let unread = worst.offset.max(start.unwrap_or(0))..worst.offset.saturating_add(worst.lag);
@@ -145,7 +162,7 @@ async fn of_coordinator(
         for (id, offsets) in groups {
             let Ok(offsets) = offsets else { continue };
             partitions += offsets.len();
-            lags.push((id.detached(), GroupLag::new(&offsets, ends)));
+            lags.push((id.detached(), GroupLag::new(kind, &offsets, ends)));
         }
         count = (count * BATCH_PARTITIONS / partitions).clamp(1, BATCH_GROUPS_MAX.min(count * 4));
     }

@@ -14,6 +14,7 @@ use super::read::sum;
 use super::read::topics::Topic;
 use super::topics::TopicRow;
 use super::watch::{self, Look};
+use crate::connect::recent_statuses;
 
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
@@ -28,7 +29,7 @@ pub struct OverviewQuery {
 pub struct Overview {
     /// By the definition of `barnabas cluster status`, as far as the user may see the cluster.
     healthy: bool,
-    /// `healthy`, `warning` or `critical`: the worst finding, which may also be about consumers or transactions.
+    /// `healthy`, `warning` or `critical`: the worst finding, which may also be about consumers, transactions or connectors.
     health: &'static str,
     findings: Vec<Finding>,
     loading: bool,
@@ -60,13 +61,14 @@ pub async fn overview(
     access: Access,
     Params(query): Params<OverviewQuery>,
 ) -> Result<Json<Overview>, ApiError> {
-    let Look { snapshot, is_loading } = watch::look(&access, query.fresh).await?;
+    let (look, connect) = tokio::join!(watch::look(&access, query.fresh), recent_statuses(&access));
+    let Look { snapshot, is_loading } = look?;
     let layout = &snapshot.layout;
     let topics = layout.topics.iter().filter(|topic| !topic.is_internal);
     let topics = Vec::from_iter(topics.map(|topic| TopicRow::new(topic, &snapshot)));
     let mut groups = Vec::from_iter(layout.groups.iter().map(|group| GroupRow::new(group, &snapshot)));
     groups.sort_by_key(|group| Reverse(group.lag));
-    let findings = findings(&snapshot, &groups);
+    let findings = findings(&snapshot, &groups, Option::as_ref(&connect));
     let log_dirs = || snapshot.sizes.iter().flat_map(|sizes| sizes.disks.of_brokers.values().flatten());
     let rate = topics.iter().filter_map(|topic| topic.records_per_second).reduce(|a, b| a + b);
     Ok(Json(Overview {
@@ -77,7 +79,7 @@ pub async fn overview(
             Some(Severity::Info) | None => "healthy",
         },
         findings,
-        loading: is_loading,
+        loading: is_loading || connect.is_none(),
         updated_at: layout.read_at,
         brokers_online: layout.brokers.online().len(),
         brokers_total: layout.loads.len(),

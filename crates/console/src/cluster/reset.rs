@@ -34,7 +34,7 @@ pub struct ResetRequest {
     to: ResetTarget,
     /// The time in milliseconds since 1970, the offset, or the number of records to shift by.
     value: Option<i64>,
-    /// Without it, all partitions in which the group has offsets.
+    /// Without it, all partitions of the topics in which the group has offsets. A shift leaves out those without one.
     topics: Option<Vec<ResetTopic>>,
     /// True changes nothing.
     preview: bool,
@@ -74,6 +74,9 @@ struct ResetPartition {
     old_offset: Option<i64>,
     new_offset: i64,
     new_lag: i64,
+    /// Where its lag has counted from.
+    #[serde(skip)]
+    old_position: i64,
 }
 
 #[derive(Deserialize, IntoParams)]
@@ -108,7 +111,7 @@ pub async fn reset_offsets(
         watch::changed(&access);
         outcome.map_err(|error| refusal(&group.listed, error))?;
     }
-    let shifts = partitions.iter().filter_map(|one| Some(one.new_offset - one.old_offset?));
+    let shifts = partitions.iter().map(|one| one.new_offset - one.old_position);
     let (skipped, repeated) = shifts.fold((0i64, 0i64), |(skipped, repeated), shift| {
         (skipped.saturating_add(shift.max(0)), repeated.saturating_add((-shift).max(0)))
     });
@@ -136,9 +139,10 @@ impl ResetRequest {
 /// The topics of a reset, and its partitions as pairs of an index into those topics and a partition.
 async fn scope(
     cluster: &Cluster,
-    chosen: Option<&[ResetTopic]>,
+    request: &ResetRequest,
     old: &Old,
 ) -> Result<(Vec<Topic>, BTreeSet<(usize, i32)>), ApiError> {
+    let chosen = request.topics.as_deref();
     let topics = match chosen {
         Some(chosen) => {
             topics::named(cluster, &Vec::from_iter(chosen.iter().map(|one| one.topic.clone()))).await?
@@ -147,8 +151,12 @@ async fn scope(
     };
     let index = |name: &str| topics.binary_search_by(|topic| topic.name.as_str().cmp(name)).ok();
     let mut places = BTreeSet::new();
-    if chosen.is_none() {
+    if chosen.is_none() && request.to == ResetTarget::Shift {
         places.extend(old.keys().filter_map(|(topic, partition)| Some((index(topic)?, *partition))));
+    } else if chosen.is_none() {
+        for (at, topic) in topics.iter().enumerate() {
+            places.extend(topic.partitions().map(|partition| (at, partition.index)));
+        }
     }
     let mut whole_topics = BTreeSet::new();
     for one in chosen.unwrap_or_default() {
@@ -175,7 +183,7 @@ async fn plan(
     value: i64,
     old: &Old,
 ) -> Result<Vec<ResetPartition>, ApiError> {
-    let (topics, places) = scope(cluster, request.topics.as_deref(), old).await?;
+    let (topics, places) = scope(cluster, request, old).await?;
     // The ends are read first. A record that arrives after a search by time has found none must not be skipped.
     let ends = offsets::ends(cluster, &topics).await;
     let starts = offsets::starts(cluster, &topics, &ends).await;
@@ -211,6 +219,7 @@ async fn plan(
             old_offset,
             new_offset,
             new_lag: (end - new_offset).max(0),
+            old_position: old_offset.unwrap_or(start),
         })
     });
     planned.collect()

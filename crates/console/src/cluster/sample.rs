@@ -1,12 +1,15 @@
-//! One reading of a cluster, for history and alerts. It keeps nothing between calls, and sends each broker one request for
+//! One reading of a cluster, for history and alerts. It keeps nothing between calls, and sends each broker two requests for
 //! offsets, one for disks and about two for groups, or more if the cluster is large.
+
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
 
 use client::{Cluster, Error};
 
 use super::lags;
 use super::read::controller::{self, Moves};
 use super::read::disks::Disks;
-use super::read::offsets;
+use super::read::offsets::{self, Offsets};
 use super::snapshot::Layout;
 
 /// The state of a cluster at one time, as far as the login may see it.
@@ -28,6 +31,17 @@ pub struct Sample {
     pub topics: Vec<TopicSample>,
     /// Sorted by id.
     pub groups: Vec<GroupSample>,
+    /// For each online broker, the partitions that it leads, without those of internal topics.
+    pub leaders: BTreeMap<i32, LeaderSample>,
+}
+
+/// The partitions that one broker leads.
+#[derive(Clone, Debug)]
+pub struct LeaderSample {
+    /// Two samples can be compared only if they are of the same partitions.
+    pub partitions_hash: u64,
+    /// The sum of their end offsets. None unless the broker has told all.
+    pub end_offsets: Option<i64>,
 }
 
 /// A log directory. Sizes are bytes.
@@ -73,9 +87,11 @@ pub struct GroupSample {
 pub async fn sample(cluster: &Cluster) -> Result<Sample, Error> {
     let layout = Layout::read(cluster).await?;
     let ends = offsets::ends(cluster, &layout.topics).await;
+    let starts =
+        offsets::starts(cluster, if layout.groups.is_empty() { &[] } else { &layout.topics }, &ends).await;
     let of_topic = |name: &str| {
         let at = layout.topics.binary_search_by(|topic| topic.name.as_str().cmp(name)).ok()?;
-        Some((&layout.topics[at], &ends[at]))
+        Some((&layout.topics[at], &starts[at], &ends[at]))
     };
     let lags = lags::of_groups(cluster, &layout.groups, &of_topic).await;
     let brokers_online = layout.brokers.online();
@@ -101,7 +117,27 @@ pub async fn sample(cluster: &Cluster) -> Result<Sample, Error> {
         disks: disk_samples(&disks),
         topics: topics.collect(),
         groups: groups.collect(),
+        leaders: leader_samples(&layout, &ends),
     })
+}
+
+fn leader_samples(layout: &Layout, ends: &[Offsets]) -> BTreeMap<i32, LeaderSample> {
+    let online = layout.brokers.online().into_iter();
+    let mut leaders = BTreeMap::from_iter(online.map(|id| (id, (DefaultHasher::new(), Some(0_i64)))));
+    for (topic, ends) in layout.topics.iter().zip(ends).filter(|(topic, _)| !topic.is_internal) {
+        for partition in topic.partitions() {
+            let Some((hasher, total)) = partition.leader.and_then(|id| leaders.get_mut(&id)) else {
+                continue;
+            };
+            (topic.id, partition.index).hash(hasher);
+            *total = total.zip(ends.get(partition.index)).map(|(total, end)| total.saturating_add(end));
+        }
+    }
+    let sample = |(hasher, end_offsets): (DefaultHasher, _)| LeaderSample {
+        partitions_hash: hasher.finish(),
+        end_offsets,
+    };
+    leaders.into_iter().map(|(id, sums)| (id, sample(sums))).collect()
 }
 
 /// Asks the controller for reassignments only if they could change the count.

@@ -12,7 +12,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::figures::{self, FailedRecord, Figures};
 use super::secrets::Secrets;
-use super::status::{Part, Retrying, Status};
+use super::status::{Part, Retrying, Status, group_of};
 use super::{CLASS_KEY, Config, ConnectorPath, groups};
 use crate::cluster::GroupLags;
 use crate::list::{Answer, List, ListQuery};
@@ -135,8 +135,7 @@ impl Connector {
     }
 
     fn group(&self, name: &str) -> Option<String> {
-        let own = self.value("consumer.override.group.id").map(str::to_owned);
-        (self.info.kind == "sink").then(|| own.unwrap_or_else(|| format!("connect-{name}")))
+        group_of(name, &self.info.kind, self.value("consumer.override.group.id"))
     }
 
     async fn secrets(&self, access: &Access, connect: &TargetConnect) -> Result<Secrets, ApiError> {

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::routes;
 
-use crate::recent_names::RecentNames;
+use crate::recent::Recent;
 pub use status::{Condition, Status, Statuses, statuses};
 
 /// The config of a connector.
@@ -85,7 +85,7 @@ async fn connect_detail(access: Access) -> Json<ConnectDetail> {
 /// The connectors that the caller's login has last seen. There are none while Connect fails.
 pub async fn recent_connectors(access: &Access) -> Arc<Vec<String>> {
     #[derive(Default)]
-    struct Connectors(RecentNames);
+    struct Connectors(Recent<Vec<String>>);
     if access.target().connect.is_none() {
         return Arc::default();
     }
@@ -99,4 +99,20 @@ pub async fn recent_connectors(access: &Access) -> Arc<Vec<String>> {
         Vec::from_iter(names)
     };
     access.shared::<Connectors>().0.get(reading).await
+}
+
+/// The states that the caller's login has last seen. `None` until Connect has first answered or failed, and empty
+/// without a Connect or the right to see it.
+pub async fn recent_statuses(access: &Access) -> Arc<Option<Statuses>> {
+    if access.target().connect.is_none() {
+        return Arc::new(Some(Statuses::default()));
+    }
+    let own = access.clone();
+    let reading = async move {
+        match own.connect(ConnectUse::States).await {
+            Ok(connect) => Some(statuses(connect).await),
+            Err(_) => Some(Statuses::default()),
+        }
+    };
+    access.shared::<Recent<Option<Statuses>>>().get(reading).await
 }

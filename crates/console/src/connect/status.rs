@@ -143,13 +143,29 @@ pub struct Statuses {
     pub by_name: BTreeMap<String, Status>,
     /// Why some or all connectors are missing.
     pub omission: Option<String>,
+    /// The sink that each consumer group belongs to.
+    pub by_group: BTreeMap<String, String>,
+}
+
+/// The consumer group of a connector, if it is a sink.
+pub fn group_of(name: &str, kind: &str, own_group: Option<&str>) -> Option<String> {
+    let own = own_group.map(str::trim).filter(|group| !group.is_empty()).map(str::to_owned);
+    (kind == "sink").then(|| own.unwrap_or_else(|| format!("connect-{name}")))
 }
 
 pub async fn statuses(connect: &TargetConnect) -> Statuses {
     #[derive(Default, Deserialize)]
     #[serde(default)]
     struct Info {
+        #[serde(rename = "type")]
+        kind: String,
+        config: GroupConfig,
         tasks: Vec<IgnoredAny>,
+    }
+    #[derive(Default, Deserialize)]
+    struct GroupConfig {
+        #[serde(rename = "consumer.override.group.id")]
+        group: Option<String>,
     }
     #[derive(Default, Deserialize)]
     #[serde(default)]
@@ -160,6 +176,11 @@ pub async fn statuses(connect: &TargetConnect) -> Statuses {
     let status = |one: Expanded| Status { configured_tasks: one.info.tasks.len(), ..one.status };
     match groups::list::<Expanded>(connect, "/connectors?expand=status&expand=info").await {
         Ok(all) => Statuses {
+            by_group: BTreeMap::from_iter(all.connectors.iter().filter_map(
+                |(name, (_, Expanded { info, .. }))| {
+                    Some((group_of(name, &info.kind, info.config.group.as_deref())?, name.clone()))
+                },
+            )),
             by_name: all
                 .connectors
                 .into_iter()
@@ -167,6 +188,6 @@ pub async fn statuses(connect: &TargetConnect) -> Statuses {
                 .collect(),
             omission: all.omission,
         },
-        Err(error) => Statuses { by_name: BTreeMap::new(), omission: Some(error.message) },
+        Err(error) => Statuses { omission: Some(error.message), ..Statuses::default() },
     }
 }

@@ -27,16 +27,33 @@ pub enum Series<'a> {
     Topic(&'a str),
     /// The average and the largest lag.
     Group(&'a str),
+    /// Records a second in the partitions that a broker leads, and the bytes of its replicas.
+    BrokerTraffic(i32),
+    /// The used share of its fullest disk.
+    BrokerDisk(i32),
+    /// Busy processors and resident bytes.
+    BrokerProcess(i32),
 }
 
 impl Series<'_> {
     /// The key is stored, so it never changes: the kind in the first byte, and the name's FNV-1a hash in the others.
     /// Smaller kinds are kept when a frame is full.
     pub fn key(self) -> u64 {
+        let of_broker;
         let (kind, name) = match self {
             Series::Traffic => (0, ""),
             Series::Consumers => (1, ""),
             Series::Health => (2, ""),
+            // They share the kind of the health, so that a full frame keeps them.
+            Series::BrokerTraffic(id) | Series::BrokerDisk(id) | Series::BrokerProcess(id) => {
+                let part = match self {
+                    Series::BrokerTraffic(_) => "traffic",
+                    Series::BrokerDisk(_) => "disk",
+                    _ => "process",
+                };
+                of_broker = format!("{part} {id}");
+                (2, of_broker.as_str())
+            }
             Series::Group(name) => (3, name),
             Series::Topic(name) => (4, name),
         };

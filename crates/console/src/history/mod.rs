@@ -1,5 +1,6 @@
 //! The course of traffic, size, lag and health over the last week, for the charts.
 
+mod brokers;
 mod frame;
 mod routes;
 mod store;
@@ -8,6 +9,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::cluster::Sample;
+use brokers::BrokerRecorder;
+pub use brokers::OwnNode;
 use frame::{Frame, Series};
 pub use routes::routes;
 pub use store::History;
@@ -18,12 +21,14 @@ pub struct Recorder {
     last_ms: i64,
     /// The sum of each topic's end offsets in the last sample, by the key of its series.
     last_ends: BTreeMap<u64, i64>,
+    brokers: BrokerRecorder,
     has_failed: bool,
 }
 
 impl Recorder {
-    pub fn new(history: Arc<History>) -> Recorder {
-        Recorder { history, last_ms: 0, last_ends: BTreeMap::new(), has_failed: false }
+    pub fn new(history: Arc<History>, own: Option<OwnNode>) -> Recorder {
+        let brokers = BrokerRecorder::new(own);
+        Recorder { history, last_ms: 0, last_ends: BTreeMap::new(), brokers, has_failed: false }
     }
 
     pub fn record(&mut self, now_ms: i64, sample: &Sample) {
@@ -39,7 +44,7 @@ impl Recorder {
         let known = |value: Option<i64>| value.map_or(f32::NAN, |value| value as f32);
         let seconds = (now_ms - std::mem::replace(&mut self.last_ms, now_ms)) as f32 / 1000.0;
         let before = std::mem::take(&mut self.last_ends);
-        let mut entries = Vec::new();
+        let mut entries = self.brokers.entries(sample, seconds);
         let mut traffic = [if before.is_empty() && !sample.topics.is_empty() { f32::NAN } else { 0.0 }, 0.0];
         for topic in &sample.topics {
             let key = Series::Topic(&topic.name).key();
@@ -69,7 +74,7 @@ mod tests {
 
     #[test]
     fn a_rate_needs_two_samples_of_the_same_topic() {
-        let mut recorder = Recorder::new(Arc::new(History::new("unused".as_ref(), "")));
+        let mut recorder = Recorder::new(Arc::new(History::new("unused".as_ref(), "")), None);
         let ends = [Some(100), Some(700), None, Some(900), Some(5), Some(5)];
         let rates = ends.into_iter().zip(1..).map(|(end_offsets, minute)| {
             let topic = TopicSample { name: "t".to_owned(), is_internal: false, end_offsets, size: Some(1) };

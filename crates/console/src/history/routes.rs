@@ -29,6 +29,8 @@ struct HistoryQuery {
     topic: Option<String>,
     /// The course of this group instead of the cluster's.
     group: Option<String>,
+    /// The course of this broker instead of the cluster's.
+    broker: Option<i32>,
 }
 
 #[derive(Default, Serialize, ToSchema)]
@@ -39,7 +41,8 @@ struct Course {
     /// The times of the samples, in milliseconds since 1970. A time without a sample is missing.
     times: Vec<i64>,
     /// For each name, one value for each time: `records_per_second`, `bytes`, `lag`, `brokers`,
-    /// `under_replicated_partitions`, `offline_partitions`.
+    /// `under_replicated_partitions`, `offline_partitions`. A broker has `records_per_second`, `bytes` and
+    /// `disk_used`, and the console's own node also `processors` and `memory_bytes`.
     series: BTreeMap<&'static str, Vec<Option<f32>>>,
 }
 
@@ -57,8 +60,8 @@ async fn history(
         Some("7d") => WEEK,
         Some(_) => return Err(ApiError::bad_request("range must be 1h, 24h or 7d.")),
     };
-    let columns = columns(&access, &query).await?;
     let watched = gateway.shared::<Watched>();
+    let columns = columns(&access, &query, watched.node_id.get().copied()).await?;
     let Some(history) = watched.histories.get().and_then(|all| all.get(&access.target().name)).cloned()
     else {
         return Ok(Json(Course { step_ms: ring.step_ms, ..Course::default() }));
@@ -81,10 +84,17 @@ async fn history(
 }
 
 /// The name of each value to show, with the key of its series and its place in the pair.
-async fn columns(access: &Access, query: &HistoryQuery) -> Result<Vec<(&'static str, u64, usize)>, ApiError> {
+async fn columns(
+    access: &Access,
+    query: &HistoryQuery,
+    own_node: Option<i32>,
+) -> Result<Vec<(&'static str, u64, usize)>, ApiError> {
     let traffic =
         |series: Series<'_>| vec![("records_per_second", series.key(), 0), ("bytes", series.key(), 1)];
     match (&query.topic, &query.group) {
+        (Some(_), _) | (_, Some(_)) if query.broker.is_some() => {
+            Err(ApiError::bad_request("Name a broker without a topic or a group."))
+        }
         (Some(_), Some(_)) => Err(ApiError::bad_request("Name a topic or a group, not both.")),
         (Some(topic), None) => {
             check_topic(access, topic).await?;
@@ -98,6 +108,15 @@ async fn columns(access: &Access, query: &HistoryQuery) -> Result<Vec<(&'static 
             Err(ApiError::forbidden("The cluster's charts need the permission to describe the cluster."))
         }
         (None, None) => {
+            if let Some(broker) = query.broker {
+                let mut columns = traffic(Series::BrokerTraffic(broker));
+                columns.push(("disk_used", Series::BrokerDisk(broker).key(), 1));
+                if own_node == Some(broker) {
+                    let process = Series::BrokerProcess(broker).key();
+                    columns.extend([("processors", process, 0), ("memory_bytes", process, 1)]);
+                }
+                return Ok(columns);
+            }
             let (consumers, health) = (Series::Consumers.key(), Series::Health.key());
             let mut columns = traffic(Series::Traffic);
             columns.extend([("brokers", consumers, 0), ("lag", consumers, 1)]);

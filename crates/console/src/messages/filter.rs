@@ -9,6 +9,7 @@ use serde::Deserialize;
 use utoipa::ToSchema;
 
 use super::decode::{Decoder, Place};
+use super::expression::Expression;
 use super::json_field::{FieldPath, unescaped};
 
 /// A search looks through this much of the text that a binary format gives.
@@ -40,6 +41,7 @@ pub struct Conditions<'a> {
     pub header: &'a str,
     /// The value must be JSON with this field, and `value` applies to the field.
     pub field: &'a str,
+    pub expression: &'a str,
     pub matching: Matching,
 }
 
@@ -67,13 +69,17 @@ pub struct Filter {
     value: Option<Pattern>,
     header: Option<Pattern>,
     field: Option<FieldPath>,
+    expression: Option<Expression>,
 }
 
 impl Filter {
     pub fn new(conditions: &Conditions<'_>) -> Result<Filter, ApiError> {
         let pattern = |name, text| pattern(name, text, conditions.matching);
         let field = Some(conditions.field.trim()).filter(|field| !field.is_empty());
+        let expression = Some(conditions.expression.trim()).filter(|text| !text.is_empty());
+        let refusal = |why| ApiError::bad_request(format!("The condition cannot be used: {why}."));
         Ok(Filter {
+            expression: expression.map(Expression::parse).transpose().map_err(refusal)?,
             anywhere: pattern("search", conditions.anywhere)?,
             key: pattern("key", conditions.key)?,
             value: pattern("value", conditions.value)?,
@@ -84,7 +90,7 @@ impl Filter {
 
     pub fn selects_all(&self) -> bool {
         let patterns = [&self.anywhere, &self.key, &self.value, &self.header];
-        self.field.is_none() && patterns.iter().all(|pattern| pattern.is_none())
+        self.field.is_none() && self.expression.is_none() && patterns.iter().all(|pattern| pattern.is_none())
     }
 
     /// Fails if `selects` could not decide about a record.
@@ -109,7 +115,11 @@ impl Filter {
                 |field: &str| self.value.as_ref().is_none_or(|pattern| finds(pattern, field.as_bytes()));
             record.value.is_some_and(|value| path.any(&text(value, of_value), &test))
         };
+        let part = |is_key| {
+            if is_key { Some(text(record.key?, of_key)) } else { Some(text(record.value?, of_value)) }
+        };
         self.key.as_ref().is_none_or(in_key)
+            && self.expression.as_ref().is_none_or(|expression| expression.holds(part))
             && self.header.as_ref().is_none_or(in_headers)
             && self.field.as_ref().map_or_else(|| self.value.as_ref().is_none_or(in_value), in_field)
             && self.anywhere.as_ref().is_none_or(|any| in_key(any) || in_value(any) || in_headers(any))

@@ -1,6 +1,7 @@
 //! Finds a field in JSON text without building a tree, so that numbers keep their digits and a large value takes no
 //! further memory.
 
+use std::cell::OnceCell;
 use std::fmt;
 
 use serde::Deserializer;
@@ -32,13 +33,35 @@ impl FieldPath {
             steps.push(step.to_owned());
             rest = after;
         }
-        if steps.len() > STEPS_MAX { Err(invalid()) } else { Ok(FieldPath(steps)) }
+        FieldPath::of_steps(steps).ok_or_else(invalid)
+    }
+
+    pub fn of_steps(steps: Vec<String>) -> Option<FieldPath> {
+        (steps.len() <= STEPS_MAX).then_some(FieldPath(steps))
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// The JSON of the first field at this path.
+    pub fn first(&self, json: &[u8]) -> Option<String> {
+        if self.is_empty() {
+            return serde_json::from_slice::<&RawValue>(json).ok().map(|whole| whole.get().to_owned());
+        }
+        let found = OnceCell::new();
+        any_below(str::from_utf8(json).ok()?, &self.0, &|field| found.set(field.to_owned()).is_ok());
+        found.into_inner()
     }
 
     /// Whether a field at this path passes the test. The test gets a string without its quotes, and other values as
     /// JSON.
     pub fn any(&self, json: &[u8], test: &dyn Fn(&str) -> bool) -> bool {
-        str::from_utf8(json).is_ok_and(|json| any_below(json, &self.0, test))
+        let unquoted = |field: &str| match field.starts_with('"') {
+            true => serde_json::from_str::<String>(field).is_ok_and(|text| test(&text)),
+            false => test(field),
+        };
+        str::from_utf8(json).is_ok_and(|json| any_below(json, &self.0, &unquoted))
     }
 }
 
@@ -47,7 +70,6 @@ fn any_below(json: &str, steps: &[String], test: &dyn Fn(&str) -> bool) -> bool 
         Some((step, rest)) => serde_json::Deserializer::from_str(json)
             .deserialize_any(Step { step, rest, test })
             .unwrap_or(false),
-        None if json.starts_with('"') => serde_json::from_str::<String>(json).is_ok_and(|text| test(&text)),
         None => test(json),
     }
 }

@@ -8,6 +8,7 @@ mod browse;
 mod decode;
 mod draft;
 mod events;
+mod expression;
 mod filter;
 #[cfg(test)]
 mod fuzz;

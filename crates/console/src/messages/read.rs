@@ -65,6 +65,8 @@ pub struct ReadQuery {
     header: String,
     /// A JSON field of the value, such as `items[0].id` or `items.*.id`.
     field: String,
+    /// A condition on JSON fields, such as `amount > 100 and country == "DE"`.
+    filter: String,
     #[serde(rename = "match")]
     #[param(inline)]
     matching: Matching,
@@ -72,6 +74,8 @@ pub struct ReadQuery {
     key_format: Format,
     #[param(inline)]
     value_format: Format,
+    /// Shows decimals, dates and the other logical types of a schema as people write them.
+    readable: bool,
     #[param(inline)]
     format: Output,
 }
@@ -100,12 +104,24 @@ impl ReadQuery {
     }
 
     fn selection(&self, access: &Access, topic: &str) -> Result<Selection, ApiError> {
-        let ReadQuery { search, key, value, header, field, matching, .. } = self;
-        let filter =
-            Filter::new(&Conditions { anywhere: search, key, value, header, field, matching: *matching })?;
+        let ReadQuery { search, key, value, header, field, filter, matching, .. } = self;
+        let filter = Filter::new(&Conditions {
+            anywhere: search,
+            key,
+            value,
+            header,
+            field,
+            expression: filter,
+            matching: *matching,
+        })?;
         Ok(Selection {
             filter,
-            decoder: Decoder::new(topic, self.key_format, self.value_format, Schemas::new(access, topic)),
+            decoder: Decoder::new(
+                topic,
+                self.key_format,
+                self.value_format,
+                Schemas::new(access, topic, self.readable),
+            ),
             output: self.format,
         })
     }

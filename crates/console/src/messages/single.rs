@@ -55,6 +55,8 @@ pub struct MessageQuery {
     key_format: Format,
     #[param(inline)]
     value_format: Format,
+    /// Shows decimals, dates and the other logical types of a schema as people write them.
+    readable: bool,
     /// Gives the exact bytes of this part as a file.
     #[param(inline)]
     bytes: Option<Part>,
@@ -133,7 +135,12 @@ pub async fn get_message(
     let address = Address::new(path)?;
     let Address { ref topic, partition, offset } = address;
     let Some(part) = query.bytes else {
-        let decoder = Decoder::new(topic, query.key_format, query.value_format, Schemas::new(&access, topic));
+        let decoder = Decoder::new(
+            topic,
+            query.key_format,
+            query.value_format,
+            Schemas::new(&access, topic, query.readable),
+        );
         let json = move |found: &Found<'_>| {
             Ok(Json(Message::new(partition, found, &decoder, Extent::WHOLE)).into_response())
         };

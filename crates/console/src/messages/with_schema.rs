@@ -54,6 +54,7 @@ struct Use {
 pub struct Schemas {
     lookups: Option<Lookups>,
     topic: String,
+    is_readable: bool,
     /// By id, and whether it is a key's.
     places: Mutex<Places>,
 }
@@ -72,9 +73,9 @@ pub struct Reading {
 }
 
 impl Schemas {
-    pub fn new(access: &Access, topic: &str) -> Arc<Schemas> {
+    pub fn new(access: &Access, topic: &str, is_readable: bool) -> Arc<Schemas> {
         let lookups = access.registry().map(|registry| Lookups::new(registry.with_time(TIMEOUT)));
-        Arc::new(Schemas { lookups, topic: topic.to_owned(), places: Mutex::default() })
+        Arc::new(Schemas { lookups, topic: topic.to_owned(), is_readable, places: Mutex::default() })
     }
 
     /// None if the bytes name no schema. Small numbers look like the id 0, which no schema has.
@@ -94,7 +95,10 @@ impl Schemas {
             self.lookups.as_ref().ok_or_else(|| Error::Config(NO_REGISTRY.to_owned()))?.schema(framed.id)?;
         let schema = &stored.schema;
         let (message, payload) = framed.payload(schema.format())?;
-        let value = schema.decode_plain(payload, &message)?;
+        let value = match self.is_readable {
+            true => schema.decode_readable(payload, &message)?,
+            false => schema.decode_plain(payload, &message)?,
+        };
         let (format, text) = match schema.format() {
             registry::Format::Avro => (Format::Avro, value.to_string()),
             registry::Format::Protobuf => (Format::Protobuf, value.to_string()),
@@ -172,6 +176,9 @@ pub struct DraftSchema {
     version: Option<i32>,
     /// The full name of a Protobuf message. The first one unless given.
     message: Option<String>,
+    /// Decimals, dates and the other logical types are written as people write them, and not in the format's JSON encoding.
+    #[serde(default)]
+    readable: bool,
 }
 
 /// The schema of a draft's key or value.
@@ -179,6 +186,7 @@ pub struct Encoder {
     registered: Registered,
     message: Vec<u32>,
     is_key: bool,
+    is_readable: bool,
 }
 
 impl DraftSchema {
@@ -191,14 +199,14 @@ impl DraftSchema {
         let registered = registry.run(move |registry| registry.version(&subject, self.version)).await?;
         let message =
             registered.stored.message_indexes(self.message.as_deref().filter(|name| !name.is_empty()))?;
-        Ok(Encoder { registered, message, is_key })
+        Ok(Encoder { registered, message, is_key, is_readable: self.readable })
     }
 }
 
 impl Encoder {
     /// Replaces the JSON in the key or the value of each record. A null stays.
     pub fn encode(self, records: &mut [ProducerRecord], caller: &Caller) -> Result<(), ApiError> {
-        let Encoder { registered, message, is_key } = self;
+        let Encoder { registered, message, is_key, is_readable } = self;
         let subject = &registered.subject;
         let (part, mut total) = (if is_key { "key" } else { "value" }, 0);
         for (record, number) in records.iter_mut().zip(1..) {
@@ -209,9 +217,13 @@ impl Encoder {
             let refuse =
                 |why| ApiError::new(422, format!("Nothing was sent: the {part} of message {number} {why}"));
             let text = text::decode(data).map_err(|fault| refuse(format!("is not text: {fault}")))?;
-            let value: Value =
-                serde_json::from_str(&text).map_err(|why| refuse(format!("is not JSON: {why}")))?;
-            let bytes = registered.encode(&value, &message);
+            let bytes = if is_readable {
+                registered.encode_readable(&text, &message)
+            } else {
+                let value: Value =
+                    serde_json::from_str(&text).map_err(|why| refuse(format!("is not JSON: {why}")))?;
+                registered.encode(&value, &message)
+            };
             *data = bytes.map_err(|why| refuse(format!("does not fit {subject}: {why}")))?.into();
             total += data.len();
             if total > BYTES_MAX {

@@ -2,6 +2,7 @@
 //! that API works.
 
 mod compatibility;
+mod example;
 mod subjects;
 mod versions;
 
@@ -15,7 +16,7 @@ use serde_json::Value;
 use utoipa::IntoParams;
 use utoipa_axum::routes;
 
-use crate::recent_names::RecentNames;
+use crate::recent::Recent;
 
 /// The rows of a list about which the registry is asked at the same time.
 const ROWS_AT_ONCE: usize = 4;
@@ -41,6 +42,7 @@ pub fn routes() -> Routes {
         .routes(routes!(subjects::subject_detail, subjects::delete_subject))
         .routes(routes!(versions::version_rows, versions::register_version))
         .routes(routes!(versions::version_detail, versions::delete_version))
+        .routes(routes!(example::version_example))
         .routes(routes!(versions::versions_of_id))
         .routes(routes!(compatibility::check_schema))
         .routes(routes!(compatibility::set_default_level))
@@ -50,7 +52,7 @@ pub fn routes() -> Routes {
 /// The subjects that the caller's login has last seen. There are none while the registry fails.
 pub async fn recent_subjects(access: &Access) -> Arc<Vec<String>> {
     #[derive(Default)]
-    struct Subjects(RecentNames);
+    struct Subjects(Recent<Vec<String>>);
     let Some(registry) = access.registry().cloned() else { return Arc::default() };
     let reading = async move { get(&registry, "/subjects".to_owned()).await.unwrap_or_default() };
     access.shared::<Subjects>().0.get(reading).await

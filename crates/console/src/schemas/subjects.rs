@@ -5,7 +5,7 @@ use axum::extract::Path;
 use axum::http::StatusCode;
 use barnabas_schema_client::{Error, Registry};
 use futures_util::future::try_join_all;
-use gateway::{Access, ApiError, Params};
+use gateway::{Access, ApiError, ConnectUse, Params};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -18,6 +18,8 @@ pub struct RegistryDetail {
     is_configured: bool,
     /// The level of subjects without one of their own.
     compatibility: Option<String>,
+    /// The registry's URLs without their logins, for a converter. Only for a caller who may create connectors.
+    url: Option<String>,
 }
 
 /// A subject with its latest version.
@@ -48,7 +50,9 @@ pub async fn registry_detail(access: Access) -> Result<Json<RegistryDetail>, Api
         Some(registry) => Some(compatibility::default_level(registry).await?),
         None => None,
     };
-    Ok(Json(RegistryDetail { is_configured: compatibility.is_some(), compatibility }))
+    let may_see_url = access.connect(ConnectUse::Control).await.is_ok();
+    let url = access.registry().filter(|_| may_see_url).map(|registry| registry.urls().join(","));
+    Ok(Json(RegistryDetail { is_configured: compatibility.is_some(), compatibility, url }))
 }
 
 /// The subjects. Only their names can be searched and sorted.

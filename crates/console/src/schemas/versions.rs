@@ -19,8 +19,8 @@ const REFERRERS_MAX: usize = 100;
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Path)]
 pub struct VersionPath {
-    subject: String,
-    version: u32,
+    pub subject: String,
+    pub version: u32,
 }
 
 #[derive(Deserialize, IntoParams)]

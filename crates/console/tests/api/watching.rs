@@ -134,6 +134,14 @@ fn a_silent_topic_is_told_until_it_arrives_and_again_when_it_is_over() {
             .any(|it| it.as_f64() > Some(0.0))
     });
     assert_eq!(admin.get("/api/clusters/test/history").json["series"]["brokers"][0], 1.0);
+    let of_broker = "/api/clusters/test/history?broker=1";
+    until(|| {
+        let series = admin.get(of_broker).json["series"].take();
+        let is_drawn =
+            |name: &&str| series[name].as_array().unwrap().iter().any(|value| value.as_f64() > Some(0.0));
+        ["bytes", "disk_used", "memory_bytes"].iter().all(is_drawn)
+    });
+    assert!(admin.get("/api/clusters/test/history?broker=2").json["series"]["memory_bytes"].is_null());
     for path in [history, "/api/clusters/test/history?group=g"] {
         assert_eq!(web.user("ann").get(path).status, 403, "{path}");
     }
@@ -179,8 +187,50 @@ fn the_test_button_speaks_to_each_kind_of_receiver() {
     for line in ["AUTH PLAIN AHUAcA==", "RCPT TO:<b@example.com>", "Subject: Barnabas test alert for test"] {
         assert!(mail.contains(line), "{mail}");
     }
+    assert!(
+        mail.lines().any(|line| line.starts_with("Message-ID: <") && line.ends_with("@example.com>")),
+        "{mail}"
+    );
     let refused = test("admin", "bad");
     assert!(refused.status == 502 && refused.text.contains("93000"), "{}", refused.text);
     assert_eq!(test("ann", "slack").status, 403);
     assert!(!web.user("admin").get("/api/clusters/test/alerts/settings").text.contains("127.0.0.1"));
+}
+
+#[test]
+fn a_changed_file_is_in_force_and_a_broken_one_is_not() {
+    let node = TestNode::start_with(&[]);
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("alerts");
+    let (url, requests) = webhook(&[(200, "")]);
+    let write = |rules: &str| {
+        let draft = folder.path().join("draft");
+        std::fs::write(
+            &draft,
+            format!("interval.ms=100\nreceiver.ops.type=webhook\nreceiver.ops.url={url}\n{rules}"),
+        )
+        .unwrap();
+        std::fs::rename(draft, &path).unwrap();
+    };
+    write("rule.down.type=offline");
+    let web = Web::serve(console::routes(), &node);
+    let watching = Watching { alerts: Some(Alerts::read(&path).unwrap()), ..Watching::default() };
+    console::watch(&web.gateway, watching).unwrap();
+    let topic =
+        CreatableTopic { name: "t".into(), num_partitions: 1, replication_factor: 1, ..Default::default() };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    runtime.block_on(async { Admin::new(node.cluster().await).create_topics(vec![topic]).await }).unwrap();
+    let rule = |name: &str| format!("rule.{name}.type=silent\nrule.{name}.topics=t\nrule.{name}.minutes=0\n");
+    let next = || requests.recv_timeout(DEADLINE).unwrap().1["text"].to_string();
+    write(&rule("first"));
+    assert!(next().contains("[Firing] first"));
+    write("rule.first.type=quiet");
+    let settings = || web.get("/api/clusters/test/alerts/settings").json;
+    let refused = settings();
+    assert!(refused["file_error"].as_str().unwrap().contains("rule.first.type"), "{refused}");
+    assert_eq!(refused["rules"][0]["name"], "first");
+    write(&(rule("first") + &rule("second")));
+    let text = next();
+    assert!(text.contains("[Firing] second") && !text.contains("first"), "{text}");
+    assert_eq!(settings()["is_file_refused"], false);
 }

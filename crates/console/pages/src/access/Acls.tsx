@@ -22,8 +22,10 @@ import { ruleColumns } from "./ruleColumns";
 import { aclsOf, keyOf, type Rule } from "./rules";
 import { t } from "./texts";
 
-const SETTINGS =
-  "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:admin";
+const SETTINGS = [
+  "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+  "super.users=User:admin",
+];
 
 export function Acls() {
   const state = useLoad<{ has_authorizer: boolean }>(withQuery(api`/acls`, { page_size: 1 }), { refreshMs: 0 });

@@ -45,7 +45,7 @@ export function Tokens() {
   const content = ({ unavailable }: { unavailable?: string }) => {
     if (unavailable === "no_login") return <MissingSetting title={t.noLogin} hint={t.noLoginHint} />;
     if (unavailable)
-      return <MissingSetting title={t.noSecret} hint={t.noSecretHint} settings="delegation.token.secret.key=" />;
+      return <MissingSetting title={t.noSecret} hint={t.noSecretHint} settings={["delegation.token.secret.key="]} />;
     return <TokenList />;
   };
   return <Loaded load={state}>{content}</Loaded>;

@@ -28,7 +28,7 @@ export const t = defineTexts(
     grantButton: "Create ACLs",
     noAuthorizer: "This cluster has no authorizer",
     noAuthorizerHint:
-      "Every client may do everything. To use ACLs, give all nodes these settings, and restart them. The super users must include the principals of the nodes themselves. A node or a client without a login is User:ANONYMOUS.",
+      "Every client may do everything. ACLs need an authorizer. The super users must include the principals of the nodes themselves. A node or a client without a login is User:ANONYMOUS.",
     noAcls: "There are no ACLs",
     noAclsHint: "Only super users may do anything, unless allow.everyone.if.no.acl.found is true.",
     who: "Who",
@@ -85,7 +85,7 @@ export const t = defineTexts(
     noTokens: "There are no tokens",
     noTokensHint: "A delegation token lets a job log in as you for a limited time, without your password.",
     noSecret: "This cluster has no secret for tokens",
-    noSecretHint: "To use delegation tokens, give all nodes the same long random secret, and restart them.",
+    noSecretHint: "Delegation tokens need a long random secret, which all nodes share.",
     noLogin: "Tokens need a login",
     noLoginHint:
       "Only a client that has logged in with SASL or a certificate may manage tokens, and not one that has logged in with a token.",
@@ -103,6 +103,7 @@ export const t = defineTexts(
     renewed: "Renewed",
     expire: "Expire now",
     expireHint: "Nobody can log in with this token any more.",
+    onEachNode: "Do this for each node.",
   },
   {
     access: "访问控制",
@@ -128,7 +129,7 @@ export const t = defineTexts(
     grantButton: "创建 ACL",
     noAuthorizer: "此集群未启用授权器",
     noAuthorizerHint:
-      "任何客户端都可以执行所有操作。要使用 ACL，请为所有节点添加以下配置并重启。超级用户中必须包含节点自身的主体。未登录的节点或客户端是 User:ANONYMOUS。",
+      "任何客户端都可以执行所有操作。使用 ACL 需要授权器。超级用户中必须包含节点自身的主体。未登录的节点或客户端是 User:ANONYMOUS。",
     noAcls: "还没有 ACL",
     noAclsHint: "除非 allow.everyone.if.no.acl.found 为 true，否则只有超级用户可以执行操作。",
     who: "主体",
@@ -184,7 +185,7 @@ export const t = defineTexts(
     noTokens: "还没有令牌",
     noTokensHint: "委托令牌可让作业在限定时间内以你的身份登录，而无需你的密码。",
     noSecret: "此集群未配置令牌密钥",
-    noSecretHint: "要使用委托令牌，请为所有节点配置相同的长随机密钥并重启。",
+    noSecretHint: "委托令牌需要一个所有节点共用的长随机密钥。",
     noLogin: "使用令牌需要登录",
     noLoginHint: "只有通过 SASL 或证书登录的客户端才能管理令牌，使用令牌登录的客户端除外。",
     tokenId: "令牌 ID",
@@ -201,5 +202,6 @@ export const t = defineTexts(
     renewed: "已续期",
     expire: "立即过期",
     expireHint: "此令牌将无法再用于登录。",
+    onEachNode: "每个节点都需要设置。",
   },
 );

@@ -10,9 +10,11 @@ import {
   formatAgo,
   formatDuration,
   formatNumber,
+  HowToSet,
   List,
   Loaded,
   language,
+  Notice,
   Page,
   send,
   Table,
@@ -101,18 +103,31 @@ const RECEIVERS: Column<Receiver>[] = [
 ];
 
 export function AlertsPage() {
-  const load = useLoad<{ rules: Rule[]; receivers: Receiver[] }>(api`/alerts/settings`);
+  const load = useLoad<{ rules: Rule[]; receivers: Receiver[]; is_file_refused: boolean; file_error: string | null }>(
+    api`/alerts/settings`,
+  );
   return (
     <Page title={t.title} hint={t.hint}>
       <Loaded load={load}>
-        {({ rules, receivers }) =>
+        {({ rules, receivers, is_file_refused, file_error }) =>
           receivers.length === 0 ? (
             <Card title={t.notConfigured}>
               <p>{t.howTo}</p>
               <pre class="mono">{EXAMPLE}</pre>
+              <HowToSet
+                purpose={t.nameIt}
+                settings={["barnabas.alerts.file=alerts.properties"]}
+                alone="--alerts alerts.properties"
+              />
             </Card>
           ) : (
             <>
+              {is_file_refused && (
+                <Notice tone="bad" title={t.fileRefused}>
+                  <p>{t.earlierStay}</p>
+                  {file_error && <Visible text={file_error} />}
+                </Notice>
+              )}
               <List<Alert>
                 url={api`/alerts`}
                 columns={ALERTS}

@@ -55,6 +55,8 @@ export type Finding = { severity: "critical" | "warning" | "info" } & (
   | { kind: "groups_lagging"; count: number; groups: string[] }
   /** Transactions that have been open for more than 15 minutes. */
   | { kind: "transactions_open_long"; count: number; ids: string[] }
+  | { kind: "connectors_failed" | "connectors_retrying"; count: number; connectors: string[] }
+  | { kind: "connectors_unchecked"; reason: string }
   | { kind: "reassignment_running"; count: number }
   /** Topics with one replica in a cluster of several brokers. */
   | { kind: "topics_not_replicated"; count: number; topics: string[] }
@@ -325,6 +327,8 @@ export interface Group extends GroupRow {
   read_per_second: number | null;
   written_per_second: number | null;
   findings: LagFinding[];
+  /** The sink that reads with this group. */
+  connector: string | null;
   topic_lags: { topic: string; partitions: number; lag: number | null }[];
 }
 

@@ -2,6 +2,7 @@
 
 import type { Broker, Feature, LogDir } from "../api/cluster";
 import { Configs } from "../configs/Configs";
+import { HistoryChart } from "../history/HistoryChart";
 import {
   api,
   Card,
@@ -48,7 +49,7 @@ const apiColumns: Column<Broker["apis"][number]>[] = [
 
 export function BrokerPage({ params: { broker: id = "", tab = "disks" } }: PageProps) {
   const load = useLoad<Broker>(api`/brokers/${id}`, { isCached: true });
-  const tabs = (["disks", "configs", "versions"] as const).map((name) => ({
+  const tabs = (["disks", "charts", "configs", "versions"] as const).map((name) => ({
     id: name,
     title: t[name],
     href: ui`/brokers/${id}/${name}`,
@@ -78,6 +79,7 @@ export function BrokerPage({ params: { broker: id = "", tab = "disks" } }: PageP
             </Stats>
             <Tabs tabs={tabs} current={tab} />
             {tab === "disks" && <Table columns={diskColumns} rows={broker.log_dirs} rowKey={(row) => row.path} />}
+            {tab === "charts" && <HistoryChart kind="broker" name={id} />}
             {tab === "configs" && <Configs kind="broker" name={id} />}
             {tab === "versions" && <Versions broker={broker} />}
           </>

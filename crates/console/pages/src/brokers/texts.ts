@@ -44,6 +44,7 @@ export const t = defineTexts(
     supported: "Supported",
     apis: "Requests",
     key: "Key",
+    charts: "Charts",
   },
   {
     brokers: "Broker",
@@ -85,5 +86,6 @@ export const t = defineTexts(
     supported: "支持范围",
     apis: "请求类型",
     key: "编号",
+    charts: "图表",
   },
 );

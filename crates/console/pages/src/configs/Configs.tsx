@@ -21,13 +21,21 @@ import {
   toast,
   Visible,
   v3,
+  withQuery,
 } from "../kit";
 import { t } from "./texts";
+import { fromUnit, inUnit, unitsOf } from "./units";
 
 interface Owner {
   kind: "topic" | "broker";
   name: string;
 }
+
+const CHOICES: Record<string, string[]> = {
+  "cleanup.policy": ["delete", "compact", "compact,delete"],
+  "compression.type": ["producer", "uncompressed", "zstd", "lz4", "snappy", "gzip"],
+  "message.timestamp.type": ["CreateTime", "LogAppendTime"],
+};
 
 /** What a number of milliseconds or bytes means, such as `7 days`. */
 function meaning(name: string, value: string | null): string | undefined {
@@ -82,30 +90,49 @@ export function Configs(owner: Owner) {
     },
     { title: "", isNumber: true, cell: (config) => !config.read_only && edit(config) },
   ];
-  const url = api`/${`${owner.kind}s`}/${owner.name}/configs`;
+  const url = withQuery(api`/${`${owner.kind}s`}/${owner.name}/configs`, { common_first: true });
   return <List url={url} columns={columns} rowKey={(config) => config.name} />;
 }
 
 function ChangeConfig({ owner, config }: { owner: Owner; config: ConfigRow }) {
-  const [value, setValue] = useState(config.value ?? "");
+  const units = unitsOf(config.name);
+  const [typed, setTyped] = useState(inUnit(config.value ?? "", units));
   const [isDefault, setDefault] = useState(false);
-  const shown = isDefault ? (config.default ?? "") : value;
+  const [number, unit] = isDefault ? inUnit(config.default ?? "", units) : typed;
+  const size = units.find(([name]) => name === unit)?.[1];
+  const value = size === undefined ? number : fromUnit(number, size);
+  const titleOf = (name = "") => t.units[name] ?? name;
   const save = async () => {
+    if (value === undefined) throw new Error(t.notWhole(titleOf(units[0]?.[0])));
     const url = v3`/${`${owner.kind}s`}/${owner.name}/configs/${config.name}`;
     await (isDefault ? send("DELETE", url) : send("PUT", url, { value }));
     toast(t.changed(config.name));
   };
-  const input = { value: shown, onChange: setValue, disabled: isDefault };
+  const input = { value: number, onChange: (text: string) => setTyped([text, unit]), disabled: isDefault };
+  const choices = config.type === "boolean" ? ["true", "false"] : CHOICES[config.name.replace(/^log\./, "")];
+  const hint = /^(log\.)?retention\./.test(config.name) ? t.minusOne : undefined;
   return (
     <FormDialog title={t.change(config.name)} submit={common.save} onSubmit={save}>
       {config.documentation && <p class="muted">{config.documentation.replace(/<\/?[a-z][^>]*>/g, "")}</p>}
-      <Field label={t.value} hint={meaning(config.name, shown)}>
-        {config.type === "boolean" ? (
-          <Select {...input} options={["true", "false"].map((choice) => [choice, choice])} />
-        ) : (
-          <TextInput {...input} type={config.sensitive ? "password" : "text"} />
+      <div class="fields">
+        <Field label={t.value} hint={hint}>
+          {choices ? (
+            <Select {...input} options={[...new Set([...choices, number])].map((choice) => [choice, choice])} />
+          ) : (
+            <TextInput {...input} type={config.sensitive ? "password" : "text"} />
+          )}
+        </Field>
+        {size !== undefined && (
+          <Field label={t.unit} hint={value && /^\d+$/.test(value) && `${config.name}=${value}`}>
+            <Select
+              value={unit}
+              disabled={isDefault}
+              onChange={(name) => setTyped([number, name])}
+              options={units.map(([name]) => [name, titleOf(name)])}
+            />
+          </Field>
         )}
-      </Field>
+      </div>
       {config.source === owner.kind && <Checkbox label={t.useDefault} value={isDefault} onChange={setDefault} />}
     </FormDialog>
   );

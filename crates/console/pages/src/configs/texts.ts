@@ -21,6 +21,16 @@ export const t = defineTexts(
     change: (name: string) => `Change ${name}`,
     changed: (name: string) => `${name} is changed`,
     useDefault: "Use the default",
+    unit: "Unit",
+    units: {
+      milliseconds: "milliseconds",
+      seconds: "seconds",
+      minutes: "minutes",
+      hours: "hours",
+      days: "days",
+    } as Record<string, string>,
+    notWhole: (unit: string) => `The value is no whole number of ${unit}.`,
+    minusOne: "-1 means no limit.",
   },
   {
     setting: "配置项",
@@ -40,5 +50,9 @@ export const t = defineTexts(
     change: (name) => `修改 ${name}`,
     changed: (name) => `已修改 ${name}`,
     useDefault: "使用默认值",
+    unit: "单位",
+    units: { milliseconds: "毫秒", seconds: "秒", minutes: "分钟", hours: "小时", days: "天" },
+    notWhole: (unit) => `换算为${unit}后不是整数。`,
+    minusOne: "-1 表示不限。",
   },
 );

@@ -2,27 +2,30 @@
 
 import { useState } from "preact/hooks";
 import {
-  api,
+  Button,
   Card,
   ErrorNotice,
   Field,
   Form,
-  type Listed,
   messageOf,
   Notice,
   Segments,
   Select,
   Spinner,
   TextArea,
-  useLoad,
   Visible,
-  withQuery,
+  visibleText,
 } from "../kit";
-import type { Config, Plugin } from "./api";
+import type { Config } from "./api";
+import { type Entry, entryOf } from "./catalog";
+import { ProposalNotice, useConverters } from "./converters";
 import { type Check, type Draft, draftText, parseDraft, useCheck } from "./draft";
+import { usePlugins } from "./Gallery";
 import { Keys } from "./Keys";
-import { shortClass, Texts, translated } from "./parts";
+import { Texts } from "./parts";
 import { t } from "./texts";
+
+const MISSING = /^(Missing required|Must configure one of)/;
 
 interface Props {
   /** The connector that exists already. */
@@ -36,16 +39,36 @@ interface Props {
 
 export function ConfigForm({ connector, initial, onPlugin, onSubmit, ...form }: Props) {
   const [draft, setDraft] = useState<Draft>({ config: initial });
-  const [json, setJson] = useState<{ text: string; fault?: string }>();
+  const [json, setJson] = useState<{ text: string; fault?: string } | undefined>(
+    initial["connector.class"] ? undefined : { text: "" },
+  );
+  const [round, setRound] = useState(0);
+  const [wasSubmitted, setSubmitted] = useState(false);
   const { config } = draft;
-  const check = useCheck(config, connector);
+  const check = useCheck(config, connector, round);
   const plugin = config["connector.class"] ?? "";
+  const entry = entryOf(plugin);
+  const isSink = check.keys.some(({ definition }) => definition?.name === "topics.regex");
+  // A config that exists or is pasted stays as it is.
+  const [isPasted, setPasted] = useState(false);
+  const isProposing = isSink && connector === undefined && !isPasted;
+  const proposal = useConverters(isProposing ? (config.topics ?? "") : "", entry, (update) =>
+    setDraft((old) => ({ ...old, config: update(old.config) })),
+  );
+  const isUntouched = connector === undefined && Object.keys(config).every((key) => Object.hasOwn(initial, key));
+  const isBlank = (key: string, errors: string[]) =>
+    !wasSubmitted && !Object.hasOwn(config, key) && errors.some((error) => isUntouched || MISSING.test(error));
+  const submit = () => {
+    setSubmitted(true);
+    return onSubmit(draft);
+  };
   const change = (key: string, value: string) =>
     setDraft(({ config: { [key]: _, ...others }, config, ...rest }) => ({
       ...rest,
       config: value === "" ? others : { ...config, [key]: value },
     }));
   const type = (text: string) => {
+    setPasted(true);
     try {
       const parsed = parseDraft(text);
       if (connector !== undefined && parsed.initial_state !== undefined)
@@ -56,17 +79,14 @@ export function ConfigForm({ connector, initial, onPlugin, onSubmit, ...form }: 
       setJson({ text, fault: messageOf(error) });
     }
   };
-  const choose = (plugin: string) => {
-    change("connector.class", plugin);
-    onPlugin?.(plugin);
-  };
   const show = (view: string) => setJson(view === "json" ? (json ?? { text: draftText(draft) }) : undefined);
+  const isSampling = isProposing && /[^\s,]/.test(config.topics ?? "") && proposal === undefined;
   const views = [
     ["form", t.form],
     ["json", "JSON"],
   ] as const;
   return (
-    <Form {...form} disabled={plugin === "" || json?.fault !== undefined} onSubmit={() => onSubmit(draft)}>
+    <Form {...form} disabled={plugin === "" || json?.fault !== undefined || isSampling} onSubmit={submit}>
       <div class="toolbar">
         <Segments label={t.view} value={json ? "json" : "form"} options={views} onChange={show} />
         {connector !== undefined && <span class="muted">{t.hiddenHint}</span>}
@@ -78,10 +98,25 @@ export function ConfigForm({ connector, initial, onPlugin, onSubmit, ...form }: 
           </Field>
         ) : (
           <>
-            <PluginChoice plugin={plugin} onChange={choose} />
             {check.keys.length > 0 && (
-              <Keys keys={check.keys} config={config} hasName={connector !== undefined} onChange={change} />
+              <Keys
+                keys={check.keys}
+                config={config}
+                hasName={connector !== undefined}
+                isBlank={isBlank}
+                onChange={change}
+              >
+                {proposal !== undefined && <ProposalNotice proposal={proposal} entry={entry} />}
+                {entry?.isTested && (
+                  <div class="row">
+                    <Button disabled={!check.isCurrent} onClick={() => setRound(round + 1)}>
+                      {t.test}
+                    </Button>
+                  </div>
+                )}
+              </Keys>
             )}
+            {onPlugin && <MakerChoice plugin={plugin} onChange={onPlugin} />}
           </>
         )}
       </Card>
@@ -90,42 +125,49 @@ export function ConfigForm({ connector, initial, onPlugin, onSubmit, ...form }: 
           <Visible text={json.fault} />
         </Notice>
       ) : (
-        plugin !== "" && <Outcome check={check} />
+        plugin !== "" && <Outcome check={check} isBlank={isBlank} entry={entry} />
       )}
     </Form>
   );
 }
 
-function PluginChoice({ plugin, onChange }: { plugin: string; onChange: (plugin: string) => void }) {
-  const load = useLoad<Listed<Plugin>>(withQuery(api`/connector-plugins`, { page_size: 1000 }), { refreshMs: 0 });
-  // Java's workers list a plugin once for each of its versions.
-  const titles = new Map(
-    load.data?.items.map((it) => [it.class, `${shortClass(it.class)} (${translated(t.kinds, it.kind)})`]),
-  );
-  if (!titles.has(plugin)) titles.set(plugin, plugin === "" ? t.choosePlugin : shortClass(plugin));
-  const options = [...titles].sort(([, a], [, b]) => a.localeCompare(b));
+/** Several makers have a connector for the same purpose, each with keys of its own. */
+function MakerChoice({ plugin, onChange }: { plugin: string; onChange: (plugin: string) => void }) {
+  const installed = usePlugins().data?.items ?? [];
+  const classes = entryOf(plugin)?.classes.filter((name) => installed.some((it) => it.class === name)) ?? [];
+  if (classes.length < 2) return null;
   return (
-    <>
-      <div class="connector-keys">
-        <Field label={t.plugin}>
-          <Select value={plugin} onChange={onChange} options={options} />
-        </Field>
-      </div>
-      {load.error !== undefined && <ErrorNotice error={load.error} />}
-    </>
+    <Field label={t.maker} hint={t.makerHint}>
+      <Select value={plugin} onChange={onChange} options={classes.map((name) => [name, name])} />
+    </Field>
   );
 }
 
-function Outcome({ check: { keys, warnings = [], error, isCurrent } }: { check: Check }) {
+interface OutcomeProps {
+  check: Check;
+  isBlank: (key: string, errors: string[]) => boolean;
+  entry?: Entry;
+}
+
+function Outcome({ check: { keys, warnings = [], error, isCurrent }, isBlank, entry }: OutcomeProps) {
   if (error !== undefined) return <ErrorNotice error={error} title={t.notChecked} />;
   if (keys.length === 0) return <Spinner />;
+  const refused = keys.flatMap(({ verdict }) => (verdict?.errors.length ? [verdict] : []));
+  const isMissing = ({ name, errors }: (typeof refused)[number]) => isBlank(name, errors);
+  // A sink needs only one of the two.
+  const missing = new Set(refused.filter(isMissing).map(({ name }) => (name === "topics.regex" ? "topics" : name)));
   const errors = new Set(
-    keys.flatMap(({ verdict }) => verdict?.errors.map((text) => `${verdict.name}: ${text}`) ?? []),
+    refused.filter((key) => !isMissing(key)).flatMap(({ name, errors }) => errors.map((text) => `${name}: ${text}`)),
   );
-  if (errors.size === 0 && warnings.length === 0)
-    return <Notice tone={isCurrent ? "good" : "info"} title={isCurrent ? t.valid : t.checking} />;
+  if (!isCurrent && refused.length === 0) return <Notice title={t.checking} />;
   return (
     <>
+      {refused.length === 0 && (
+        <Notice tone="good" title={entry?.isTested && warnings.length === 0 ? t.connected : t.valid}>
+          {entry && !entry.isTested && !["files", "samples"].includes(entry.system) && t.notTested}
+        </Notice>
+      )}
+      {missing.size > 0 && <Notice>{visibleText(t.stillNeeded([...missing]))}</Notice>}
       {errors.size > 0 && (
         <Notice tone="warn" title={t.problems(errors.size)}>
           <Texts texts={[...errors]} />

@@ -8,6 +8,7 @@ import {
   Empty,
   formatNumber,
   formatRate,
+  HowToSet,
   LinkButton,
   List,
   Loaded,
@@ -120,12 +121,17 @@ function NoConnect() {
       <Empty title={t.noConnect} icon="connectors">
         {t.noneHint}
       </Empty>
-      <p>{t.inNode}</p>
-      <pre>connect.listeners=http://127.0.0.1:8083</pre>
-      <p>{t.elsewhere}</p>
-      <pre>barnabas.console.connect.url=http://connect-1:8083</pre>
-      <p>{t.alone}</p>
-      <pre>barnabas console --bootstrap-server kafka:9092 --connect-url http://connect-1:8083</pre>
+      <HowToSet
+        purpose={t.inNode}
+        settings={["connect.listeners=http://127.0.0.1:8083"]}
+        flag="--connect"
+        alone={false}
+      />
+      <HowToSet
+        purpose={t.elsewhere}
+        settings={["barnabas.console.connect.url=http://connect-1:8083"]}
+        alone="--connect-url http://connect-1:8083"
+      />
     </Card>
   );
 }

@@ -1,8 +1,11 @@
 // The inputs for the keys of a config. A key's place follows from its definition, so that it stays while the user types.
 
+import type { ComponentChildren } from "preact";
 import { useId, useState } from "preact/hooks";
-import { Field, Select, TextArea, TextInput, Visible, visibleText } from "../kit";
+import { api, Field, type Listed, Select, TextArea, TextInput, useLoad, Visible, visibleText, withQuery } from "../kit";
 import type { CheckedKey, Config, Definition } from "./api";
+import { proposedEntry } from "./catalog";
+import { shortClass } from "./parts";
 import { t } from "./texts";
 
 interface Key extends Definition {
@@ -40,23 +43,51 @@ function merged(checked: CheckedKey[], config: Config, typed: Set<string>): Key[
   return [...keys.values()];
 }
 
-/** The keys that most connectors need have no section. */
-function sectionOf({ name, required, importance, group }: Key): string {
-  const isMain = (required || importance === "HIGH") && !/^(transforms|predicates|topic\.creation)\./.test(name);
-  return isMain ? "" : group || t.otherKeys;
+/** The keys that stand before all sections, in their order. */
+function mainKeys(keys: Key[], plugin: string): string[] {
+  const isSink = keys.some(({ name }) => name === "topics.regex");
+  const isMain = ({ name, required, importance }: Key) =>
+    (required || importance === "HIGH") &&
+    !/^(transforms|predicates|topic\.creation)\.|^(topics\.regex|tasks\.max)$/.test(name);
+  const own = proposedEntry(plugin)?.keys ?? keys.filter(isMain).map(({ name }) => name);
+  return [
+    ...new Set([
+      "name",
+      ...(isSink ? ["topics"] : []),
+      ...own,
+      ...(isSink ? ["key.converter", "value.converter"] : []),
+    ]),
+  ];
 }
 
-export function Keys({ keys, hasName, config, onChange }: Props & { keys: CheckedKey[]; hasName: boolean }) {
+interface KeysProps extends Props {
+  keys: CheckedKey[];
+  hasName: boolean;
+  /** Whether the errors only say that the user has not filled this key in yet. */
+  isBlank: (key: string, errors: string[]) => boolean;
+  /** Stands after the main keys. */
+  children?: ComponentChildren;
+}
+
+export function Keys({ keys, hasName, isBlank, config, onChange, children }: KeysProps) {
   // A key without a definition would vanish when the user empties its input.
   const [typed] = useState(new Set<string>());
   const change = (key: string, value: string) => {
     typed.add(key);
     onChange(key, value);
   };
-  const shown = merged(keys, config, typed).filter(
-    ({ name }) => name !== "connector.class" && !(hasName && name === "name"),
-  );
-  const sections = Map.groupBy(shown, sectionOf);
+  const plugin = config["connector.class"] ?? "";
+  const all = merged(keys, config, typed);
+  const main = mainKeys(all, plugin);
+  const shown = [
+    ...main.flatMap((name) => all.find((key) => key.name === name) ?? { ...PLAIN, name, recommended: [], errors: [] }),
+    ...all.filter(({ name }) => !main.includes(name)),
+  ]
+    .filter(({ name }) => name !== "connector.class" && !(hasName && name === "name"))
+    .map((key) =>
+      isBlank(key.name, key.errors) ? { ...key, errors: [], required: key.name !== "topics.regex" } : key,
+    );
+  const sections = Map.groupBy(shown, (key) => (main.includes(key.name) ? "" : key.group || t.otherKeys));
   const inputs = (keys: Key[] = []) => (
     <div class="connector-keys">
       {keys.map((key) => (
@@ -64,21 +95,49 @@ export function Keys({ keys, hasName, config, onChange }: Props & { keys: Checke
       ))}
     </div>
   );
-  const isUsed = (key: Key) => key.errors.length > 0 || Object.hasOwn(config, key.name) || typed.has(key.name);
+  const isUsed = ({ name, errors, required }: Key) =>
+    errors.length > 0 || typed.has(name) || (Object.hasOwn(config, name) ? hasName : required);
+  const others = [...sections].filter(([title]) => title !== "");
   return (
     <>
       {inputs(sections.get(""))}
-      {[...sections].map(
-        ([title, keys]) =>
-          title !== "" && (
+      {children}
+      <details open={hasName || others.some(([, keys]) => keys.some(isUsed))}>
+        <summary>{t.moreSettings}</summary>
+        <div class="stack connector-sections">
+          {others.map(([title, keys]) => (
             <details key={title} open={keys.some(isUsed)}>
               <summary>{visibleText(title)}</summary>
               {inputs(keys)}
             </details>
-          ),
-      )}
-      <small class="muted">{t.moreKeys}</small>
+          ))}
+          <small class="muted">{t.moreKeys}</small>
+        </div>
+      </details>
     </>
+  );
+}
+
+/** Plugins write code between backticks, and those of Java in HTML. */
+function Documentation({ text }: { text: string }) {
+  const plain = text.replace(/<\/?code>|``/g, "`").replace(/<\/?(p|a|br|ul|li|b|i)\b[^>]*>|\s+/g, " ");
+  return (
+    <span class="documentation">
+      {plain
+        .split("`")
+        .map((part, index) => (index % 2 === 1 ? <code key={index}>{visibleText(part)}</code> : visibleText(part)))}
+    </span>
+  );
+}
+
+function TopicNames({ id }: { id: string }) {
+  const topics = useLoad<Listed<{ name: string }>>(withQuery(api`/topics`, { page_size: 1000 }), { refreshMs: 0 });
+  return (
+    <datalist id={id}>
+      {topics.data?.items.map(({ name }) => (
+        <option key={name} value={name} />
+      ))}
+    </datalist>
   );
 }
 
@@ -102,18 +161,20 @@ function Input({ field, config, onChange }: Props & { field: Key }) {
           <Visible text={errors.join("\n")} multiline />
         </div>
       )}
-      {documentation && (
-        <span class="documentation">
-          <Visible text={documentation.replace(/<\/?(code|p|a|br|ul|li|b|i)\b[^>]*>|\s+/g, " ")} />
-        </span>
-      )}
+      {documentation && <Documentation text={documentation} />}
     </span>
   );
-  const flags = [...new Set(["true", "false", value])].filter(Boolean).map((flag) => [flag, flag] as const);
+  // A list takes several of its values, so they are only suggested.
+  const choices = kind === "BOOLEAN" ? ["true", "false"] : kind === "LIST" ? [] : recommended;
+  const titleOf = (choice: string) =>
+    kind === "CLASS" || name.endsWith(".class") ? shortClass(choice) : visibleText(choice);
+  const options = [...new Set([...choices, value])].filter(Boolean).map((choice) => [choice, titleOf(choice)] as const);
+  const unset = field.required ? t.choose : t.byDefault(default_value ? titleOf(default_value) : "–");
+  const isTopics = name === "topics" && default_value !== ".*";
   return (
     <Field label={visibleText(name) + (field.required ? " *" : "")} hint={hint}>
-      {kind === "BOOLEAN" ? (
-        <Select {...input} options={[["", t.byDefault(default_value ?? "–")], ...flags]} />
+      {choices.length > 0 ? (
+        <Select {...input} options={[["", unset], ...options]} />
       ) : hasLines ? (
         <TextArea {...input} />
       ) : (
@@ -121,11 +182,12 @@ function Input({ field, config, onChange }: Props & { field: Key }) {
           {...input}
           type={kind === "PASSWORD" ? "password" : "text"}
           autocomplete={kind === "PASSWORD" ? "new-password" : "off"}
-          placeholder={default_value ?? undefined}
-          list={recommended.length > 0 ? `${id}-values` : undefined}
+          placeholder={kind === "PASSWORD" ? undefined : (default_value ?? undefined)}
+          list={isTopics || recommended.length > 0 ? `${id}-values` : undefined}
         />
       )}
-      {recommended.length > 0 && (
+      {isTopics && <TopicNames id={`${id}-values`} />}
+      {kind === "LIST" && recommended.length > 0 && (
         <datalist id={`${id}-values`}>
           {recommended.map((one) => (
             <option key={one} value={one} />

@@ -52,13 +52,13 @@ export interface Check {
   isCurrent: boolean;
 }
 
-/** Lets Connect check the config when the user pauses. One check runs at a time, however slow Connect is. */
-export function useCheck(config: Config, connector?: string): Check {
+/** Lets Connect check the config when the user pauses, and for each new `round`. One check runs at a time, however slow Connect is. */
+export function useCheck(config: Config, connector: string | undefined, round: number): Check {
   const [last, setLast] = useState<{ text?: string; plugin?: string } & Omit<Check, "isCurrent">>({
     keys: [],
   });
   const running = useRef<Promise<unknown>>(Promise.resolve());
-  const [text, plugin] = [JSON.stringify(config), config["connector.class"]];
+  const [text, plugin] = [JSON.stringify([config, round]), config["connector.class"]];
   const isFirst = last.plugin !== plugin;
   useEffect(() => {
     if (!plugin) return;

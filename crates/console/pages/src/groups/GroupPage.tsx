@@ -56,7 +56,7 @@ export function GroupPage({ params: { group: id = "", tab } }: PageProps) {
       <Loaded load={load}>
         {(group) => (
           <>
-            <LagReasons findings={group.findings} />
+            <LagReasons group={group} />
             <Figures group={group} />
             <Tabs tabs={tabs} current={current?.id ?? ""} />
             {current && <current.component key={id} group={id} />}
@@ -105,6 +105,11 @@ function Actions({ group }: { group: Group }) {
           {t.toApplication}
         </LinkButton>
       )}
+      {group.connector !== null && (
+        <LinkButton icon="connectors" href={ui`/connectors/${group.connector}`}>
+          {t.toConnector}
+        </LinkButton>
+      )}
       {group.kind === "share" && (
         <LinkButton icon="queues" href={ui`/queues/${group.id}`}>
           {t.toQueue}
@@ -116,6 +121,10 @@ function Actions({ group }: { group: Group }) {
       <Menu title={common.actions} items={items.map((item) => ({ ...item, isDanger: true, writes: true }))} />
     </>
   );
+}
+
+function ConnectorWarning({ group: { connector } }: { group: Group }) {
+  return connector === null ? null : <Notice tone="bad">{t.ofConnector(visibleText(connector))}</Notice>;
 }
 
 function DeleteOffsets({ group }: { group: Group }) {
@@ -130,6 +139,7 @@ function DeleteOffsets({ group }: { group: Group }) {
       <Field label={common.topic} hint={t.deleteOffsetsWarning}>
         <Select value={topic} onChange={setTopic} options={topics.map((name) => [name, name])} />
       </Field>
+      <ConnectorWarning group={group} />
     </ConfirmDialog>
   );
 }
@@ -143,6 +153,7 @@ function DeleteGroup({ group }: { group: Group }) {
   return (
     <ConfirmDialog title={t.deleteGroup} name={group.id} submit={t.deleteGroup} onSubmit={remove}>
       {group.members ? <Notice tone="warn">{t.stopFirst(group.members)}</Notice> : t.deleteWarning}
+      <ConnectorWarning group={group} />
     </ConfirmDialog>
   );
 }

@@ -1,12 +1,13 @@
 // Why a group lags, in words, with what to do about it.
 
-import type { LagFinding } from "../api/cluster";
+import type { Group, LagFinding } from "../api/cluster";
 import { formatRate, formatSeconds, Joined, Notice, TopicLink, Visible } from "../kit";
 import { t } from "./texts";
 
-function words(finding: LagFinding): [tone: "bad" | "warn" | "info", title: string, advice: string] {
+function words(finding: LagFinding, group: Group): [tone: "bad" | "warn" | "info", title: string, advice: string] {
   switch (finding.kind) {
     case "no_members":
+      if (group.connector !== null) return ["warn", t.connectorStands, t.connectorStandsAdvice];
       return ["warn", t.noMembers, t.noMembersAdvice];
     case "rebalancing":
       return ["warn", t.rebalancing, t.rebalancingAdvice];
@@ -43,12 +44,13 @@ function words(finding: LagFinding): [tone: "bad" | "warn" | "info", title: stri
   }
 }
 
-export function LagReasons({ findings }: { findings: LagFinding[] }) {
+export function LagReasons({ group }: { group: Group }) {
+  const { findings } = group;
   if (findings.length === 0) return null;
   return (
     <div class="stack tight">
       {findings.map((finding) => {
-        const [tone, title, advice] = words(finding);
+        const [tone, title, advice] = words(finding, group);
         const topics = "topics" in finding ? finding.topics : "topic" in finding ? [finding.topic] : [];
         return (
           <Notice key={finding.kind} tone={tone} title={<Visible text={title} />}>

@@ -95,12 +95,18 @@ export const t = defineTexts(
     onePartition: (topic: string, partition: number, percent: number) =>
       `Partition ${partition} of ${topic} has ${percent}% of the lag`,
     onePartitionAdvice: "One key may be much more frequent than the others, or one consumer may be slow.",
-    lost: (count: number) => `Unread records were deleted in ${counted(count, "partition")}`,
+    lost: (count: number) => `${counted(count, "unread record was", "unread records were")} deleted`,
     lostAdvice: "Keep the records longer, or read them sooner.",
     idle: (count: number) => `${counted(count, "member has", "members have")} no partition`,
     idleAdvice: "The group has more members than partitions. The spare ones only stand by.",
     noCommits: (count: number) => `The group has committed nothing in ${counted(count, "partition")}`,
-    noCommitsAdvice: "The lag there is unknown. Check that the consumers commit their offsets.",
+    noCommitsAdvice:
+      "A consumer starts there where auto.offset.reset says. If the group has other offsets in the topic, all records of such a partition count as lag.",
+    toConnector: "Open the connector",
+    connectorStands: "The group's connector is not reading",
+    connectorStandsAdvice: "It has failed, or is stopped. Keep the group: the connector goes on from its offsets.",
+    ofConnector: (name: string) =>
+      `These are the offsets of the connector ${name}. Without them, it copies its topics again.`,
   },
   {
     groups: "消费组",
@@ -184,11 +190,16 @@ export const t = defineTexts(
     catchingUpAdvice: (duration) => `按当前速度大约还需要 ${duration}。`,
     onePartition: (topic, partition, percent) => `${topic} 的分区 ${partition} 占积压的 ${percent}%`,
     onePartitionAdvice: "可能某个键远比其他键频繁，或某个消费者较慢。",
-    lost: (count) => `${formatNumber(count)} 个分区中有未读消息已被删除`,
+    lost: (count) => `${formatNumber(count)} 条未读消息已被删除`,
     lostAdvice: "请延长消息的保留时间，或更及时地读取。",
     idle: (count) => `${formatNumber(count)} 个成员没有分到分区`,
     idleAdvice: "成员数多于分区数，多出的成员只是待命。",
     noCommits: (count) => `消费组在 ${formatNumber(count)} 个分区中尚未提交偏移量`,
-    noCommitsAdvice: "这些分区的积压未知。请检查消费者是否提交了偏移量。",
+    noCommitsAdvice:
+      "消费者会从 auto.offset.reset 指定的位置开始读取。如果消费组在该主题中有其他偏移量，这些分区的全部消息都计入积压。",
+    toConnector: "打开连接器",
+    connectorStands: "此消费组所属的连接器没有在读取",
+    connectorStandsAdvice: "连接器已失败或已停止。请保留此消费组：连接器会从它的偏移量继续。",
+    ofConnector: (name) => `这些是连接器 ${name} 的偏移量。删除后，连接器会重新复制其主题的全部消息。`,
   },
 );

@@ -1,4 +1,4 @@
-// The course of the cluster, a topic or a group over the last hour, day or week.
+// The course of the cluster, a topic, a group or a broker over the last hour, day or week.
 
 import {
   api,
@@ -7,6 +7,7 @@ import {
   Empty,
   formatBytes,
   formatCompact,
+  formatPercent,
   Loaded,
   type Point,
   Segments,
@@ -30,10 +31,17 @@ interface Course {
 const HOUR = 3_600_000;
 const LENGTHS: Record<Range, number> = { "1h": HOUR, "24h": 24 * HOUR, "7d": 168 * HOUR };
 const RANGES = Object.entries(t.ranges) as [Range, string][];
-const SHOWN: Record<"cluster" | "topic" | "group", Name[]> = {
+const SHOWN: Record<"cluster" | "topic" | "group" | "broker", Name[]> = {
   cluster: ["records_per_second", "lag"],
   topic: ["records_per_second", "bytes"],
   group: ["lag"],
+  broker: ["processors", "memory_bytes", "records_per_second", "bytes", "disk_used"],
+};
+const FORMATS: Partial<Record<Name, (value: number) => string>> = {
+  bytes: formatBytes,
+  memory_bytes: formatBytes,
+  disk_used: formatPercent,
+  processors: (cores) => `${formatCompact(cores * 100)}%`,
 };
 
 /** A pause that is much longer than the usual one between samples becomes a gap in the line. */
@@ -48,7 +56,7 @@ function points({ times, series, step_ms }: Course, name: Name): Point[] {
 
 interface Props {
   kind: keyof typeof SHOWN;
-  /** The topic or the group. */
+  /** The topic, the group or the broker. */
   name?: string;
   /** Shows all series of the cluster. */
   isWhole?: boolean;
@@ -70,16 +78,18 @@ export function HistoryChart({ kind, name, isWhole = false }: Props) {
         {(course) =>
           course.is_kept ? (
             <div class="columns">
-              {names.map((one) => (
-                <Chart
-                  key={one}
-                  title={t.names[one]}
-                  series={[{ name: t.names[one], points: points(course, one) }]}
-                  format={one === "bytes" ? formatBytes : formatCompact}
-                  fromMs={now - LENGTHS[range]}
-                  toMs={now}
-                />
-              ))}
+              {names
+                .filter((one) => course.series[one])
+                .map((one) => (
+                  <Chart
+                    key={one}
+                    title={t.names[one]}
+                    series={[{ name: t.names[one], points: points(course, one) }]}
+                    format={FORMATS[one] ?? formatCompact}
+                    fromMs={now - LENGTHS[range]}
+                    toMs={now}
+                  />
+                ))}
             </div>
           ) : (
             <Empty title={t.notKept} icon="charts">
@@ -88,6 +98,9 @@ export function HistoryChart({ kind, name, isWhole = false }: Props) {
           )
         }
       </Loaded>
+      {kind === "broker" && load.data?.is_kept && !load.data.series.processors && (
+        <small class="muted">{t.onlyOwnNode}</small>
+      )}
     </Card>
   );
 }

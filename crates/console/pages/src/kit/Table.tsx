@@ -56,16 +56,16 @@ export function Table<Row>({ columns, rows, rowKey, empty, sort, onSort }: Table
       <table>
         <thead>
           <tr>
-            {columns.map((column) => (
-              <Heading key={column.title} column={column} sort={sort} onSort={onSort} />
+            {columns.map((column, index) => (
+              <Heading key={index} column={column} sort={sort} onSort={onSort} />
             ))}
           </tr>
         </thead>
         <tbody>
           {rows.map((row) => (
             <tr key={rowKey(row)}>
-              {columns.map((column) => (
-                <td key={column.title} class={classOf(column)}>
+              {columns.map((column, index) => (
+                <td key={index} class={classOf(column)}>
                   {column.cell(row)}
                 </td>
               ))}

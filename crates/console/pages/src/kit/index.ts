@@ -5,6 +5,7 @@ export { ActionButton, Button, CopyButton, copyText, LinkButton, Menu, type Menu
 export { ConfirmDialog, closeDialog, Dialog, FormDialog, showDialog } from "./dialogs";
 export * from "./format";
 export { Checkbox, Field, Form, NumberInput, SearchBox, Select, TextArea, TextInput } from "./forms";
+export { HowToSet } from "./HowToSet";
 export { ApiError, api, get, messageOf, request, send, v3, withQuery } from "./http";
 export { Icon, type IconName } from "./Icon";
 export { List, type Listed } from "./List";

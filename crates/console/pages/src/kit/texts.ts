@@ -46,6 +46,9 @@ export const common = defineTexts(
     failed: "The request failed",
     stale: "What you see may be out of date",
     perSecond: "/s",
+    addLines: "Add this to the node's properties file, and restart the node:",
+    addNodeOptions: "Stop the node, and start it again with this added to its command:",
+    addConsoleOption: "Start barnabas console again with this added to its command:",
   },
   {
     actions: "操作",
@@ -90,5 +93,8 @@ export const common = defineTexts(
     failed: "请求失败",
     stale: "显示的内容可能已过时",
     perSecond: "/秒",
+    addLines: "请将以下内容添加到节点的配置文件，然后重启节点：",
+    addNodeOptions: "请停止节点，在启动命令中加上以下选项后重新启动：",
+    addConsoleOption: "请在 barnabas console 的启动命令中加上以下选项后重新启动：",
   },
 );

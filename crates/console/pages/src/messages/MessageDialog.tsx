@@ -44,7 +44,11 @@ export interface MessageProps {
 }
 
 export function wholeUrl({ topic, message, query }: MessageProps): string {
-  return withQuery(messageUrl(topic, message), { key_format: query.key_format, value_format: query.value_format });
+  return withQuery(messageUrl(topic, message), {
+    key_format: query.key_format,
+    value_format: query.value_format,
+    readable: true,
+  });
 }
 
 export function linkTo({ topic, message }: MessageProps): string {

@@ -24,18 +24,30 @@ import {
   Table,
   toast,
   Visible,
+  visibleText,
 } from "../kit";
 import { type Content, isSearch, type Message, placeOf } from "./api";
+import { cellText, fieldsOf } from "./fields";
 import { FormatBadge, linkTo, MessageDialog, type MessageProps, ResendDialog, wholeUrl } from "./MessageDialog";
 import type { Reader } from "./reader";
 import { t } from "./texts";
 
 const PREVIEW_LENGTH = 200;
 
-/** `empty` stands in place of the messages of a topic that has none. */
-export function MessageList({ reader, empty }: { reader: Reader; empty?: ComponentChildren }) {
+interface Props {
+  reader: Reader;
+  /** The JSON fields that get a column. */
+  fields?: string[];
+  /** Stands in place of the messages of a topic that has none. */
+  empty?: ComponentChildren;
+}
+
+export function MessageList({ reader, fields = [], empty }: Props) {
   const { messages, start, progress, error } = reader;
-  const table = useMemo(() => <Table rows={messages} rowKey={placeOf} columns={columns(reader)} />, [messages, reader]);
+  const table = useMemo(
+    () => <Table rows={messages} rowKey={placeOf} columns={columns(reader, fields)} />,
+    [messages, reader, fields.join()],
+  );
   const hasMore = !reader.isLive && !reader.isRunning && progress.remaining > 0;
   return (
     <div class="stack messages" aria-busy={reader.isRunning && !reader.isLive}>
@@ -130,7 +142,28 @@ async function copyValue(props: MessageProps) {
   }
 }
 
-function columns({ topic, query }: Reader): Column<Message>[] {
+function FieldCell({ message, name }: { message: Message; name: string }) {
+  const json = fieldsOf(message).get(name);
+  if (!json)
+    return message.value?.is_cut ? (
+      <span class="muted" title={t.maybeCut}>
+        …
+      </span>
+    ) : (
+      <span class="muted">–</span>
+    );
+  const text = cellText(json);
+  return (
+    <span class="preview field-cell">
+      <span class="mono">
+        <Visible text={text.slice(0, PREVIEW_LENGTH)} />
+        {text.length > PREVIEW_LENGTH && "…"}
+      </span>
+    </span>
+  );
+}
+
+function columns({ topic, query }: Reader, fields: string[]): Column<Message>[] {
   const open = (message: Message) => showDialog(<MessageDialog topic={topic} message={message} query={query} />);
   const value = (message: Message) => (
     <button type="button" class="opens" title={t.open} onClick={() => open(message)}>
@@ -156,6 +189,10 @@ function columns({ topic, query }: Reader): Column<Message>[] {
     { title: common.partition, cell: (message) => message.partition, isNumber: true, isMinor: true },
     { title: common.offset, cell: (message) => message.offset, isNumber: true },
     { title: t.key, cell: ({ key }) => (key ? <Preview content={key} /> : <span class="muted">–</span>) },
+    ...fields.map((name) => ({
+      title: visibleText(name),
+      cell: (message: Message) => <FieldCell message={message} name={name} />,
+    })),
     { title: t.value, cell: value },
     { title: t.size, cell: (message) => formatBytes(message.value?.size), isNumber: true, isMinor: true },
     { title: "", cell: menu },

@@ -18,14 +18,16 @@ import {
   TextInput,
   ui,
   useAddress,
+  visibleText,
 } from "../kit";
 import { CONDITIONS, messagesUrl, type ReadQuery } from "./api";
+import { offeredFields } from "./fields";
 import { MessageList } from "./MessageList";
 import { type Reader, useReader } from "./reader";
 import { t } from "./texts";
 
 const DETAILS = ["key", "value", "header", "field", "match", "key_format", "value_format", "committed"];
-const PARAMETERS = ["from", "offset", "time", "partitions", "search", ...DETAILS];
+const PARAMETERS = ["from", "offset", "time", "partitions", "search", "filter", ...DETAILS];
 const FORMATS = ["text", "json", "hex", "msgpack", "int16", "int32", "int64", "float32", "float64"];
 const HOUR_MS = 3_600_000;
 
@@ -37,6 +39,8 @@ export function MessagesTab({ topic }: { topic: string }) {
   const reader = useReader(topic, query, round);
   const detailCount = DETAILS.filter((name) => query[name]).length;
   const [showsDetails, setShowsDetails] = useState(detailCount > 0);
+  const fields = address.get("columns")?.split("\n") ?? [];
+  const [showsColumns, setShowsColumns] = useState(false);
   const produce = (
     <LinkButton kind="primary" icon="send" writes href={ui`/topics/${topic}/produce`}>
       {t.sendFirst}
@@ -60,9 +64,17 @@ export function MessagesTab({ topic }: { topic: string }) {
           {reader.messages.length > 0 && <Menu title={t.download} items={downloads} />}
         </div>
       </div>
+      <div class="toolbar message-condition">
+        <Condition key={query.filter} applied={query.filter ?? ""} />
+        <Button icon={showsColumns ? "down" : "right"} kind="quiet" onClick={() => setShowsColumns(!showsColumns)}>
+          {fields.length > 0 ? `${t.columns} (${fields.length})` : t.columns}
+        </Button>
+      </div>
+      {showsColumns && <ColumnChoice chosen={fields} offered={offeredFields(reader.messages)} />}
       {showsDetails && <Details query={query} />}
       <MessageList
         reader={reader}
+        fields={fields}
         empty={
           <Empty title={t.none} icon="topics" action={produce}>
             {t.noneHint}
@@ -80,6 +92,43 @@ function download({ topic, query, messages, dropped, start, progress, isLive }: 
   link.href = messagesUrl(topic, { ...query, ...range, limit: String(messages.length + dropped), format });
   link.download = "";
   link.click();
+}
+
+/** A half-typed condition is an error, so it applies only when the user says so. */
+function Condition({ applied }: { applied: string }) {
+  const [text, setText] = useState(applied);
+  const apply = (event: Event) => {
+    event.preventDefault();
+    setQuery({ filter: text.trim() });
+  };
+  return (
+    <form class="row" onSubmit={apply}>
+      <TextInput aria-label={t.condition} placeholder={t.conditionExample} value={text} onChange={setText} />
+      <Button type="submit" disabled={text.trim() === applied}>
+        {t.apply}
+      </Button>
+    </form>
+  );
+}
+
+/** The address has one name in each line, because a name can have any other character. */
+function ColumnChoice({ chosen, offered }: { chosen: string[]; offered: string[] }) {
+  const names = [...new Set([...offered, ...chosen])];
+  const choose = (name: string, isOn: boolean) =>
+    setQuery({ columns: (isOn ? [...chosen, name] : chosen.filter((other) => other !== name)).join("\n") });
+  return (
+    <div class="card toolbar">
+      {names.length === 0 && <span class="muted">{t.noFields}</span>}
+      {names.map((name) => (
+        <Checkbox
+          key={name}
+          label={visibleText(name)}
+          value={chosen.includes(name)}
+          onChange={(isOn) => choose(name, isOn)}
+        />
+      ))}
+    </div>
+  );
 }
 
 function Position({ query }: { query: ReadQuery }) {

@@ -1,7 +1,7 @@
 // A button that opens a message of which only the place is known.
 
 import type { ComponentChildren } from "preact";
-import { ActionButton, get, showDialog } from "../kit";
+import { ActionButton, get, showDialog, withQuery } from "../kit";
 import { type Message, messageUrl } from "./api";
 import { MessageDialog } from "./MessageDialog";
 
@@ -15,7 +15,7 @@ interface Props {
 
 export function OpenMessage({ topic, partition, offset, ...button }: Props) {
   const open = async () => {
-    const message = await get<Message>(messageUrl(topic, { partition, offset }));
+    const message = await get<Message>(withQuery(messageUrl(topic, { partition, offset }), { readable: true }));
     showDialog(<MessageDialog topic={topic} message={message} query={{}} />);
   };
   return <ActionButton action={open} {...button} />;

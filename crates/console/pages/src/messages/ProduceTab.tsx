@@ -1,6 +1,6 @@
 // The tab Produce: a form, and below it the live list in which the message arrives.
 
-import { useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import {
   api,
   Button,
@@ -10,7 +10,9 @@ import {
   Field,
   Form,
   formatBytes,
+  get,
   isReadOnly,
+  type Listed,
   Notice,
   NumberInput,
   Segments,
@@ -20,8 +22,9 @@ import {
   TextInput,
   toast,
   useLoad,
+  withQuery,
 } from "../kit";
-import type { Registry } from "../schemas/api";
+import type { Registry, SubjectRow } from "../schemas/api";
 import type { SchemaChoice, Sent } from "./api";
 import { MessageList } from "./MessageList";
 import { useReader } from "./reader";
@@ -62,10 +65,29 @@ export function ProduceTab({ topic }: { topic: string }) {
   const registry = useLoad<Registry>(api`/schema-registry`, { refreshMs: 0 });
   // Only a registry that exists can fail. Sending then says what is wrong.
   const hasRegistry = registry.data?.is_configured ?? registry.error !== undefined;
+  // The topic's own subjects are proposed, unless the user has begun to type.
+  useEffect(() => {
+    if (!registry.data?.is_configured) return;
+    for (const part of ["key", "value"] as const) {
+      hasSubject(`${topic}-${part}`).then((has) => {
+        if (has) setDraft((old) => (old[part] === "" ? { ...old, [`${part}Encoding`]: "schema" } : old));
+      });
+    }
+  }, [registry.data?.is_configured]);
+  const examples = useRef({ key: "", value: "" });
+  const showExample = (part: "key" | "value") => (indented: string, isAskedFor: boolean) => {
+    const earlier = examples.current[part];
+    const text = part === "key" || draft.kind !== "one" ? oneLine(indented) : indented;
+    examples.current[part] = text;
+    setDraft((old) => (isAskedFor || ["", earlier].includes(old[part]) ? { ...old, [part]: text } : old));
+  };
   const bound = <Name extends keyof Draft>(name: Name) => ({
     value: draft[name],
     onChange: (value: Draft[Name]) => setDraft((old) => ({ ...old, [name]: value })),
   });
+  // Each line of an indented example would become a message.
+  const setKind = (kind: string) =>
+    setDraft((old) => ({ ...old, kind, value: old.value === examples.current.value ? oneLine(old.value) : old.value }));
   const produce = async () => {
     toast(t.sent(await send<Sent>("POST", api`/topics/${topic}/messages`, await bodyOf(draft))));
     if (!reader.isRunning) reader.run();
@@ -77,7 +99,7 @@ export function ProduceTab({ topic }: { topic: string }) {
   const form = (
     <Form submit={t.send} onSubmit={produce}>
       <div class="toolbar">
-        <Segments label={t.produce} options={Object.entries(t.kinds)} {...bound("kind")} />
+        <Segments label={t.produce} options={Object.entries(t.kinds)} value={draft.kind} onChange={setKind} />
         {isOne && <Checkbox label={t.sendTombstone} {...bound("isTombstone")} />}
         <span class="spacer" />
         <Button
@@ -95,7 +117,7 @@ export function ProduceTab({ topic }: { topic: string }) {
       ) : (
         <Field label={isOne ? t.value : t.lines}>
           <TextArea
-            rows={isOne ? 2 : 5}
+            rows={Math.min(Math.max(isOne ? 2 : 5, draft.value.split("\n").length), 14)}
             disabled={isOne && draft.isTombstone}
             placeholder={t.valueHint}
             {...bound("value")}
@@ -127,8 +149,12 @@ export function ProduceTab({ topic }: { topic: string }) {
           </Field>
         )}
       </div>
-      {draft.keyEncoding === "schema" && <SchemaFields part="key" {...bound("keySchema")} />}
-      {draft.valueEncoding === "schema" && <SchemaFields part="value" {...bound("valueSchema")} />}
+      {draft.keyEncoding === "schema" && (
+        <SchemaFields part="key" {...bound("keySchema")} onExample={showExample("key")} />
+      )}
+      {draft.valueEncoding === "schema" && (
+        <SchemaFields part="value" {...bound("valueSchema")} onExample={showExample("value")} />
+      )}
       <HeaderRows {...bound("headers")} />
     </Form>
   );
@@ -138,6 +164,15 @@ export function ProduceTab({ topic }: { topic: string }) {
       <MessageList reader={reader} />
     </div>
   );
+}
+
+async function hasSubject(subject: string): Promise<boolean> {
+  const found = await get<Listed<SubjectRow>>(withQuery(api`/subjects`, { search: subject })).catch(() => undefined);
+  return found?.items.some((row) => row.subject === subject) ?? false;
+}
+
+function oneLine(indented: string): string {
+  return indented.replace(/\n */g, " ");
 }
 
 function HeaderRows({ value: headers, onChange }: { value: Header[]; onChange: (headers: Header[]) => void }) {
@@ -177,8 +212,8 @@ async function bodyOf(draft: Draft) {
   const shared = {
     key: draft.key || null,
     key_encoding: encoding(draft.keyEncoding),
-    key_schema: draft.keyEncoding === "schema" ? draft.keySchema : undefined,
-    value_schema: draft.valueEncoding === "schema" ? draft.valueSchema : undefined,
+    key_schema: draft.keyEncoding === "schema" ? { ...draft.keySchema, readable: true } : undefined,
+    value_schema: draft.valueEncoding === "schema" ? { ...draft.valueSchema, readable: true } : undefined,
     partition: draft.partition,
     headers: draft.headers,
   };

@@ -75,7 +75,7 @@ export interface Sent {
 /** Parameters of the API. The page's address has the same ones. */
 export type ReadQuery = Record<string, string | undefined>;
 
-export const CONDITIONS = ["search", "key", "value", "header", "field"];
+export const CONDITIONS = ["search", "key", "value", "header", "field", "filter"];
 
 export function isSearch(query: ReadQuery): boolean {
   return CONDITIONS.some((name) => query[name]);
@@ -87,11 +87,22 @@ export function placeOf({ partition, offset }: Message): string {
 
 /** Colons and commas stay as they are, so that the cursor of a wide topic fits into a request. */
 export function messagesUrl(topic: string, query: ReadQuery): string {
-  return withQuery(api`/topics/${topic}/messages`, query).replaceAll("%3A", ":").replaceAll("%2C", ",");
+  return withQuery(api`/topics/${topic}/messages`, { ...query, readable: true })
+    .replaceAll("%3A", ":")
+    .replaceAll("%2C", ",");
 }
 
 export function messageUrl(topic: string, { partition, offset }: Pick<Message, "partition" | "offset">): string {
   return api`/topics/${topic}/partitions/${partition}/messages/${offset}`;
+}
+
+/** The newest few messages of a topic. */
+export async function sampleOf(topic: string, signal: AbortSignal): Promise<Message[]> {
+  const messages: Message[] = [];
+  await readEvents(messagesUrl(topic, { limit: "20" }), signal, (events) =>
+    messages.push(...events.filter((event) => event.type === "message")),
+  );
+  return messages;
 }
 
 /** Gives the events as they arrive, several at a time. Throws if the response ends without its `end`. */

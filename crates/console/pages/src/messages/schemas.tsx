@@ -1,6 +1,19 @@
 // Schemas in the tabs Messages and Produce: the schema that a message names, and the choice of one for a new message.
 
-import { api, Field, type Listed, SchemaLink, Select, TextInput, ui, useLoad, Visible, withQuery } from "../kit";
+import { useEffect } from "preact/hooks";
+import {
+  api,
+  Button,
+  Field,
+  type Listed,
+  SchemaLink,
+  Select,
+  TextInput,
+  ui,
+  useLoad,
+  Visible,
+  withQuery,
+} from "../kit";
 import type { Subject, SubjectRow, Version } from "../schemas/api";
 import type { SchemaChoice, SchemaOfContent } from "./api";
 import { t } from "./texts";
@@ -39,9 +52,11 @@ interface ChoiceProps {
   part: "key" | "value";
   value: SchemaChoice;
   onChange: (choice: SchemaChoice) => void;
+  /** Gets an example when the schema is known, and again when the user asks for it. */
+  onExample: (text: string, isAskedFor: boolean) => void;
 }
 
-export function SchemaFields({ part, value: choice, onChange }: ChoiceProps) {
+export function SchemaFields({ part, value: choice, onChange, onExample }: ChoiceProps) {
   const { subject, version } = choice;
   const search = withQuery(api`/subjects`, { search: subject, page_size: 20 });
   const offered = useLoad<Listed<SubjectRow>>(search, { refreshMs: 10_000 });
@@ -50,6 +65,12 @@ export function SchemaFields({ part, value: choice, onChange }: ChoiceProps) {
   const number = version ?? versions.at(-1);
   const url = isListed && number !== undefined ? api`/subjects/${subject}/versions/${number}` : null;
   const chosen = useLoad<Version>(url, { refreshMs: 0 }).data;
+  const exampleUrl = chosen && url ? withQuery(`${url}/example`, { message: choice.message }) : null;
+  const loaded = useLoad<{ text: string | null }>(exampleUrl, { refreshMs: 0 });
+  const example = loaded.isLoading ? undefined : loaded.data?.text;
+  useEffect(() => {
+    if (example) onExample(example, false);
+  }, [example]);
   const options = versions.toReversed().map((one) => [String(one), String(one)] as const);
   const isUnknown = offered.data && !offered.isLoading && !isListed && offered.data.total <= offered.data.items.length;
   const hint = chosen ? (
@@ -79,6 +100,11 @@ export function SchemaFields({ part, value: choice, onChange }: ChoiceProps) {
             onChange={(message) => onChange({ ...choice, message: message || undefined })}
           />
         </Field>
+      )}
+      {example && (
+        <div class="example-button">
+          <Button onClick={() => onExample(example, true)}>{t.useExample[part]}</Button>
+        </div>
       )}
       <datalist id={`${part}-subjects`}>
         {offered.data?.items.map((row) => (

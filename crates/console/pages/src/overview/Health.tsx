@@ -47,6 +47,16 @@ function words(finding: Finding): [title: string, advice: string, href: string] 
       return [t.groupsLagging(finding.count), t.groupsLaggingAdvice, withQuery(ui`/groups`, { status: "lagging" })];
     case "transactions_open_long":
       return [t.openLong(finding.count), t.openLongAdvice, ui`/transactions`];
+    case "connectors_failed":
+      return [
+        t.connectorsFailed(finding.count),
+        t.connectorsFailedAdvice,
+        withQuery(ui`/connectors`, { state: "FAILED" }),
+      ];
+    case "connectors_retrying":
+      return [t.retrying(finding.count), t.retryingAdvice, withQuery(ui`/connectors`, { state: "RETRYING" })];
+    case "connectors_unchecked":
+      return [t.connectorsUnchecked, finding.reason, ui`/connectors`];
     case "reassignment_running":
       return [t.moving(finding.count), t.movingAdvice, ui`/reassignment`];
     case "topics_not_replicated":
@@ -57,6 +67,17 @@ function words(finding: Finding): [title: string, advice: string, href: string] 
 function Examples({ finding }: { finding: Finding }) {
   if ("topics" in finding) return <Joined items={finding.topics} each={(topic) => <TopicLink topic={topic} />} />;
   if ("groups" in finding) return <Joined items={finding.groups} each={(group) => <GroupLink group={group} />} />;
+  if ("connectors" in finding)
+    return (
+      <Joined
+        items={finding.connectors}
+        each={(name) => (
+          <a href={ui`/connectors/${name}`}>
+            <Visible text={name} />
+          </a>
+        )}
+      />
+    );
   if ("ids" in finding) return <Joined items={finding.ids} each={(id) => <Visible text={id} />} />;
   return "path" in finding ? <Visible text={finding.path} /> : null;
 }
@@ -64,7 +85,7 @@ function Examples({ finding }: { finding: Finding }) {
 export function Health({ overview }: { overview: Overview }) {
   return (
     <div class="stack tight">
-      {overview.healthy && (
+      {overview.health === "healthy" && (
         <Notice tone="good" title={t.healthy}>
           {t.healthyDetail}
         </Notice>

@@ -71,6 +71,11 @@ export const t = defineTexts(
     movingAdvice: "Copying adds load until it has ended.",
     notReplicated: (count: number) => `${have(count, "topic")} only one replica`,
     notReplicatedAdvice: "Such a topic is offline whenever its broker is. A reassignment can add replicas.",
+    connectorsFailed: (count: number) => `${have(count, "connector")} failed`,
+    connectorsFailedAdvice: "A failed task moves no records. The connector's page has the error.",
+    retrying: (count: number) => `${are(count, "connector")} retrying`,
+    retryingAdvice: "Records wait until an attempt succeeds. The connector's page has the cause.",
+    connectorsUnchecked: "The connectors cannot be checked",
   },
   {
     overview: "概览",
@@ -133,5 +138,10 @@ export const t = defineTexts(
     movingAdvice: "复制结束之前会带来额外负载。",
     notReplicated: (count) => `${formatNumber(count)} 个主题只有一个副本`,
     notReplicatedAdvice: "所在的 Broker 离线时，这些主题也会不可用。可以通过分区重分配增加副本。",
+    connectorsFailed: (count) => `${formatNumber(count)} 个连接器已失败`,
+    connectorsFailedAdvice: "失败的任务不再传输消息。连接器的页面会显示错误。",
+    retrying: (count) => `${formatNumber(count)} 个连接器正在重试`,
+    retryingAdvice: "重试成功之前消息会一直等待。连接器的页面会显示原因。",
+    connectorsUnchecked: "无法检查连接器",
   },
 );

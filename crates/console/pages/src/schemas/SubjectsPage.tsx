@@ -6,6 +6,7 @@ import {
   Card,
   type Column,
   Empty,
+  HowToSet,
   isReadOnly,
   List,
   Loaded,
@@ -80,12 +81,17 @@ function NoRegistry() {
       <Empty title={t.noRegistry} icon="schemas">
         {t.noRegistryHint}
       </Empty>
-      <p>{t.inNode}</p>
-      <pre>barnabas.schema.registry.listener=127.0.0.1:8081</pre>
-      <p>{t.elsewhere}</p>
-      <pre>confluent.schema.registry.url=http://registry:8081</pre>
-      <p>{t.alone}</p>
-      <pre>barnabas console --bootstrap-server kafka:9092 --schema-registry-url http://registry:8081</pre>
+      <HowToSet
+        purpose={t.inNode}
+        settings={["barnabas.schema.registry.listener=127.0.0.1:8081"]}
+        flag="--schema-registry"
+        alone={false}
+      />
+      <HowToSet
+        purpose={t.elsewhere}
+        settings={["confluent.schema.registry.url=http://registry:8081"]}
+        alone="--schema-registry-url http://registry:8081"
+      />
     </Card>
   );
 }

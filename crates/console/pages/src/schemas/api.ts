@@ -5,6 +5,8 @@ export type SchemaType = keyof typeof TYPES;
 
 export interface Registry {
   is_configured: boolean;
+  /** Only for a user who may create connectors. */
+  url: string | null;
   /** The level of subjects without one of their own. */
   compatibility: string | null;
 }

@@ -22,12 +22,14 @@ import {
 import { topicTabs } from "../kit/registry";
 import { topicActions } from "./actions";
 import { TopicBadges } from "./columns";
+import { OwnerNotice, ownerByName } from "./owners";
 import { t } from "./texts";
 
 export function TopicPage({ params: { topic: name = "", tab } }: PageProps) {
   const load = useLoad<Topic>(api`/topics/${name}`);
   const current = topicTabs.find(({ id }) => id === tab) ?? topicTabs[0];
   const tabs = topicTabs.map(({ id, title }) => ({ id, title, href: ui`/topics/${name}/${id}` }));
+  const owner = ownerByName(name);
   const badges = load.data && (
     <>
       <TopicBadges topic={load.data} />
@@ -40,6 +42,7 @@ export function TopicPage({ params: { topic: name = "", tab } }: PageProps) {
       <Loaded load={load}>
         {(topic) => (
           <>
+            {owner && <OwnerNotice owner={owner} tone="info" />}
             <Figures topic={topic} />
             <Tabs tabs={tabs} current={current?.id ?? ""} />
             {current && <current.component key={name} topic={name} />}

@@ -4,6 +4,7 @@ import { useState } from "preact/hooks";
 import type { Emptied, TopicRow } from "../api/cluster";
 import {
   api,
+  Checkbox,
   ConfirmDialog,
   common,
   Field,
@@ -19,6 +20,7 @@ import {
   v3,
 } from "../kit";
 import { CloneTopic } from "./CreateTopic";
+import { OwnerNotice, useOwner } from "./owners";
 import { t } from "./texts";
 
 export function topicActions(topic: TopicRow): MenuItem[] {
@@ -36,6 +38,7 @@ export function topicActions(topic: TopicRow): MenuItem[] {
 
 function AddPartitions({ topic }: { topic: TopicRow }) {
   const [count, setCount] = useState<number | null>(topic.partitions + 1);
+  const { owner } = useOwner(topic.name);
   const add = async () => {
     await send("PATCH", v3`/topics/${topic.name}`, { partitions_count: count });
     toast(t.added(count ?? 0));
@@ -45,8 +48,37 @@ function AddPartitions({ topic }: { topic: TopicRow }) {
       <Field label={t.newCount} hint={t.countNow(topic.partitions)}>
         <NumberInput required min={topic.partitions + 1} value={count} onChange={setCount} />
       </Field>
-      <Notice tone="warn">{t.addWarning}</Notice>
+      {owner ? (
+        <Notice tone="bad" title={t.owners[owner]}>
+          {t.movesKeys}
+        </Notice>
+      ) : (
+        <Notice tone="warn">{t.addWarning}</Notice>
+      )}
     </FormDialog>
+  );
+}
+
+interface DestroyProps {
+  title: string;
+  topic: string;
+  warning: string;
+  onSubmit: () => Promise<void>;
+}
+
+/** The topic of a service needs a second confirmation. */
+function Destroy({ title, topic, warning, onSubmit }: DestroyProps) {
+  const { owner, isKnown } = useOwner(topic);
+  const [isAccepted, setAccepted] = useState(false);
+  const isAllowed = isKnown && (owner === undefined || isAccepted);
+  return (
+    <ConfirmDialog title={title} name={topic} submit={title} disabled={!isAllowed} onSubmit={onSubmit}>
+      <div class="stack">
+        {owner && <OwnerNotice owner={owner} tone="bad" />}
+        <p>{warning}</p>
+        {owner && <Checkbox label={t.acceptLoss} value={isAccepted} onChange={setAccepted} />}
+      </div>
+    </ConfirmDialog>
   );
 }
 
@@ -56,11 +88,7 @@ function EmptyTopic({ name }: { name: string }) {
     if (failed[0]) throw new Error(t.notEmptied(failed.length, failed[0].message));
     toast(t.emptied(records));
   };
-  return (
-    <ConfirmDialog title={t.emptyTopic} name={name} submit={t.emptyTopic} onSubmit={empty}>
-      {t.emptyWarning}
-    </ConfirmDialog>
-  );
+  return <Destroy title={t.emptyTopic} topic={name} warning={t.emptyWarning} onSubmit={empty} />;
 }
 
 function DeleteTopic({ name }: { name: string }) {
@@ -69,9 +97,5 @@ function DeleteTopic({ name }: { name: string }) {
     toast(t.deleted(name));
     if (location.pathname !== "/ui/topics") navigate(ui`/topics`);
   };
-  return (
-    <ConfirmDialog title={t.deleteTopic} name={name} submit={t.deleteTopic} onSubmit={remove}>
-      {t.deleteWarning}
-    </ConfirmDialog>
-  );
+  return <Destroy title={t.deleteTopic} topic={name} warning={t.deleteWarning} onSubmit={remove} />;
 }

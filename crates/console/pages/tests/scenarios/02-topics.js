@@ -3,6 +3,24 @@
 import assert from "node:assert/strict";
 import { until } from "../processes.js";
 
+/** One is known by its name, and the other only by its records. */
+async function deleteTopicsOfServices(cluster, user) {
+  const topics = { "old-connect-configs": "All connectors would be lost", registered: "All schemas would be lost" };
+  await Promise.all(Object.keys(topics).map((name) => cluster.createTopic(name, "--partitions 1")));
+  await cluster.produce("registered", [['{"keytype":"SCHEMA","subject":"a","version":1,"magic":1}', "{}"]]);
+  for (const [name, loss] of Object.entries(topics)) {
+    await user.go(`/topics/${name}/partitions`);
+    await user.press("Actions");
+    await user.press("Delete");
+    await user.see(loss, user.dialog);
+    await user.dialog.getByRole("textbox").fill(name);
+    assert.ok(await user.dialog.getByRole("button", { name: "Delete topic" }).isDisabled());
+    await user.look("topic-delete-service");
+    await user.dialog.getByLabel("I accept this loss").check();
+    await user.submit("Delete topic");
+  }
+}
+
 export default async function ({ cluster, visit }) {
   const described = (topic, pattern) =>
     until(`${pattern} in ${topic}`, async () =>
@@ -28,12 +46,19 @@ export default async function ({ cluster, visit }) {
   user.expectStatus(400);
   await user.press("Save");
   await user.see("soon", user.dialog.getByRole("alert"));
-  await user.fill("Value", "3600000");
+  await user.fill("Value", "0.0001");
+  await user.choose("Unit", "seconds");
+  await user.press("Save");
+  await user.see("no whole number of milliseconds");
+  await user.fill("Value", "1");
+  await user.choose("Unit", "hours");
+  await user.look("topic-setting");
   await user.submit("Save");
   await user.row("retention.ms", "3600000 1 hr", "604800000 7 days", "This topic").waitFor();
   await described("invoices", /retention\.ms=3600000/);
   await user.fill("Search", "");
   await user.row("cleanup.policy").waitFor();
+  assert.match(await user.page.getByRole("row").nth(3).innerText(), /^retention\.bytes/, "common settings come first");
   await user.look("topic-settings");
 
   const act = async (item) => {
@@ -71,6 +96,7 @@ export default async function ({ cluster, visit }) {
   const offsets = (time) => cluster.tool(`kafka-get-offsets --topic invoices --time ${time}`);
   assert.equal(await offsets("earliest"), await offsets("latest"));
 
+  await deleteTopicsOfServices(cluster, user);
   await user.go("/topics/invoices-copy");
   await user.see("Not found");
   await user.go("/no-such-page");

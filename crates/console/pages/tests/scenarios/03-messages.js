@@ -19,6 +19,16 @@ export default async function ({ cluster, visit }) {
   await user.row("order-0").waitFor({ state: "detached" });
   await user.row("120", "order-120").waitFor();
   await user.press("Oldest");
+  await user.fill("Condition on fields", 'id > 70 and item.name != "cup"');
+  await user.press("Apply");
+  await user.press("Columns");
+  await user.main.getByLabel("item.name").check();
+  await user.row("order-77", "teapot").waitFor();
+  await user.see(/Found 1 of 300 read/);
+  await user.look("topic-condition");
+  await user.fill("Condition on fields", "");
+  await user.press("Apply");
+  await user.row("order-0", "cup").waitFor();
   await user.fill("Search key, value, headers", "teapot");
   await user.see(/Found 1 of 300 read.*The search is complete/);
   await user.press("Filters and formats");

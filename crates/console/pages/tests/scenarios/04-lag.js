@@ -5,7 +5,8 @@ import { stop } from "../processes.js";
 
 export default async function ({ cluster, visit }) {
   await cluster.createTopic("payments", "--partitions 3");
-  await cluster.addIdleGroup("billing", "payments");
+  // The group has no offset in the other two partitions.
+  await cluster.addIdleGroup("billing", "payments:0");
   await cluster.tool("kafka-producer-perf-test --topic payments --num-records 1200 --record-size 100 --throughput -1");
   const lag = async () => {
     const lines = (await cluster.tool("kafka-consumer-groups --describe --group billing")).split("\n");
@@ -38,7 +39,11 @@ export default async function ({ cluster, visit }) {
   await user.press("Preview");
   await user.see("The group will skip 1,200 records, and read 0 records again.");
   await user.look("group-reset");
-  assert.equal(await lag(), 1200, "a preview changes nothing");
+  assert.doesNotMatch(
+    await cluster.tool("kafka-consumer-groups --describe --group billing"),
+    /payments +1 /,
+    "a preview changes nothing",
+  );
   await user.submit("Reset offsets");
   await user.figure("Lag", "0");
   assert.equal(await lag(), 0);

@@ -1,7 +1,9 @@
 // A connector is made in the form and another from pasted JSON. One fails, raises an alert, is mended and writes dead letters.
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
 import { join } from "node:path";
 import { until } from "../processes.js";
 
@@ -14,7 +16,13 @@ async function createSource(user, folder) {
   const file = join(folder, "entries.txt");
   writeFileSync(file, `{"sum": 1}\n${BROKEN}\n{"sum": 3}\n`);
   await user.follow("New connector");
-  await user.choose("Plugin", "FileStreamSourceConnector (Source)");
+  await user.see("PostgreSQL");
+  await user.look("connector-gallery");
+  await user.follow("Read the lines of one file");
+  await user.see("Still needed: name, topic");
+  assert.equal(await user.main.locator('[aria-invalid="true"]').count(), 0);
+  await user.main.getByText("More settings").click();
+  await user.main.getByText("Common", { exact: true }).click();
   await user.fill("name", "entries");
   await user.fill("file", file);
   await user.fill("tasks.max", "many");
@@ -41,7 +49,7 @@ async function createSink(user, file) {
   };
   await user.open("Connectors");
   await user.follow("New connector");
-  await user.press("JSON");
+  await user.follow("Paste JSON");
   await user.fill("The connector as JSON", '{"config": {"topics": ["a"]}}');
   await user.see("The value of topics must be a text");
   await user.fill("The connector as JSON", `\uFEFF${JSON.stringify({ name: SINK, config })}`);
@@ -50,13 +58,50 @@ async function createSink(user, file) {
   await user.see("Task 0 has failed");
 }
 
+/** The worker's own converters would write these values in another form. */
+async function createSinkInForm(user, cluster) {
+  await cluster.createTopic("receipts", "--partitions 1");
+  await cluster.produce("receipts", [["r-1", '{"sum": 5}']]);
+  await user.open("Connectors");
+  await user.follow("New connector");
+  await user.fill("Search systems and classes", "files");
+  await user.follow("Archive topics in a folder");
+  await user.fill("name", "archive");
+  await user.fill("topics", "receipts");
+  await user.fill("store.url", `file://${join(cluster.folder, "archive")}`);
+  await user.see("Keys: text. Values: JSON.");
+  await user.see("Connect finds no problem");
+  await user.look("connector-converters");
+  await user.press("Create");
+  await user.row("0", "Running").waitFor();
+  await user.tab("Config");
+  await user.row("value.converter.schemas.enable", "false").waitFor();
+}
+
+async function testConnection(user) {
+  const refusing = createServer((socket) => socket.destroy());
+  await once(refusing.listen(0, "127.0.0.1").unref(), "listening");
+  await user.go("/connectors?new=true&plugin=io.debezium.connector.postgresql.PostgresConnector");
+  await user.fill("database.port", String(refusing.address().port));
+  const values = {
+    "database.hostname": "127.0.0.1",
+    "database.user": "u",
+    "database.dbname": "d",
+    "topic.prefix": "p",
+  };
+  for (const [key, value] of Object.entries({ name: "shop", ...values })) await user.fill(key, value);
+  await user.see(/Connect finds \d+ problem/);
+  await Promise.all([once(refusing, "connection"), user.press("Test the connection")]);
+  await user.look("connector-test");
+}
+
 async function mend(user) {
   await user.tab("Config");
   await user.row("consumer.override.ssl.key.password", "[hidden]").waitFor();
   assert.doesNotMatch(await user.page.content(), new RegExp(SECRET));
   await user.look("connector-config");
   await user.press("Edit");
-  await user.fill("errors.tolerance", "all");
+  await user.choose("errors.tolerance", "all");
   await user.see(WARNING);
   await user.press("JSON");
   const { config } = JSON.parse(await user.page.getByLabel("The connector as JSON").inputValue());
@@ -122,6 +167,10 @@ export default async function ({ cluster, visit }) {
   await until("the alert", () => told.some((text) => /\[Firing\].*ledger.* has failed in 1 of 1 tasks/.test(text)));
   await user.press("Restart what has failed");
   await user.seeToast("The failed parts restart.");
+  await user.open("Overview");
+  await user.see("1 connector has failed");
+  await user.miss("The cluster is healthy");
+  await user.look("overview-connector");
   await user.open("Connectors");
   await user.row("Failed 1 warning", "Sink").waitFor();
   await user.look("connectors");
@@ -137,6 +186,10 @@ export default async function ({ cluster, visit }) {
   await user.see(BROKEN, user.page.getByRole("table"));
   await user.look("connector-dead-letters");
   await stopAndReset(user, asked);
+  await createSinkInForm(user, cluster);
+  await testConnection(user);
+  await user.open("Connectors");
+  await user.follow(SINK);
 
   user.expectStatus(404);
   await user.press("Actions");

@@ -7,6 +7,7 @@ const ADDRESS = { type: "record", name: "Address", doc: MARKUP, fields: [{ name:
 const FIELDS = [
   { name: "id", type: "long" },
   { name: "to", type: "Address" },
+  { name: "price", type: { type: "bytes", logicalType: "decimal", precision: 10, scale: 2 } },
 ];
 const parcel = (...more) => JSON.stringify({ type: "record", name: "Parcel", fields: [...FIELDS, ...more] });
 
@@ -31,14 +32,16 @@ async function registerFirstVersions(user) {
 
 async function sendAndRead(user) {
   await user.go("/topics/parcels/produce");
-  await user.choose("The value is written as", "JSON with a schema");
-  await user.fill("Value", '{"id": 7, "to": {"city": "Lübeck"}}');
-  await user.see("Show the schema");
+  await user.see("Fill in an example");
+  await user.page.waitForFunction(() => document.querySelector("textarea").value.includes('"price": "0.00"'));
+  await user.look("schema-example");
+  await user.fill("Value", '{"id": 7, "to": {"city": "Lübeck"}, "price": 12.5}');
   await user.press("Send");
   await user.see("Lübeck", user.page.getByRole("table"));
   await user.look("schema-produce");
   await user.page.getByTitle("Open the message").click();
   await user.see("fragile", user.dialog);
+  await user.see('"12.50"', user.dialog);
   await user.look("schema-message");
   await user.follow("parcels-value, version 2", user.dialog);
   await user.see('"name": "fragile"');
@@ -108,5 +111,6 @@ export default async function ({ cluster, visit }) {
   const other = await visit();
   await other.go("/schemas");
   await other.see("This cluster has no schema registry yet");
+  await other.see(cluster.isKafka ? "--schema-registry-url" : "barnabas.schema.registry.listener=");
   await other.look("schemas-none");
 }

@@ -35,6 +35,12 @@ impl GroupKind {
         ["classic", "consumer", "streams", "share", "connect", "other"][self as usize]
     }
 
+    /// Whether all records of a partition without an offset count as lag, if the group has offsets in its topic. A
+    /// share partition has no start offset only until its first fetch, which by default begins at the end.
+    pub fn counts_uncommitted(self) -> bool {
+        self != GroupKind::Share
+    }
+
     fn of_classic(protocol_type: &str) -> GroupKind {
         match protocol_type {
             "" | "consumer" => GroupKind::Classic,

@@ -32,6 +32,11 @@ impl Offsets {
         self.0.get(usize::try_from(partition).ok()?).copied()
     }
 
+    /// The records of a partition between `starts` and these offsets.
+    pub fn records(&self, starts: &Offsets, partition: i32) -> Option<i64> {
+        Some((self.get(partition)? - starts.get(partition)?).max(0))
+    }
+
     /// The sum, if all offsets are known.
     pub fn total(&self) -> Option<i64> {
         self.0.iter().try_fold(0i64, |total, offset| Some(total.saturating_add(known(*offset)?)))

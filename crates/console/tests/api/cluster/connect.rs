@@ -161,6 +161,15 @@ fn the_connectors_of_two_groups_are_one_list_with_their_troubles() {
     let trouble = json!({"task": 0, "retrying": {"cause": "db is down"}, "warnings": ["db is old"]});
     check(&site.get("/connectors/own"), json!({"troubled": [trouble]}));
 
+    let findings = json!([
+        {"kind": "connectors_failed", "count": 1, "connectors": ["a/b"]},
+        {"kind": "connectors_retrying", "connectors": ["own"]},
+    ]);
+    site.until("/overview", json!({"health": "warning", "findings": findings}));
+    site.create("t", 1, &[]);
+    site.commit("connect-a/b", "t", &[0]);
+    site.until("/groups/connect-a%2Fb", json!({"connector": "a/b"}));
+
     let new = |name: &str, class: &str| json!({"name": name, "config": {"connector.class": class}});
     site.ok("POST", "/connectors", new("c", "Own"));
     site.refuses("POST", "/connectors", new("c", "x.Db"), 400, "too short");
@@ -169,7 +178,12 @@ fn the_connectors_of_two_groups_are_one_list_with_their_troubles() {
     let logins = Vec::from_iter(changes.lock().unwrap().iter().map(|change| change[2].clone()));
     assert_eq!(logins, ["Basic b3duOng=", "Basic amF2YTp4", "Basic amF2YTp4"]);
 
-    let partial = beside(&start_dead_worker()).get("/connectors");
+    let site = beside(&start_dead_worker());
+    site.until(
+        "/overview",
+        json!({"findings": [{"kind": "connectors_retrying"}, {"kind": "connectors_unchecked"}]}),
+    );
+    let partial = site.get("/connectors");
     assert!(
         partial["total"] == 3 && partial["omission"].as_str().unwrap().contains("does not answer"),
         "{partial}"

@@ -195,3 +195,30 @@ fn a_share_group_is_reset_and_deleted() {
     site.ok("DELETE", "/groups/sharers", Value::Null);
     site.refuses("GET", "/groups/sharers", Value::Null, 404, "does not exist");
 }
+
+#[test]
+fn partitions_without_an_offset_count_as_lag_and_are_reset() {
+    let site = Site::start();
+    site.create("half", 2, &[]);
+    site.produce("half", 0, [now_ms(); 2]);
+    site.produce("half", 1, [now_ms(); 3]);
+    site.commit("halfway", "half", &[2]);
+    let findings = json!([{"kind": "no_members"}, {"kind": "no_commits", "count": 1}]);
+    check(&site.get("/groups/halfway"), json!({"lag": 3, "status": "lagging", "findings": findings}));
+    check(
+        &site.get("/groups/halfway/offsets")["items"],
+        json!([{"lag": 0}, {"committed_offset": null, "lag": 3}]),
+    );
+    site.until("/groups?search=halfway", json!({"items": [{"lag": 3, "status": "lagging"}]}));
+    let sample = site.run(console::cluster::sample(&site.cluster)).unwrap();
+    assert_eq!(sample.groups.iter().find(|group| group.id == "halfway").unwrap().lag, Some(3));
+    let shifted =
+        site.ok("POST", "/groups/halfway/reset", json!({"to": "shift", "value": -1, "preview": true}));
+    check(&shifted, json!({"partitions": [{"partition": 0, "new_offset": 1}]}));
+    let reset = site.ok("POST", "/groups/halfway/reset", json!({"to": "latest", "preview": false}));
+    check(
+        &reset,
+        json!({"skipped": 3, "partitions": [{"new_offset": 2}, {"old_offset": null, "new_offset": 3}]}),
+    );
+    check(&site.get("/groups/halfway"), json!({"lag": 0, "status": "idle"}));
+}

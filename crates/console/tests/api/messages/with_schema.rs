@@ -88,6 +88,33 @@ fn messages_are_encoded_decoded_and_searched_and_stay_visible_without_the_regist
     let schema = json!({"id": 1, "guid": guid, "subject": "t-value", "version": 1, "name": "Sale", "is_in_header": true});
     assert_eq!((&whole["value"]["schema"], &whole["value"]["base64"]), (&schema, &json!("Ago=")));
 
+    site.create("paid", 1);
+    let amount = json!({"type": "bytes", "logicalType": "decimal", "precision": 10, "scale": 2});
+    let payment = json!({"type": "record", "name": "P", "fields": [{"name": "amount", "type": amount}]});
+    registry
+        .register("paid-value", &Definition::new(Format::Avro, payment.to_string().as_str()), false)
+        .unwrap();
+    let pay = |value: &str, readable: bool| {
+        site.send(
+            "POST",
+            "/topics/paid/messages",
+            json!({"value": value, "value_schema": {"readable": readable}}),
+        )
+    };
+    assert_eq!(pay(r#"{"amount": "12.50"}"#, false).status, 422);
+    assert_eq!(pay(r#"{"amount": "12.50"}"#, true).status, 200);
+    assert_eq!(
+        pay(site.get("/subjects/paid-value/versions/1/example").json["text"].as_str().unwrap(), true).status,
+        200
+    );
+    assert_eq!(site.values("paid", "from=beginning&limit=1"), [r#"{"amount":"\u0004â"}"#]);
+    assert_eq!(site.values("paid", "readable=true&filter=amount%3E9"), [r#"{"amount":"12.50"}"#]);
+    assert_eq!(
+        site.get("/topics/paid/partitions/0/messages/1?readable=true").json["value"]["text"],
+        r#"{"amount":"0.00"}"#
+    );
+    assert_eq!(site.get("/topics/paid/messages?filter=amount%3E").status, 400);
+
     drop(server);
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let site = with_registry(site, &format!("http://{}", silent.local_addr().unwrap()), "20");

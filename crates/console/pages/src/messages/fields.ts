@@ -1,0 +1,58 @@
+// The fields of JSON values, as columns. A field's name is what a condition calls it.
+
+import type { Message } from "./api";
+import { type Json, parseJson } from "./json";
+
+const FORMATS = ["json", "avro", "protobuf", "json_schema", "msgpack", "internal"];
+const DEPTH_MAX = 3;
+const OFFERED_MAX = 60;
+const parsed = new WeakMap<Message, Map<string, Json>>();
+
+function nameOf(parent: string, name: string): string {
+  if (/^[\p{L}_][\p{L}\p{N}_]*$/u.test(name)) return parent ? `${parent}.${name}` : name;
+  return `${parent || "_value"}[${JSON.stringify(name)}]`;
+}
+
+function collect(json: Json, path: string, depth: number, fields: Map<string, Json>) {
+  if (json.kind === "object" && depth < DEPTH_MAX && json.entries.length > 0) {
+    for (const [name, member] of json.entries) collect(member, nameOf(path, name), depth + 1, fields);
+  } else if (path !== "") fields.set(path, json);
+}
+
+/** A list has only the start of a long value. Its members up to the last whole one are still of use. */
+function closed(start: string): string {
+  const open: string[] = [];
+  let whole = "";
+  for (const { 0: token, index } of start.matchAll(/"(?:[^"\\]|\\.)*"?|[[\]{},]/g)) {
+    if (token === "{" || token === "[") open.unshift(token === "{" ? "}" : "]");
+    else if (token === "}" || token === "]") open.shift();
+    else if (token === "," && !open.includes("]")) whole = start.slice(0, index) + open.join("");
+  }
+  return whole;
+}
+
+export function fieldsOf(message: Message): Map<string, Json> {
+  const known = parsed.get(message);
+  if (known) return known;
+  const fields = new Map<string, Json>();
+  const { value } = message;
+  const json = value && FORMATS.includes(value.format) && parseJson(value.is_cut ? closed(value.text) : value.text);
+  if (json) collect(json, "", 0, fields);
+  parsed.set(message, fields);
+  return fields;
+}
+
+export function offeredFields(messages: Message[]): string[] {
+  return [...new Set(messages.slice(0, 50).flatMap((message) => [...fieldsOf(message).keys()]))].slice(0, OFFERED_MAX);
+}
+
+/** A string without its quotes, and anything else as JSON. */
+export function cellText(json: Json): string {
+  return json.kind === "string" ? json.text : jsonText(json);
+}
+
+function jsonText(json: Json): string {
+  if ("text" in json) return json.kind === "string" ? JSON.stringify(json.text) : json.text;
+  if (json.kind === "array") return `[${json.entries.map(([, item]) => jsonText(item)).join(",")}]`;
+  return `{${json.entries.map(([name, member]) => `${JSON.stringify(name)}:${jsonText(member)}`).join(",")}}`;
+}

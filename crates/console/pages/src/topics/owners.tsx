@@ -1,0 +1,65 @@
+// The topics in which a service keeps its state. To a broker they are ordinary topics, so only their names and their
+// records give them away.
+
+import { useEffect, useState } from "preact/hooks";
+import type { Topic } from "../api/cluster";
+import { api, get, Notice } from "../kit";
+import { type Message, sampleOf } from "../messages/api";
+import { t } from "./texts";
+
+type Owner = keyof typeof t.owners;
+
+const BY_NAME: [RegExp, Owner][] = [
+  [/^_schemas$/, "registry"],
+  [/connect.*[-_.]configs?$|^mm2-configs\..*\.internal$/, "connectConfigs"],
+  [/connect.*[-_.]offsets?$|^mm2-offsets\..*\.internal$/, "connectOffsets"],
+  [/connect.*[-_.]status(es)?$|^mm2-status\..*\.internal$/, "connectStatus"],
+  [/.-changelog$/, "changelog"],
+  [/.-repartition$/, "repartition"],
+];
+
+const BY_KEY: [RegExp, Owner][] = [
+  [/^\{.*"keytype": ?"(SCHEMA|CONFIG|MODE|NOOP|DELETE_SUBJECT|CLEAR_SUBJECT)"/, "registry"],
+  [/^(session-key$|target-state-|tasks-fencing-)/, "connectConfigs"],
+  [/^status-(connector|task|topic)-/, "connectStatus"],
+  [/^\["[^"]+",\{.*\}\]$/, "connectOffsets"],
+];
+
+export function ownerByName(topic: string): Owner | undefined {
+  return BY_NAME.find(([pattern]) => pattern.test(topic))?.[1];
+}
+
+function ownerByRecord({ key, value }: Message): Owner | undefined {
+  const text = value?.text ?? "";
+  if (key?.text.startsWith("connector-") && text.startsWith('{"properties"')) return "connectConfigs";
+  if (/^\{\s*"source"\s*:[^}]*\},\s*"position"\s*:/.test(text)) return "history";
+  return BY_KEY.find(([pattern]) => pattern.test(key?.text ?? ""))?.[1];
+}
+
+async function ownerOf(name: string, signal: AbortSignal): Promise<Owner | undefined> {
+  const topic = await get<Topic>(api`/topics/${name}`, signal);
+  if (!topic.operations.includes("read")) return undefined;
+  return (await sampleOf(name, signal)).map(ownerByRecord).find(Boolean);
+}
+
+/** `isKnown` is false while the topic's records are being read. */
+export function useOwner(topic: string): { owner?: Owner; isKnown: boolean } {
+  const named = ownerByName(topic);
+  const [found, setFound] = useState({ owner: named, isKnown: named !== undefined });
+  useEffect(() => {
+    if (named) return;
+    // A topic whose leader is gone must still be deletable.
+    ownerOf(topic, AbortSignal.timeout(10_000))
+      .catch(() => undefined)
+      .then((owner) => setFound({ owner, isKnown: true }));
+  }, [topic]);
+  return found;
+}
+
+export function OwnerNotice({ owner, tone }: { owner: Owner; tone: "info" | "bad" }) {
+  return (
+    <Notice tone={tone} title={t.owners[owner]}>
+      {tone === "bad" ? t.losses[owner] : t.leaveAlone}
+    </Notice>
+  );
+}
